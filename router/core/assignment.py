@@ -1,13 +1,15 @@
-"""Which worker reads which queue (docs/delivery.md#assignment).
+"""Decides which worker consumes which queue (docs/delivery.md#assignment).
 
-Law: this is computed from names alone, so all workers that see the same names agree without a
-coordinator. Each queue has an owner and a stand-by. The stand-by is the worker that owns the queue
-if the owner dies, so a death moves a queue once. A worker gives a queue up only to an owner that is
-already subscribed.
+Each queue has an *owner* and a *stand-by*. The stand-by is the worker that would own the queue if
+the owner died, so a worker's death moves a queue only once. Workers learn about each other from
+*listings* of the broker's consumers, whose tags name the workers.
 
-Owners are chosen by rendezvous hashing with equal loads: of all pairs of queue and worker the
-heaviest first, skipping workers that have their share. Plain rendezvous hashing leaves a worker of
-four without any of eight queues in one case of ten.
+Invariant: the assignment is computed from names alone, so all workers that see the same names agree
+without a coordinator. A worker releases a queue only when the new owner is already subscribed.
+
+Owners are chosen by rendezvous hashing with equal loads. Each pair of queue and worker is hashed to
+a weight, and pairs are taken heaviest first, skipping workers that already have their share. With 4
+workers and 8 queues, plain rendezvous hashing would leave a given worker idle one time in ten.
 """
 
 from collections.abc import Collection, Mapping, Sequence, Set
@@ -38,8 +40,10 @@ def worker_of(tag: str) -> str | None:
 
 
 class QueueConsumers(Struct, frozen=True):
-    """The workers that are subscribed to a queue, and the one that the broker delivers to. Up to
-    some seconds old."""
+    """The workers that are subscribed to a queue, and the active one that the broker delivers to.
+
+    This comes from a listing, and may be a few seconds old.
+    """
 
     workers: frozenset[str] = frozenset()
     active: str | None = None
@@ -49,18 +53,17 @@ NOBODY: Final = QueueConsumers()
 
 
 class Readers(Struct, frozen=True):
-    """The workers that should be subscribed to a queue. `standby` is None where there is only one
-    worker."""
+    """The two workers that should be subscribed to a queue. With one worker, `standby` is None."""
 
     owner: str
     standby: str | None
 
 
 def readers(queues: Sequence[str], workers: Collection[str], salt: str) -> dict[str, Readers]:
-    """Assign an owner and a stand-by to each queue. The loads of the `workers` (at least one)
-    differ by one at most.
+    """Assign an owner and a stand-by to each queue.
 
-    `salt` is the vhost: otherwise the same workers would have one queue more in each vhost.
+    `workers` must not be empty. Their numbers of queues differ by one at most. `salt` is the
+    vhost's name: without it, the same workers would get the extra queues in every vhost.
     """
     pairs = sorted(
         (blake2b(f"{salt}|{queue}|{worker}".encode(), digest_size=8).digest(), queue, worker)
@@ -79,8 +82,10 @@ def readers(queues: Sequence[str], workers: Collection[str], salt: str) -> dict[
 def _owners(
     queues: int, workers: Collection[str], pairs: Sequence[tuple[bytes, str, str]]
 ) -> dict[str, str]:
-    """Assign queues greedily by weight. Each worker gets an even share, and some get one of the
-    queues left over."""
+    """Assign each queue to a worker, taking `pairs` in their order (heaviest first).
+
+    Each worker gets an equal share, and at most one of the queues that are left over.
+    """
     if not workers:
         return {}
     share, left_over = divmod(queues, len(workers))
@@ -96,11 +101,11 @@ def _owners(
     return owners
 
 
-# ---- what a worker does about it -----------------------------------------------------------------
+# ---- how a worker gets there ---------------------------------------------------------------------
 
 
 class Move(Enum):
-    """What a worker does about one queue."""
+    """A change that a worker makes to its subscription to one queue."""
 
     OWN = auto()
     """Subscribe as the owner."""
@@ -110,70 +115,81 @@ class Move(Enum):
     """Subscribe to a queue whose owner is absent."""
     HAND_OVER = auto()
     """Drain and close the channel, then subscribe again after the owner."""
-    GIVE_UP = auto()
+    RELEASE = auto()
     """Drain and close the channel on which this worker is the active consumer."""
     LEAVE = auto()
     """Close the channel of a queue whose active consumer is another worker."""
 
 
-UNHURRIED: Final = frozenset((Move.STAND_IN, Move.HAND_OVER, Move.GIVE_UP))
-"""Moves that need two identical readings, so that a half-finished membership change moves no
-queue."""
+UNHURRIED: Final = frozenset((Move.STAND_IN, Move.HAND_OVER, Move.RELEASE))
+"""The moves that are made only when two consecutive listings call for them.
+
+This keeps queues from moving while workers are still joining or leaving.
+"""
 
 
 def move(me: str, wanted: Readers, now: QueueConsumers, held: bool) -> Move | None:
-    """Return what worker `me` must do about a queue, or None. `held` means that it is subscribed to
-    the queue."""
-    mine = wanted.owner == me
-    second = wanted.standby == me
+    """Return the change that worker `me` must make for one queue, or None if there is none.
+
+    `wanted` says who should consume the queue, and `now` who does. `held` means that `me` is
+    subscribed to the queue.
+    """
+    is_owner = wanted.owner == me
+    is_standby = wanted.standby == me
     if held:
-        if mine:
+        if is_owner:
             return None
         if now.active == me:
             if wanted.owner not in now.workers:
                 return None
-            return Move.HAND_OVER if second else Move.GIVE_UP
-        if second or now.active is None:
+            return Move.HAND_OVER if is_standby else Move.RELEASE
+        if is_standby or now.active is None:
             return None
         return Move.LEAVE if {wanted.owner, wanted.standby or wanted.owner} <= now.workers else None
-    if mine:
+    if is_owner:
         return Move.OWN
-    if not second:
+    if not is_standby:
         return None
-    # Behind the owner, so that the owner is the next in line. Before the owner only where the queue
-    # has no consumer.
+    # The stand-by subscribes after the owner, so that the broker makes the owner active first. It
+    # subscribes before the owner only if the queue has no consumer at all.
     if wanted.owner in now.workers:
         return Move.STAND_BY
     return None if now.workers else Move.STAND_IN
 
 
 AWAY_SECONDS: Final = 10.0
-"""After readings have failed for this long, a worker assumes that it is alone. After this long
-without a consumer, a queue is consumed by any worker that notices.
+"""How long a worker waits before it takes over queues that are not assigned to it.
+
+If listings fail for this long, the worker assumes that it is alone. If a queue has no consumer for
+this long, any worker that notices subscribes to it.
 """
 YOUNG_SECONDS: Final = 10.0
-"""For this long after its start a worker assumes that its siblings are running: they start
-together, and the broker may list new consumers 5 s late.
+"""For this long after its start, a worker assumes that its sibling workers are running.
+
+Siblings start together, and the broker may list new consumers 5 s late.
 """
 EAGER_SECONDS: Final = 15.0
 """After a change of workers or queues, a worker lists the consumers each second for this long."""
 RESTLESS_INTERVAL_SECONDS: Final = 5.0
-"""The interval between two listings after that, while some queue is not with its owner and its
-stand-by."""
+"""The interval between listings after `EAGER_SECONDS`, while any queue lacks owner or stand-by."""
 LISTING_SECONDS_PER_QUEUE: Final = 0.001
-"""A listing costs the broker about half of this for each client. All workers together list no more
-often than this allows, so that they never take more than half a core (docs/how-to/scale.md#limits).
+"""The least time between two listings by any workers, for each queue of the vhost.
+
+A listing costs the broker about half of this in CPU time for each client, so listings never use
+more than half a core (docs/how-to/scale.md#limits).
 """
 CALM_INTERVAL_SECONDS: Final = 60.0
-"""Otherwise all workers together list the consumers once in this time, because a listing is costly
-for the broker."""
+"""The interval between listings by any workers, once every queue has its owner and stand-by.
+
+It is long because a listing is costly for the broker.
+"""
 
 
 class Assignment:
-    """Decides which queues of a vhost one worker consumes, from readings of the broker's consumers.
+    """Decides which queues of a vhost one worker consumes, from listings of the consumers.
 
-    Each of `groups` is spread over the workers separately. `siblings` are the workers of the same
-    supervisor, including this one. Times are monotonic seconds.
+    Each group of queues in `groups` is spread over the workers separately. `siblings` are the
+    workers of the same supervisor, including this one. Times are monotonic seconds.
     """
 
     def __init__(
@@ -188,7 +204,7 @@ class Assignment:
         self.begin(0.0)
 
     def regroup(self, groups: Sequence[Sequence[str]], now: float) -> None:
-        """Replace the queues that are to be read, because clients were added or removed."""
+        """Replace the queues to be consumed, because clients were added or removed."""
         self._groups = groups
         self._workers = frozenset()  # makes `_wanted` assign the queues anew
         self.note_change(now)
@@ -216,33 +232,40 @@ class Assignment:
 
     def begin(self, now: float) -> None:
         """Reset the state for new connections, on which nothing is subscribed yet."""
-        self._began = self._read_at = self._changed_at = now
+        self._began = now
+        self._read_at = now
+        self._changed_at = now
         self._listed_at = -inf
         """When the last listing ended, even if it failed."""
         self._failing_since: float | None = None
         self.is_calm = False
-        """Whether the last reading shows every queue, also those of other workers, with its owner
-        and its stand-by."""
+        """Whether the last listing shows every queue of the vhost with its owner and its stand-by.
+        """
         self._seen: frozenset[str] = frozenset()
         self._asked: dict[str, Move] = {}
         self._deserted: dict[str, float] = {}
-        """Since when a queue has had no consumer."""
+        """For each queue without a consumer, the time at which that was first seen."""
         self._handed_over: dict[str, float] = {}
-        """When each queue was handed over, while readings still show it as this worker's. Readings
-        can be stale, so the queue is not handed over again for a while.
+        """When each queue was handed over, for as long as listings still show it as this worker's.
+
+        Listings can be stale, so such a queue is not handed over again for a while.
         """
         self.settled = False
-        """Whether the last reading shows each queue with its reader, as far as this worker can
-        tell."""
+        """Whether this worker is active on all its own queues, and has no handover pending.
+
+        Also true if the worker is alone, or cannot list the consumers.
+        """
 
     def moves(
         self, seen: Mapping[str, QueueConsumers] | None, held: Set[str], now: float
     ) -> dict[str, Move]:
-        """Return the moves to make now, by queue. `seen` is None if the reading failed; `held` are
-        the subscriptions.
+        """Return the subscription changes to make now, by queue.
 
-        A failed reading changes nothing. After 10 s without one the worker subscribes to all other
-        queues too.
+        `seen` is the listing of consumers by queue, or None if the listing failed. `held` are the
+        queues that this worker is subscribed to.
+
+        One failed listing changes nothing. After `AWAY_SECONDS` of failures, the worker subscribes
+        to all queues.
         """
         self._listed_at = now
         if seen is not None:
@@ -250,7 +273,7 @@ class Assignment:
             self._failing_since = None
             self._seen = frozenset().union(*(each.workers for each in seen.values()))
         elif self._failing_since is None:
-            # Readings are a second apart while they matter.
+            # Count from the last listing, but at most a second back: calm listings are far apart.
             self._failing_since = max(self._read_at, now - 1.0)
         if self._failing_since is not None and now - self._failing_since >= AWAY_SECONDS:
             self._asked = {}
@@ -261,13 +284,15 @@ class Assignment:
                 for queue in group
                 if queue not in held
             }
+
         wanted = self._wanted(now)
         listed = _with_owner_active(seen or {}, wanted)
-        asked = {
-            queue: found
-            for queue, each in wanted.items()
-            if (found := move(self.me, each, listed.get(queue, NOBODY), queue in held)) is not None
-        }
+        asked: dict[str, Move] = {}
+        for queue, assigned in wanted.items():
+            change = move(self.me, assigned, listed.get(queue, NOBODY), queue in held)
+            if change is not None:
+                asked[queue] = change
+
         if seen is not None:
             self._deserted = {
                 queue: self._deserted.get(queue, now)
@@ -283,12 +308,14 @@ class Assignment:
                 for queue, at in self._handed_over.items()
                 if asked.get(queue) is Move.HAND_OVER and now - at < AWAY_SECONDS
             }
+
         due = {
-            queue: found
-            for queue, found in asked.items()
-            if found not in UNHURRIED
-            or (self._asked.get(queue) is found and queue not in self._handed_over)
+            queue: change
+            for queue, change in asked.items()
+            if change not in UNHURRIED
+            or (self._asked.get(queue) is change and queue not in self._handed_over)
         }
+
         alone = self._workers == {self.me}
         mine = (queue for queue, each in wanted.items() if each.owner == self.me)
         self.settled = (
@@ -300,15 +327,15 @@ class Assignment:
             )
         )
         self.is_calm = not asked and all(
-            _is_as(each, listed.get(queue, NOBODY)) for queue, each in wanted.items()
+            _is_as_assigned(each, listed.get(queue, NOBODY)) for queue, each in wanted.items()
         )
-        # Keep earlier requests after a failed reading: with a sick node in the cluster, every other
-        # one may fail.
+        # Keep earlier requests after a failed listing: with an unhealthy node in the cluster,
+        # every second listing may fail.
         self._asked = asked if seen is not None else self._asked | asked
         return due
 
     def handed_over(self, queue: str, now: float) -> None:
-        """Record that a HAND_OVER was carried out, possibly later than it was requested."""
+        """Note that a HAND_OVER was carried out, possibly later than it was requested."""
         self._handed_over[queue] = now
 
     def owns(self, queue: str) -> bool:
@@ -321,6 +348,7 @@ class Assignment:
         return sum(each.owner == self.me for each in self._readers.values())
 
     def _wanted(self, now: float) -> Mapping[str, Readers]:
+        """Return the owner and stand-by of each queue, recomputed if the set of workers changed."""
         young = now - self._began < YOUNG_SECONDS
         workers = self._seen | {self.me} | (self._siblings if young else frozenset())
         if workers != self._workers:
@@ -331,16 +359,18 @@ class Assignment:
         return self._readers
 
 
-def _is_as(wanted: Readers, now: QueueConsumers) -> bool:
-    """Return whether a queue is delivered to its owner, and its stand-by is subscribed."""
+def _is_as_assigned(wanted: Readers, now: QueueConsumers) -> bool:
+    """Return whether a queue's owner is its active consumer, and its stand-by is subscribed."""
     return now.active == wanted.owner and (wanted.standby is None or wanted.standby in now.workers)
 
 
 def _with_owner_active(
     seen: Mapping[str, QueueConsumers], wanted: Mapping[str, Readers]
 ) -> Mapping[str, QueueConsumers]:
-    """Name the owner as the active consumer of `dispatch.unknown`, where the broker delivers to all
-    consumers."""
+    """Return the listing with the owner of `dispatch.unknown` shown as its active consumer.
+
+    That queue has no single active consumer: the broker delivers to all of its consumers.
+    """
     now = seen.get(UNKNOWN_QUEUE)
     readers = wanted.get(UNKNOWN_QUEUE)
     if now is None or readers is None or readers.owner not in now.workers:

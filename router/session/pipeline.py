@@ -167,13 +167,13 @@ class Pipeline:
         way_out = delivery.exit
         rules = shared.rules
         wall = shared.wall()
-        if way_out is not None and way_out.way is FallbackAction.RECORD:
+        if way_out is not None and way_out.action is FallbackAction.LOG_UNDELIVERABLE:
             self._record(delivery, UndeliverableReason.INBOX_SILENT)
         elif delivery.sequence and self.waiting.holds_notice(delivery):
             self._report(delivery)
         elif way_out is None:
             self._carry_out(delivery, decide(delivery, rules, wall), wall)
-        elif way_out.way is FallbackAction.RETRY:
+        elif way_out.action is FallbackAction.RETRY:
             self._retry(delivery, way_out.reason)
         else:
             self._carry_out(
@@ -194,12 +194,12 @@ class Pipeline:
             if (
                 (
                     is_first
-                    and self.window.must_mark(
+                    and self.window.add_and_check(
                         decision.client_id, decision.facts, delivery.received_at, wall
                     )
                 )
                 or delivery.overtakes
-                or (decision.client.speaks_for and delivery.came_marked)
+                or (decision.client.speaks_for and delivery.has_duplicate_header)
                 or decision.queue in shared.breaker.open
             ):
                 delivery.possible_duplicate = True
@@ -427,7 +427,7 @@ class Pipeline:
             is_info_full = outcome is Outcome.NACKED and output.goes_to_info
             self._step(
                 output,
-                Step.RECORD_FULL if is_info_full else step,
+                Step.LOG_FULL if is_info_full else step,
                 f"publish_{outcome.name.lower()}",
             )
         except Exception as error:
@@ -445,18 +445,18 @@ class Pipeline:
                 self._report(delivery)
             case Step.REFUSE if isinstance(decision, Forward | Relay):
                 self._carry_out(delivery, unroutable(decision), shared.wall())
-            case Step.RECORD_FULL if output.kind in (OutputKind.FORWARD, OutputKind.RELAY):
+            case Step.LOG_FULL if output.kind in (OutputKind.FORWARD, OutputKind.RELAY):
                 delivery.decision = Discard(
                     names.REASON_READS_NO_REPORTS, decision.client_id, decision.facts
                 )
                 self._record(
                     delivery, UndeliverableReason.INBOX_FULL, names.reader_of(output.queue)
                 )
-            case Step.RECORD_FULL | Step.RECORD_MISSING:
+            case Step.LOG_FULL | Step.LOG_MISSING:
                 self._record(
                     delivery,
                     UndeliverableReason.INBOX_FULL
-                    if step is Step.RECORD_FULL
+                    if step is Step.LOG_FULL
                     else UndeliverableReason.NO_INBOX,
                 )
             case Step.RETRY:

@@ -36,7 +36,7 @@ class Relayer:
             body = shared.fleets.put(
                 convert.client_id, key, made.fleet, wall, shared.rules.max_message_bytes
             )
-            record = outputs.record(delivery, body)
+            record = outputs.build_vehicle_state(delivery, body)
         if not made.bodies:
             assert made.left_out is not None  # a conversion gives a message or a reason
             delivery.decision = made.left_out

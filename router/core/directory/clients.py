@@ -12,30 +12,31 @@ from router import names
 
 
 class Naming(StrEnum):
-    """How a client's queues and keys are called."""
+    """The naming scheme of a client's inboxes and routing keys."""
 
     IN_OUT = "in-out"  # key <id>.out.<kind>, inbox <id>.in.<kind>
     FLAT = "flat"  # key <id>, inbox <id>.<kind>
 
 
 class Format(StrEnum):
-    """What a client reads and writes."""
+    """The format of the message bodies that a client receives."""
 
     JSON = "json"
     XML = "xml"
 
 
 class Ordering(StrEnum):
-    """What happens to a client's order when one of its messages cannot be delivered
-    (docs/delivery.md#order)."""
+    """Whether a client's messages may overtake one that has failed (docs/delivery.md#order)."""
 
-    RELAXED = "relaxed"  # it waits in a retry queue, and others of the client pass it
-    STRICT = "strict"  # its followers wait behind it; one message at a time
+    RELAXED = "relaxed"  # the failed message waits in a retry queue, and later ones pass it
+    STRICT = "strict"  # later messages wait behind it; the hub handles one at a time
 
 
 class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True, dict=True):
-    """One client of the hub. `id` is its address and names its inboxes. It is also the default of
-    `logins`, `key` and `force` (docs/protocol.md#names).
+    """One client of the hub, as the directory describes it.
+
+    `id` is the client's address, and part of the names of its inboxes. `logins`, `key` and `force`
+    are derived from the id unless they are set (docs/protocol.md#names).
     """
 
     id: str
@@ -44,62 +45,83 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     format: Format | None = None
     """None means JSON for health clients and XML for all others (see `wire_format`)."""
     test: bool = False
-    """True: it exchanges messages with test clients only, and `hubex recv` and the pages may read
-    its inboxes."""
+    """Whether this is a test client, which exchanges messages only with other test clients.
+
+    `hubex recv` and the web pages may read a test client's inboxes.
+    """
     ordering: Ordering = Ordering.RELAXED
     vhosts: tuple[str, ...] = ()
-    """Where it may connect and send. A file may leave them out (`routes.with_routes_kept`)."""
+    """The vhosts in which the client may connect and send.
+
+    The directory's file may omit them (see `routes.with_routes_kept`).
+    """
     receives: tuple[str, ...] = ()
-    """Those of `vhosts` on which it receives. Empty: all of them. Of several in one perimeter, each
-    gets what is sent on it, and the last one gets the rest.
+    """The vhosts, among `vhosts`, in which the client receives. Empty means all of them.
+
+    If several belong to one perimeter, a message sent in one of them is delivered there. A message
+    sent in any other vhost is delivered in the last one.
     """
     groups: tuple[str, ...] = ()
-    """The groups by which the sharing policy may refer to it (`group:<name>`)."""
+    """The groups by which the sharing policy may refer to the client (`group:<name>`)."""
     blocked: bool = False
-    """True: it has no rights on the broker. Its inboxes stay, and what it sent before is
-    delivered."""
+    """Whether the client has lost its permissions on the broker.
+
+    Its inboxes stay, and the messages that it sent before are still delivered.
+    """
     max_message_bytes: Annotated[int, Meta(ge=0)] = 0
-    """The largest body that it can receive; 0: the hub's own limit. A larger one goes back to its
-    sender."""
+    """The largest body that the client can receive; 0 means the hub's own limit.
+
+    A larger message is refused, with an error report to its sender.
+    """
     speaks_for: tuple[str, ...] = ()
-    """For a partner hub, the parties behind it: ids or prefixes (`fr.fire` covers every
-    `fr.fire.…`). It publishes and receives for them, unless they are clients themselves. Empty: it
-    speaks only for itself.
+    """For a partner hub, the ids or id prefixes of the parties behind it; otherwise empty.
+
+    `fr.fire` covers every `fr.fire.…`. The partner hub publishes and receives for these parties,
+    unless they are clients themselves.
     """
     phone: Annotated[str, Meta(pattern=r"^[0-9A-Za-z +().,/-]{0,64}$")] = ""
-    """The telephone number of its control room, for overdue notices and the operator's pages."""
+    """The telephone number of the client's control room, for overdue notices and the web pages."""
     notices: bool = True
-    """False: it gets no overdue notices about its messages."""
+    """Whether the client gets overdue notices about the messages that it sends."""
     acknowledges: bool = True
-    """False: it never sends functional acknowledgements, so a missing one causes no notice."""
+    """Whether the client sends acknowledgements (RC-REF). If not, a missing one causes no notice.
+    """
     real_peers: tuple[str, ...] = ()
-    """For a test client, the real clients with which it may exchange messages. A partner hub stands
-    for all the parties behind it.
+    """For a test client, the real clients with which it may exchange messages.
+
+    Listing a partner hub includes all the parties behind that hub.
     """
     logins: tuple[str, ...] = ()
-    """The common names of the certificates that may publish and read for it. Several clients may
-    share one."""
+    """The common names of the certificates that may publish and consume as this client.
+
+    Several clients may share a login.
+    """
     key: str = ""
-    """The name in its routing keys."""
+    """The name in the client's routing keys, if that is not its id."""
     force: Annotated[str, Meta(pattern=r"^([a-z0-9-]+\.[a-z0-9-]+)?$")] = ""
-    """Its force, as the first two words of that force's ids: `fr.fire`."""
+    """The client's force (health, fire …), as the first two words of that force's ids: `fr.fire`.
+    """
     reports: bool = True
-    """False: it does not read its `info` inbox. Error reports to it are only recorded, and alert
-    the operator."""
+    """Whether the client reads its `info` inbox.
+
+    If not, error reports for it are logged as undeliverable, and raise an alert for the operator.
+    """
     declines: tuple[str, ...] = ()
-    """The use cases that it must not get, as they are sent or as they would arrive."""
+    """The use cases that the client does not want, checked before and after any conversion."""
 
     @property
     def users(self) -> tuple[str, ...]:
-        """Its users on the broker: its logins, or else its id."""
+        """The client's user names on the broker: its logins, or else its id."""
         return self.logins or (self.id,)
 
     @property
     def key_name(self) -> str:
+        """The name in the client's routing keys: its `key`, or else its id."""
         return self.key or self.id
 
     @property
     def wire_format(self) -> Format:
+        """The format in which the client receives messages."""
         if self.format is not None:
             return self.format
         return Format.JSON if self.is_health else Format.XML
@@ -109,47 +131,51 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
         return self.is_of(names.HEALTH_PREFIX)
 
     def is_of(self, force: str) -> bool:
-        """Return whether it belongs to a force, given as `force_of` writes it."""
+        """Return whether the client belongs to a force, given as a prefix like `fr.health.`."""
         return f"{self.force}." == force if self.force else self.id.startswith(force)
 
     @property
     def publish_keys(self) -> tuple[str, ...]:
-        """The routing keys that it may publish with, which bind its dispatch queue."""
+        """The routing keys that the client may publish with; they bind its dispatch queue."""
         if self.naming is Naming.FLAT:
             return (self.key_name,)
         return tuple(names.in_out_key(self.key_name, kind) for kind in names.KINDS)
 
     @cached_property
     def dispatch_queue(self) -> str:
-        """The queue in which its messages wait for the hub, in each of its vhosts."""
+        """The queue in which the client's messages wait for the hub; one in each of its vhosts."""
         return names.dispatch_queue(self.id)
 
     @property
     def inboxes(self) -> tuple[str, ...]:
-        """Its three queues, in the order of `names.KINDS`."""
+        """The names of the client's three inboxes, in the order of `names.KINDS`."""
         return tuple(self.inbox(kind) for kind in names.KINDS)
 
     def inbox(self, kind: str) -> str:
+        """Return the name of the client's inbox of this kind: `message`, `ack` or `info`."""
         if self.naming is Naming.FLAT:
             return names.flat_inbox(self.id, kind)
         return names.in_out_inbox(self.id, kind)
 
     def is_on(self, vhost: str) -> bool:
+        """Return whether the client may connect to a vhost."""
         return not self.vhosts or vhost in self.vhosts
 
     def receives_on(self, vhost: str) -> bool:
         return vhost in self.receives if self.receives else self.is_on(vhost)
 
     def may_exchange_with(self, other: "Client") -> bool:
-        """Return whether the sandbox lets messages pass between the two
-        (docs/protocol.md#test-clients)."""
+        """Return whether messages may pass between the two clients (docs/protocol.md#test-clients).
+
+        A test client and a real client may exchange messages only if `real_peers` allows it.
+        """
         if self.test == other.test:
             return True
         return other.id in self.real_peers if self.test else self.id in other.real_peers
 
 
 def clients_of_login(login: str, clients: Iterable[Client]) -> list[str]:
-    """Return the ids of the clients that name a login, blocked ones too."""
+    """Return the ids of the clients that use a login, including blocked clients."""
     return [client.id for client in clients if login in client.users]
 
 
@@ -173,8 +199,10 @@ class KeyOwner(Struct, frozen=True):
 
 
 def owner_by_key(key: str) -> KeyOwner | None:
-    """Infer a client and its naming from a key that the directory lacks; return None if the id
-    would be invalid."""
+    """Infer a client and its naming scheme from a routing key that is not in the directory.
+
+    Return None if the key does not contain a valid client id.
+    """
     client_id, kind = names.sender_of(key)
     if any(_faults_of_id(client_id, IdRules("", (client_id,)))):
         return None
@@ -183,7 +211,7 @@ def owner_by_key(key: str) -> KeyOwner | None:
 
 
 class Rule(StrEnum):
-    """What a directory can get wrong."""
+    """The kinds of validation error in a list of clients."""
 
     CHARACTERS = "characters"
     LENGTH = "length"
@@ -198,17 +226,19 @@ class Rule(StrEnum):
 
 
 class DirectoryFault(Struct, frozen=True):
+    """One validation error in a client's entry."""
+
     client_id: str
     rule: Rule
     detail: str
-    """What is wrong and what would be right, as a clause that reads on after `client <id>: `."""
+    """What is wrong and what would be right, worded to follow `client <id>: `."""
 
     def __str__(self) -> str:
         return f"client {self.client_id!r}: {self.detail}"
 
 
 class DirectoryError(ValueError):
-    """The directory cannot be used. `faults` has every reason, never just the first."""
+    """The directory is invalid. `faults` lists all the errors, not just the first."""
 
     def __init__(self, faults: Sequence[DirectoryFault]) -> None:
         super().__init__("; ".join(str(fault) for fault in faults))
@@ -217,8 +247,10 @@ class DirectoryError(ValueError):
 
 ID_PATTERN: Final = re.compile(r"[A-Za-z0-9]+([.-][A-Za-z0-9]+)*")
 _CONTROL = re.compile("[\x00-\x20\x7f\ud800-\udfff\ufffe\uffff]")
-"""Control characters, spaces, and characters that UTF-8 or XML cannot encode. A routing key may be
-any bytes."""
+"""Matches control characters, spaces, and characters that UTF-8 or XML cannot encode.
+
+An id that is inferred from a routing key can contain any bytes.
+"""
 _LONGEST_SUFFIX_BYTES = len(".out.message")
 
 
@@ -237,7 +269,7 @@ USUAL_IDS: Final = IdRules()
 
 
 def faults_of(clients: Iterable[Client], ids: IdRules = USUAL_IDS) -> tuple[DirectoryFault, ...]:
-    """Return all faults of a list of clients, in their order.
+    """Validate a list of clients, and return all errors.
 
     Names must be unique across all vhosts.
     """
@@ -300,7 +332,7 @@ def _faults_of_key(client: Client, ids: IdRules) -> Iterable[DirectoryFault]:
 
 
 def _faults_of_prefixes(client: Client, own: str) -> Iterable[DirectoryFault]:
-    """Yield the faults of a client's `speaks_for`. `own` is the id prefix of the hub's own force.
+    """Yield the errors in a client's `speaks_for`. `own` is the id prefix of the hub's own force.
 
     Parties behind a partner hub have no queues, so they may use characters that client ids may not.
     """
@@ -326,8 +358,7 @@ def _faults_of_prefixes(client: Client, own: str) -> Iterable[DirectoryFault]:
 
 
 def _faults_of_logins(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
-    """Yield a fault for each login that no certificate has as its CN, or that no URL or file can be
-    named by."""
+    """Yield an error for each login that is unusable as a CN, as a file name or in a URL."""
     for client in clients:
         for login in client.logins:
             if not login.isprintable() or login != login.strip() or login[:1] in ("", "."):
@@ -343,8 +374,10 @@ def _faults_of_logins(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
 
 
 def _faults_of_real_peers(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
-    """Yield a fault for each entry that names no pair. Left there, it would open the sandbox to a
-    later client."""
+    """Yield an error for `real_peers` on a real client, and for each peer that is not a client.
+
+    A stale entry would let test messages reach a real client that is added later under that id.
+    """
     ids = {client.id for client in clients}
     for client in clients:
         if client.real_peers and not client.test:
@@ -359,7 +392,7 @@ def _faults_of_real_peers(clients: tuple[Client, ...]) -> Iterable[DirectoryFaul
 
 
 def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
-    """Yield a fault for each party that two partner hubs claim, which would give it two routes."""
+    """Yield an error for each party that two partner hubs claim, which would give it two routes."""
     speakers: dict[str, str] = {}
     for client in clients:
         for party in dict.fromkeys(client.speaks_for):
@@ -370,10 +403,10 @@ def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
 
 
 def collisions(clients: Iterable[Client]) -> Iterable[DirectoryFault]:
-    """Yield a fault for each id, key or inbox that two clients share, under either naming.
+    """Yield an error for each id, key or inbox name that two clients share, in either naming.
 
-    No key may be another client's id either: the hub's own copies of a message name their publisher
-    by its id.
+    A client's key may not be another client's id either, because the hub's own copies of a message
+    name their publisher by its id.
     """
     seen: set[str] = set()
     keys: dict[str, str] = {}

@@ -1,5 +1,7 @@
-"""The shovels that each link has (docs/how-to/link-hubs.md): the topology makes them, health
-expects them. Pure."""
+"""Names the RabbitMQ shovels of each link to a partner hub (docs/how-to/link-hubs.md).
+
+`hubex topology apply` creates these shovels, and the health checks expect them to run.
+"""
 
 from collections.abc import Iterable
 from typing import Final
@@ -17,14 +19,16 @@ _FROM: Final = f"{names.LINK_PREFIX}from-"
 class LinkShovels(Struct, frozen=True):
     """A link and the names of its shovels.
 
-    A name ends in a kind or a number. Neither has a hyphen, so no two clients get the same name.
+    A name ends in an inbox kind or a number. Neither contains a hyphen, so the shovels of two
+    clients never get the same name.
     """
 
     link: PartnerLink
     sending: dict[str, str]
-    """The kind of the inbox that each one empties."""
+    """The shovels that send to the partner: each shovel's name, and the kind of inbox it empties.
+    """
     fetching: tuple[str, ...]
-    """In the order of the far queues, or else of the kinds."""
+    """The shovels that fetch from the partner, in the order of `far_queues` or of `names.KINDS`."""
 
 
 def shovels_of(links: Iterable[PartnerLink], clients: Iterable[Client]) -> tuple[LinkShovels, ...]:

@@ -1,5 +1,4 @@
-"""The public list of who can be written to: the national hub's "annuaire"
-(docs/reference/national.md)."""
+"""The public list of recipients, the national hub's "annuaire" (docs/reference/national.md)."""
 
 from typing import Annotated, Literal
 
@@ -11,11 +10,14 @@ ListedPerimeter = Literal[
 
 
 class Listing(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """One entry of the public list. It gives no right and no route, and `id` may be a party behind
-    a partner hub."""
+    """One entry of the public list of recipients.
+
+    An entry is only informative: it grants no permission and creates no route. `id` may be a party
+    behind a partner hub.
+    """
 
     id: Annotated[str, Meta(min_length=1)]
     name: str = ""
     type: str = ""
-    """SAMU, SDIS …"""
+    """The type of organisation, such as SAMU (ambulance service) or SDIS (fire service)."""
     perimeters: tuple[ListedPerimeter, ...] = ()

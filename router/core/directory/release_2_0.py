@@ -1,5 +1,4 @@
-"""Reads what release 2.0 wrote, and holds the constants of the upgrade
-(docs/delivery.md#upgrade-from-20).
+"""Reads directories that release 2.0 wrote (docs/delivery.md#upgrade-from-20).
 
 In 2.0, clients shared numbered dispatch queues (`shards`) and had a daily budget (`budget_bytes`).
 Both keys may still be in a directory's file, and in the versions on the broker.
@@ -13,14 +12,14 @@ REMOVED_KEY: Final = "shards"
 REMOVED_CLIENT_KEY: Final = "budget_bytes"
 DEFAULT_SHARDS: Final = 8
 COUNT_DELAY_SECONDS: Final = 12.0
-"""The management API counts a queue's messages up to 10 s late. A count of 0 proves that a shared
-queue is drained only if nothing has been able to enter that queue for this long.
+"""How long a shared queue must have been closed to new messages before a count of 0 is trusted.
+
+The management API's message counts are up to 10 s old.
 """
 
 
 def without_removed_keys(content: dict[str, Any]) -> dict[str, Any]:
-    """Return the parsed content of a directory without the keys of 2.0 that have no meaning any
-    more."""
+    """Return the parsed content of a directory without the obsolete keys of release 2.0."""
     kept = {key: value for key, value in content.items() if key != REMOVED_KEY}
     if isinstance(kept.get("client"), list):
         kept["client"] = [_without_budget(client) for client in kept["client"]]
@@ -28,8 +27,10 @@ def without_removed_keys(content: dict[str, Any]) -> dict[str, Any]:
 
 
 def upgraded_version(version: dict[str, Any]) -> dict[str, Any]:
-    """Return a parsed version of the directory in this release's form. A malformed one is returned
-    unchanged."""
+    """Convert a parsed version of the directory from the form of 2.0 to the current form.
+
+    A version that is malformed, or already current, is returned unchanged.
+    """
     if "has_client_queues" in version:
         return version
     try:

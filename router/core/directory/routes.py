@@ -1,8 +1,8 @@
-"""The routes of the hub: in which vhost, and by whom, a party's messages are read
-(docs/protocol.md#routes).
+"""Finds the vhost and the client through which each party receives (docs/protocol.md#routes).
 
-Messages, acknowledgements and the hub's reports all take the route that `Routes.find` returns. The
-directory names each route; nothing here prefers one vhost to another.
+A *party* is a sender or a recipient: either a client, or an organisation behind a partner hub.
+Messages, acknowledgements and the hub's reports all take the route that `Routes.find` returns.
+Every route follows from the directory; this code has no preference of its own among vhosts.
 """
 
 from collections.abc import Iterable, Mapping
@@ -16,8 +16,10 @@ from router.core.directory.vhosts import CROSSINGS, Vhost
 
 
 class Route(Struct, frozen=True):
-    """Where a party receives. `reader` is the party itself, or the partner hub that speaks for it.
-    `inboxes` are its queues by kind.
+    """The vhost and the inboxes in which a party receives.
+
+    `reader` is the client that consumes the inboxes: the party itself, or its partner hub.
+    `inboxes` has the queue names by kind.
     """
 
     vhost: str
@@ -27,14 +29,14 @@ class Route(Struct, frozen=True):
 
     @classmethod
     def to(cls, reader: Client, vhost: str) -> "Route":
+        """Return the route to a client's inboxes in a vhost."""
         return cls(
             vhost, reader, reader.wire_format, {kind: reader.inbox(kind) for kind in names.KINDS}
         )
 
 
 class Routes:
-    """All routes of one version of the directory. `force` is how the ids of the hub's own force
-    begin."""
+    """All routes of one directory version. `force` is the id prefix of the hub's own force."""
 
     __slots__ = (
         "_by_perimeter",
@@ -58,28 +60,30 @@ class Routes:
             party: client for client in self.clients.values() for party in client.speaks_for
         }
         self._deepest = max((party.count(".") + 1 for party in self._partners), default=0)
-        here: dict[str, dict[str, Route]] = {name: {} for name in self.perimeters}
-        last: dict[str, dict[str, Route]] = {
+        in_vhost: dict[str, dict[str, Route]] = {name: {} for name in self.perimeters}
+        last_in_perimeter: dict[str, dict[str, Route]] = {
             perimeter: {} for perimeter in self.perimeters.values()
         }
         for client in self.clients.values():
-            for name in client.receives or client.vhosts or here:
-                if name in here:
-                    here[name][client.id] = last[self.perimeters[name]][client.id] = Route.to(
-                        client, name
-                    )
+            for name in client.receives or client.vhosts or in_vhost:
+                if name in in_vhost:
+                    route = Route.to(client, name)
+                    in_vhost[name][client.id] = route
+                    last_in_perimeter[self.perimeters[name]][client.id] = route
         self._by_perimeter = {
-            name: last.get(CROSSINGS.get(name, ""), {}) | own for name, own in last.items()
+            name: last_in_perimeter.get(CROSSINGS.get(name, ""), {}) | own
+            for name, own in last_in_perimeter.items()
         }
         self._by_vhost = {
-            name: self._by_perimeter[self.perimeters[name]] | own for name, own in here.items()
+            name: self._by_perimeter[self.perimeters[name]] | own for name, own in in_vhost.items()
         }
 
     def find(self, vhost: str, party: str) -> Route | None:
-        """Return the route to a party for what is sent on this vhost; None if it has none.
+        """Return the route to a party for a message sent in `vhost`, or None if there is no route.
 
-        It leads to this vhost if the party receives there, else to its last one of the perimeter,
-        else across `CROSSINGS`.
+        The route leads to the first of these in which the party receives: `vhost` itself, the
+        party's last vhost of the same perimeter, or its last vhost of the perimeter that
+        `CROSSINGS` allows.
         """
         return self._found(self._by_vhost[vhost], party)
 
@@ -90,7 +94,7 @@ class Routes:
         return route
 
     def describe(self, perimeter: str, party: str) -> str:
-        """Return where a party receives what is sent in a perimeter, for people."""
+        """Describe for operators where a party receives what is sent in a perimeter."""
         last = self._found(self._by_perimeter.get(perimeter, {}), party)
         if last is None:
             return "none"
@@ -104,14 +108,17 @@ class Routes:
         return places if reader.id == party else f"{places} by {reader.id}"
 
     def is_own(self, party: str) -> bool:
-        """Return whether a party is of the hub's own force. Its id tells only if it is no
-        client."""
+        """Return whether a party belongs to the hub's own force.
+
+        For a client the directory decides; for any other party, the prefix of its id.
+        """
         is_own = self._own.get(party)
         return party.startswith(self._force) if is_own is None else is_own
 
     def partner_of(self, party: str) -> Client | None:
-        """Return the partner hub that speaks for a party, by the longest prefix. A client speaks
-        for itself, and nobody of the hub's own force is behind a partner.
+        """Return the partner hub whose `speaks_for` has the longest prefix of a party's id, if any.
+
+        A client of this hub, or a party of the hub's own force, is never behind a partner hub.
         """
         if not self._partners or party in self.clients or party.startswith(self._force):
             return None
@@ -125,8 +132,7 @@ class Routes:
         return self._partners.get(party, found)
 
     def speaks_for(self, client: Client, party: str) -> bool:
-        """Return whether a client may publish for another party: only if that party is reached
-        through it."""
+        """Return whether a client may publish for a party, which it may only as its partner hub."""
         if client.id in self.clients:
             partner = self.partner_of(party)
             return partner is not None and partner.id == client.id
@@ -137,61 +143,72 @@ class Routes:
 
 
 def with_routes_kept(client: Client, before: Client | None, vhosts: Iterable[Vhost]) -> Client:
-    """Return the client with what its table left out, so that a new vhost or a new right changes
-    none of its routes.
+    """Fill in the `vhosts` and `receives` that a client's entry omits, keeping its routes.
 
-    Without `vhosts` it stays on those that it is on; a new client is on the hub's only one. Without
-    `receives` it receives where it does, on a vhost that replaces one of those in its perimeter,
-    and on each other one of its vhosts that gives it a route that it lacks.
+    `before` is the client in the previous version. Adding a vhost to the hub, or giving the client
+    access to one, must not move the client's existing routes.
+
+    - Without `vhosts`, the client keeps its vhosts. A new client gets the hub's vhost, if there is
+      only one.
+    - Without `receives`, the client keeps receiving where it did. It also receives in a vhost that
+      replaces one of those in the same perimeter, and in any of its vhosts whose perimeter had no
+      route to it.
     """
     perimeters = {vhost.name: vhost.perimeter for vhost in vhosts}
-    own = client.vhosts or (
-        before.vhosts if before else tuple(perimeters) if len(perimeters) == 1 else ()
-    )
+    allowed = client.vhosts
+    if not allowed and before is not None:
+        allowed = before.vhosts
+    elif not allowed and len(perimeters) == 1:
+        allowed = tuple(perimeters)
+
     receives = client.receives
     if not receives and before is not None:
-        was = before.receives or before.vhosts or own
-        kept = [name for name in was if name in own]
-        left = {perimeters.get(name) for name in was} - {perimeters.get(name) for name in kept}
+        received_before = before.receives or before.vhosts or allowed
+        kept = [name for name in received_before if name in allowed]
+        vacated_perimeters = {perimeters.get(name) for name in received_before} - {
+            perimeters.get(name) for name in kept
+        }
         served = served_perimeters(
-            (*kept, *(name for name in own if perimeters.get(name) in left)), perimeters
+            (*kept, *(name for name in allowed if perimeters.get(name) in vacated_perimeters)),
+            perimeters,
         )
         added = [
             name
-            for name in own
-            if perimeters.get(name) in left or perimeters.get(name) not in served
+            for name in allowed
+            if perimeters.get(name) in vacated_perimeters or perimeters.get(name) not in served
         ]
         # Between several new vhosts of one perimeter the operator must choose: `directory_faults`
         # asks for that.
         receives = (
             () if share_a_perimeter(added, perimeters) else tuple(dict.fromkeys((*kept, *added)))
         )
-    is_implied = {*receives} == {*own} and not share_a_perimeter(own, perimeters)
-    return replace(client, vhosts=own, receives=() if is_implied else receives)
+    is_implied = {*receives} == {*allowed} and not share_a_perimeter(allowed, perimeters)
+    return replace(client, vhosts=allowed, receives=() if is_implied else receives)
 
 
 def share_a_perimeter(vhosts: Iterable[str], perimeters: Mapping[str, str]) -> bool:
-    """Return whether two of these vhosts are of one perimeter."""
+    """Return whether any two of these vhosts belong to the same perimeter."""
     listed = set(vhosts)
     return len({perimeters.get(name, name) for name in listed}) < len(listed)
 
 
 def served_perimeters(receives: Iterable[str], perimeters: Mapping[str, str]) -> set[str]:
-    """Return the perimeters that have a route to these vhosts. `perimeters` has that of each
-    vhost."""
+    """Return the perimeters from which messages can be routed to the vhosts in `receives`.
+
+    `perimeters` maps each vhost to its perimeter.
+    """
     direct = {perimeters[name] for name in receives if name in perimeters}
     return direct | {CROSSINGS[name] for name in direct if name in CROSSINGS}
 
 
 def changed_routes(before: Routes, after: Routes) -> Iterable[str]:
-    """Yield a line for each route that changes. The first routes of a new client are no change."""
+    """Yield a line of text for each route that changes. The routes of new clients are left out."""
     clients = (*before.clients.values(), *after.clients.values())
-    for party in dict.fromkeys(
-        party for client in clients for party in (client.id, *client.speaks_for)
-    ):
+    parties = (party for client in clients for party in (client.id, *client.speaks_for))
+    for party in dict.fromkeys(parties):
         if party in before.clients or before.partner_of(party) is not None:
             for perimeter in sorted({*before.perimeters.values()}):
-                if (old := before.describe(perimeter, party)) != (
-                    new := after.describe(perimeter, party)
-                ):
+                old = before.describe(perimeter, party)
+                new = after.describe(perimeter, party)
+                if old != new:
                     yield f"{party}, {perimeter}: {old} -> {new}"

@@ -1,10 +1,9 @@
-"""The sharing policy: who may send which use cases to whom, and between whom exercise traffic may
-go.
+"""The sharing policy: who may send which use cases to whom, and who may exchange exercises.
 
-Law: the first rule that fits a message decides; what no rule fits is allowed, which leaves the
-protocol's own rule (health actors among themselves and with partner forces). A policy is read whole
-or not at all: a rule that can never fit as it was meant (a misspelt group, client or use case) is a
-fault, not a rule.
+Invariant: the first rule that matches a message decides. A message that matches no rule is allowed,
+subject to the protocol's own rule (health actors exchange with each other and with partner forces).
+A policy is accepted whole or not at all: a misspelt group, client or use case makes the policy
+invalid, instead of giving a rule that silently never matches.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -18,21 +17,24 @@ from router.names import DEFAULT_HUB_ID, HEALTH_PREFIX
 GROUP: Final = "group:"
 ANYTHING_BELOW: Final = ".*"
 EXERCISE: Final = "exercise"
-"""The rule name under which refused exercise traffic is counted and logged. No real rule may use
-it."""
+"""The rule name under which refused exercise traffic is counted and logged. It is reserved."""
 
 Parties = tuple[str, ...] | None
-"""Each a client id, a prefix of ids (`fr.health.*`) or a group of clients (`group:normandie`);
-None: everybody."""
+"""A list of parties in the policy, or None for everybody.
+
+Each item is a client id, a prefix of ids (`fr.health.*`) or a group of clients (`group:normandie`).
+"""
 
 
 class SharingRule(Struct, frozen=True, forbid_unknown_fields=True):
-    """One rule. It fits a message when its sender (or the client whose key it came with), its
-    recipient (or the client that receives for it) and its use case do. `use_cases` are the models'
-    names (RC-EDA); None: all.
+    """One rule of the policy, which allows or forbids the messages that it matches.
+
+    It matches if all three do: the sender (or the client that published for it), the recipient (or
+    the client that receives for it), and the use case. `use_cases` are names of models, such as
+    RC-EDA; None matches all.
     """
 
-    # It is a label of a metric and a word of a cause: plain, and short enough for both.
+    # The name appears in a metric's label and in error reports, so it must be short and plain.
     name: Annotated[str, Meta(pattern="^[a-z0-9-]{1,64}$")]
     allow: bool
     senders: Parties = field(default=None, name="from")
@@ -41,15 +43,18 @@ class SharingRule(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Policy(Struct, frozen=True, forbid_unknown_fields=True):
-    """A whole policy. `exercise`: only among these does distributionStatus Exercise travel; None:
-    among all."""
+    """The whole sharing policy, as the operator writes it.
+
+    `exercise` lists the parties that may exchange messages with the distributionStatus Exercise;
+    None means everybody.
+    """
 
     exercise: Parties = None
     rule: tuple[SharingRule, ...] = ()
 
 
 class SharingFault(Struct, frozen=True):
-    """A fault in the policy: its place, and what is wrong there."""
+    """A validation error in the policy: the path of the key, and what is wrong with it."""
 
     path: str
     detail: str
@@ -61,17 +66,17 @@ class SharingFault(Struct, frozen=True):
 def policy_faults(
     policy: Policy, clients: Iterable[Client], hub_id: str = DEFAULT_HUB_ID
 ) -> tuple[SharingFault, ...]:
-    """Return all faults of a policy, given the directory's clients."""
-    here = tuple(clients)
-    ids = {client.id for client in here}
-    groups = {group for client in here for group in client.groups}
+    """Validate a policy against the directory's clients, and return all errors."""
+    all_clients = tuple(clients)
+    ids = {client.id for client in all_clients}
+    groups = {group for client in all_clients for group in client.groups}
     own = force_of(hub_id)
-    found = [*_party_faults("sharing.exercise", policy.exercise, ids, groups, own)]
+    faults = [*_party_faults("sharing.exercise", policy.exercise, ids, groups, own)]
     seen = {EXERCISE}
     for number, rule in enumerate(policy.rule):
         path = f"sharing.rule[{number}]"
         if rule.name in seen:
-            found.append(
+            faults.append(
                 SharingFault(f"{path}.name", "is that of another rule, or the hub's own word")
             )
         seen.add(rule.name)
@@ -81,18 +86,18 @@ def policy_faults(
             ("use_cases", rule.use_cases),
         ):
             if value == ():
-                found.append(
+                faults.append(
                     SharingFault(
                         f"{path}.{key}", "is empty and fits nothing; without the key it fits all"
                     )
                 )
-        found += _party_faults(f"{path}.from", rule.senders, ids, groups, own)
-        found += _party_faults(f"{path}.to", rule.recipients, ids, groups, own)
-    return tuple(found)
+        faults += _party_faults(f"{path}.from", rule.senders, ids, groups, own)
+        faults += _party_faults(f"{path}.to", rule.recipients, ids, groups, own)
+    return tuple(faults)
 
 
 def use_case_faults(policy: Policy, known: Collection[str]) -> tuple[SharingFault, ...]:
-    """Return a fault for each use case in the rules that no model pack in use has."""
+    """Return an error for each use case in the rules that is in none of the hub's model packs."""
     return tuple(
         SharingFault(
             f"sharing.rule[{number}].use_cases",
@@ -132,8 +137,7 @@ class Refused(Struct, frozen=True):
 
 
 class Sharing:
-    """A policy compiled into bit masks: a message costs three look-ups, however many rules there
-    are."""
+    """A policy compiled into bit masks: a check takes three look-ups for any number of rules."""
 
     __slots__ = (
         "_cases",
@@ -186,7 +190,7 @@ class Sharing:
             return Refused(EXERCISE, "")
         for use_case in use_cases:
             fitting = fits & self._cases.get(use_case, self._every_case)
-            first = fitting & -fitting
+            first = fitting & -fitting  # the lowest set bit is the first matching rule
             if first & self._deny:
                 return Refused(self._names[first.bit_length() - 1], use_case)
         return None
@@ -194,8 +198,7 @@ class Sharing:
     def allows_some(
         self, client_id: str, sender: str, reader: str, recipient: str, but: Collection[str]
     ) -> bool:
-        """Return whether the policy allows any use case between these parties, not counting those
-        of `but`."""
+        """Return whether the policy allows these parties any use case that is not in `but`."""
         fits = self._fitting_parties(client_id, sender, reader, recipient)
         named = (rules for use_case, rules in self._cases.items() if use_case not in but)
         for rules in (self._every_case, *named):
@@ -206,7 +209,7 @@ class Sharing:
         return False
 
     def _fitting_parties(self, client_id: str, sender: str, reader: str, recipient: str) -> int:
-        """Return the mask of the rules whose senders and recipients fit."""
+        """Return the bit mask of the rules that match both the sender and the recipient."""
         sends = self._senders.bits(client_id)
         if sender != client_id:
             sends |= self._senders.bits(sender)
@@ -217,7 +220,7 @@ class Sharing:
 
 
 class _Side:
-    """Which rules a party fits on one side, as bits; bit n is that of `parties[n]`."""
+    """Finds the rules whose `from` (or `to`) matches a party. Bit n stands for `parties[n]`."""
 
     __slots__ = ("_deepest", "_everybody", "_exact", "_known", "_prefixes")
 
@@ -245,8 +248,9 @@ class _Side:
                 self._known[client.id] |= groups.get(group, 0)
 
     def bits(self, party: str) -> int:
-        """Return the mask of the rules that match a party. One that is not in the directory is
-        matched by its prefixes.
+        """Return the bit mask of the rules that match a party.
+
+        A party that is not in the directory is matched only by its id and its id's prefixes.
         """
         known = self._known.get(party)
         if known is not None:
@@ -254,25 +258,27 @@ class _Side:
         return self._by_name(party) | self._by_prefixes(party)
 
     def _of_client(self, client: Client) -> int:
-        """Match a client by its force too. One of another force is not among `fr.health.*`,
-        whatever its id."""
+        """Return the bit mask of the rules that match a client's id, id prefixes or force.
+
+        A client of another force does not match `fr.health.*`, even if its id begins that way.
+        """
         has_health_id_only = client.id.startswith(HEALTH_PREFIX) and not client.is_health
-        found = self._by_name(client.id) | self._by_prefixes(f"{client.force}.")
-        return found if has_health_id_only else found | self._by_prefixes(client.id)
+        mask = self._by_name(client.id) | self._by_prefixes(f"{client.force}.")
+        return mask if has_health_id_only else mask | self._by_prefixes(client.id)
 
     def _by_name(self, party: str) -> int:
         """Return the rules that name a party, or that hold for everybody."""
         return self._everybody | self._exact.get(party, 0)
 
     def _by_prefixes(self, party: str) -> int:
-        found = 0
+        mask = 0
         at = -1
         for _ in range(self._deepest):
             at = party.find(".", at + 1)
             if at < 0:
                 break
-            found |= self._prefixes.get(party[:at], 0)
-        return found
+            mask |= self._prefixes.get(party[:at], 0)
+        return mask
 
 
 def _bits(flags: Iterable[bool]) -> int:
@@ -280,4 +286,4 @@ def _bits(flags: Iterable[bool]) -> int:
 
 
 OPEN: Final = Sharing(Policy(), ())
-"""No policy: the protocol's rule alone."""
+"""The empty policy, which forbids nothing beyond the protocol's own rule."""

@@ -1,7 +1,7 @@
-"""One version of the hub's directory: its vhosts, links, clients and sharing policy. Pure.
+"""One version of the hub's directory: its vhosts, links, clients and sharing policy.
 
-The stream `hub.directory` in the hub's own vhost holds the versions. The last one is in force: for
-every router, and as the base of the next one (docs/delivery.md#the-directory).
+The stream `hub.directory` in the hub's own vhost holds the versions. Every router applies the
+latest version, and the next version is built from it (docs/delivery.md#the-directory).
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -23,8 +23,9 @@ from router.core.protocol.overdue import Deadline
 
 SHARING: Final = "the sharing policy"
 FORMER_SECONDS: Final = 24 * 3600
-"""How long a former client is remembered: as long as any message lives. A client whose naming
-changed has this long to switch over.
+"""How long a former client is remembered, which is the longest lifetime of a message.
+
+A client whose naming scheme has changed has this long to switch over.
 """
 REMOVALS_KEPT: Final = 1000
 
@@ -32,8 +33,10 @@ Entry = Client | Vhost | Perimeter | PartnerLink | Deadline | Listing | Policy
 
 
 def name_of(entry: Entry) -> str:
-    """Return the name under which changes of an entry are recorded: a client's id, else words with
-    a blank."""
+    """Return the name under which an entry's changes are tracked.
+
+    For a client this is its id. All other names contain a space, so they cannot clash with an id.
+    """
     match entry:
         case Client():
             return entry.id
@@ -51,7 +54,7 @@ def name_of(entry: Entry) -> str:
 
 
 class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """What operators decide on. The encoded names are the tables and keys of the file."""
+    """The part of the directory that operators write. The encoded names are those of the file."""
 
     clients: tuple[Client, ...] = field(default=(), name="client")
     sharing: Policy = Policy()
@@ -60,12 +63,12 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
     """The site's own perimeters, in addition to the shipped ones."""
     links: tuple[PartnerLink, ...] = field(default=(), name="link")
     deadlines: tuple[Deadline, ...] = field(default=(), name="deadline")
-    """Beside the default ones."""
+    """The site's own acknowledgement deadlines, in addition to the default ones."""
     listings: tuple[Listing, ...] = field(default=(), name="listing")
 
     @classmethod
     def of(cls, entries: Iterable[Entry]) -> "Content":
-        """Make the content that has these entries. They include one policy."""
+        """Build a `Content` from its entries, which must include exactly one policy."""
         kinds = (Client, Vhost, Perimeter, PartnerLink, Deadline, Listing, Policy)
         found: dict[type, list[Any]] = {kind: [] for kind in kinds}
         for entry in entries:
@@ -97,7 +100,7 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
 
 
 class ChangeKind(StrEnum):
-    """What became of an entry."""
+    """How an entry differs from the previous version of the directory."""
 
     ADDED = "added"
     CHANGED = "changed"
@@ -118,9 +121,11 @@ class Change(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Former(Struct, frozen=True, forbid_unknown_fields=True):
-    """A client as it was until `until`, when it was removed, taken off a vhost, or given another
-    naming or key. What it had sent is still delivered and reported; its queues stay until they are
-    empty and nothing can come any more.
+    """A client's former entry, kept while the client may still have queues or messages.
+
+    At `until`, the client was removed, taken off a vhost, or given another naming scheme or key.
+    Messages that it sent before are still delivered and reported. Its old queues stay until they
+    are empty and no more messages can arrive.
     """
 
     client: Client
@@ -128,12 +133,13 @@ class Former(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A version of the directory. `by` and `at` are its author and time (UTC); `changes` has each
-    entry's last change. For an entry that was removed and added again, it also has the last
-    removal.
+    """A numbered version of the directory, as it is stored on the broker.
 
-    A field that a newer release adds makes it unreadable: a command of this release would drop that
-    field.
+    `by` and `at` are its author and time (UTC). `changes` has each entry's last change and, for an
+    entry that was removed and added again, also its last removal.
+
+    A version with a field from a newer release is rejected on purpose: otherwise a command of this
+    release would write the next version without that field.
     """
 
     number: int
@@ -141,22 +147,28 @@ class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     at: datetime
     content: Content
     first_number: int = 0
-    """The number of the first version; 0 if release 2.0 wrote that. It changes only when the
-    directory was lost."""
+    """The number of the directory's first version, or 0 if release 2.0 wrote that version.
+
+    It changes only if the directory was lost and created again.
+    """
     pack_digests: Mapping[str, str] = field(default_factory=dict)
-    """The SHA-256 of each model pack, as it was where the directory was applied."""
+    """The SHA-256 of each model pack on the machine from which the directory was applied."""
     former: tuple[Former, ...] = ()
     changes: tuple[Change, ...] = ()
     has_client_queues: bool = True
     """False in a version that release 2.0 wrote: its clients still publish to `shared_queues`."""
     shared_queues: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """By vhost, the dispatch queues of release 2.0 that may still hold messages
-    (docs/delivery.md#upgrade-from-20)."""
+    """The dispatch queues of release 2.0 that may still hold messages, by vhost.
+
+    See docs/delivery.md#upgrade-from-20.
+    """
 
     @property
     def removed_at(self) -> dict[str, float]:
-        """When each entry was last removed, in epoch seconds. A client's id may have had another
-        holder until then."""
+        """When each entry was last removed, in epoch seconds, by the entry's name.
+
+        Before that time, a client's id may have belonged to somebody else.
+        """
         return {
             change.name: change.at.timestamp()
             for change in self.changes
@@ -184,7 +196,7 @@ class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
 
 
 class NotPossible(Exception):
-    """The directory does not allow what a command asks for; one line."""
+    """A command asks for a change that the directory does not allow. The text is one line."""
 
 
 def content_of(version: Version | None) -> Content:
@@ -202,21 +214,18 @@ def completed(wanted: Content, before: Version | None) -> Content:
 
 
 def changes(before: Content, after: Content) -> tuple[str, ...]:
-    """List what differs: `+`, `-`, or `~` with the keys that changed."""
+    """Return one line for each difference: `+` added, `-` removed, or `~` with the changed keys."""
     old = before.sharing
     new = after.sharing
-    found = list(_changed(_tables(before), _tables(after)))
+    lines = list(_changed(_tables(before), _tables(after)))
     kept = {rule.name for rule in old.rule} & {rule.name for rule in new.rule}
-    if (
-        len(
-            {tuple(rule.name for rule in policy.rule if rule.name in kept) for policy in (old, new)}
-        )
-        > 1
-    ):
-        found.append("~ order of the rules")
+    old_order = [rule.name for rule in old.rule if rule.name in kept]
+    new_order = [rule.name for rule in new.rule if rule.name in kept]
+    if old_order != new_order:
+        lines.append("~ order of the rules")
     if old.exercise != new.exercise:
-        found.append("~ sharing.exercise")
-    return tuple(found)
+        lines.append("~ sharing.exercise")
+    return tuple(lines)
 
 
 def _tables(content: Content) -> dict[str, Struct]:
@@ -239,8 +248,10 @@ def _changed(before: Mapping[str, Struct], after: Mapping[str, Struct]) -> Itera
 
 
 def with_blocked(clients: Sequence[Client], client_id: str, blocked: bool) -> tuple[Client, ...]:
-    """Return the clients with this one blocked, or let in again. Raises NotPossible when it is not
-    there."""
+    """Return the clients with one client blocked or unblocked.
+
+    Raises NotPossible if that client is not in the list.
+    """
     if client_id not in {client.id for client in clients}:
         raise NotPossible(f"client {client_id} is not in the directory")
     return tuple(
@@ -257,20 +268,23 @@ def next_version(
     gone: Collection[Former] = (),
     first_number: int = 1,
 ) -> Version:
-    """Return the version that follows with this content. `gone` are former clients that have
-    nothing left."""
+    """Return the version that follows `before` and has the content `wanted`.
+
+    `gone` lists the former clients that can be forgotten, because their queues have been deleted.
+    """
     number = before.number + 1 if before else first_number
-    now = content_of(before).entries()
-    then = wanted.entries()
-    fresh = {
+    old_entries = content_of(before).entries()
+    new_entries = wanted.entries()
+    new_changes = {
         name: Change(name, did, number, by, at)
-        for name in now | then
-        if (did := _did(now.get(name), then.get(name))) is not None
+        for name in old_entries | new_entries
+        if (did := _change_kind(old_entries.get(name), new_entries.get(name))) is not None
     }
     older = [
         change
         for change in (before.changes if before else ())
-        if change.name not in fresh or (change.did is ChangeKind.REMOVED and change.name in then)
+        if change.name not in new_changes
+        or (change.did is ChangeKind.REMOVED and change.name in new_entries)
     ]
     removals = [change for change in older if change.did is ChangeKind.REMOVED]
     forgotten = set(removals[:-REMOVALS_KEPT])
@@ -278,41 +292,40 @@ def next_version(
     former += [
         Former(each, at)
         for each in content_of(before).clients
-        if _leaves_queues(each, then.get(each.id))
+        if _leaves_queues(each, new_entries.get(each.id))
     ]
     return Version(
         number=number,
         by=by,
         at=at,
-        # An entry keeps its place: a file in another order is no other directory.
-        content=Content.of(then[name] for name in now | then if name in then),
+        # Entries keep their previous order, so reordering the file does not count as a change.
+        content=Content.of(
+            new_entries[name] for name in old_entries | new_entries if name in new_entries
+        ),
         first_number=before.first_number if before else number,
         pack_digests=before.pack_digests if before else {},
         former=tuple(former),
-        changes=(*(change for change in older if change not in forgotten), *fresh.values()),
+        changes=(*(change for change in older if change not in forgotten), *new_changes.values()),
     )
 
 
 def is_due(former: Former, now: datetime) -> bool:
-    """Return whether nothing can come to its queues any more, and nothing that it sent is on its
-    way."""
+    """Return whether a former client is old enough that no message to or from it is still alive."""
     return (now - former.until).total_seconds() >= FORMER_SECONDS
 
 
-def _did(before: Entry | None, after: Entry | None) -> ChangeKind | None:
+def _change_kind(before: Entry | None, after: Entry | None) -> ChangeKind | None:
     if before == after:
         return None
-    return (
-        ChangeKind.ADDED
-        if before is None
-        else ChangeKind.REMOVED
-        if after is None
-        else ChangeKind.CHANGED
-    )
+    if before is None:
+        return ChangeKind.ADDED
+    if after is None:
+        return ChangeKind.REMOVED
+    return ChangeKind.CHANGED
 
 
 def _leaves_queues(before: Client, after: Entry | None) -> bool:
-    """Return whether the broker has queues or keys of the client that it will not have any more."""
+    """Return whether a change to a client makes some of its queues or routing keys obsolete."""
     if not isinstance(after, Client):
         return True
     return after.publish_keys != before.publish_keys or bool({*before.vhosts} - {*after.vhosts})

@@ -1,5 +1,4 @@
-"""The directory as one vhost sees it: who publishes there, and where their messages and reports
-go."""
+"""The directory as one vhost sees it: who publishes there, and where messages and reports go."""
 
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache
@@ -18,11 +17,11 @@ from router.core.directory.vhosts import SHIPPED_PERIMETERS, Perimeter, Vhost
 
 
 class Directory:
-    """The clients and routes of one vhost, immutable. Raises DirectoryError if two clients share a
-    name.
+    """The clients and routes of one vhost. The object is immutable.
 
-    `clients` are all clients of the hub. `former` are clients as they were until lately: what they
-    sent is still delivered and reported. Without `routes` the hub has this one vhost.
+    `clients` are all clients of the hub. `former` are the earlier entries of clients that were
+    recently removed or changed: their messages are still delivered and reported. Without `routes`,
+    the hub is taken to have only this vhost. Raises DirectoryError if two clients share a name.
     """
 
     __slots__ = (
@@ -61,13 +60,13 @@ class Directory:
         self.pack = pack
         """The name of the vhost's model pack."""
         self.force = force_of(hub_id)
-        """How the ids of the hub's own force begin."""
+        """The id prefix of the hub's own force, such as `fr.health.`."""
         self.routes = routes or Routes(everybody, [Vhost(vhost, pack, perimeter.name)], self.force)
         self.clients = tuple(client for client in everybody if client.is_on(vhost))
         if faults := tuple(collisions(self.clients)):
             raise DirectoryError(faults)
         self.by_id: Mapping[str, Client] = {client.id: client for client in self.clients}
-        # A client that has only left this vhost is judged as it is now, not as it was.
+        # A client that has only left this vhost is checked with its current entry, not its old one.
         now = self.routes.clients
         left = {
             each.id: now.get(each.id, each)
@@ -88,8 +87,10 @@ class Directory:
             for name, client in named.items()
             for key, owner in self._owned_keys(name, client)
         }
-        """By routing key: the client that publishes with it here, or did so lately. The keys of its
-        id are among them, because the hub's own copies of a message name their publisher by its id.
+        """The client that owns each routing key in this vhost, including recently retired keys.
+
+        Keys made from a client's id are always included, because the hub's own copies of a message
+        name their publisher by its id.
         """
         self.strict_ids = frozenset(
             name for name, client in named.items() if client.ordering is Ordering.STRICT
@@ -103,14 +104,14 @@ class Directory:
         return client_id in self.by_id
 
     def route(self, party: str) -> Route | None:
-        """Return the route of what is sent to a party in this vhost; None if it has none."""
+        """Return the route for a message sent to a party in this vhost, or None if none exists."""
         return self.routes.find(self.vhost, party)
 
     def report_route(self, client: Client) -> Route:
-        """Return the route of a report about a message that a client published in this vhost.
+        """Return the route of an error report to a client that published in this vhost.
 
-        A client that has left the perimeter gets it where it still receives. A removed one gets it
-        here, in case it comes back.
+        If the client has left the perimeter, the report goes to a vhost where it still receives. If
+        the client was removed, the report goes to this vhost, in case the client is added again.
         """
         now = self.routes.clients.get(client.id)
         if now is None:
@@ -118,8 +119,10 @@ class Directory:
         return self.route(client.id) or Route.to(now, (now.receives or now.vhosts)[0])
 
     def _owned_keys(self, name: str, client: Client) -> Iterable[tuple[str, KeyOwner]]:
-        """Yield the keys of both namings: a message may have been published before its client's
-        naming changed."""
+        """Yield a client's routing keys in both naming schemes, each with its owner.
+
+        A queued message may have been published before the client's naming scheme changed.
+        """
         is_own = client.is_of(self.force)
         yield name, KeyOwner(client, "", is_own)
         for kind in names.KINDS:

@@ -1,5 +1,4 @@
-"""The hub's vhosts, the perimeter of each, and their links to partner hubs
-(docs/protocol.md#perimeters)."""
+"""The hub's vhosts, their perimeters (docs/protocol.md#perimeters), and links to partner hubs."""
 
 from collections.abc import Iterable, Mapping
 from fnmatch import fnmatchcase
@@ -11,18 +10,21 @@ PACK_NAME: Final = r"^[a-z0-9][a-z0-9._-]*$"
 HEALTH: Final = "15-15"
 FIRE: Final = "15-18"
 CROSSINGS: Final[Mapping[str, str]] = {HEALTH: FIRE, FIRE: HEALTH}
-"""A message changes its perimeter only in these directions."""
+"""The only pairs of perimeters between which messages are routed: health to fire, and back."""
 IN_ALL_PERIMETERS: Final = ("RC-REF", "RS-ERROR")
 
 
 class Perimeter(Struct, frozen=True, forbid_unknown_fields=True):
-    """A kind of exchange, and the use cases that it carries. `*` in a use case stands for any
-    text."""
+    """A kind of exchange, such as health with fire, and the use cases that it allows.
+
+    `*` in a use case matches any text.
+    """
 
     name: Annotated[str, Meta(pattern=r"^[A-Za-z0-9-]{1,64}$")]
     use_cases: tuple[str, ...]
 
     def carries(self, use_case: str) -> bool:
+        """Return whether a use case may be sent in this perimeter."""
         return use_case in IN_ALL_PERIMETERS or any(
             fnmatchcase(use_case, each) for each in self.use_cases
         )
@@ -42,23 +44,25 @@ SHIPPED_PERIMETERS: Final = (
 
 
 def perimeters_by_name(own: Iterable[Perimeter]) -> dict[str, Perimeter]:
-    """Return the shipped perimeters and a site's own. One of its own replaces a shipped one of the
-    same name."""
+    """Return the built-in perimeters and the site's `own`, which override them by name."""
     return {perimeter.name: perimeter for perimeter in (*SHIPPED_PERIMETERS, *own)}
 
 
 class Vhost(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """One perimeter in one version of the models. A directory without `perimeter` is refused, with
-    its other faults."""
+    """A vhost of the hub, which serves one perimeter with one version of the models (`pack`).
+
+    `perimeter` is required. It has a default only so that its absence is reported together with the
+    directory's other errors.
+    """
 
     name: Annotated[str, Meta(min_length=1, max_length=255)]
     pack: Annotated[str, Meta(pattern=PACK_NAME)]
     perimeter: str = ""
     use_cases: tuple[str, ...] = ()
-    """What it carries in place of its perimeter's use cases. Empty: those."""
+    """If not empty, the use cases that this vhost allows instead of those of its perimeter."""
 
     def carrying(self, perimeters: Mapping[str, Perimeter]) -> Perimeter:
-        """Return its perimeter, with the use cases that this vhost carries."""
+        """Return the vhost's perimeter, with the vhost's own `use_cases` if it has any."""
         return (
             Perimeter(self.perimeter, self.use_cases)
             if self.use_cases
@@ -67,9 +71,10 @@ class Vhost(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True)
 
 
 class PartnerLink(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """This hub connects to the broker of the partner hub `client` (docs/how-to/link-hubs.md).
+    """A link by which this hub connects to a partner hub's broker (docs/how-to/link-hubs.md).
 
-    The broker's nodes connect, so the files are theirs.
+    `client` is the partner hub's client id. The connections are made by shovels on this hub's
+    broker, so the file paths refer to the broker's nodes.
     """
 
     client: Annotated[str, Meta(min_length=1)]
@@ -78,18 +83,21 @@ class PartnerLink(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults
     ca_file: Annotated[str, Meta(pattern="^/")]
     certificate_file: Annotated[str, Meta(pattern="^/")]
     tls_name: str = ""
-    """The name in the partner's certificate, if that is not `host`. The broker's TLS client matches
-    no wildcard."""
+    """The name in the partner's certificate, if that is not `host`.
+
+    The broker's TLS client does not match wildcard names.
+    """
     port: Annotated[int, Meta(ge=1, le=65_535)] = 5671
     key_file: Annotated[str, Meta(pattern="^(/.*)?$")] = ""
     way: Literal["both", "fetch", "send"] = "both"
-    """What this hub does. The partner's own software does the other half."""
+    """The directions in which this hub moves messages. The partner must handle any other direction.
+    """
     far_vhost: Annotated[str, Meta(max_length=255)] = ""
     """The name of the partner's vhost, if that is not `vhost`."""
     far_queues: tuple[Annotated[str, Meta(min_length=1, max_length=255)], ...] = ()
     """The partner's queues to fetch from, if these are not this hub's three inboxes there."""
     far_key: Annotated[str, Meta(max_length=255)] = ""
-    """The one routing key to publish with there, if not this hub's three keys."""
+    """A single routing key to publish with at the partner, in place of this hub's three keys."""
 
     @property
     def name(self) -> str:

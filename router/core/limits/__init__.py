@@ -1,1 +1,5 @@
-"""The limits that keep one sender from harming others: quotas and backpressure. Pure."""
+"""The limits that keep one sender from harming others. No I/O.
+
+- `quota` bounds what one sender has waiting in an inbox, a retry queue or the parking queue.
+- `backpressure` pauses the dispatch queue of a sender that is faster than its recipient.
+"""

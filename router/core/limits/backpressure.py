@@ -1,11 +1,11 @@
-"""Slows a flood to the pace of those who take its messages (docs/delivery.md#backpressure).
+"""Slows a flooding sender down to its recipient's pace (docs/delivery.md#backpressure).
 
 The hub can forward faster than a recipient reads. A flood would then pile up in the recipient's
 inbox, in front of other senders' cases. So the worker pauses the flooder's dispatch queue between
 two batches, and the flood waits there.
 
 Invariant: nothing is refused here, and no sender is slowed below `FLOOR_MESSAGES` or `FLOOR_BYTES`
-a second for one inbox. A recipient that reads more slowly than that does not hold its senders back.
+a second for one inbox. A recipient that reads more slowly than that does not slow its senders.
 Times are monotonic seconds.
 """
 
@@ -16,16 +16,22 @@ from router.core.limits.quota import InboxAccount
 
 FLOOR_MESSAGES: Final = 125
 FLOOR_BYTES: Final = 4 * 1024 * 1024
-"""The rates a second up to which a sender is never paused. A large SAMU sends 20 small messages a
-second."""
+"""A sender that stays below both of these rates per second is never paused.
+
+For comparison, a large SAMU (an ambulance call centre) sends 20 small messages a second.
+"""
 AHEAD_MESSAGES: Final = 200
 AHEAD_BYTES: Final = 8 * 1024 * 1024
-"""A fast sender may have this much unread in an inbox. The same limits hold for what comes back
-from there."""
+"""A fast sender is paused once it has this many unread messages or bytes in an inbox.
+
+The same limits apply to the backlog of dead letters and answers that come back from that inbox.
+"""
 SLOW_PAUSES: Final = 2
 SLOW_SECONDS: Final = 10.0
-"""After `SLOW_PAUSES` pauses in a row in which the recipient read less than a batch, it causes none
-for so long."""
+"""How long a very slow recipient is ignored, so that it causes no pauses.
+
+A recipient is very slow if it read less than one batch in each of `SLOW_PAUSES` consecutive pauses.
+"""
 
 
 class Backpressure:
@@ -38,8 +44,7 @@ class Backpressure:
         self._ignored_until: dict[InboxAccount, float] = {}
 
     def begin(self, account: InboxAccount, now: float) -> bool:
-        """Note that a batch has ended. Return whether it came fast enough to be followed by a
-        pause."""
+        """Note that a batch has ended. Return whether it was sent fast enough to need a pause."""
         seconds_at_floor = max(
             account.batch_messages / FLOOR_MESSAGES, account.batch_bytes / FLOOR_BYTES
         )
@@ -48,10 +53,10 @@ class Backpressure:
         return now < self._ends_at
 
     def must_wait(self, account: InboxAccount, returned_messages: int, now: float) -> bool:
-        """Return whether the pause goes on, after a new measurement of the inbox.
+        """Return whether the pause must continue, given a new measurement of the inbox.
 
-        `returned_messages` is the backlog of what comes back from there: dead letters, or the
-        recipient's answers.
+        `returned_messages` is the backlog of messages that come back from the inbox: its dead
+        letters, or the recipient's answers.
         """
         read_messages = account.read_messages - self._read_before
         is_ahead = (

@@ -1,12 +1,11 @@
-"""The quotas that bound what one sender has waiting in queues that it shares with others
-(docs/delivery.md#quota).
+"""Quotas on what one sender has waiting in queues shared with others (docs/delivery.md#quota).
 
 Invariant: only unread messages count, and each pair of sender and recipient is counted separately.
 Nothing is refused for an inbox that is being read.
 
 One worker publishes all messages of a client in a vhost, so it knows their sizes and their order.
-The broker tells only how many messages a queue holds in all. Queues are first in, first out, so at
-most the sender's newest so many are still there. All times are monotonic seconds.
+The broker reports only the total depth of a queue. Queues are first in, first out, so if the depth
+is N, at most the sender's newest N messages are still unread. All times are monotonic seconds.
 """
 
 from collections import Counter, deque
@@ -23,8 +22,7 @@ _MIB: Final = 1024 * 1024
 
 
 class Traffic(IntEnum):
-    """The kinds of traffic that have separate quotas, so that the frequent kinds never take the
-    room of cases."""
+    """The kinds of traffic. Each has its own quota, so frequent updates never crowd out cases."""
 
     CASE = 0
     """Cases, requests, acknowledgements, and everything else that is not listed below."""
@@ -53,73 +51,79 @@ class _Shares(NamedTuple):
     """The quotas of one kind of traffic, as shares of a queue's byte limit."""
 
     unread: float
-    """Of an inbox that nobody reads."""
+    """The quota in an inbox that nobody reads."""
     unread_if_crowded: float
-    """Of such an inbox once all senders together have filled `CROWDED_SHARE` of it."""
-    of_free_room: float
-    """If it is more than `unread_if_crowded`, this share of the room that is still free is the
-    quota then."""
+    """The quota in an unread inbox that is crowded: all senders have filled `CROWDED_SHARE` of it.
+    """
+    of_free_space: float
+    """The share of a crowded inbox's free space that is the quota, if above `unread_if_crowded`."""
     full_at: float
-    """From this total on, an inbox that is being read counts as full for a sender that is beyond
-    its quota."""
+    """The fill level from which an inbox that is being read counts as full for a heavy sender.
+
+    A sender is heavy if it has `unread_if_crowded` or more in the inbox.
+    """
     shared: float
-    """Of a retry queue, or of the parking queue."""
+    """The quota in a retry queue, or in the parking queue."""
 
 
 _SHARES: Final = {
     Traffic.CASE: _Shares(
-        unread=1 / 8, unread_if_crowded=1 / 128, of_free_room=1 / 2, full_at=3 / 4, shared=1 / 8
+        unread=1 / 8, unread_if_crowded=1 / 128, of_free_space=1 / 2, full_at=3 / 4, shared=1 / 8
     ),
     Traffic.STATUS: _Shares(
-        unread=1 / 8, unread_if_crowded=1 / 512, of_free_room=0, full_at=1 / 2, shared=1 / 64
+        unread=1 / 8, unread_if_crowded=1 / 512, of_free_space=0, full_at=1 / 2, shared=1 / 64
     ),
     Traffic.POSITION: _Shares(
-        unread=1 / 8, unread_if_crowded=1 / 1024, of_free_room=0, full_at=1 / 2, shared=1 / 64
+        unread=1 / 8, unread_if_crowded=1 / 1024, of_free_space=0, full_at=1 / 2, shared=1 / 64
     ),
 }
 CASE_QUOTA_SHARE: Final = _SHARES[Traffic.CASE].unread
-"""The share of an inbox that the unread cases of one sender may take, unless the inbox is
-crowded."""
+"""The share of an inbox that one sender's unread cases may use, unless the inbox is crowded."""
 CROWDED_SHARE: Final = 1 / 2
 ALL_INBOXES_SHARE: Final = 2
-"""The limit on what one sender has in all inboxes that nobody reads, as a multiple of one inbox's
-limit. Beyond it, the sender's quota in each of them is `unread_if_crowded`.
+"""The limit on one sender's total in all unread inboxes, as a multiple of one inbox's limit.
 
-Without this limit, a flood to all absent recipients would fill the broker's disk, and stop every
-client.
+Beyond this limit, the sender's quota in each of those inboxes drops to `unread_if_crowded`.
+Otherwise a flood to all absent recipients would fill the broker's disk, and stop every client.
 """
 ALL_UPDATES_SHARE: Final = 1 / 16
-"""The share of a retry queue, or of the parking queue, for all statuses and positions that one
-worker publishes."""
+"""The share of a retry or parking queue that all statuses and positions of one worker may use."""
 WARNING_RATIO: Final = 0.5
 """The operator is warned when a sender has used this much of a quota."""
 SHOWN_RATIO: Final = 0.01
-"""Below this use of a quota, the gauge has no series and the queue is not measured periodically."""
+"""Below this fraction of a quota, no gauge is exported and the queue is not measured regularly."""
 
 BATCH_MESSAGES: Final = 250
 BATCH_MAX_BYTES: Final = 8 * _MIB
 BATCH_SHARE: Final = 1 / 128
-"""An inbox is measured each time that a sender has added so many messages, so many bytes, or this
-share of it."""
+"""The three limits of a batch: in messages, in bytes, and as a share of the inbox's size.
+
+An inbox is measured each time that a sender's batch reaches one of them.
+"""
 FRESH_SECONDS: Final = 0.25
-"""No message is turned away because of a measurement that is older than this."""
+"""A measurement older than this is repeated before it may block or refuse a message."""
 READING_SECONDS: Final = 15.0
-"""An inbox counts as being read for so long after messages have left it."""
+"""An inbox counts as being read for this long after messages have left it."""
 BENEFIT_SECONDS: Final = 1.0
-"""If they left at some time in a longer interval between two measurements, it counts as being read
-for this long."""
+"""The least time for which an inbox counts as being read, once a measurement shows reading.
+
+This matters if the previous measurement is older than `READING_SECONDS`, so that the time of the
+reading is unknown.
+"""
 DOUBT_SECONDS: Final = 5.0
-"""A queue that answers too late reports no messages and no consumers. Such answers must last this
-long before the worker forgets what a sender had waiting.
+"""How long a queue must report no messages and no consumers before the worker trusts that.
+
+A queue that times out reports the same. Until then, the worker remembers what a sender had waiting.
 """
 SHARED_MIN_BYTES: Final = 1024
-"""A retried or parked message counts as at least this size, which bounds the memory for remembering
-them."""
+"""A retried or parked message counts as at least this size, to bound the tracking memory."""
 
 
 class QueueMeasurement(Struct, frozen=True):
-    """A measurement of a queue: its ready messages and its consumers. `size_bytes` is 0 if it was
-    not measured."""
+    """The broker's count of a queue's ready messages and of its consumers.
+
+    `size_bytes` is 0 if the size was not measured.
+    """
 
     messages: int
     consumers: int
@@ -127,33 +131,35 @@ class QueueMeasurement(Struct, frozen=True):
 
 
 class Admission(Enum):
-    """What happens to a valid message before it is published to an inbox."""
+    """The result of the quota check for a valid message that is about to go to an inbox."""
 
     PASS = auto()
     MEASURE = auto()
     """Measure the inbox first, then ask again."""
     FULL = auto()
-    """The inbox is being read, but the rest of its room is kept for other senders. Retry, as for a
-    full inbox."""
+    """The inbox is being read, but its free space is kept for other senders. Retry later."""
     REFUSE = auto()
     """Nobody reads the inbox, and the sender has used its quota there."""
 
 
-_PASS: Final = Admission.PASS  # looked up once, as in `delivery`
+_PASS: Final = Admission.PASS  # a global is faster to read than an Enum member
 
 
 class Totals(NamedTuple):
-    """What an inbox had confirmed of one sender by some moment: the messages, and their bytes by
-    `Traffic`."""
+    """The running totals of one sender's messages that an inbox has confirmed.
+
+    `sizes_bytes` is indexed by `Traffic`.
+    """
 
     messages: int
     sizes_bytes: tuple[int, ...]
 
 
 class InboxAccount:
-    """What one sender has unread in one inbox.
+    """Estimates how much one sender has unread in one inbox, and applies the quota.
 
-    To measure, call `snapshot`, then ask the broker, then pass both results to `measured`.
+    To measure the inbox, call `snapshot`, then ask the broker for the queue's depth, then pass both
+    results to `measured`.
     """
 
     def __init__(
@@ -165,11 +171,13 @@ class InboxAccount:
         now: float,
         unread_by_sender: Counter[str] | None = None,
     ) -> None:
-        """All accounts share `unread_by_sender`: the bytes that each sender has in inboxes that
-        nobody reads."""
+        """Open an empty account.
+
+        All accounts share `unread_by_sender`: the bytes that each sender has in unread inboxes.
+        """
         self._unread_by_sender = Counter() if unread_by_sender is None else unread_by_sender
         self._counted_bytes = 0
-        """This account's part of its sender's total."""
+        """The bytes that this account contributes to `_unread_by_sender`."""
         self.sender = sender
         self.vhost = vhost
         self.inbox = inbox
@@ -180,19 +188,25 @@ class InboxAccount:
         self.batch_messages = 0
         self.batch_bytes = 0
         self.batch_began_at = now
-        """The batch is what was admitted since the last call of `begin_batch`."""
+        """A batch consists of the messages admitted since the last call of `begin_batch`."""
 
         self._messages = 0
         self._sizes_bytes = [0] * len(Traffic)
         self._snapshots = deque([self.snapshot()])
-        """The totals at earlier measurements, oldest first. All messages up to the first one have
-        been read."""
+        """The totals at earlier measurements, oldest first.
+
+        All messages that the first snapshot counts have been read.
+        """
         self._others_depth = 0
-        """The inbox's last known depth, less the count of all messages that it had confirmed of
-        this sender then."""
+        """The inbox's last measured depth, minus this sender's total of confirmed messages then.
+
+        The value falls when messages are read, and rises when other senders add messages.
+        """
         self._others_most_depth = inf
-        """The same, if the messages that were confirmed during that measurement were not counted in
-        it."""
+        """The upper bound of `_others_depth`.
+
+        It assumes that the measured depth missed the messages confirmed during the measurement.
+        """
         self._measured_at = now
         self._read_at = -inf
         self._doubted_since: float | None = None
@@ -200,11 +214,12 @@ class InboxAccount:
         self.unread_messages = 0
         self.unread_bytes = 0
         self.read_messages = 0
-        """How many messages of any sender have left the inbox, at least, since this account was
-        opened."""
+        """How many messages of any sender are known to have left the inbox so far."""
         self.used_ratio = 0.0
-        """The use of the fullest quota. Refusals begin at 1. It is 0 while the inbox is being
-        read."""
+        """The used fraction of the fullest quota. Refusals begin at 1.
+
+        It is 0 while the inbox is being read.
+        """
         self._admissions = [_PASS] * len(Traffic)
 
     def admit(self, traffic: Traffic, size_bytes: int, now: float, was_measured: bool) -> Admission:
@@ -234,14 +249,14 @@ class InboxAccount:
         self._sizes_bytes[traffic] += size_bytes
 
     def begin_batch(self, now: float) -> None:
-        """Start to count towards the next measurement."""
+        """Start a new batch. The inbox is measured again when the batch is complete."""
         self.batch_messages = 0
         self.batch_bytes = 0
         self.batch_began_at = now
 
     @property
     def holds_answers(self) -> bool:
-        """Whether the inbox is one for acknowledgements or for error reports."""
+        """Whether the inbox is an `ack` or an `info` inbox."""
         return not self.inbox.endswith(names.MESSAGE)
 
     @property
@@ -251,22 +266,22 @@ class InboxAccount:
 
     @property
     def is_in_doubt(self) -> bool:
-        """Whether the inbox seemed empty at the last measurement, but the account still remembers
-        messages."""
+        """Whether the inbox last measured as empty, but the account does not trust that yet."""
         return self._doubted_since is not None and len(self._snapshots) > 1
 
     def is_being_read(self, now: float) -> bool:
-        """Return whether messages have lately left the inbox."""
+        """Return whether messages have left the inbox within the last `READING_SECONDS`."""
         return now - self._read_at < READING_SECONDS
 
     def snapshot(self) -> Totals:
-        """Return the totals of this moment."""
+        """Return the current totals of the sender's confirmed messages."""
         return Totals(self._messages, tuple(self._sizes_bytes))
 
     def measured(self, asked: Totals, depth: QueueMeasurement | None, now: float) -> None:
-        """Update the account from a measurement that was requested when the totals were `asked`.
+        """Update the account from a measurement of the inbox.
 
-        `depth` is None if the broker did not answer. Without evidence, nothing is refused.
+        `asked` is the `snapshot` taken when the measurement was requested. `depth` is None if the
+        broker did not answer; without a measurement, nothing is refused.
         """
         measured_before = self._measured_at
         self._measured_at = now
@@ -301,8 +316,10 @@ class InboxAccount:
         return now - self._doubted_since >= DOUBT_SECONDS
 
     def _note_reading(self, asked: Totals, depth: QueueMeasurement, since: float) -> None:
-        """Note whether the inbox may have been read `since`, by comparing its depth with the last
-        one."""
+        """Detect from the change in depth whether the inbox may have been read.
+
+        If so, `since` becomes the time of the last reading.
+        """
         left_messages = self._others_depth + asked.messages - depth.messages
         self.read_messages += max(0, left_messages)
         # If other senders have added messages, they may hide those that a consumer has taken.
@@ -328,7 +345,7 @@ class InboxAccount:
                 is_full = own >= shares.unread_if_crowded and filled >= shares.full_at
                 self._admissions[traffic] = Admission.FULL if is_full else _PASS
                 continue
-            crowded_quota = max(shares.unread_if_crowded, shares.of_free_room * (1 - filled))
+            crowded_quota = max(shares.unread_if_crowded, shares.of_free_space * (1 - filled))
             ratio_if_crowded = min(filled / CROWDED_SHARE, own / crowded_quota)
             ratio_of_total = min(total_ratio, own / shares.unread_if_crowded)
             ratio = max(own / shares.unread, ratio_if_crowded, ratio_of_total)
@@ -337,8 +354,7 @@ class InboxAccount:
 
 
 def _sizes_at(snapshots: Iterable[Totals], messages: int) -> tuple[int, ...]:
-    """Estimate the bytes of a sender's first `messages` messages, by interpolating between two
-    snapshots."""
+    """Estimate the bytes of a sender's first `messages` messages, by interpolating snapshots."""
     remaining = iter(snapshots)
     before = next(remaining)
     for after in remaining:
@@ -357,15 +373,14 @@ class _Stored:
         self.size_bytes = 0
         self.quota_bytes = 1.0
         self._messages: deque[tuple[float, int]] = deque()
-        """When each message leaves at the latest, and its size. The oldest is first."""
+        """The latest time at which each message leaves the queue, and its size; oldest first."""
 
     def add(self, leaves_at: float, size_bytes: int) -> None:
         self._messages.append((leaves_at, size_bytes))
         self.size_bytes += size_bytes
 
     def forget(self, now: float, most_messages: float = inf) -> None:
-        """Forget the messages that have left: those whose time is over, and all but the newest
-        `most_messages`."""
+        """Forget the messages whose time is over, and all but the newest `most_messages`."""
         messages = self._messages
         while messages and (messages[0][0] <= now or len(messages) > most_messages):
             self.size_bytes -= messages.popleft()[1]
@@ -379,13 +394,16 @@ _STAY_SECONDS: Final = {
 
 
 class Quotas:
-    """The accounts of the clients that one worker serves in one vhost. They outlive connections."""
+    """The quota accounts of all clients that one worker serves in one vhost.
+
+    The accounts survive reconnects.
+    """
 
     def __init__(self) -> None:
         self._inboxes: dict[tuple[str, str, str], InboxAccount] = {}
-        """By sender, the inbox's vhost, and inbox. The directory bounds all three."""
+        """The inbox accounts by sender, vhost and inbox. The directory bounds their number."""
         self._stored: dict[tuple[str, str, str, Traffic], _Stored] = {}
-        """By sender, queue, recipient and kind of traffic."""
+        """The retried and parked messages, by sender, queue, recipient and kind of traffic."""
         self._parked_messages = inf
         self._unread_by_sender: Counter[str] = Counter()
 
@@ -411,8 +429,10 @@ class Quotas:
         limits: QueueLimits,
         now: float,
     ) -> bool:
-        """Count a message that goes to a retry queue or to parking. Return False if the quota there
-        is used up."""
+        """Count a message against its quota in a retry queue or in the parking queue.
+
+        Return False, and count nothing, if that quota is used up.
+        """
         queue_bytes = limits.parked_bytes if queue == names.PARKED else limits.retry_bytes
         shares = {(sender, queue, recipient, traffic): _SHARES[traffic].shared}
         if traffic is not Traffic.CASE:
@@ -436,8 +456,7 @@ class Quotas:
         return any(queue == names.PARKED for _, queue, _, _ in self._stored)
 
     def parking_measured(self, depth: QueueMeasurement, now: float) -> None:
-        """Release what has expired in the parking queue, or what an operator has replayed or
-        dropped."""
+        """Free the quota of parked messages that have expired, or were replayed or dropped."""
         # The larger of two measurements counts, because a queue that answers too late reports no
         # messages.
         most_messages = max(depth.messages, self._parked_messages)
@@ -461,8 +480,7 @@ class Quotas:
         }
 
     def accounts_to_measure(self, limits: QueueLimits) -> list[InboxAccount]:
-        """Return the accounts with enough unread bytes to be measured periodically, so that the
-        gauge stays true."""
+        """Return the accounts to measure periodically, so that the quota gauge stays accurate."""
         least_share = SHOWN_RATIO * CASE_QUOTA_SHARE
         return [
             account
@@ -473,8 +491,7 @@ class Quotas:
         ]
 
     def used_ratios(self) -> dict[tuple[str, str], float]:
-        """Return how much of its fullest quota each sender uses in each queue, by sender and
-        queue."""
+        """Return the used fraction of the fullest quota, for each pair of sender and queue."""
         ratios: dict[tuple[str, str], float] = {}
         for sender, queue, ratio in self._all_ratios():
             if ratio >= ratios.get((sender, queue), SHOWN_RATIO):

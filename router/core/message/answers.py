@@ -1,9 +1,11 @@
-"""Acknowledgements and error reports that go against a one-way rule of the sharing policy.
+"""Lets answers pass a one-way rule of the sharing policy, without their free text.
+
+An answer is an acknowledgement or an error report.
 
 Invariant (docs/reference/configuration.md#sharing-policy): a client may answer every message that
-it may receive. If the policy otherwise forbids it to write to the sender, the hub rewrites the
-answer with nothing but ids, times and codes, so that the answer cannot carry free text past the
-rule.
+it may receive. If the policy otherwise forbids that client to write to the sender, the hub rewrites
+the answer as a *bare answer*, with only ids, times and codes. So an answer cannot carry free text
+past the rule.
 """
 
 import re
@@ -24,29 +26,32 @@ WITHHELD_CAUSE: Final = (
     "The sharing policy does not let the cause pass: call the sender of this report."
 )
 FREE_TEXTS: Final = ("content",)
-"""What the header `x-hub-conversion` of a bare answer names as lost."""
+"""The fields that the header `x-hub-conversion` lists as lost in a bare answer."""
 _HEADER_CODES: Final = ("sentAt", "kind", "status")
 """The fields of a header that the models limit to a time or to a list of codes."""
 _IS_LANGUAGE: Final = re.compile("[a-z]{2}(-[A-Z]{2})?").fullmatch
 _UNDETERMINED_LANGUAGE: Final = "und"  # BCP 47
 _ADDRESS_SCHEME: Final = "hubex"
 _ANY_CLIENT_ERROR: Final = 700
-"""Replaces a status code that the protocol does not know, because a number can spell anything."""
+"""Replaces a status code that the protocol does not define, since a number could encode text."""
 
 
 def passes_only_as_answer(
     reading: ValidMessage, client: Client, reader: Client, sharing: Sharing
 ) -> bool:
-    """Return whether the policy forbids this answer, but lets its recipient write to its sender."""
+    """Return whether a message may pass the sharing policy only as a bare answer.
+
+    That is so if the policy forbids the answer, but allows messages in the opposite direction.
+    """
     envelope = reading.envelope
     if envelope.distributionKind not in ABOUT_ANOTHER:
         return False
     sender = envelope.senderID
     recipient = envelope.recipient
-    if (
-        sharing.refused(client.id, sender, reader.id, recipient, reading.use_cases, exercise=False)
-        is None
-    ):
+    refusal = sharing.refused(
+        client.id, sender, reader.id, recipient, reading.use_cases, exercise=False
+    )
+    if refusal is None:
         return False
     has_only_answers = all(use_case in ANSWERS for use_case in reading.use_cases)
     if not has_only_answers or client.blocked or reader.blocked:
@@ -55,8 +60,10 @@ def passes_only_as_answer(
 
 
 def bare_answer(text: bytes) -> bytes:
-    """Return the JSON of a valid answer without any free text. What does not look like an id
-    becomes its digest."""
+    """Return the JSON of a valid answer with all free text removed.
+
+    An id field that does not look like an id is replaced by its digest.
+    """
     envelope = orjson.loads(text)
     if not look_like_ids(envelope["distributionID"]):
         envelope["distributionID"] = f"{envelope['senderID']}_{redact(envelope['distributionID'])}"

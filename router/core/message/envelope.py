@@ -1,10 +1,12 @@
 """Parses a body into its EDXL-DE envelope, and validates its content against the model pack.
 
-XML is mapped to the JSON text of the same message, so that one set of checks serves both formats.
-The fast path only accepts; what it does not accept goes to the pack's list of faults, whose verdict
-stands.
+The entry points are `read_json` and `read_xml`. XML is mapped to the JSON text of the same message,
+so that one set of checks serves both formats. The fast parsers (`plain_read`, `fast_read`) can only
+accept a message. Anything that they do not accept goes through the pack's full validation, whose
+result is final. The `scan_…` functions find single fields in bodies that are invalid or must not be
+parsed.
 
-The checks of what the envelope says (sender, recipient, `distributionID`, expiry) are in
+The checks of the envelope's values (sender, recipient, `distributionID`, expiry) are in
 `decide.py`.
 """
 
@@ -34,7 +36,7 @@ class ExplicitAddress(Struct, forbid_unknown_fields=True, gc=False):
 
 
 class Descriptor(Struct, forbid_unknown_fields=True, gc=False):
-    """Language and address."""
+    """The part of the envelope that has the message's language and its recipient."""
 
     language: str
     explicitAddress: ExplicitAddress
@@ -59,8 +61,10 @@ class Envelope(Struct, forbid_unknown_fields=True):
 
     @property
     def sent_at(self) -> float:
-        """Its `dateTimeSent` in epoch seconds; 0 if that is no date-time, which an imported pack
-        may allow."""
+        """The `dateTimeSent` in epoch seconds, or 0 if it is not a date-time.
+
+        An imported pack may allow such a value.
+        """
         try:
             return parse_date_time(self.dateTimeSent)
         except ValueError:
@@ -70,7 +74,7 @@ class Envelope(Struct, forbid_unknown_fields=True):
 STATUSES: Final = frozenset(("Actual", "Exercise"))
 
 _NO_JSON: Final = ("json", "utf8", "surrogate")
-"""The rules of the faults that say that a body cannot be parsed."""
+"""The validation rules whose failure means that a body cannot be parsed at all."""
 
 _decode = msgspec.json.Decoder(Envelope).decode
 _QUOTES: Final = msgspec.json.encode(
@@ -107,25 +111,24 @@ _CLOSING_TAG: Final = re.compile(rb"\s*</")
 
 
 def plain_read(body: bytes) -> tuple[Envelope, float] | None:
-    """Read the envelope like `fast_read`, if each field occurs once and the content is last; else
-    return None.
+    """Read the envelope like `fast_read`, but without parsing the content.
 
-    The content is sliced out unparsed. If it turns out to be one valid JSON value, the whole body
-    is valid JSON.
+    This shortcut works if each field of the envelope occurs once and the content comes last.
+    Otherwise it returns None. The content is sliced out of the body: if the caller finds it to be
+    one valid JSON value, the whole body is valid JSON.
     """
     at = body.find(_CONTENT)
     if at < 0 or not body.endswith(b"]}"):
         return None
     shell = body[:at] + _NO_CONTENT
-    found = fast_read(shell) if shell.count(b'"') == _QUOTES else None
-    if found is not None:
-        found[0].content = Raw(body[at + len(_CONTENT) : -1])
-    return found
+    parsed = fast_read(shell) if shell.count(b'"') == _QUOTES else None
+    if parsed is not None:
+        parsed[0].content = Raw(body[at + len(_CONTENT) : -1])
+    return parsed
 
 
 def fast_read(body: bytes) -> tuple[Envelope, float] | None:
-    """Return the envelope and its expiry in epoch seconds, or None if anything about the envelope
-    is doubtful."""
+    """Return the envelope and its expiry in epoch seconds, or None if it may be invalid."""
     try:
         envelope = _decode(body)
         parse_date_time(envelope.dateTimeSent)
@@ -141,12 +144,13 @@ def fast_read(body: bytes) -> tuple[Envelope, float] | None:
 
 
 def is_plain(body: bytes, content: Raw) -> bool:
-    """Return whether a body that `fast_read` accepted has each field of the envelope once. msgspec
-    keeps the last of two equal fields. A recipient that keeps the first would see another sender,
-    so duplicates go to the slow path.
+    """Return whether a body that `fast_read` accepted has each field of the envelope exactly once.
 
-    All fields are required and no other is accepted, so counting the quotes outside the content is
-    enough. Also False where a text of the envelope contains a quote.
+    msgspec keeps the last of two equal keys. A recipient that keeps the first would see another
+    sender, so bodies with duplicate keys must take the slow path.
+
+    All fields are required and no others are accepted, so it is enough to count the quotes outside
+    the content. The result is also False if a string in the envelope contains a quote.
     """
     last = bytes(content)
     if body.endswith(b"}") and body.endswith(last, 0, len(body) - 1):
@@ -177,12 +181,14 @@ class _Identified(Struct):
 
 
 _decode_id = msgspec.json.Decoder(_Identified).decode
-"""Builds no other value: refusing a message unread must cost next to nothing, whatever it holds."""
+"""Decodes the id alone, so that refusing a message is cheap whatever else the body contains."""
 
 
 def reference_id(body: bytes) -> str:
-    """Return the id to quote in an error report: from the parsed body, else from its bytes, else a
-    placeholder."""
+    """Return the distributionID to quote in an error report about a body.
+
+    Try to parse the body, then scan its raw bytes. If both fail, return a placeholder.
+    """
     try:
         return cut(_decode_id(body).distributionID) or scan_reference(body)
     except (ValueError, RecursionError):  # msgspec's errors too
@@ -190,8 +196,10 @@ def reference_id(body: bytes) -> str:
 
 
 def scan_reference(body: bytes) -> str:
-    """Find the distributionID in the raw bytes, in linear time and without decoding them. Safe for
-    poison."""
+    """Find the distributionID in the raw bytes, or return a placeholder.
+
+    This takes linear time and does not parse the body, so it is safe for poison messages.
+    """
     match = _REFERENCE_IN_BYTES.search(body)
     while match is not None:
         if match[1]:
@@ -203,10 +211,9 @@ def scan_reference(body: bytes) -> str:
 
 
 def scan_answered(body: bytes) -> list[str]:
-    """Return the ids that the acknowledgements and error reports in a body refer to, from its raw
-    bytes.
+    """Scan raw bytes for the ids that acknowledgements and error reports refer to.
 
-    The distributionKind does not matter, because it may be the very mistake for which the body is
+    The distributionKind is ignored, because a wrong kind may be the reason that the body is
     refused.
     """
     in_xml = islice(_ANSWERED_IN_XML.finditer(body), _SCANNED_REFERENCES_MAX)
@@ -218,8 +225,7 @@ def scan_answered(body: bytes) -> list[str]:
 
 
 def scan_kind(body: bytes) -> str:
-    """Find the distributionKind in the raw bytes; return "" if there is none that the protocol
-    knows."""
+    """Find the distributionKind in the raw bytes; return "" if it is missing or unknown."""
     # The first match is the envelope's; the content may quote another.
     match = _KIND_IN_BYTES.search(body)
     kind = "" if match is None else (match[1] or match[2]).decode("ascii")
@@ -243,12 +249,14 @@ def is_error_report(body: bytes) -> bool:
 # ---- the whole message ---------------------------------------------------------------------------
 
 Explain = Callable[[Sequence[Fault]], str]
-"""Writes the cause of a refusal."""
+"""A function that turns validation errors into the text of an error report."""
 
 
 class ValidMessage(Struct, frozen=True):
-    """A valid message. `text` is its JSON (the body itself where that is JSON), `expires` epoch
-    seconds. `warnings`, such as codes outside their nomenclature, refuse nothing.
+    """A message that has passed validation against the schemas.
+
+    `text` is its JSON: the body itself, or the JSON equivalent of an XML body. `expires` is in
+    epoch seconds. `warnings`, such as a code that is not in its code list, do not cause a refusal.
     """
 
     envelope: Envelope
@@ -278,16 +286,18 @@ def read_xml(body: bytes, pack: Pack) -> ValidMessage | Unread:
     except ContentFaults as refused:
         return Unread(Code.INVALID_MESSAGE, explain(refused.faults), scan_reference(body), None)
     if not mapped.faults:
-        found = read_json(mapped.json, pack, explain)
-        if isinstance(found, ValidMessage) and mapped.warnings:
-            return structs.replace(found, warnings=(*mapped.warnings, *found.warnings))
-        return found
+        result = read_json(mapped.json, pack, explain)
+        if isinstance(result, ValidMessage) and mapped.warnings:
+            return structs.replace(result, warnings=(*mapped.warnings, *result.warnings))
+        return result
     return _refused(mapped.json, fast_read(mapped.json), pack.all_faults(mapped), explain)
 
 
 def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope, float] | None:
-    """Return the envelope and its expiry without validating the content, or None if the fast path
-    cannot read it."""
+    """Return the envelope and its expiry without validating the content.
+
+    Return None if `fast_read` cannot read the envelope.
+    """
     if written_in is Format.JSON:
         return fast_read(body)
     try:
@@ -297,8 +307,10 @@ def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope
 
 
 def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMessage | Unread:
-    """Parse a JSON body and validate it. An invalid one gets code 300, one that cannot be read
-    102."""
+    """Parse and validate a JSON body.
+
+    An invalid body gives `Unread` with code 300, and an unparsable body `Unread` with code 102.
+    """
     if is_crowded_json(text):
         quick = fast_read(text)
         reference = cut(quick[0].distributionID) if quick else scan_reference(text)

@@ -1,6 +1,7 @@
 """Detects a message's format, JSON or XML, and converts it to the other (docs/protocol.md#formats).
 
-A change of format adds nothing. It changes only what XML cannot carry, and names those fields.
+A change of format adds no data. It changes only the values that XML cannot carry, and lists those
+fields.
 """
 
 import re
@@ -21,8 +22,9 @@ FORMATS: Final = {JSON_TYPE: Format.JSON, XML_TYPE: Format.XML}
 
 
 def written_in(properties: Properties | None, client: Client | None) -> Format | None:
-    """Return the format that a client's content type declares, or None if it is neither JSON nor
-    XML. From another force, all that is not JSON counts as XML.
+    """Return the format that the AMQP content type declares, or None if neither JSON nor XML.
+
+    For a client outside the health force, every content type other than JSON counts as XML.
     """
     content_type = properties.content_type if properties is not None else None
     if content_type in FORMATS:
@@ -39,8 +41,9 @@ def _plain(content_type: str | None) -> str:
 def convert_format(
     text: bytes, wanted: Format, pack: Pack, max_bytes: int
 ) -> tuple[bytes, tuple[str, ...]]:
-    """Write the JSON of a valid message in the wanted format; return it with the fields that had to
-    change. Raises NotConvertible.
+    """Write the JSON of a valid message in the wanted format. Raises NotConvertible.
+
+    Return the new body, and the fields whose values had to change.
     """
     try:
         body, lost = (
@@ -62,10 +65,10 @@ _DECLARED: Final = re.compile(
 
 
 def normalize_xml_prolog(xml: bytes) -> bytes:
-    """Remove a byte-order mark and correct the declared encoding to UTF-8, since many XML readers
-    fail on these.
+    """Remove a byte-order mark, and correct the declared encoding to UTF-8.
 
-    .NET declares `utf-16`, and Python `utf8`. The rest of the body is unchanged.
+    Many XML parsers fail on a byte-order mark or a wrong declaration: .NET declares `utf-16`, and
+    Python `utf8`. The rest of the body is unchanged.
     """
     declared = _DECLARED(xml)
     if declared is not None and declared[2].lower() != b"utf-8":

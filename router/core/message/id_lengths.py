@@ -11,20 +11,28 @@ from router.core.message.envelope import ValidMessage
 from router.core.protocol.error_codes import MAX_ID_CHARACTERS
 
 ENVELOPE_ID_MAX_CHARACTERS: Final = MAX_ID_CHARACTERS
-"""Reports and events hold so much of an id, so no two accepted ids look alike there. The ids of the
-national samples have less than 100 characters.
+"""The longest distributionID that the hub accepts.
+
+Reports and events truncate ids at this length, so two accepted ids never look alike there. The ids
+in the national samples have fewer than 100 characters.
 """
 PARTY_ID_MAX_CHARACTERS: Final = 512
-"""Twice the longest possible client id, so that a mistaken recipient is refused as unknown."""
+"""The longest sender or recipient that the hub accepts in an envelope.
+
+It is twice the longest possible client id, so that a mistyped recipient is refused as unknown, not
+as too long.
+"""
 CONTENT_ID_MAX_CHARACTERS: Final = 4 * ENVELOPE_ID_MAX_CHARACTERS
-"""Larger, so that an answer can quote any distributionID, even one that a conversion has
-lengthened."""
+"""The longest id that the hub accepts inside the content.
+
+It is larger than the envelope's limit, so that an answer can quote any distributionID, even one
+that a conversion has lengthened.
+"""
 
 _BLOCK_BYTES: Final = CONTENT_ID_MAX_CHARACTERS // 2
 _ID_ENDINGS: Final = ("Id", "ID", "Ids")
 _PARTIES: Final = ("sender", "recipient")
-"""Fields of a message's header whose `name` and `URI` identify a party. Other URIs may hold a whole
-attachment."""
+"""The header fields whose `name` and `URI` count as ids. Other URIs may hold an attachment."""
 _FREE_FIELDS: Final = ("customContent", "sourceMessage")
 """Fields with arbitrary content, which no answer repeats."""
 
@@ -55,10 +63,10 @@ def find_long_id(reading: ValidMessage) -> LongId | None:
 
 
 def _may_have_long_string(text: bytes) -> bool:
-    """Return False if no string in a JSON text can exceed the limit. This spares most messages a
-    second parse.
+    """Return False if no string in a JSON text can exceed the limit for ids.
 
-    A string that is twice as long as a block covers one whole block, which then has no unescaped
+    This cheap test saves most messages a second parse. The text is cut into blocks of half the
+    limit. A string above the limit covers at least one whole block, which then has no unescaped
     quote.
     """
     if b"\\" in text:

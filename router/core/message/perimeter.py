@@ -1,7 +1,8 @@
-"""Check a message that goes to another force, and tell a health actor what to send instead.
+"""Keeps patient data inside the health force, when a message goes to another force.
 
-Law: only a model of `CROSSING` leaves the health force. What a model leaves open (free content, a
-quoted message) leaves only when it names no field of a patient.
+Invariant: only the models in `CROSSING` leave the health force. Their unconstrained parts (free
+content, a quoted message) leave only if they contain no patient field. A refusal says which model
+to send instead.
 """
 
 import re
@@ -23,8 +24,10 @@ INSTEAD: Final[Mapping[str, tuple[str, ...]]] = {
     "RS-SR": RESOURCES,
     "RS-ER": RESOURCES,
 }
-"""The models to send to another force instead: the first that the pack has. For all others it is
-`CASE`."""
+"""The models to suggest in place of a health-only use case; the first in the pack is used.
+
+For use cases that are not listed, the suggestion is `CASE`.
+"""
 
 _NAMES: Final = "|".join((*HEALTH_ROOTS, *PATIENT_FIELDS)).lower()
 _NAMED: Final = re.compile(
@@ -36,39 +39,42 @@ _NAMED: Final = re.compile(
 ).search
 _ERROR_REPORT: Final = "RS-ERROR"  # its cause is a text that may quote the message
 _ESCAPE: Final = re.compile(rb"\\.")
-# JSON can spell a field's name with these.
+# JSON can disguise the letters of a field's name with these escapes.
 _ESCAPED_LETTER: Final = re.compile(rb"\\u00[4-7]").search
 
 
 def stays_in_health(reader: Client, recipient: str) -> bool:
-    """Return whether a message stays in the health force. The directory gives the force of the
-    client that reads it; behind a health partner hub, the recipient must be of that force too.
+    """Return whether a message for this reader and recipient stays in the health force.
+
+    The directory gives the force of the reading client. If that client is a partner hub, the
+    recipient behind it must have a health id too.
     """
     return reader.is_health and (recipient == reader.id or recipient.startswith(HEALTH_PREFIX))
 
 
 def leaves_health(client: Client, reader: Client, recipient: str) -> bool:
-    """Return whether a message goes from the health force to another one, on whatever vhost. Then
-    none of the client's AMQP properties goes with it, because they could name a patient
-    (docs/protocol.md#publishing).
+    """Return whether a message goes from the health force to another force, in any vhost.
+
+    Such a message is forwarded without the client's AMQP properties, because they could name a
+    patient (docs/protocol.md#publishing).
     """
     return client.is_health and not stays_in_health(reader, recipient)
 
 
-def must_reduce(found: ValidMessage, client: Client, reader: Client) -> bool:
-    """Return whether a health client's message leaves the health force here with parts that may
-    have to be removed.
+def must_reduce(message: ValidMessage, client: Client, reader: Client) -> bool:
+    """Return whether a message leaves the health force with parts that may have to be removed.
 
-    These are the texts of an error report, a case's `customMap`, and fields that the models do not
-    know. On another force's hub, what comes from the health force's hub has left already.
+    These parts are the texts of an error report, a case's `customMap`, and fields that the models
+    do not define. A message from a partner hub is never reduced: the hub that it came from has done
+    that.
     """
-    use_cases = found.use_cases
-    if client.speaks_for or not leaves_health(client, reader, found.envelope.recipient):
+    use_cases = message.use_cases
+    if client.speaks_for or not leaves_health(client, reader, message.envelope.recipient):
         return False
     if _ERROR_REPORT in use_cases or type(use_cases) is not KnownWhole:
         return True
     return CASE[0] in use_cases and (
-        b"customMap" in found.text or _ESCAPED_LETTER(found.text) is not None
+        b"customMap" in message.text or _ESCAPED_LETTER(message.text) is not None
     )
 
 
@@ -77,37 +83,38 @@ def count_strings(text: bytes) -> int:
     return _ESCAPE.sub(b"", text).count(b'"') // 2
 
 
-def kept_inside(found: ValidMessage, body: bytes, pack: Pack) -> str | None:
-    """Return why a valid message may not leave the health force, or None if it may."""
-    use_cases = found.use_cases
+def kept_inside(message: ValidMessage, body: bytes, pack: Pack) -> str | None:
+    """Return the reason that a valid message may not leave the health force, or None if it may."""
+    use_cases = message.use_cases
     if not MAY_LEAVE.issuperset(use_cases):
         use_case = next(case for case in use_cases if case not in MAY_LEAVE)
         choices = INSTEAD.get(use_case, CASE)
         models = {case.model for case in pack.manifest.use_cases}
         instead = next((model for model in choices if model in models), choices[-1])
         return cause("health_only", use_case=use_case, instead=instead)
-    if type(use_cases) is KnownWhole and found.text is body and use_cases[0] != _ERROR_REPORT:
+    if type(use_cases) is KnownWhole and message.text is body and use_cases[0] != _ERROR_REPORT:
         return None
-    if names_a_patient(_unescaped(found.text)) or (
-        found.text is not body and names_a_patient(body)
+    if names_a_patient(_unescaped(message.text)) or (
+        message.text is not body and names_a_patient(body)
     ):
         return cause("patient_quoted", use_case=use_cases[0])
     return None
 
 
 def _unescaped(text: bytes) -> bytes:
-    """Resolve the escapes in JSON text: a name may be written with them. A parser would skip a
-    repeated field."""
-    return (
-        text.decode("raw_unicode_escape", "replace").encode("latin-1", "replace")
-        if rb"\u00" in text
-        else text
-    )
+    """Resolve the Unicode escapes in JSON text, because they could disguise a field's name.
+
+    The text is not parsed, because a parser would hide the first value of a repeated key.
+    """
+    if rb"\u00" not in text:
+        return text
+    return text.decode("raw_unicode_escape", "replace").encode("latin-1", "replace")
 
 
 def names_a_patient(text: bytes) -> bool:
-    """Return whether JSON text names a patient's field or a health model, in any case (.NET writes
-    `Patient`), even escaped for XML.
+    """Return whether the text contains the name of a patient field or of a health-only model.
+
+    Letter case is ignored (.NET writes `Patient`), and so is XML escaping.
     """
     text = text.lower()
     if b"&" in text:

@@ -1,5 +1,7 @@
-"""The error report, RS-ERROR in an EDXL-DE envelope, in its client's format
-(docs/protocol.md#error-report)."""
+"""Writes the hub's error reports, in JSON or XML (docs/protocol.md#error-report).
+
+A report is an RS-ERROR message in an EDXL-DE envelope.
+"""
 
 import re
 from datetime import UTC, datetime, timedelta
@@ -19,12 +21,14 @@ from validators.xml import Unwritable
 
 VALID_FOR: Final = timedelta(days=1)
 _NOT_IN_XML: Final = re.compile(r"[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
-"""XML 1.0, production 2: an id that a client made up may hold anything else."""
+"""Matches the characters that XML 1.0 forbids (production 2). A client's id may contain them."""
 
 
 class Report(Struct, frozen=True):
-    """The content of an error report. `client` reads it: the `recipient` itself, or the partner hub
-    that speaks for it.
+    """The content of an error report.
+
+    `client` is the client that reads the report: the `recipient` itself, or the recipient's partner
+    hub.
     """
 
     client: Client
@@ -35,16 +39,17 @@ class Report(Struct, frozen=True):
 
 
 def report_id(hub_id: str, body: bytes, key: str, now: float) -> str:
-    """Derive a unique distributionID for a report from the message and the time, without
-    randomness."""
+    """Derive a report's unique distributionID from the message and the time, with no randomness."""
     digest = blake2b(f"{key}|{now!r}|".encode("utf-8", "surrogateescape"), digest_size=16)
     digest.update(body)
     return f"{hub_id}_{UUID(bytes=digest.digest(), version=4)}"
 
 
 def report(about: Report, identifier: str, pack: Pack, now: float) -> tuple[str, bytes]:
-    """Return a report's content type and body. In XML, forbidden characters become U+FFFD. `now` is
-    epoch seconds."""
+    """Return the content type and the body of a report, in the format that its client reads.
+
+    In XML, forbidden characters become U+FFFD. `now` is epoch seconds.
+    """
     if about.client.wire_format is Format.JSON:
         return JSON_TYPE, report_body(
             about.recipient, about.code, about.cause, about.reference, identifier, now
@@ -58,7 +63,10 @@ def report(about: Report, identifier: str, pack: Pack, now: float) -> tuple[str,
 
 
 def report_faults(pack: Pack) -> tuple[Fault, ...]:
-    """Return the faults that a pack finds in the hub's own error reports, in JSON or XML."""
+    """Validate a sample of the hub's own error reports against a pack, and return the errors.
+
+    The sample is checked both as JSON and as XML.
+    """
     body = report_body(DEFAULT_HUB_ID, Code.INVALID_MESSAGE, "", NO_REFERENCE, DEFAULT_HUB_ID, 0.0)
     try:
         pack.xml.write_message(body)
@@ -70,8 +78,10 @@ def report_faults(pack: Pack) -> tuple[Fault, ...]:
 def report_body(
     recipient: str, code: Code, cause: str, reference: str, identifier: str, now: float
 ) -> bytes:
-    """Encode a report as JSON. Its sender is the hub named in `identifier`; `now` is epoch
-    seconds."""
+    """Encode a report as JSON.
+
+    The report's sender is the hub id with which `identifier` begins. `now` is epoch seconds.
+    """
     sent = datetime.fromtimestamp(int(now), UTC)
     error = {
         "errorCode": {"statusCode": int(code), "statusString": code.name},

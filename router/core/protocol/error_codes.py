@@ -1,8 +1,7 @@
-"""The protocol's error codes (docs/protocol.md#checks) and the sentences that go with them, French
-then English.
+"""The protocol's error codes (docs/protocol.md#checks), and their texts in French and English.
 
-A cause names fields, queues and rules, never a payload value but ids, which are cut to
-`MAX_ID_CHARACTERS`.
+A *cause* is the text in an error report's `errorCause`. It may name fields, queues and rules. It
+never quotes a value from the payload, except ids, which are truncated to `MAX_ID_CHARACTERS`.
 """
 
 import re
@@ -18,8 +17,10 @@ from validators import Fault, Pack, error_cause
 from validators.limits import RULES as LIMIT_RULES
 
 MAX_ID_CHARACTERS: Final = 256
-"""Ids in logs, headers and causes are cut here, also those of messages that are refused for their
-long ids."""
+"""The length at which ids are truncated in logs, headers and causes.
+
+This also applies to messages that are refused for their long ids.
+"""
 
 
 class Code(IntEnum):
@@ -239,8 +240,10 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
 
 _LOGGED_FAULTS: Final = 10
 _LOGGED_CHARACTERS: Final = 2_000
-"""In each language. The pages show this cause to a sender whose own software has taken the error
-report."""
+"""The most validation errors, and the most characters in each language, in a logged cause.
+
+The web pages show the logged cause to a sender whose own software has consumed the error report.
+"""
 _RULES_OF_KNOWN_FIELDS: Final = frozenset(
     (
         "type",
@@ -262,13 +265,18 @@ _LAST_XML_STEP: Final = re.compile(r"/(?:@.*|[^/]*)\Z", re.DOTALL)
 
 
 def cause(name: str, **facts: str | int) -> Cause:
-    """Return the cause of a named refusal: French, then English after a slash."""
+    """Return the text of the refusal `name` in `_SENTENCES`: French, a slash, then English.
+
+    `facts` fill the text's placeholders.
+    """
     return Cause.of_sentences(_SENTENCES[name], facts)
 
 
 def cause_of(faults: Sequence[Fault], french: str = "", english: str = "") -> Cause:
-    """Return the cause for a body with these faults. `french` and `english` come before the faults
-    in each language."""
+    """Return the cause that lists a body's validation errors.
+
+    `french` and `english` are put before the list in each language.
+    """
     masked = [*map(_without_free_names, faults[:_LOGGED_FAULTS]), *faults[_LOGGED_FAULTS:]]
     limits = _LOGGED_FAULTS, _LOGGED_CHARACTERS
     return Cause(
@@ -285,8 +293,10 @@ def cause_of_converted(faults: Sequence[Fault]) -> Cause:
 
 
 def _without_free_names(fault: Fault) -> Fault:
-    """Mask the names in a path that the models do not know: the sender chose them, and they may
-    name a patient."""
+    """Mask the parts of an error's path that the models do not define.
+
+    The sender chose those names, so they could contain patient data.
+    """
     if fault.rule in _RULES_OF_KNOWN_FIELDS or len(fault.path) == 1:
         return fault
     root, last_step, mask = (
@@ -298,7 +308,7 @@ def _without_free_names(fault: Fault) -> Fault:
 
 
 def utc_text(epoch_seconds: float) -> str:
-    """Return a time as causes write it."""
+    """Format a time in UTC, for the text of an error report."""
     return f"{datetime.fromtimestamp(epoch_seconds, UTC):%Y-%m-%d %H:%M:%S} UTC"
 
 

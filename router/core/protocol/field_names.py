@@ -1,5 +1,7 @@
-"""Keeps names that a sender made up out of headers and logs. Some classes of the models take any
-field, and its name could be a patient's.
+"""Keeps field names that a sender invented out of headers and logs.
+
+Some classes of the models accept arbitrary fields, and such a field's name could identify a
+patient.
 """
 
 from collections.abc import Iterable
@@ -10,7 +12,7 @@ from validators.model import Array, Node, Object
 
 
 def mask_unknown_names(paths: Iterable[str], *packs: Pack) -> tuple[str, ...]:
-    """Return the dotted paths, each once, with "?" for each name that none of the packs has."""
+    """Return the distinct dotted paths, with "?" for each name that no pack defines."""
     known = _collect_names(packs)
     masked: dict[str, None] = {}
     for path in paths:

@@ -1,9 +1,10 @@
-"""Extracts the ids by which people search for a message in logs, events and spans. `decide.py`
-checks them.
+"""Extracts the ids by which people search for a message in logs, events and spans.
 
-Law: only what looks like an id is recorded. Anything else in an id field might describe a patient,
-and is replaced by a digest (`redact`). The ids of message and case are found in the undecoded JSON
-of the content.
+The checks on these ids are in `decide.py`. The message id and the case id are found in the
+content's JSON text without parsing it.
+
+Invariant: only a value that looks like an id is logged. Anything else in an id field might describe
+a patient, and is replaced by a digest (`redact`).
 """
 
 import re
@@ -21,37 +22,43 @@ from router.names import ACK, INFO, KIND_OF_DISTRIBUTION
 from validators.xml.lexical import BLANKS
 
 _CHARACTERS: Final = "[0-9A-Za-z._:/-]"
-"""The characters of every id in the national samples, and of URNs. No blank and no escape."""
+"""The characters in the ids of the national samples and in URNs: no spaces and no escapes."""
 
 look_like_ids: Final = re.compile(rf"{_CHARACTERS}{{0,{MAX_ID_CHARACTERS}}}").fullmatch
 """Matches one id, or several joined, that may be logged unredacted."""
 DIGEST: Final = "sha256:"
-"""Begins what stands for any other id. Senders compute it too (docs/protocol.md#error-report)."""
+"""The prefix of a redacted id. Senders can compute it too (docs/protocol.md#error-report)."""
 
 
 def redact(identifier: str) -> str:
-    """Return an id as logs may show it. The hub's mark stays behind it, because answers refer to
-    the rest."""
+    """Return an id as it may be logged: unchanged, or as a digest if it may be free text.
+
+    The suffix that a conversion adds to an id (`MARK`) stays outside the digest, because answers
+    refer to the id without that suffix.
+    """
     if look_like_ids(identifier):
         return identifier
-    # A recipient of XML does not see them, and answers without them.
+    # A recipient of XML does not see surrounding whitespace, and answers without it.
     identifier = identifier.strip(BLANKS)
     own = own_id(identifier)
     return redact_own(own) + identifier[len(own) :][: len(MARK) + 3]
 
 
 def redact_own(identifier: str) -> str:
-    """Return an id whose mark is off: truncated, or as `sha256:` and 16 digits if it does not look
-    like an id."""
+    """Redact an id that has no conversion suffix (`MARK`).
+
+    The result is the truncated id or, if that does not look like an id, `sha256:` and 16
+    hexadecimal digits.
+    """
     short = cut(identifier)
-    # The cut must not make a mark.
+    # Truncation must not produce something that looks like a conversion suffix.
     if look_like_ids(short) and short in (identifier, own_id(short)):
         return short
     return f"{DIGEST}{sha256(short.encode('utf-8', 'replace')).hexdigest()[:16]}"
 
 
 class IdField(Struct, frozen=True):
-    """A field's name as it stands in JSON, and the pattern of the name with its value."""
+    """An id field to search for in JSON text: its quoted name, and a pattern for name and value."""
 
     name: bytes
     pattern: re.Pattern[bytes]
@@ -74,7 +81,7 @@ def first_id(content: bytes, field: IdField) -> str:
     at = content.find(field.name)
     if at < 0:
         return ""
-    # The name first: where it is missing, searching for the pattern takes four times as long.
+    # The name was searched first because, if it is missing, the pattern takes four times as long.
     found = field.pattern.match(content, at) or field.pattern.search(content, at)
     return found[1].decode("ascii") if found is not None else ""
 
@@ -125,45 +132,50 @@ class _Content(Struct):
 _decode: Final = msgspec.json.Decoder(list[_Content]).decode
 ABOUT_NONE: Final = Reference()
 REFERENCES_MAX_BYTES: Final = 384 * 1024
-"""The room for references in one event, which must fit into a batch that is almost full. A body has
-values for fewer than 2 000 acknowledgements, so only ids of more than 160 characters can use it up.
+"""The size limit for the references in one event, which must fit into an almost full batch.
+
+A body can hold fewer than 2 000 acknowledgements, so only ids of more than 160 characters can reach
+this limit.
 """
 _REFERENCE_OVERHEAD_BYTES: Final = 32
 
 
 def read_references(content: Raw) -> list[Reference]:
-    """Return the messages that the acknowledgements and error reports in an envelope's content
-    refer to."""
+    """Return the messages that the acknowledgements and error reports in a content refer to."""
     try:
         elements = _decode(content)
     except msgspec.DecodeError:
         return []
-    found = []
+    references = []
     for element in elements:
         message = element.jsonContent.embeddedJsonContent.message
         if (ack := message.reference) is not None:
-            found.append(
+            references.append(
                 reference_to(ack.distributionID, ack.refused, ack.step if ack.step in STEPS else "")
             )
         elif message.error is not None:
             code = message.error.errorCode.statusCode
-            # A longer number could be anything.
+            # Log only three-digit codes: a longer number could be personal data.
             logged = code if isinstance(code, int) and 100 <= code <= 999 else 0
-            found.append(reference_to(message.error.referencedDistributionID, code=logged))
-    return found if len(found) <= 1 else within_limit(found)
+            references.append(reference_to(message.error.referencedDistributionID, code=logged))
+    return references if len(references) <= 1 else within_limit(references)
 
 
 def reference_to(
     identifier: str, refused: bool = False, step: str = "", code: int = 0
 ) -> Reference:
-    """Return the reference to the message that its recipient knows by this id."""
+    """Build a loggable reference from the id that an answer quotes.
+
+    Any suffix that a conversion added is removed, so the result has the id that the original sender
+    used.
+    """
     if look_like_ids(identifier):
         return Reference(own_id(identifier), refused, step, code)
     return Reference(redact_own(own_id(identifier.strip(BLANKS))), refused, step, code)
 
 
 def within_limit(references: Iterable[Reference]) -> list[Reference]:
-    """Return the distinct references, as far as one event has room for them."""
+    """Return the distinct references, up to the size limit of one event."""
     kept = []
     size_bytes = 0
     for reference in dict.fromkeys(references):

@@ -1,8 +1,8 @@
-"""The overdue notice: when a sender is told that its message is not acknowledged, and why
-(docs/delivery.md#overdue).
+"""Overdue notices, which warn a sender that its message has not been acknowledged in time.
 
-`hubex watch` judges each client, and asks a worker for the notice. The worker reports it like all
-else.
+See docs/delivery.md#overdue. `hubex watch` detects the missed deadline, finds the recipient's
+client status, and sends a request (`Overdue`) to a worker. The worker then publishes the notice
+like any other error report. This module has the deadlines, the request and the texts.
 """
 
 from collections.abc import Iterable
@@ -23,8 +23,10 @@ ANSWERS: Final = ("RC-REF", "RS-ERROR")
 
 
 class Deadline(Struct, frozen=True, forbid_unknown_fields=True):
-    """The time for the functional acknowledgement of a use case; 0: none. `*` in the use case
-    stands for any text."""
+    """The time within which a recipient must acknowledge (with RC-REF) messages of a use case.
+
+    0 seconds means no deadline. `*` in the use case matches any text.
+    """
 
     use_case: str
     seconds: Annotated[int, Meta(ge=0, le=DEADLINE_MAX_SECONDS)]
@@ -36,8 +38,10 @@ DEFAULT_DEADLINES: Final = tuple(
 
 
 def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
-    """Return a use case's time, 0 if it has none. A site's own deadline with the longest name wins
-    over the others."""
+    """Return the deadline of a use case in seconds, or 0 if it has none.
+
+    The site's `own` deadlines override the defaults. Among them, the longest matching pattern wins.
+    """
     if use_case in ANSWERS:
         return 0
     ordered = (*sorted(own, key=lambda each: -len(each.use_case)), *DEFAULT_DEADLINES)
@@ -45,30 +49,28 @@ def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
 
 
 def most_urgent(own: tuple[Deadline, ...], use_cases: tuple[str, ...]) -> str:
-    """Return the use case by which a message is logged and timed: the first of those with the
-    shortest deadline.
+    """Return the use case with the shortest deadline, under which a message is logged and timed.
 
-    Among equals, a case goes before a status or a position, because the result also chooses the
-    message's quota.
+    On a tie, a case wins over a status or a position, because the result also selects the message's
+    quota. After that, the first use case wins.
     """
     if len(use_cases) == 1:
         return use_cases[0]
 
     def urgency(use_case: str) -> tuple[float, Traffic]:
-        return deadline_seconds(own, use_case) or inf, TRAFFIC_OF_USE_CASE.get(
-            use_case, Traffic.CASE
-        )
+        seconds = deadline_seconds(own, use_case) or inf
+        return seconds, TRAFFIC_OF_USE_CASE.get(use_case, Traffic.CASE)
 
     return min(dict.fromkeys(use_cases), key=urgency)
 
 
 def has_deadlines(own: tuple[Deadline, ...]) -> bool:
+    """Return whether any use case has a deadline, given the site's `own` deadlines."""
     return any(deadline_seconds(own, each.use_case) for each in (*own, *DEFAULT_DEADLINES))
 
 
 class Reason(StrEnum):
-    """The verdict on a client (docs/delivery.md#the-verdict), and why the watch asks for a
-    report."""
+    """A client's status (docs/delivery.md#the-verdict), or another reason for a report."""
 
     SERVED = "served"
     BLOCKED = "blocked"
@@ -77,22 +79,24 @@ class Reason(StrEnum):
     NOT_READING = "not_reading"
     NOT_ACKNOWLEDGING = "not_acknowledging"
     UNKNOWN = "unknown"
-    """The broker does not say."""
+    """The broker gives no information about the client."""
     LOST = "lost"
-    """No verdict: the broker has lost its data since it stored the message."""
+    """Not a client status: the broker has lost its data since it stored the message."""
     ACK_REFUSED = "ack_refused"
-    """No verdict: the recipient has acknowledged, and the hub has refused that acknowledgement."""
+    """Not a client status: the recipient sent an acknowledgement, but the hub refused it."""
 
     @classmethod
     def _missing_(cls, value: object) -> "Reason | None":
-        """Read the request of a watch of an older version, whose "taken" was a guess."""
+        """Read the obsolete value "taken", which an older watch may send, as UNKNOWN."""
         return cls.UNKNOWN if value == "taken" else None
 
 
 class Overdue(Struct, frozen=True):
-    """The watch's request for a notice. Its first two fields are named as in an envelope, where
-    reports look for them. `since` is that of NOT_CONNECTED, BLOCKED and LINK_DOWN. Times are
-    seconds since 1970.
+    """The watch's request that a worker send a notice about one message.
+
+    The first two fields are named as in an envelope, because the code that builds reports scans the
+    body for those names. `since` is when the status NOT_CONNECTED, BLOCKED or LINK_DOWN began.
+    Times are epoch seconds.
     """
 
     distributionID: str
@@ -105,8 +109,10 @@ class Overdue(Struct, frozen=True):
     case_id: str = ""
     delivered_at: int = 0
     has_left: bool = False
-    """Its inbox was empty after it had arrived there. That proves no reception: somebody may have
-    purged it."""
+    """Whether the inbox was seen empty after the message arrived in it.
+
+    This does not prove reception: somebody may have purged the inbox.
+    """
     ack_refusal_code: int = 0
 
 
@@ -116,7 +122,7 @@ _NOT_CONNECTED: Final = (
 )
 _WHY: Final = {
     Reason.NOT_CONNECTED: _NOT_CONNECTED,
-    Reason.BLOCKED: _NOT_CONNECTED,  # why an operator keeps a client out is no sender's business
+    Reason.BLOCKED: _NOT_CONNECTED,  # senders must not learn that a client is blocked
     Reason.NOT_READING: (
         "{recipient} est connecté mais ne lit pas ses messages.",
         "{recipient} is connected and does not read its messages.",
@@ -130,7 +136,10 @@ _WHY: Final = {
         "The link to {recipient} is down or blocked, at least since {since}.",
     ),
 }
-"""None says that the recipient has not acknowledged: a killed worker may have lost that event."""
+"""The sentence that explains each client status to the sender.
+
+No sentence claims that the recipient did not acknowledge: a killed worker may have lost that event.
+"""
 _NO_RECORD_BY: Final = (
     "Le hub n'a pas trace d'un acquittement de {recipient}.",
     "The hub has no record of an acknowledgement by {recipient}.",
@@ -186,7 +195,10 @@ def overdue_cause(overdue: Overdue, phone: str) -> Cause:
         sentences = [_WHY.get(overdue.reason, _NO_RECORD_BY), outlook]
     if overdue.distributionID.startswith(DIGEST):
         sentences += [_WHICH, _CASE] if overdue.case_id else [_WHICH]
-    french, english = map(" ".join, zip(*sentences, *[_CALL] * bool(phone), strict=True))
+    if phone:
+        sentences.append(_CALL)
+    french, english = map(" ".join, zip(*sentences, strict=True))
+
     use_case = overdue.use_case or "EDXL-DE"  # a parked message may never have been decoded
     facts = {
         "recipient": overdue.recipient,

@@ -1,15 +1,17 @@
 """What an acknowledgement or an error report says about another message.
 
-It stands apart from `message_ids`, because the supervisor's events need it and the supervisor loads
-no validator.
+This is separate from `message_ids` because the supervisor's events need it, and the supervisor must
+not import the validators.
 """
 
 from msgspec import Struct
 
 
 class Reference(Struct, frozen=True, gc=False, array_like=True, order=True):
-    """The distributionID that a message is `about`, as logs may show it. `refused` and `step` come
-    from an acknowledgement, `code` from an error report.
+    """A reference from an acknowledgement or an error report to the message that it answers.
+
+    `about` is that message's distributionID, redacted for logs. `refused` and `step` come from an
+    acknowledgement, and `code` from an error report.
     """
 
     about: str = ""

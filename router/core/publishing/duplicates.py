@@ -1,11 +1,14 @@
-"""Finds the messages that must be marked as possible duplicates because of what their client sent
-before.
+"""Finds the messages that need the duplicate flag because of what their client sent before.
 
-A message is **repeated** if its client used its `distributionID` in the last 10 minutes. It is
-**late** if a newer message of its sender may have been delivered before it: unconfirmed publishes
-can lie in a frozen broker node, and come when it thaws (docs/delivery.md#duplicates). A needless
-mark is harmless, so ids and senders are kept as 64-bit hashes: at most 2.2 MB for each client. The
-window survives reconnects, but no other worker shares it.
+The flag is the header `x-hub-possible-duplicate` (docs/delivery.md#duplicates). There are two
+cases:
+
+- A message is **repeated** if its client used the same `distributionID` in the last 10 minutes.
+- A message is **late** if a newer message of its sender may already have been delivered. This
+  happens when a frozen broker node resumes, and passes on publishes that it had not confirmed.
+
+A needless flag is harmless, so ids and senders are kept as 64-bit hashes: at most 2.2 MB for each
+client. This state survives reconnects, but is not shared between workers.
 """
 
 import math
@@ -17,41 +20,45 @@ from router.core.routing.decisions import Facts
 WINDOW_SECONDS: Final = 600.0
 WINDOW_IDS: Final = 10_000
 NEWEST_SECONDS: Final = 24 * 3600.0
-"""How long a sender's newest date counts."""
+"""How long a sender's newest `dateTimeSent` is remembered, to detect late messages."""
 SENDERS_MAX: Final = 1_000
-"""For how many senders of one client, a partner hub, the newest date is kept."""
+"""The most senders whose newest date is remembered for one client. A partner hub has many."""
 LATE_SECONDS: Final = 5.0
-"""A client takes longer than this to give up on a frozen node and to publish through another."""
+"""A client needs at least this long to abandon a frozen node and publish through another node."""
 
 
 class DuplicateWindow:
-    """What a worker remembers of the clients of one dispatch queue.
+    """The recent message ids and send dates of the clients of one dispatch queue.
 
-    `now` is any steady clock in seconds. `wall` and `started_at`, the worker's start, are epoch
-    seconds.
+    In all methods, `now` is any monotonic clock in seconds. `wall` and `started_at` (the worker's
+    start) are epoch seconds.
     """
 
     def __init__(self, started_at: float = math.inf) -> None:
         self._ids: dict[str, tuple[dict[int, int], deque[tuple[int, float]]]] = {}
         self._newest: dict[str, dict[int, tuple[float, float]]] = {}
-        """By client and sender: the newest `dateTimeSent`, and when it came. The longest unchanged
-        is first."""
+        """The newest `dateTimeSent` and its arrival time, by client and sender.
+
+        The sender that was updated least recently comes first.
+        """
         self._started_at = started_at
         self._reading_since: float | None = None
 
     def note_new_channel(self) -> None:
-        """Note that another worker may read the queue until the next message comes."""
+        """Note that the channel was reopened: another worker may consume the queue meanwhile."""
         self._reading_since = None
 
-    def must_mark(self, client: str, facts: Facts, now: float, wall: float) -> bool:
+    def add_and_check(self, client: str, facts: Facts, now: float, wall: float) -> bool:
         """Remember a client's message, and return whether it is repeated or late."""
         if self._reading_since is None:
             self._reading_since = wall
         is_repeated = self._is_repeated(client, facts.distribution_id, now)
         if self._is_behind_newest(client, facts.sender, facts.sent_at, now, wall) or is_repeated:
             return True
-        # The worker that had the queue may have delivered newer ones. What was sent before this
-        # worker started is an ordinary backlog, and an older date than the window a wrong clock.
+
+        # A message sent before this worker took over the queue may be late: the previous worker
+        # may have delivered newer ones. There are two exceptions. A date before this worker's start
+        # is an ordinary backlog, and a date before the window means that the clock is wrong.
         sent_at = facts.sent_at
         return (
             self._started_at < sent_at < self._reading_since - LATE_SECONDS
@@ -59,17 +66,17 @@ class DuplicateWindow:
         )
 
     def forget_idle(self, now: float) -> None:
-        """Forget what no longer counts of the clients that have stopped sending. Call it
-        periodically."""
-        for client in [
-            name for name, (_, order) in self._ids.items() if order[-1][1] < now - WINDOW_SECONDS
-        ]:
+        """Drop the expired entries of clients that have stopped sending. Call this periodically."""
+        oldest = now - WINDOW_SECONDS
+        idle_clients = [name for name, (_, order) in self._ids.items() if order[-1][1] < oldest]
+        for client in idle_clients:
             del self._ids[client]
         for client, senders in list(self._newest.items()):
             if next(reversed(senders.values()))[1] < now - NEWEST_SECONDS:
                 del self._newest[client]
 
     def _is_repeated(self, client: str, distribution_id: str, now: float) -> bool:
+        """Add an id to the client's window, and return whether the window already had it."""
         known = self._ids.get(client)
         if known is None:
             known = self._ids[client] = ({}, deque())
@@ -90,11 +97,15 @@ class DuplicateWindow:
     def _is_behind_newest(
         self, client: str, sender: str, sent_at: float, now: float, wall: float
     ) -> bool:
+        """Return whether a message is dated at least a second before its sender's newest message.
+
+        If the message is the newest so far, remember its date.
+        """
         senders = self._newest.get(client)
         if senders is None:
             senders = self._newest[client] = {}
-        # Dates far in the future are compared only with each other: one wrong date must not mark
-        # all that follows.
+        # Dates far in the future are compared only with each other: one wrong date must not flag
+        # all later messages.
         key = hash(sender) + (sent_at > wall + WINDOW_SECONDS)
         newest = senders.get(key)
         if newest is not None:

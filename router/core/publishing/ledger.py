@@ -1,9 +1,8 @@
-"""Tracks the unacknowledged deliveries of a consuming channel and the unconfirmed publishes of a
-publishing one.
+"""Tracks a channel's unacknowledged deliveries (inputs) and unconfirmed publishes (outputs).
 
-Law (docs/delivery.md#settlement): an input is acknowledged only when every output derived from it
-is confirmed and none was returned. Nothing here awaits, so no cancel can strike between a read and
-a write.
+Invariant (docs/delivery.md#settlement): an input is acknowledged only when the broker has confirmed
+every output derived from it, and has returned none. Nothing here awaits, so a cancelled task cannot
+leave this state half updated.
 """
 
 from collections import deque
@@ -23,26 +22,25 @@ _BROKER = DeliveryState.BROKER
 
 
 class Sizes:
-    """The bytes in each place, for all channels of a vhost (docs/delivery.md#memory)."""
+    """The bytes per `DeliveryState`, for all channels of a vhost (docs/delivery.md#memory)."""
 
     def __init__(self) -> None:
-        self.by_place = [0] * len(DeliveryState)
+        self.by_state = [0] * len(DeliveryState)
 
     @property
     def pending_bytes(self) -> int:
-        """The inputs that wait for a decision, for another attempt, or behind such a message."""
-        return self.by_place[_PENDING] + self.by_place[_HELD]
+        """The size of the inputs that wait for a decision or are held for another attempt."""
+        return self.by_state[_PENDING] + self.by_state[_HELD]
 
     @property
     def held_bytes(self) -> int:
-        """Those of them that others pass."""
-        return self.by_place[_HELD]
+        """The size of the held inputs alone. It is included in `pending_bytes`."""
+        return self.by_state[_HELD]
 
     @property
     def unsettled_bytes(self) -> int:
-        """The inputs that are decided on but not settled, and their outputs that have a body of
-        their own."""
-        return self.by_place[_UNSETTLED]
+        """The size of the inputs that wait for confirms, plus any new bodies in their outputs."""
+        return self.by_state[_UNSETTLED]
 
 
 class Inputs:
@@ -51,35 +49,40 @@ class Inputs:
     def __init__(self, sizes: Sizes) -> None:
         self.sizes = sizes
         self.pending: deque[Delivery] = deque()
-        """Those that nobody has looked at yet, in the order of their tags."""
+        """The deliveries that the worker has not begun to process, in the order of their tags."""
         self._taken: deque[Delivery] = deque()
-        """All others, in the same order."""
+        """The deliveries that have left `pending` and are not yet acknowledged, in tag order."""
         self.held = 0
+        """The number of deliveries in the state HELD."""
         self._left = 0
-        """How many of the taken ones were left to the broker."""
+        """How many of the deliveries in `_taken` were left for the broker to redeliver."""
         self.to_requeue: list[int] = []
-        """Tags to requeue before any acknowledgement: a cumulative one would settle them."""
+        """The tags to requeue. Do so before sending any ack: a cumulative ack would cover them."""
 
     def __len__(self) -> int:
-        """Count the inputs that are under way, without the pending and the held ones."""
+        """Count the inputs that are being processed, which excludes pending and held inputs."""
         return len(self._taken) - self.held - self._left
 
-    def move(self, delivery: Delivery, place: DeliveryState, more_bytes: int = 0) -> None:
-        """Put a delivery in a place, and count it there. With `more_bytes`, those of an output, it
-        stays and grows."""
-        by_place = self.sizes.by_place
-        before = delivery.place
-        by_place[before] -= delivery.counted_bytes
-        if place is _SETTLED or place is _BROKER:
+    def move(self, delivery: Delivery, state: DeliveryState, more_bytes: int = 0) -> None:
+        """Change the state of a delivery, and update the byte counts of the old and the new state.
+
+        `more_bytes` is the size of a new output's body, which is added to the delivery's count.
+        Without it, the delivery counts for its own body alone.
+        """
+        by_state = self.sizes.by_state
+        before = delivery.state
+        by_state[before] -= delivery.counted_bytes
+        if state is _SETTLED or state is _BROKER:
             delivery.counted_bytes = 0
         else:
-            delivery.counted_bytes = (
-                delivery.counted_bytes + more_bytes if more_bytes else len(delivery.body)
-            )
-            by_place[place] += delivery.counted_bytes
-        if place is _HELD or before is _HELD:
-            self.held += (place is _HELD) - (before is _HELD)
-        delivery.place = place
+            if more_bytes:
+                delivery.counted_bytes += more_bytes
+            else:
+                delivery.counted_bytes = len(delivery.body)
+            by_state[state] += delivery.counted_bytes
+        if state is _HELD or before is _HELD:
+            self.held += (state is _HELD) - (before is _HELD)
+        delivery.state = state
 
     def arrive(self, delivery: Delivery) -> None:
         """Add the channel's next delivery."""
@@ -88,14 +91,14 @@ class Inputs:
         self.move(delivery, _PENDING)
 
     def take(self) -> Delivery:
-        """Return the first pending delivery, which is under way from now on."""
+        """Remove and return the oldest pending delivery, so that the caller can process it."""
         delivery = self.pending.popleft()
         self._taken.append(delivery)
         return delivery
 
     def unsettled(self) -> list[Delivery]:
-        """Return the deliveries that are decided on, and whose outputs are not all confirmed."""
-        return [delivery for delivery in self._taken if delivery.place is _UNSETTLED]
+        """Return the deliveries that are waiting for the broker to confirm their outputs."""
+        return [delivery for delivery in self._taken if delivery.state is _UNSETTLED]
 
     def requeue(self) -> None:
         """Give the first pending delivery back to the broker."""
@@ -103,44 +106,49 @@ class Inputs:
         self.move(delivery, _BROKER)
         self.to_requeue.append(delivery.tag)
 
-    def leave_to_broker(self, *places: DeliveryState) -> None:
-        """Give up all deliveries in these places, and the pending ones. The broker redelivers
-        them."""
-        for delivery in (*self.pending, *(each for each in self._taken if each.place in places)):
+    def leave_to_broker(self, *states: DeliveryState) -> None:
+        """Stop processing the pending deliveries and all deliveries in the given states.
+
+        They are never acknowledged, so the broker redelivers them when the channel closes.
+        """
+        for delivery in (*self.pending, *(each for each in self._taken if each.state in states)):
             self.move(delivery, _BROKER)
         self.pending.clear()
-        self._left = sum(delivery.place is _BROKER for delivery in self._taken)
+        self._left = sum(delivery.state is _BROKER for delivery in self._taken)
 
     def take_acks(self) -> list[tuple[int, bool]]:
-        """Remove the settled inputs and return their acknowledgements as `(tag, multiple)`.
+        """Remove the settled inputs, and return the acks to send as `(tag, multiple)`.
 
-        Normally one cumulative tag covers the settled prefix. While others pass an input, each gets
-        its own.
+        Normally one cumulative ack covers all settled inputs at the front. While any input is held
+        or left to the broker, each settled input gets its own ack, because a cumulative ack would
+        cover that input too.
         """
         taken = self._taken
         tag = 0
         if self.held or self._left:
-            tags = [(delivery.tag, False) for delivery in taken if delivery.place is _SETTLED]
-            self._taken = deque(delivery for delivery in taken if delivery.place is not _SETTLED)
+            tags = [(delivery.tag, False) for delivery in taken if delivery.state is _SETTLED]
+            self._taken = deque(delivery for delivery in taken if delivery.state is not _SETTLED)
             return tags
-        while taken and taken[0].place is _SETTLED:
+        while taken and taken[0].state is _SETTLED:
             tag = taken.popleft().tag
         return [(tag, True)] if tag else []
 
 
 TARGETS_KEPT: Final = 2048
-"""The number of `basic.publish` frames to cache, about 300 bytes each: more than one dispatch queue
-has recipients."""
+"""The number of `basic.publish` frames to cache, at about 300 bytes each.
+
+This is more than the number of recipients that one dispatch queue sends to.
+"""
 
 
 class UnconfirmedOutputs:
-    """Publishes of one channel in confirm mode, numbered from 1 as the broker numbers them."""
+    """The unconfirmed publishes of one channel, numbered from 1 as the broker numbers them."""
 
     def __init__(self, channel: int) -> None:
         self.channel = channel
         self.last_number = 0
         self._open: dict[int, Output] = {}
-        """By number, in the order of their publishing."""
+        """The unconfirmed outputs by publish number, oldest first."""
         self._methods: dict[tuple[str, str], bytes] = {}
         """The frame of `basic.publish` for each exchange and queue."""
 
@@ -150,11 +158,14 @@ class UnconfirmedOutputs:
     def publish(
         self, output: Output, now: float, max_frame_bytes: int, frames: list[bytes]
     ) -> None:
-        """Append the frames of a publish and number it. An exception leaves the numbering in step
-        with the broker's."""
+        """Give an output the next publish number, and append its AMQP frames to `frames`.
+
+        If this raises, the numbering still matches the broker's.
+        """
         method = self._methods.get((output.exchange, output.queue)) or self._new_method(output)
         output.published_at = now
-        self.last_number = number = self.last_number + 1
+        number = self.last_number + 1
+        self.last_number = number
         self._open[number] = output
         frames.append(method)
         properties = b"".join((output.first, pack_number(number), output.last))
@@ -168,23 +179,26 @@ class UnconfirmedOutputs:
         return method
 
     def returned(self, number: int) -> None:
-        """Note the `basic.return` of a publish, whose confirm will follow. Raises FrameError for an
-        unknown number."""
+        """Note that the broker returned a publish (`basic.return`). Its confirm will follow.
+
+        Raises FrameError if no unconfirmed publish has this number.
+        """
         if number not in self._open:
             raise FrameError("a return of a publish that is not open")
         self._open[number].returned = True
 
     def take(self, number: int, multiple: bool) -> list[Output]:
-        """Remove and return the outputs that an ack or nack covers, oldest first. Raises FrameError
-        if there are none.
+        """Remove and return the outputs that a confirm or nack covers, oldest first.
+
+        Raises FrameError if it covers none.
         """
         numbers = [number] if number in self._open else []
         if multiple and number <= self.last_number:
             numbers.clear()
-            for each in self._open:
-                if each > number:
+            for open_number in self._open:
+                if open_number > number:
                     break
-                numbers.append(each)
+                numbers.append(open_number)
         if not numbers:
             raise FrameError("a confirm of a publish that is not open")
         return list(map(self._open.pop, numbers))

@@ -1,9 +1,11 @@
-"""Two complete tables: what follows from each outcome of a publish, and from each failure of the
-broker.
+"""Says what the pipeline does after each outcome of a publish, and after each broker failure.
 
-Law: an input is settled only when its last output is confirmed, or when a report that nobody reads
-is recorded. Every other step replaces the output or leaves the input unacknowledged. The inboxes'
-circuit breaker is here too.
+`TABLE` maps a kind of publish and its outcome to the next step. `SCOPES` maps a failure to what
+must be restarted. Both tables cover every case. The circuit breaker for inboxes is here too.
+
+Invariant: an input (a delivery) is settled only when its last output (a publish) is confirmed, or
+when its error report has been logged as undeliverable. Every other step replaces the output with
+another, or leaves the input unacknowledged.
 """
 
 from enum import Enum, IntEnum, StrEnum, auto
@@ -11,28 +13,29 @@ from typing import Final
 
 
 class OutputKind(StrEnum):
-    """The purpose of a publish; also its label in the metrics.
+    """The purpose of a publish. The value is also its label in the metrics.
 
-    It is a StrEnum, and Outcome an IntEnum, because both are keys on the hot path and a plain Enum
-    hashes slowly.
+    This is a StrEnum, and `Outcome` an IntEnum, because both are dictionary keys for every message
+    and a plain Enum hashes slowly.
     """
 
     FORWARD = "forward"
-    """The message to its recipient's inbox."""
+    """A client's message, published to its recipient's inbox."""
     REPORT = "report"
-    """An RS-ERROR that takes the place of its message, or of one that the broker lost, to the
-    sender's info inbox."""
+    """An RS-ERROR to the sender's `info` inbox, about a message that is refused or lost."""
     NOTICE = "notice"
-    """An RS-ERROR about a message that is stored: it is parked, overdue, or relayed without a
-    vehicle or a status."""
+    """An RS-ERROR about a message that the broker still stores.
+
+    The message is parked, is overdue, or was relayed without one of its vehicles or statuses.
+    """
     RELAY = "relay"
-    """A forward to an inbox of another vhost, on a connection of its own."""
+    """A converted message, published to an inbox of another vhost over a separate connection."""
     RECORD = "record"
-    """The vehicles of a case after a relayed message, to `hub.cases`."""
+    """The vehicle state of a case after a relayed message, published to the stream `hub.cases`."""
     RETRY = "retry"
-    """The input to a retry queue."""
+    """A copy of the input, published to a retry queue."""
     PARK = "park"
-    """The input to the parking queue."""
+    """A copy of the input, published to the parking queue."""
 
 
 class Outcome(IntEnum):
@@ -40,13 +43,16 @@ class Outcome(IntEnum):
 
     CONFIRMED = auto()
     RETURNED = auto()
+    """The broker returned the publish as unroutable: the queue does not exist."""
     NACKED = auto()
-    """The queue is full."""
+    """The broker nacked the publish because the queue is full."""
     SILENT = auto()
-    """No confirm came on the pipeline's own channel."""
+    """No confirm arrived in time on the pipeline's own channel."""
     FAILED = auto()
-    """The broker did not store it for a reason of its own, while the pipeline's channels work: a
-    nack of a queue that is not full, an open circuit breaker, or no confirm on another connection.
+    """The message was not stored for another reason, and the pipeline's channels still work.
+
+    The cause is a nack from a queue that is not full, an open circuit breaker, or a missing confirm
+    on another connection.
     """
 
 
@@ -56,85 +62,92 @@ class Step(Enum):
     DONE = auto()
     """This output needs nothing more."""
     PUBLISH_NEXT = auto()
-    """It is stored: publish what follows from that (a record about vehicles, a report), or settle
-    the input."""
-    RECORD_FULL = auto()
-    """The report's reader has stopped listening: record the report, and settle the input."""
-    RECORD_MISSING = auto()
-    """The same, because the reader has no inbox."""
+    """The output is stored: publish the vehicle state or report that follows, or settle the input.
+    """
+    LOG_FULL = auto()
+    """The client's inbox is full: log the report as undeliverable, and settle the input."""
+    LOG_MISSING = auto()
+    """The client has no inbox: log the report as undeliverable, and settle the input."""
     REFUSE = auto()
-    """The recipient has no inbox: replace the output by a 501 report."""
+    """The recipient has no inbox: send the sender an error report with code 501 instead."""
     RETRY = auto()
-    """Replace the output by the input to the next retry queue, or to the parking queue after the
-    last."""
+    """Publish the input to the next retry queue instead, or park it after the last retry."""
     HOLD = auto()
     """Keep the input unacknowledged, and send the notice again in a second."""
     PARK = auto()
-    """Replace the output by the input to the parking queue."""
+    """Publish the input to the parking queue instead."""
     RETURN_TO_SENDER = auto()
-    """There is no room to park the message: replace the copy by a report that says so."""
+    """The parking queue is full: report to the sender that the message will not be delivered."""
     OPEN_BREAKER = auto()
-    """Open the inbox's circuit breaker, cut both connections and reconnect. The broker
-    redelivers."""
+    """Open the inbox's circuit breaker, and reconnect both connections. The broker redelivers."""
     RECONNECT = auto()
-    """The hub's own queues do not store: cut both connections, back off. The broker redelivers."""
+    """One of the hub's own queues has failed: reconnect after a back-off. The broker redelivers."""
 
 
-_K = OutputKind
 _S = Step
 _AFTER: Final[dict[OutputKind, tuple[Step, Step, Step, Step, Step]]] = {
-    #            CONFIRMED        RETURNED           NACKED               SILENT           FAILED
-    _K.FORWARD: (_S.DONE, _S.REFUSE, _S.RETRY, _S.OPEN_BREAKER, _S.RETRY),
-    _K.REPORT: (_S.DONE, _S.RECORD_MISSING, _S.RECORD_FULL, _S.OPEN_BREAKER, _S.RETRY),
-    _K.NOTICE: (_S.DONE, _S.RECORD_MISSING, _S.RECORD_FULL, _S.OPEN_BREAKER, _S.HOLD),
-    _K.RELAY: (_S.PUBLISH_NEXT, _S.REFUSE, _S.RETRY, _S.RETRY, _S.RETRY),
-    _K.RECORD: (_S.PUBLISH_NEXT, _S.RECONNECT, _S.RETRY, _S.RECONNECT, _S.RETRY),
-    _K.RETRY: (_S.DONE, _S.RECONNECT, _S.PARK, _S.RECONNECT, _S.PARK),
-    _K.PARK: (_S.PUBLISH_NEXT, _S.RECONNECT, _S.RETURN_TO_SENDER, _S.RECONNECT, _S.RECONNECT),
+    # Each row has the steps after: CONFIRMED, RETURNED, NACKED, SILENT, FAILED.
+    OutputKind.FORWARD: (_S.DONE, _S.REFUSE, _S.RETRY, _S.OPEN_BREAKER, _S.RETRY),
+    OutputKind.REPORT: (_S.DONE, _S.LOG_MISSING, _S.LOG_FULL, _S.OPEN_BREAKER, _S.RETRY),
+    OutputKind.NOTICE: (_S.DONE, _S.LOG_MISSING, _S.LOG_FULL, _S.OPEN_BREAKER, _S.HOLD),
+    OutputKind.RELAY: (_S.PUBLISH_NEXT, _S.REFUSE, _S.RETRY, _S.RETRY, _S.RETRY),
+    OutputKind.RECORD: (_S.PUBLISH_NEXT, _S.RECONNECT, _S.RETRY, _S.RECONNECT, _S.RETRY),
+    OutputKind.RETRY: (_S.DONE, _S.RECONNECT, _S.PARK, _S.RECONNECT, _S.PARK),
+    OutputKind.PARK: (
+        _S.PUBLISH_NEXT,
+        _S.RECONNECT,
+        _S.RETURN_TO_SENDER,
+        _S.RECONNECT,
+        _S.RECONNECT,
+    ),
 }
 
 TABLE: Final = {
     (kind, outcome): step
     for kind, row in _AFTER.items()
     for outcome, step in zip(Outcome, row, strict=True)
-}  # fmt: skip
+}
+"""The next step for each kind of publish and each outcome."""
 
 
 class Failure(StrEnum):
-    """What breaks between the hub and the broker; the label of its metric."""
+    """A kind of failure between the hub and the broker. The value is its label in the metrics."""
 
     BLOCKED = "blocked"
     """A resource alarm: the broker accepts no publish for now."""
     CONSUMER_CANCELLED = "consumer_cancelled"
     """The broker ended a subscription: its queue was deleted."""
     CHANNEL_CLOSED = "channel_closed"
-    """The broker closed a channel: a delivery older than `consumer_timeout`, an exchange that is
-    gone."""
+    """The broker closed a channel, for example after `consumer_timeout` or for a missing exchange.
+    """
     UNDELIVERABLE = "undeliverable"
-    """The broker could not deliver a queue's next message
-    (docs/delivery.md#unreadable-messages)."""
+    """The broker could not deliver a queue's next message (docs/delivery.md#unreadable-messages).
+    """
     CONNECTION_LOST = "connection_lost"
-    """A connection ended, whoever ended it."""
+    """A connection was closed, by either side or by the network."""
     DELIVERIES_STOPPED = "deliveries_stopped"
-    """The broker delivers nothing to a channel although messages wait
-    (docs/delivery.md#silence-and-alarms)."""
+    """The broker delivers nothing to a channel although the queue has messages.
+
+    See docs/delivery.md#silence-and-alarms.
+    """
     HEARTBEAT_MISSED = "heartbeat_missed"
     """A connection received no byte for two heartbeats."""
     SILENT = "silent"
     """A confirm or the opening of a channel did not come in time."""
     NOT_STORED = "not_stored"
-    """A retry queue or the parking queue is silent or missing."""
+    """A retry queue or the parking queue is missing, or does not confirm publishes."""
 
 
 class Scope(Enum):
-    """What starts again after a failure. The broker redelivers its unsettled inputs."""
+    """What must be restarted after a failure. The broker redelivers the unsettled inputs."""
 
     NOTHING = auto()
-    """Timers stand still and nothing new is decided until the broker ends the alarm."""
+    """Restart nothing. Timers pause and no new message is processed until the broker's alarm ends.
+    """
     PIPELINE = auto()
-    """The two channels of one queue, on the same connections."""
+    """Reopen the consuming and the publishing channel of one queue, on the same connections."""
     SESSION = auto()
-    """Both connections: cut, back off, prove that the broker stores, subscribe."""
+    """Close both connections, back off, check that the broker stores messages, and resubscribe."""
 
 
 SCOPES: Final = {
@@ -151,22 +164,29 @@ SCOPES: Final = {
 
 
 SILENT_NACK_SECONDS: Final = 12.0
-"""A full inbox nacks at once. The broker nacks for a silent one after 15 s, during which the whole
-channel waits."""
+"""A nack that takes at least this long means that the inbox is unresponsive, not full.
+
+A full inbox nacks at once. For an unresponsive inbox the broker nacks after 15 s, and the whole
+channel is stalled meanwhile.
+"""
 
 
 class CircuitBreaker:
-    """The inboxes of one vhost that were silent (docs/delivery.md#circuit-breaker). It outlives
-    connections."""
+    """Stops publishes to the unresponsive inboxes of one vhost (docs/delivery.md#circuit-breaker).
+
+    Its state survives reconnects.
+    """
 
     def __init__(self) -> None:
         self.open: set[str] = set()
-        """Inboxes that get no publish but one half-open probe at a time."""
+        """The inboxes whose breaker is open. Only one probe at a time is published to them."""
         self.probing = False
 
     def nacked(self, inbox: str, waited_seconds: float) -> Outcome:
-        """Return what a nack means. Open the inbox's breaker if it came so late that the inbox is
-        silent, not full."""
+        """Return the outcome for a nack: NACKED if the inbox is full, FAILED if it is unresponsive.
+
+        A slow nack means unresponsive, and opens the inbox's breaker.
+        """
         if waited_seconds < SILENT_NACK_SECONDS:
             return Outcome.NACKED
         self.open.add(inbox)
@@ -179,10 +199,10 @@ class CircuitBreaker:
         return free
 
     def probed(self, inbox: str, outcome: Outcome, waited_seconds: float) -> Outcome:
-        """End the probe, and return what its outcome means for the message.
+        """End the probe, and return the outcome to apply to the message that served as the probe.
 
-        A confirm or a return closes the breaker. A nack does not: the broker also nacks a channel's
-        first publish to a queue that is silent.
+        A confirm or a return closes the breaker. A nack does not, because the broker also nacks a
+        channel's first publish to an unresponsive queue.
         """
         self.probing = False
         if outcome in (Outcome.CONFIRMED, Outcome.RETURNED):

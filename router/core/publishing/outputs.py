@@ -1,6 +1,7 @@
-"""Builds the publishes that a decision requires, with their exchange, queue, properties and body.
+"""Builds the publishes (outputs) that a decision requires: exchange, queue, properties and body.
 
-What is retried or parked is always the input as it came, never an output.
+A retried or parked copy always has the body of the original delivery (the input), never a converted
+body.
 """
 
 from functools import lru_cache
@@ -34,19 +35,22 @@ from validators import Pack
 _POSSIBLE_DUPLICATE: Final = entry(names.HEADER_POSSIBLE_DUPLICATE, True)
 _NOT_FINAL: Final = entry(names.HEADER_NOT_FINAL, True)
 _FIRST_SEEN: Final = entry(names.HEADER_FIRST_SEEN, 0)[:-8]
-"""The encoded header without its 8-byte value."""
-_FORWARD: Final = OutputKind.FORWARD  # looked up once, as in `delivery`
+"""The encoded first-seen header, without the 8 bytes of its value."""
+_FORWARD: Final = OutputKind.FORWARD  # a global is faster to read than an Enum member
 _NO_PROPERTIES: Final = own("application/octet-stream")
-"""Stands in for properties that cannot be read, when their message is parked."""
+"""The properties for the parked copy of a message whose own properties are malformed."""
 _INFO_INBOX: Final = f".{names.INFO}"
 MAX_HISTORY_CHARACTERS: Final = 512
 _usual_entry: Final = lru_cache(maxsize=4096)(entry)
-"""For headers that many messages share: the client and its vhost."""
+"""A cached `entry`, to encode the headers that many messages share: the client and its vhost."""
 
 
 class Output(Struct, eq=False):
-    """One publish: `first` and `last` are the halves of its properties around the publish
-    number."""
+    """One message to publish, and the delivery that caused it.
+
+    The encoded AMQP properties are `first`, then the publish number, then `last`. The number is
+    known only when the output is published.
+    """
 
     kind: OutputKind
     delivery: Delivery
@@ -58,19 +62,19 @@ class Output(Struct, eq=False):
     published_at: float = 0.0
     returned: bool = False
     then: "Output | None" = None
-    """Published once this one is confirmed."""
+    """The output to publish after the broker has confirmed this one."""
     vhost: str = ""
-    """Another vhost that it is published in."""
+    """The vhost to publish in, or "" for the vhost of the delivery."""
     unit: "list[Output] | None" = None
-    """The outputs that must all be confirmed with this one, if the input has several."""
+    """All outputs of the delivery, if it was converted into several that must all be confirmed."""
     answer: Outcome | None = None
-    """Its outcome, kept until the rest of its unit is answered."""
+    """The outcome of this publish, kept until all outputs in `unit` have an outcome."""
     account: InboxAccount | None = None
-    """The account in which it counts as unread once it is confirmed."""
+    """The quota account that counts the message as unread once the broker has confirmed it."""
 
     @property
     def goes_to_info(self) -> bool:
-        """Whether it is an error report, the hub's own or a client's."""
+        """Whether this is an error report, from the hub or from a client, to an `info` inbox."""
         return self.exchange == names.INBOX_EXCHANGE and self.queue.endswith(_INFO_INBOX)
 
     def properties(self, number: int) -> bytes:
@@ -79,7 +83,7 @@ class Output(Struct, eq=False):
 
 
 def forward(delivery: Delivery, decision: Forward, rules: Rules, now: float) -> Output:
-    """Return the publish of a message to its inbox."""
+    """Build the publish of a message to its recipient's inbox."""
     properties = _forwarded_properties(delivery, decision, decision.content_type)
     headers = _hub_headers(delivery, decision.client, now)
     if properties.headers.texts:
@@ -93,7 +97,7 @@ def forward(delivery: Delivery, decision: Forward, rules: Rules, now: float) -> 
 
 
 def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list[Output]:
-    """Return the publishes of converted messages to their inbox in another vhost: one unit."""
+    """Build the publishes of converted messages to an inbox in another vhost, as one unit."""
     properties = _forwarded_properties(delivery, decision, CONTENT_TYPE[decision.format])
     headers = b"".join(
         (
@@ -106,68 +110,75 @@ def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list
     halves = encode_halves(properties, headers, decision.expiration_ms)
     unit: list[Output] = []
     for body in decision.bodies:
-        made = Output(
+        output = Output(
             OutputKind.RELAY, delivery, names.INBOX_EXCHANGE, decision.queue, *halves, body
         )
-        made.vhost = decision.vhost
-        made.unit = unit if len(decision.bodies) > 1 else None
-        unit.append(made)
+        output.vhost = decision.vhost
+        output.unit = unit if len(decision.bodies) > 1 else None
+        unit.append(output)
     return unit
 
 
 def _forwarded_properties(
     delivery: Delivery, decision: Forward | Relay, content_type: str
 ) -> Properties:
-    """Return the properties of which the recipient gets the ids and the listed headers."""
+    """Return the AMQP properties that supply the forwarded message's ids and client headers."""
     assert delivery.properties is not None  # a message whose properties cannot be read is refused
-    return (
-        own(content_type)
-        if decision.drops_properties
-        else with_content_type(delivery.properties, content_type)
-    )
+    if decision.drops_properties:
+        return own(content_type)
+    return with_content_type(delivery.properties, content_type)
 
 
 def collect(output: Output, outcome: Outcome) -> tuple[Output, Outcome] | None:
-    """Note the answer to one output of a unit. When all have theirs, return the first that failed,
-    or else this one."""
-    output.answer, unit = outcome, output.unit or []
+    """Store the outcome of one output of a unit, and return the outcome of the whole unit.
+
+    Return None while any output is unanswered. Then return the first output that failed, with its
+    outcome, or this output if all were confirmed.
+    """
+    output.answer = outcome
+    unit = output.unit or []
     if any(each.answer is None for each in reversed(unit)):
         return None
     output = next((each for each in unit if each.answer is not Outcome.CONFIRMED), output)
-    # It and its outputs refer to each other: only a garbage collection would free them.
+    # Break the reference cycle between the list and its outputs, so that they are freed at once.
     unit.clear()
     return output, output.answer or outcome
 
 
 def _conversion_header(conversion: str, lost: tuple[str, ...], filled: tuple[str, ...]) -> bytes:
-    """Encode `x-hub-conversion`. When it is too long, cut the list of lost fields: the rules bound
-    the other one."""
+    """Encode the header `x-hub-conversion`, which lists the lost and the filled fields.
+
+    If the header is too long, the list of lost fields is truncated. The conversion rules keep the
+    list of filled fields short.
+    """
     first = f"{conversion}; lost: {', '.join(lost)}" if lost else conversion
     last = f"; filled: {', '.join(filled)}"[: CONVERSION_MAX_BYTES // 2] if filled else ""
-    room = CONVERSION_MAX_BYTES - len(last.encode())
-    return entry(names.HEADER_CONVERSION, first.encode()[:room].decode(errors="ignore") + last)
+    free_bytes = CONVERSION_MAX_BYTES - len(last.encode())
+    return entry(
+        names.HEADER_CONVERSION, first.encode()[:free_bytes].decode(errors="ignore") + last
+    )
 
 
 def _hub_headers(delivery: Delivery, client: Client, now: float) -> bytes:
     """Encode the headers that every message in an inbox has."""
     first_seen = pack_number(delivery.first_seen_ms or int(now * 1000))
-    mark = _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b""
+    flags = _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b""
     if client.speaks_for:
-        mark += _not_final_header(delivery)
-    return b"".join((_usual_entry(names.HEADER_CLIENT, client.id), _FIRST_SEEN, first_seen, mark))
+        flags += _not_final_header(delivery)
+    return b"".join((_usual_entry(names.HEADER_CLIENT, client.id), _FIRST_SEEN, first_seen, flags))
 
 
 def _not_final_header(delivery: Delivery) -> bytes:
-    """Return the header by which a partner hub's report is only a notice, if the input has it."""
-    return (
-        _NOT_FINAL
-        if (delivery.properties or _NO_PROPERTIES).value(names.HEADER_NOT_FINAL) is True
-        else b""
-    )
+    """Return the not-final header if the delivery has it, or else no bytes.
+
+    With this header, a partner hub says that its error report is only a notice.
+    """
+    properties = delivery.properties or _NO_PROPERTIES
+    return _NOT_FINAL if properties.value(names.HEADER_NOT_FINAL) is True else b""
 
 
-def record(delivery: Delivery, body: bytes) -> Output:
-    """Return the publish of a record about vehicles to its stream."""
+def build_vehicle_state(delivery: Delivery, body: bytes) -> Output:
+    """Build the publish of a case's vehicle state to the stream `hub.cases`."""
     return Output(
         OutputKind.RECORD,
         delivery,
@@ -179,7 +190,7 @@ def record(delivery: Delivery, body: bytes) -> Output:
 
 
 def build_parked_copy(delivery: Delivery, decision: Park, rules: Rules, now: float) -> Output:
-    """Return the publish of a parked copy."""
+    """Build the publish of a delivery to the parking queue, with the reason in its headers."""
     headers = _history(delivery, decision.reason, now) + b"".join(
         (
             entry(names.HEADER_REASON, decision.reason),
@@ -193,10 +204,10 @@ def build_parked_copy(delivery: Delivery, decision: Park, rules: Rules, now: flo
 
 
 def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
-    """Return the publish of the input to its next retry queue, or None if it has none
-    (docs/delivery.md#retries).
+    """Build the publish of a delivery to its next retry queue (docs/delivery.md#retries).
 
-    An input whose report failed repeats the longest delay.
+    Return None if the retries are used up, the properties are malformed, or the message is poison.
+    If the error report was what failed, retries never run out: the longest delay is repeated.
     """
     attempt = delivery.attempt
     delays = names.RETRY_QUEUES
@@ -214,11 +225,11 @@ def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
 
 
 def _return_queue(delivery: Delivery) -> str:
-    """Return the queue to which a retry queue gives an input back after the delay.
+    """Return the queue that a retried message goes back to after its delay.
 
-    A client can keep its own dispatch queue full, and a retry that cannot return there would hold
-    up the retries of all other clients. Only a message of a sequence must return to the worker that
-    has the rest of that sequence.
+    Normally that is `dispatch.unknown`: a client can keep its own dispatch queue full, and a retry
+    that cannot enter it would block the retries of all other clients. Only a message of an ordered
+    sequence must return to the worker that has the rest of the sequence.
     """
     if delivery.role is Role.DISPATCH and not delivery.sequence:
         return names.UNKNOWN_QUEUE
@@ -226,8 +237,7 @@ def _return_queue(delivery: Delivery) -> str:
 
 
 def _history(delivery: Delivery, reason: str, now: float) -> bytes:
-    """Encode the headers of a retried or parked copy: its publisher, when it was first seen, and
-    its history."""
+    """Encode the headers of a retried or parked copy: publisher, first-seen time and history."""
     properties = delivery.properties
     origin = names.ORIGIN_CLIENT
     before = ""
@@ -246,79 +256,83 @@ def _history(delivery: Delivery, reason: str, now: float) -> bytes:
 
 
 def encode_publisher_headers(delivery: Delivery) -> bytes:
-    """Encode the headers that say who published an input and how, and the client's own."""
+    """Encode the headers that say who published a delivery and how, and the client's headers."""
     name, kind = names.sender_of(delivery.publish_key)
     client_id = delivery.decision.client_id or name
-    said = [kind] * bool(kind) + [names.PUBLISHED_COPIES] * delivery.has_copies
-    said += [names.PUBLISHED_TRANSIENT] * delivery.transient
-    client = (
-        entry(names.HEADER_CLIENT, client_id)
-        + (delivery.properties or _NO_PROPERTIES).all_client_headers()
-    )
-    client += _not_final_header(delivery)
+    headers = entry(names.HEADER_CLIENT, client_id)
+    headers += (delivery.properties or _NO_PROPERTIES).all_client_headers()
+    headers += _not_final_header(delivery)
     if delivery.home:
-        client += entry(names.HEADER_VHOST, delivery.home)
+        headers += entry(names.HEADER_VHOST, delivery.home)
     if delivery.died_in_inbox:
-        client += entry(names.HEADER_DEATH, " ".join(delivery.death()))
-    return client + entry(names.HEADER_PUBLISHED, " ".join(said)) if said else client
+        headers += entry(names.HEADER_DEATH, " ".join(delivery.death()))
+
+    how_published = [kind] if kind else []
+    if delivery.has_copies:
+        how_published.append(names.PUBLISHED_COPIES)
+    if delivery.transient:
+        how_published.append(names.PUBLISHED_TRANSIENT)
+    if how_published:
+        headers += entry(names.HEADER_PUBLISHED, " ".join(how_published))
+    return headers
 
 
 def _parked_ms(delivery: Delivery, decision: Park, pack: Pack, now: float) -> int | None:
-    """Return a parked copy's TTL: until `dateTimeExpires`, within the hub's 24 hours. None means
-    the queue's TTL.
+    """Return the TTL of a parked copy in milliseconds, or None to use the queue's TTL.
 
-    The cap also protects the channel, which the broker closes for a TTL of more than a century. A
-    refused report stays for an operator whatever its own expiry.
+    The copy lives until `dateTimeExpires`, but at most until 24 hours after the hub first received
+    the message. This cap also protects the channel, which the broker closes for a TTL of more than
+    a century. A refused error report is kept for an operator regardless of its own expiry.
     """
     most_ms = max(1, delivery.left_ms(now))
     form = written_in(delivery.properties, decision.client)
-    if (
-        form is not None
-        and decision.refused is None
-        and decision.reason not in names.REASONS_UNDECODED
-    ):
-        read = read_envelope(delivery.body, form, pack)
-        if read is not None:
-            return min(max(1, int((read[1] - now) * 1000)), most_ms)
+    uses_own_expiry = decision.refused is None and decision.reason not in names.REASONS_UNDECODED
+    if form is not None and uses_own_expiry:
+        parsed = read_envelope(delivery.body, form, pack)
+        if parsed is not None:
+            _, expires = parsed
+            return min(max(1, int((expires - now) * 1000)), most_ms)
     return most_ms if most_ms < names.KEPT_MAX_MS else None
 
 
 def build_report(
-    delivery: Delivery, said: Refuse, client: Client, rules: Rules, now: float
+    delivery: Delivery, refusal: Refuse, client: Client, rules: Rules, now: float
 ) -> Output:
-    """Return the publish of an error report to the client that published the message. If that
-    client is a partner hub, address the report to the sender behind it.
+    """Build the publish of an error report to the client that published the message.
+
+    If that client is a partner hub, the report is addressed to the original sender behind it.
     """
     is_lost = isinstance(delivery.decision, Discard) and delivery.decision.reason == Reason.LOST
     is_stored = isinstance(delivery.decision, Park | Relay) or (
         delivery.role is Role.OVERDUE and not is_lost
     )
     kind = OutputKind.NOTICE if is_stored else OutputKind.REPORT
-    code = said.code
-    cause = said.cause
-    reference = said.reference
+
+    reference = refusal.reference
     directory = rules.home_directory(delivery.home)
     route = directory.report_route(client)
     recipient = client.id
     if delivery.home:
         reference = own_id(reference)
-    if client.speaks_for and directory.routes.speaks_for(
-        client, sender := scan_sender(delivery.body)
-    ):
-        recipient = sender
-    if said.identity:
+    if client.speaks_for:
+        sender = scan_sender(delivery.body)
+        if directory.routes.speaks_for(client, sender):
+            recipient = sender
+
+    if refusal.identity:
         identifier = report_id(
-            directory.hub_id, said.identity.encode(errors="replace"), client.id, 0.0
+            directory.hub_id, refusal.identity.encode(errors="replace"), client.id, 0.0
         )
     else:
         identifier = report_id(directory.hub_id, delivery.body, delivery.publish_key, now)
-    # JSON encoders take no `Cause`.
-    about = Report(route.reader, recipient, code, str(cause), reference)
+    # The JSON encoder needs a plain `str`, not a `Cause`.
+    about = Report(route.reader, recipient, refusal.code, str(refusal.cause), reference)
     content_type, body = report(about, identifier, rules.pack_in(route.vhost), now)
-    headers = (_POSSIBLE_DUPLICATE if delivery.possible_duplicate else b"") + (
-        b"" if said.is_final else _NOT_FINAL
-    )
+
+    headers = _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b""
+    if not refusal.is_final:
+        headers += _NOT_FINAL
     halves = encode_halves(own(content_type), headers, None)
-    made = Output(kind, delivery, names.INBOX_EXCHANGE, route.inboxes[names.INFO], *halves, body)
-    made.vhost = "" if route.vhost == rules.vhost else route.vhost
-    return made
+    output = Output(kind, delivery, names.INBOX_EXCHANGE, route.inboxes[names.INFO], *halves, body)
+    output.vhost = "" if route.vhost == rules.vhost else route.vhost
+    return output

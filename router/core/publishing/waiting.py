@@ -1,13 +1,14 @@
-"""Messages that wait in a worker, unacknowledged, while others pass them
-(docs/delivery.md#waiting).
+"""Holds messages unacknowledged in a worker until their next attempt (docs/delivery.md#waiting).
 
-Messages that must keep their order form a sequence: those of a client in strict order, of a client
-that the directory does not know yet, or of one case whose vehicles go to the other perimeter. Any
-other message waits alone.
+Messages that must keep their order form a *sequence*. There is one for each client in strict order,
+for each client that is not in the directory yet, and for each case whose vehicles cross between the
+health and fire perimeters. Any other held message forms a sequence of its own. The first message of
+a sequence is its *head*.
 
-Law: only the head of a sequence is decided on, because a message that fails after its successor
-went out could not go before it again. A head that fails is held, and tried again each second. When
-it is given up, it leaves together with the followers that it has then, in their order.
+Invariant: only the head of a sequence is processed, because a message that fails after its
+successor was published could not be put back in front. A head that fails is held, and tried again
+each second. When the worker stops retrying the head, the messages that wait behind it at that
+moment get the same fallback (usually parking), in order.
 """
 
 from collections import deque
@@ -23,15 +24,18 @@ from router.core.routing.relay import is_about_vehicles, needs_fleet
 AGAIN_SECONDS: Final = 1.0
 """The pause between two attempts of a held message, equal to the first retry delay."""
 HELD_MAX_SECONDS: Final = 60.0
-"""After this a head is parked, so that its followers do not wait longer."""
+"""A head that has failed for this long is parked, so that it stops blocking its sequence."""
 AWAY_SECONDS: Final = 10.0
-"""A message for another vhost is held at least this long, even when room is short: that vhost's
-node may be failing over.
+"""A message for another vhost is held at least this long, even at the hold limit.
+
+The broker node that serves the other vhost may be failing over.
 """
 NOTICE_MAX_SECONDS: Final = 600.0
-"""After this a notice is recorded. The broker would close a channel that held its message for half
-an hour."""
-_DISPATCH: Final = Role.DISPATCH  # looked up once, as in `delivery`
+"""A notice that has failed for this long is logged as undeliverable.
+
+The broker would close a channel that left a delivery unacknowledged for half an hour.
+"""
+_DISPATCH: Final = Role.DISPATCH  # a global is faster to read than an Enum member
 
 
 class _Sequence:
@@ -44,23 +48,23 @@ class _Sequence:
         self.is_case = is_case
         self.messages: deque[Delivery] = deque()
         self.reason = ""
-        """Why the head failed last."""
+        """The reason for the head's latest failure."""
         self.failing_since: float | None = None
         self.again_at: float | None = None
-        """When the head is tried again; None unless it is held."""
+        """The time of the head's next attempt, or None if the head is not held."""
 
     @property
     def is_whole_queue(self) -> bool:
-        """Whether it takes in all messages of a client's own dispatch queue, so that nothing could
-        pass it."""
+        """Whether all messages of the dispatch queue join this sequence, so none could pass it."""
         return self.messages[0].queue == names.dispatch_queue(self.name)
 
 
 class HeldMessages:
-    """What waits on one consuming channel. Times are monotonic seconds.
+    """The held messages and the sequences of one consuming channel. Times are monotonic seconds.
 
-    Held messages may take half of `pending_max_bytes`, which all queues of the vhost share. Those
-    that other messages may pass may take half of `prefetch`, so that the others can still come.
+    The *hold limit* has two parts. Held messages may use half of `pending_max_bytes`, which all
+    queues of the vhost share. If other messages of the queue could pass them, they may also use
+    only half of `prefetch`, so that the broker can still deliver those others.
     """
 
     def __init__(self, inputs: Inputs, prefetch: int, pending_max_bytes: int) -> None:
@@ -68,44 +72,45 @@ class HeldMessages:
         self._prefetch = prefetch
         self._pending_max_bytes = pending_max_bytes
         self.sequences: dict[str, _Sequence] = {}
-        """By the client's id, by the case, or by the tag of a message that waits alone."""
+        """The sequences by name: a client's id, a case, or the tag of a message that is held alone.
+        """
         self.ready: deque[Delivery] = deque()
-        """Messages whose turn it is again. They go before the pending ones."""
+        """The messages that are due for another attempt. They go before the pending deliveries."""
         self.knows_vehicles = False
-        """Whether this worker has read the records about vehicles that the queue's last consumer
-        wrote."""
+        """Whether this worker has read the vehicle states that the queue's last consumer wrote."""
         self.for_vehicles: list[Delivery] = []
-        """Messages that wait until it has."""
+        """The messages that wait until `knows_vehicles` is true."""
 
-    # ---- may it go now? --------------------------------------------------------------------------
+    # ---- admitting a message ---------------------------------------------------------------------
 
     def admit(self, delivery: Delivery, directory: Directory, now: float) -> bool:
-        """Return whether a new delivery may be decided on. If not, it waits behind its client's
-        earlier ones."""
+        """Return whether a new delivery may be processed now.
+
+        If not, the delivery has been queued behind the earlier messages of its client.
+        """
         if not (directory.strict_ids or self.sequences) or delivery.role is not _DISPATCH:
             return True
         name = delivery.publisher
-        # A client has one sequence, whichever key it used. One that was unknown waits under its
-        # key.
+        # A client has one sequence, whichever key it used. The sequence of a client that was
+        # unknown is named after its key.
         if name not in self.sequences and (owner := directory.owners.get(name)):
             name = owner.client.id
-        return (
-            self._enter(name, delivery, now)
-            if name in directory.strict_ids or name in self.sequences
-            else True
-        )
+        if name in directory.strict_ids or name in self.sequences:
+            return self._enter(name, delivery, now)
+        return True
 
     def admit_converted(self, delivery: Delivery, convert: Convert, now: float) -> bool:
-        """Return whether a message may be converted. If not, it waits behind a message about the
-        vehicles of its case, or in `for_vehicles`.
+        """Return whether a message for another vhost may be converted now.
+
+        If not, the message has been queued behind an earlier message about the vehicles of its
+        case, or in `for_vehicles`.
         """
         facts = convert.facts
-        begins = is_about_vehicles(convert)
-        if not delivery.sequence and (begins or (facts.case_id and self.sequences)):
+        starts_sequence = is_about_vehicles(convert)
+        if not delivery.sequence and (starts_sequence or (facts.case_id and self.sequences)):
             name = f"{convert.client_id} {facts.sender} {facts.recipient} {facts.case_id}"
-            if (begins or name in self.sequences) and not self._enter(
-                name, delivery, now, is_case=True
-            ):
+            is_in_sequence = starts_sequence or name in self.sequences
+            if is_in_sequence and not self._enter(name, delivery, now, is_case=True):
                 return False
         if self.knows_vehicles or not needs_fleet(convert):
             return True
@@ -115,9 +120,10 @@ class HeldMessages:
 
     def _enter(self, name: str, delivery: Delivery, now: float, is_case: bool = False) -> bool:
         """Add a delivery to a sequence, and return whether it is the head."""
-        sequence = self.sequences.get(name) or self.sequences.setdefault(
-            name, _Sequence(name, is_case)
-        )
+        sequence = self.sequences.get(name)
+        if sequence is None:
+            sequence = _Sequence(name, is_case)
+            self.sequences[name] = sequence
         sequence.messages.append(delivery)
         delivery.sequence = name
         if len(sequence.messages) == 1:
@@ -125,61 +131,68 @@ class HeldMessages:
         self._inputs.move(
             delivery, DeliveryState.PENDING if sequence.again_at is None else DeliveryState.HELD
         )
-        self._give_up_if_due(sequence, now)
+        self._fall_back_if_due(sequence, now)
         return False
 
-    # ---- it has failed ---------------------------------------------------------------------------
+    # ---- after a failure -------------------------------------------------------------------------
 
     def keeps_order(self, delivery: Delivery, reason: str, directory: Directory) -> bool:
-        """Return whether a message that failed must be held, because others would pass it in a
-        retry queue. A case does not wait for the report about a refused message.
+        """Return whether a failed message must be held instead of going to a retry queue.
+
+        In a retry queue, later messages would overtake it. A case's sequence is not held up when
+        only the error report about a refused message has failed.
         """
         sequence = self.sequences.get(delivery.sequence)
         if sequence is None or not sequence.is_case:
             return delivery.sequence in directory.strict_ids
-        return delivery.exit is None and reason != names.REASON_REPORT_FAILED
+        return delivery.fallback is None and reason != names.REASON_REPORT_FAILED
 
     def hold(self, delivery: Delivery, reason: str, now: float) -> bool:
-        """Hold a message and its followers until its next attempt. Return whether this is its first
-        failure."""
+        """Hold a failed message, and the rest of its sequence, until the next attempt.
+
+        Return whether this is the message's first failure.
+        """
         if reason == names.REASON_NOTICE_FAILED and delivery.sequence != _alone(delivery):
             self.leave(delivery)  # the message itself is stored, so its followers may go
         name = delivery.publisher if isinstance(delivery.decision, Wait) else _alone(delivery)
         if not delivery.sequence and not self._enter(name, delivery, now):
             return False
         sequence = self.sequences[delivery.sequence]
-        came_back = delivery.exit is not None
+        fallback_failed = delivery.fallback is not None
         is_first = sequence.failing_since is None
         if is_first:
             sequence.failing_since = now
         sequence.reason = reason
         sequence.again_at = now + AGAIN_SECONDS
-        for each in sequence.messages:
-            each.exit = None
-            self._inputs.move(each, DeliveryState.HELD)
-        if not came_back:  # its exit has no room either: trying that again at once would never end
-            self._give_up_if_due(sequence, now)
+        for message in sequence.messages:
+            message.fallback = None
+            self._inputs.move(message, DeliveryState.HELD)
+        # If the fallback has just failed too, trying it again at once would loop for ever.
+        if not fallback_failed:
+            self._fall_back_if_due(sequence, now)
         return is_first
 
-    def _give_up_if_due(self, sequence: _Sequence, now: float) -> None:
+    def _fall_back_if_due(self, sequence: _Sequence, now: float) -> None:
+        """Give a failing sequence its fallback, if its time is up or the hold limit is reached."""
         if sequence.again_at is None or sequence.failing_since is None:
             return
         inputs = self._inputs
-        is_crowded = 2 * inputs.sizes.held_bytes > self._pending_max_bytes
+        is_at_hold_limit = 2 * inputs.sizes.held_bytes > self._pending_max_bytes
         if not sequence.is_whole_queue:
-            is_crowded |= 2 * inputs.held > self._prefetch
-        if (way_out := _exit_of(sequence, now - sequence.failing_since, is_crowded)) is not None:
-            for each in sequence.messages:
-                each.exit = way_out
+            is_at_hold_limit |= 2 * inputs.held > self._prefetch
+        fallback = _choose_fallback(sequence, now - sequence.failing_since, is_at_hold_limit)
+        if fallback is not None:
+            for message in sequence.messages:
+                message.fallback = fallback
             self._wake(sequence, is_failing=False)
 
-    # ---- it may go on ----------------------------------------------------------------------------
+    # ---- releasing messages ----------------------------------------------------------------------
 
     def leave(self, delivery: Delivery) -> None:
-        """Take the head off its sequence, if it has one, and make the next message ready."""
+        """Remove a finished message from its sequence, if any, and make the next message ready."""
         sequence = self.sequences.get(delivery.sequence)
         delivery.sequence = ""
-        delivery.exit = None
+        delivery.fallback = None
         if sequence is None:
             return
         sequence.messages.popleft()
@@ -189,14 +202,16 @@ class HeldMessages:
             del self.sequences[sequence.name]
 
     def wake_due(self, now: float) -> None:
-        """Make the heads ready whose next attempt is due."""
+        """Move each held head to `ready` if the time for its next attempt has come."""
         for sequence in self.sequences.values():
             if sequence.again_at is not None and sequence.again_at <= now:
                 self._wake(sequence, is_failing=True)
 
     def wake_released(self, directory: Directory) -> None:
-        """Make ready what a new directory releases, in order: everything that waits of a client in
-        relaxed order, and the first message of a client in strict order that was unknown before.
+        """Move to `ready` the messages that a new version of the directory unblocks, in order.
+
+        These are all waiting messages of a client in relaxed order, and the first message of a
+        client in strict order that was unknown before.
         """
         for sequence in [each for each in self.sequences.values() if each.name in directory.owners]:
             is_held = sequence.again_at is not None
@@ -204,7 +219,7 @@ class HeldMessages:
                 del self.sequences[sequence.name]
                 for each in sequence.messages:
                     each.sequence = ""
-                    each.exit = None
+                    each.fallback = None
                 self.ready += list(sequence.messages)[0 if is_held else 1 :]
             elif is_held and isinstance(sequence.messages[0].decision, Wait):
                 self._wake(sequence, is_failing=False)
@@ -227,8 +242,10 @@ class HeldMessages:
                 sequence.failing_since += seconds
 
     def dissolve(self) -> None:
-        """Forget all that waits: it will not be decided on this channel. A head that is under way
-        stays one."""
+        """Forget all waiting messages, because this channel will not process them any more.
+
+        Each sequence keeps its head, which may still be waiting for a confirm.
+        """
         for sequence in self.sequences.values():
             sequence.messages = deque((sequence.messages[0],))
             sequence.again_at = None
@@ -237,31 +254,35 @@ class HeldMessages:
 
 
 def _alone(delivery: Delivery) -> str:
-    """Return the name of a message's own sequence, which no client can have."""
+    """Return the sequence name for a message that is held alone. No client id can equal it."""
     return f"message {delivery.tag}"
 
 
-def _exit_of(sequence: _Sequence, failing_seconds: float, is_crowded: bool) -> Fallback | None:
-    """Return how a held head and its followers leave now, or None if they stay."""
+def _choose_fallback(
+    sequence: _Sequence, failing_seconds: float, is_at_hold_limit: bool
+) -> Fallback | None:
+    """Return the fallback for a failing sequence, or None if the sequence stays held."""
     head = sequence.messages[0]
     reason = sequence.reason
     if reason == names.REASON_NOTICE_FAILED:
-        return (
-            Fallback(FallbackAction.RECORD, reason)
-            if is_crowded or failing_seconds >= NOTICE_MAX_SECONDS
-            else None
-        )
+        if is_at_hold_limit or failing_seconds >= NOTICE_MAX_SECONDS:
+            return Fallback(FallbackAction.LOG_UNDELIVERABLE, reason)
+        return None
+
     if isinstance(head.decision, Wait):
-        way_out = Fallback(FallbackAction.PARK, names.REASON_UNKNOWN_KEY)
+        fallback = Fallback(FallbackAction.PARK, names.REASON_UNKNOWN_KEY)
     elif sequence.name == _alone(head):
-        return None  # it waits alone because no queue takes it
+        return None  # neither a retry queue nor the parking queue accepts this message
     else:
-        way_out = Fallback(
+        fallback = Fallback(
             FallbackAction.PARK, reason if sequence.is_case else names.REASON_STRICT_ORDER
         )
+
     if failing_seconds >= HELD_MAX_SECONDS:
-        return way_out
-    may_be_away = isinstance(head.decision, Convert | Relay) and reason != names.REASON_NACKED
-    if not is_crowded or (may_be_away and failing_seconds < AWAY_SECONDS):
+        return fallback
+    may_be_failing_over = (
+        isinstance(head.decision, Convert | Relay) and reason != names.REASON_NACKED
+    )
+    if not is_at_hold_limit or (may_be_failing_over and failing_seconds < AWAY_SECONDS):
         return None
-    return Fallback(FallbackAction.RETRY, reason) if sequence.is_case else way_out
+    return Fallback(FallbackAction.RETRY, reason) if sequence.is_case else fallback

@@ -1,34 +1,41 @@
-"""Which messages the workers of a replica died on (docs/delivery.md#poison-messages).
+"""Remembers which messages crashed the workers of a replica (docs/delivery.md#poison-messages).
 
-A worker marks a message before it decides on it, and removes the mark afterwards. The marks lie in
-memory that all workers of the replica share and that outlives them, so a mark that stays is a crash
-on that message.
+A worker sets a crash marker before it processes a message, and clears the marker afterwards. The
+markers are in memory that all workers of the replica share and that outlives them. A marker that is
+still set therefore means that a worker died while it processed that message.
 """
 
 from typing import Final
 from zlib import crc32
 
 POISON_CRASHES: Final = 2
-"""One crash proves nothing: a worker that is killed from outside usually has some message in
-hand."""
+"""The number of crashes after which a message counts as poison.
+
+One crash proves nothing: a worker that is killed from outside is usually processing some message.
+"""
 SLOTS: Final = 16_384
+"""The number of slots in the hash table of crash markers."""
 MARKS_BYTES: Final = 8 * (SLOTS + 1)
-"""Eight bytes for each slot, and eight more for the flag `has_seen_a_kill`."""
+"""The size of the shared memory: 8 bytes for each slot, and 8 for the flag `has_seen_a_kill`."""
 _CRASHES_MASK: Final = 0b11
 
 
 def seed_of(vhost: str, queue: str) -> int:
-    """Return a queue's checksum seed. Two workers may decide on equal bodies at once, but not in
-    the same queue."""
+    """Return the checksum seed that separates the crash markers of one queue from all others.
+
+    Two workers may process equal bodies at the same time, but never from the same queue.
+    """
     return crc32(f"{vhost} {queue}".encode())
 
 
 class CrashMarkers:
-    """One worker's view of the marks. `memory` has `MARKS_BYTES`, all zero at first; by default it
-    is private.
+    """One worker's access to the table of crash markers.
+
+    `memory` is the shared table: `MARKS_BYTES` long and initially zero. Without `memory`, the table
+    is private to this object.
 
     A slot holds a body's checksum, its length and its count of crashes. There is no lock: a race
-    between workers can lose a mark, which costs one more crash.
+    between workers can lose a marker, which costs one more crash.
     """
 
     def __init__(self, memory: memoryview | None = None) -> None:
@@ -45,27 +52,28 @@ class CrashMarkers:
         self._slots[SLOTS] = 1
 
     def mark(self, seed: int, body: bytes) -> int:
-        """Mark a message as in hand. Return how many workers died on it before, `POISON_CRASHES` at
-        most.
+        """Set the crash marker for a message, and return how many workers have died on it before.
 
-        Poison keeps its mark. If another message holds the slot, set no mark and return 0.
+        The result is at most `POISON_CRASHES`; at that count the marker stays for good. If another
+        message occupies the slot, set no marker and return 0.
         """
         if self._marked is not None:
-            self.survived()  # a decision can start another one, which replaces its mark
+            self.survived()  # a nested decision replaces the marker of the outer one
         checksum = crc32(body, seed)
         slot = checksum % SLOTS
         key = checksum << 32 | len(body) << 2
-        found = self._slots[slot] or key
-        crashes = found ^ key
+        stored = self._slots[slot] or key
+        # The XOR leaves only the count of crashes, unless the slot belongs to another message.
+        crashes = stored ^ key
         if crashes > _CRASHES_MASK:
             return 0
         if crashes < POISON_CRASHES:
-            self._slots[slot], self._marked = found + 1, slot
+            self._slots[slot] = stored + 1
+            self._marked = slot
         return crashes
 
     def survived(self) -> None:
-        """Remove the mark that `mark` has just set, and with it the earlier crashes on that
-        message."""
+        """Clear the crash marker that `mark` has just set, and its count of earlier crashes."""
         if self._marked is not None:
             self._slots[self._marked] = 0
             self._marked = None

@@ -1,8 +1,7 @@
-"""The decisions about what the broker has dead-lettered, and about the watch's requests for
-notices. Pure.
+"""Decides what to do with dead letters, and with the watch's requests for overdue notices.
 
-Law (docs/delivery.md#dead-letters): none of these is delivered. Each becomes an error report to its
-sender.
+Invariant (docs/delivery.md#dead-letters): none of these inputs is forwarded to a recipient. Each
+becomes an error report to the sender of the original message.
 """
 
 from typing import Final
@@ -37,14 +36,15 @@ from router.core.routing.parking import death_cause, owner_of, park, reported_to
 from router.core.routing.poison import is_poison
 
 _EXPIRED: Final = "expired"
-"""The broker's reason for a message whose time to live is over."""
+"""The reason that the broker writes in `x-death` when a message's TTL has run out."""
 
 
 def from_inbox(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Report an inbox's dead letter to its sender (500), unless it is an error report itself.
+    """Report a message that an inbox dead-lettered to its sender, with code 500.
 
-    Wait if the directory lacks the sender: a forwarded message names its client, but not that
-    client's naming.
+    A dead-lettered error report is discarded instead. If the sender is not in the directory yet,
+    wait: a forwarded message carries its client's id, but not the naming scheme of that client's
+    inboxes.
     """
     owner = owner_of(delivery, rules)
     if owner is not None and not (owner.known or owner.kind):
@@ -54,12 +54,12 @@ def from_inbox(delivery: Delivery, rules: Rules, now: float) -> Decision:
         facts = NO_FACTS
         reference = scan_reference(delivery.body)
     else:
-        found = read_envelope(
+        parsed = read_envelope(
             delivery.body, written_in(delivery.properties, client) or Format.JSON, rules.pack
         )
-        if found and delivery.home:  # report the id that the sender used, not the converted one
-            found[0].distributionID = own_id(found[0].distributionID)
-        facts = read_facts(found[0] if found else None, rules)
+        if parsed and delivery.home:  # report the id that the sender used, not the converted one
+            parsed[0].distributionID = own_id(parsed[0].distributionID)
+        facts = read_facts(parsed[0] if parsed else None, rules)
         reference = facts.reference or reference_id(delivery.body)
     if is_error_report(delivery.body):
         return Discard(names.REASON_DEAD_REPORT, client_id, facts)
@@ -69,10 +69,10 @@ def from_inbox(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 
 def from_dispatch_queue(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Decide on a dispatch queue's dead letter, without decoding it.
+    """Decide on a message that a dispatch queue dead-lettered, without decoding the body.
 
-    Refuse it if its client's own AMQP expiration ran out. Otherwise it hit the delivery limit: park
-    it as poison.
+    If the AMQP expiration that its client set has run out, refuse the message. Otherwise it has
+    reached the queue's delivery limit, and is parked as poison.
     """
     if delivery.death()[0] != _EXPIRED or owner_of(delivery, rules) is None:
         return park(delivery, rules, names.REASON_POISON)
@@ -83,7 +83,10 @@ def from_dispatch_queue(delivery: Delivery, rules: Rules, now: float) -> Decisio
 
 
 def from_parking(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Report that a parked message has ended, without decoding it."""
+    """Report to the sender that its parked message has expired or was dropped.
+
+    The body is not decoded.
+    """
     client, client_id = reported_to(delivery, rules)
     properties = delivery.properties
     reference = properties.text(names.HEADER_REFERENCE) if properties is not None else ""
@@ -92,7 +95,8 @@ def from_parking(delivery: Delivery, rules: Rules, now: float) -> Decision:
     reason, queue = delivery.death()
     if client is None:
         return Discard(names.REASON_PARKED_EXPIRED, client_id, facts)
-    # In parking; after 1.0, a retry queue may say so.
+
+    # The message expired in parking. After an upgrade from 1.0, `queue` may be a retry queue.
     has_expired = reason == _EXPIRED and not delivery.died_in_inbox
     text = cause("parked_expired") if has_expired else death_cause(delivery)
     report = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts)
@@ -100,16 +104,16 @@ def from_parking(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 
 def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Make the notice or final report that the watch asks for (docs/delivery.md#overdue).
+    """Build the overdue notice or final report that the watch requests (docs/delivery.md#overdue).
 
-    The request has its ids from an event, so they are redacted already. They go unchanged into the
-    next event, by which every watch knows that the sender was told.
+    The watch took the ids in its request from an event, so they are already redacted. They go
+    unchanged into the next event, from which every watch learns that the sender was notified.
     """
-    asked = (
-        delivery.properties.text(names.HEADER_NOTICE_1_0) if delivery.properties is not None else ""
-    )
-    if asked not in ("", names.REASON_OVERDUE):
-        return _from_1_0(delivery, rules, asked)
+    properties = delivery.properties
+    reason_1_0 = properties.text(names.HEADER_NOTICE_1_0) if properties is not None else ""
+    if reason_1_0 not in ("", names.REASON_OVERDUE):
+        return _from_1_0(delivery, rules, reason_1_0)
+
     overdue = msgspec.json.decode(delivery.body, type=Overdue)
     clients = rules.directory.routes.clients
     client, client_id = reported_to(delivery, rules)
@@ -119,14 +123,16 @@ def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
     facts = Facts(
         reference, overdue.senderID, recipient, use_case=overdue.use_case, case_id=overdue.case_id
     )
-    # Only its hub is connected.
+
+    # For a recipient behind a partner hub, the watch only knows that the partner hub is connected.
     is_unseen = overdue.reason is Reason.NOT_ACKNOWLEDGING and recipient not in clients
     known = msgspec.structs.replace(overdue, reason=Reason.UNKNOWN) if is_unseen else overdue
     text = overdue_cause(known, clients[recipient].phone if recipient in clients else "")
-    # A message that was sent again may be lost again, and that report is no duplicate.
+
+    # A resent message may be lost again. The second report then needs an id of its own.
     identity = f"{reference} {recipient}" + f" lost {overdue.delivered_at}" * is_lost
     if client is not None and client.reports and not (client.notices or is_lost):
-        client = None  # it takes no notices, so this one is recorded
+        client = None  # the client wants no notices, so this one is only logged
     report = Refuse(
         Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, "", is_lost, identity
     )
@@ -134,9 +140,8 @@ def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 
 def _from_1_0(delivery: Delivery, rules: Rules, parked_for: str) -> Decision:
-    """Make the report about a parked message that hubex 1.0 was still retrying when it was
-    replaced."""
-    (client, client_id) = reported_to(delivery, rules)
+    """Build the report about a parked message that hubex 1.0 had not yet sent at the upgrade."""
+    client, client_id = reported_to(delivery, rules)
     reference = scan_reference(delivery.body)
     facts = Facts(redact(reference))
     is_dead = names.is_inbox(delivery.death()[1])

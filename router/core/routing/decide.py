@@ -1,10 +1,20 @@
-"""The decision: `(delivery, rules, now) -> Forward | Convert | Refuse | Wait | Retry | Park |
-Discard`.
+"""Decides what to do with each delivery: forward, convert, refuse, wait, retry, park or discard.
 
-Pure; the checks of docs/protocol.md#checks in their order.
+`decide` is the entry point, and does no I/O. A client's message goes through these steps, which
+apply the checks of docs/protocol.md#checks in their order:
 
-Law: every delivery gets exactly one decision, whatever its bytes. A message is forwarded as it
-came, or in the other format if its recipient reads that one.
+- `_from_client` checks the AMQP properties and the size.
+- `_parse_and_check` validates the body, then runs every function in `_CHECKS`.
+- `_route` builds the decision for a message that has passed.
+
+To add a check, write a `_check_…` function, list it in `_CHECKS`, and put the text of its refusal
+in `protocol/error_codes.py`.
+
+In this package, the *client* publishes a message on behalf of its *sender*, and the *reader*
+consumes it on behalf of its *recipient*. The two of each pair differ only for a partner hub.
+
+Invariant: every delivery gets exactly one decision, whatever its bytes. A message is forwarded as
+it came, or converted between JSON and XML if its recipient reads the other format.
 """
 
 from collections.abc import Callable, Sequence
@@ -75,7 +85,7 @@ from router.core.routing.parking import park
 from router.core.routing.poison import is_poison
 from validators import LEFT_OUT
 
-_XML: Final = Format.XML  # looked up once, as in `delivery`
+_XML: Final = Format.XML  # a global is faster to read than an Enum member
 ERROR_KIND: Final = "Error"
 ERROR_REPORT: Final = "RS-ERROR"
 
@@ -86,14 +96,15 @@ def decide(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 
 def unroutable(forward: Forward | Relay) -> Refuse:
-    """Refuse a message whose mandatory publish was returned because the recipient's inbox does not
-    exist."""
+    """Refuse a message that the broker returned because the recipient's inbox does not exist."""
     return _refuse_routed(forward, cause("no_inbox", queue=forward.queue), is_over_quota=False)
 
 
 def over_quota(decision: Forward | Convert) -> Refuse:
-    """Refuse a message because its client has too much unread in the recipient's inbox
-    (docs/delivery.md#quota)."""
+    """Refuse a message because its client has used up its quota in the recipient's inbox.
+
+    The quota limits unread messages (docs/delivery.md#quota).
+    """
     text = cause("over_quota", reader=names.reader_of(decision.queue), queue=decision.queue)
     return _refuse_routed(decision, text, is_over_quota=True)
 
@@ -101,8 +112,10 @@ def over_quota(decision: Forward | Convert) -> Refuse:
 def _refuse_routed(
     decision: Forward | Relay | Convert, text: str, *, is_over_quota: bool
 ) -> Refuse:
-    """Refuse a valid message that cannot enter its inbox. Its client gets a report, unless it is a
-    report itself."""
+    """Refuse a valid message that cannot be put into the recipient's inbox.
+
+    The client gets an error report, unless the message is itself an error report.
+    """
     facts = decision.facts
     client = None if facts.kind == ERROR_KIND else decision.client
     reference = facts.reference or names.NO_REFERENCE
@@ -115,18 +128,19 @@ def _refuse_routed(
 def _refuse_unread(
     code: Code, text: str, reference: str, client: Client, delivery: Delivery, facts: Facts
 ) -> Refuse:
-    """Refuse a message that could not be read. Its client gets a report, unless the message is a
-    report itself."""
-    reported_to = None if is_error_report(delivery.body) else client
-    return Refuse(
-        code, text, reference, reported_to, client.id, _with_answered(facts, delivery.body)
-    )
+    """Refuse a message whose body was not parsed, or is invalid.
+
+    The client gets an error report, unless the message is itself an error report.
+    """
+    report_to = None if is_error_report(delivery.body) else client
+    return Refuse(code, text, reference, report_to, client.id, _with_answered(facts, delivery.body))
 
 
 def _with_answered(facts: Facts, body: bytes) -> Facts:
-    """Add to the facts of a refused message which messages it answers.
+    """Add to the facts of a refused answer the ids of the messages that it answers.
 
-    Without them, the watch would call the client silent (docs/delivery.md#overdue).
+    An answer is an acknowledgement or an error report. Without these ids, the watch would report
+    that the client never answered (docs/delivery.md#overdue).
     """
     answered = () if facts.references else scan_answered(body)
     if not answered:
@@ -140,6 +154,7 @@ def _with_answered(facts: Facts, body: bytes) -> Facts:
 
 
 def _from_dispatch_queue(delivery: Delivery, rules: Rules, now: float) -> Decision:
+    """Decide on a message from a client's dispatch queue, which is the normal case."""
     if delivery.redelivered and is_poison(delivery):
         return park(delivery, rules, names.REASON_POISON)
     owner = rules.directory.owners.get(delivery.publish_key)
@@ -151,16 +166,16 @@ def _from_dispatch_queue(delivery: Delivery, rules: Rules, now: float) -> Decisi
 def _from_unknown(delivery: Delivery, rules: Rules, now: float) -> Decision:
     """Decide on a message that returns from a retry queue, or whose key matched no dispatch queue.
 
-    A known client's message is routed as usual.
+    A known client's message is routed as usual. Any other message is parked.
     """
     decision = _from_dispatch_queue(delivery, rules, now)
-    return (
-        park(delivery, rules, names.REASON_UNKNOWN_KEY) if isinstance(decision, Wait) else decision
-    )
+    if isinstance(decision, Wait):
+        return park(delivery, rules, names.REASON_UNKNOWN_KEY)
+    return decision
 
 
 def _from_client(delivery: Delivery, rules: Rules, now: float, owner: KeyOwner) -> Decision:
-    """Run the checks that need no body, then read the body."""
+    """Check the AMQP properties and the size of a message, then go on to its body."""
     if delivery.properties is None:
         code = Code.INVALID_MESSAGE
         text = cause("properties")
@@ -174,71 +189,84 @@ def _from_client(delivery: Delivery, rules: Rules, now: float, owner: KeyOwner) 
         code = Code.INVALID_MESSAGE
         text = cause("too_large", limit=rules.max_message_bytes)
     else:
-        form = FORMATS.get(delivery.properties.content_type or "") or written_in(
-            delivery.properties, owner.client
-        )
+        form = FORMATS.get(delivery.properties.content_type or "")
+        if form is None:  # not one of the two exact content types
+            form = written_in(delivery.properties, owner.client)
         if form is not None:
-            return _read(delivery, form, rules, now, owner)
+            return _parse_and_check(delivery, form, rules, now, owner)
         code = Code.NOT_ALLOWED_CONTENT_TYPE
         text = cause("content_type")
     return _refuse_unread(code, text, reference_id(delivery.body), owner.client, delivery, NO_FACTS)
 
 
 class _Message(Struct, gc=False):
-    """A valid message, as the checks see it. `kind` is its inbox kind, `life_ms` the time until
-    `dateTimeExpires`."""
+    """A schema-valid message, with everything that the checks need to know about it."""
 
     delivery: Delivery
     owner: KeyOwner
+    """The client that owns the routing key, and so has published the message."""
     reading: ValidMessage
     recipient: str
     kind: str
+    """The kind of inbox that the message goes to: `message`, `ack` or `info`."""
     life_ms: float
+    """The time until `dateTimeExpires`; negative if the message has expired."""
     route: Route | None
+    """Where the recipient receives the message, or None if there is no route to the recipient."""
     now: float
     is_bare_answer: bool = False
-    """It passes the sharing policy only as an answer (`answers`)."""
+    """Whether the sharing policy lets this answer pass only without free text (see `answers`)."""
 
 
 class Refusal(NamedTuple):
-    """Why a check refuses a message. `rule` names the rule of the sharing policy, if that refuses
-    it."""
+    """The result of a failed check: the error code, and the text for the error report.
+
+    `rule` is the name of the sharing policy's rule, if the policy refused the message.
+    """
 
     code: Code
     cause: str
     rule: str = ""
     is_declined: bool = False
-    """The recipient declines all that the message holds."""
+    """Whether the recipient has opted out of every use case in the message."""
 
 
-def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: KeyOwner) -> Decision:
-    """Parse and validate a message, run the checks in their order, and route it."""
-    found = (read_xml if form is _XML else read_json)(delivery.body, rules.pack)
-    if not isinstance(found, ValidMessage):
-        facts = read_facts(found.envelope, rules)
+def _parse_and_check(
+    delivery: Delivery, form: Format, rules: Rules, now: float, owner: KeyOwner
+) -> Decision:
+    """Parse and validate a message, run the checks in their order, and route the message."""
+    parsed = (read_xml if form is _XML else read_json)(delivery.body, rules.pack)
+    if not isinstance(parsed, ValidMessage):
+        facts = read_facts(parsed.envelope, rules)
         return _refuse_unread(
-            found.code, found.cause, found.reference, owner.client, delivery, facts
+            parsed.code, parsed.cause, parsed.reference, owner.client, delivery, facts
         )
-    envelope = found.envelope
-    about = read_references(envelope.content) if envelope.distributionKind in ABOUT_ANOTHER else ()
-    facts = read_facts(envelope, rules, most_urgent(rules.deadlines, found.use_cases), about)
+
+    envelope = parsed.envelope
+    references = (
+        read_references(envelope.content) if envelope.distributionKind in ABOUT_ANOTHER else ()
+    )
+    facts = read_facts(envelope, rules, most_urgent(rules.deadlines, parsed.use_cases), references)
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue
     kind = names.KIND_OF_DISTRIBUTION[envelope.distributionKind]
-    life_ms = (found.expires - now) * 1000.0
+    life_ms = (parsed.expires - now) * 1000.0
     message = _Message(
-        delivery, owner, found, recipient, kind, life_ms, rules.directory.route(recipient), now
+        delivery, owner, parsed, recipient, kind, life_ms, rules.directory.route(recipient), now
     )
-    if about and message.route is not None:
+    if references and message.route is not None:
         message.is_bare_answer = passes_only_as_answer(
-            found, owner.client, message.route.reader, rules.sharing
+            parsed, owner.client, message.route.reader, rules.sharing
         )
+
     for check in _CHECKS:
-        if (refusal := check(message, rules)) is not None:
+        refusal = check(message, rules)
+        if refusal is not None:
             return _refuse(message, refusal, facts)
-    return _send(message, form, rules, facts)
+    return _route(message, form, rules, facts)
 
 
 def _refuse(message: _Message, refusal: Refusal, facts: Facts) -> Refuse:
+    """Turn a failed check into the decision to refuse the message."""
     client = message.owner.client
     reading = message.reading
     reported_to = None if _is_report(reading.envelope, reading.use_cases) else client
@@ -251,25 +279,30 @@ def _refuse(message: _Message, refusal: Refusal, facts: Facts) -> Refuse:
     )
 
 
-def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decision:
-    """Forward a message that passed the checks, in its reader's format, or have it converted for
-    another vhost."""
+def _route(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decision:
+    """Return the decision for a message that has passed all checks.
+
+    Normally that is `Forward`, with the body in the reader's format, or `Convert` if the reader is
+    in another vhost. The message can still be refused here, if it cannot be written for the reader.
+    """
     delivery = message.delivery
     client = message.owner.client
-    found = message.reading
+    reading = message.reading
     route = message.route
-    assert route is not None  # `_check_recipient`
-    life_ms = (
-        min(message.life_ms, delivery.left_ms(message.now))
-        if delivery.has_trusted_headers
-        else message.life_ms
-    )
+    assert route is not None  # `_check_recipient` has refused messages without a route
+
+    life_ms = message.life_ms
+    if delivery.has_trusted_headers:  # a retry or a replay does not extend the hub's 24 hours
+        life_ms = min(life_ms, delivery.left_ms(message.now))
     expiration_ms = (int(life_ms) or 1) if life_ms < rules.inbox_ttl_ms else None
+
     if message.kind == names.INFO and not route.reader.reports:
         return Discard(names.REASON_READS_NO_REPORTS, client.id, facts, unread_by=route.reader.id)
     queue = route.inboxes[message.kind]
     if message.is_bare_answer:
-        message.reading = found = structs.replace(found, text=bare_answer(found.text))
+        reading = structs.replace(reading, text=bare_answer(reading.text))
+        message.reading = reading
+
     if route.vhost != rules.vhost:
         other = rules.other_vhosts.get(route.vhost)
         if other is None:
@@ -277,7 +310,7 @@ def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decisi
         return Convert(
             other,
             route.reader,
-            found,
+            reading,
             queue,
             expiration_ms,
             client,
@@ -285,15 +318,20 @@ def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decisi
             facts,
             message.is_bare_answer,
         )
+
     try:
         body, converted_to, lost, filled = _write_for_reader(message, route, form, rules)
     except NotConvertible as error:
         return _refuse(message, Refusal(rules.conversion_code(client), error.cause), facts)
-    warnings = found.warnings
+
+    warnings = reading.warnings
     if warnings and converted_to is None:  # an XML recipient still gets what JSON would leave out
         warnings = tuple(warning for warning in warnings if warning.rule != LEFT_OUT)
-    if route.reader.max_message_bytes and (refusal := refused_size(body, route.reader)) is not None:
-        return _refuse(message, refusal, facts)
+    if route.reader.max_message_bytes:
+        refusal = refused_size(body, route.reader)
+        if refusal is not None:
+            return _refuse(message, refusal, facts)
+
     content_type = CONTENT_TYPE[route.format]
     drops_properties = message.is_bare_answer or leaves_health(
         client, route.reader, message.recipient
@@ -317,41 +355,40 @@ def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decisi
 def _write_for_reader(
     message: _Message, route: Route, form: Format, rules: Rules
 ) -> tuple[bytes, Format | None, tuple[str, ...], tuple[str, ...]]:
-    """Return the body for a reader on the same vhost, its format if the hub wrote it, and the lost
-    and the filled fields. Raises NotConvertible.
+    """Prepare the body for a reader in the same vhost. Raises NotConvertible.
+
+    Return the body, its format (None if the hub did not rewrite it), the fields that were removed
+    or changed, and the fields that the hub filled in.
     """
-    found = message.reading
+    reading = message.reading
     text = message.reading.text
     rewrite = route.format is not form
     lost: tuple[str, ...] = ()
     filled: tuple[str, ...] = ()
-    if must_reduce(found, message.owner.client, route.reader):
+    if must_reduce(reading, message.owner.client, route.reader):
         text, lost, filled = reduce_message(text)
-        may_have_comments = form is _XML and ERROR_REPORT in found.use_cases
-        # The parser keeps the last of two equal fields, so the first could hide anything.
+        may_have_comments = form is _XML and ERROR_REPORT in reading.use_cases
+        # Fewer strings after parsing reveal a repeated key, whose first value could hide anything.
         rewrite = (
             rewrite
             or bool(lost)
             or may_have_comments
-            or count_strings(text) != count_strings(found.text)
+            or count_strings(text) != count_strings(reading.text)
         )
     if message.is_bare_answer:
         rewrite = True
         lost = lost + FREE_TEXTS
+
     if not rewrite:
-        return (
-            normalize_xml_prolog(message.delivery.body) if form is _XML else message.delivery.body,
-            None,
-            (),
-            (),
-        )
+        body = message.delivery.body
+        if form is _XML:
+            body = normalize_xml_prolog(body)
+        return body, None, (), ()
+
     body, changed = convert_format(text, route.format, rules.pack, rules.max_message_bytes)
-    return (
-        body,
-        route.format,
-        mask_unknown_names(lost + changed, rules.pack) if lost or changed else (),
-        filled,
-    )
+    if lost or changed:
+        lost = mask_unknown_names(lost + changed, rules.pack)
+    return body, route.format, lost, filled
 
 
 # ---- the checks of a valid message (docs/protocol.md#checks) -------------------------------------
@@ -362,18 +399,21 @@ def _check_id_lengths(message: _Message, rules: Rules) -> Refusal | None:
     long_id = find_long_id(message.reading)
     if long_id is None:
         return None
-    field = (
-        ", ".join(mask_unknown_names((long_id.field,), rules.pack))
-        if long_id.is_in_content
-        else long_id.field
-    )
+    field = long_id.field
+    if long_id.is_in_content:
+        field = ", ".join(mask_unknown_names((field,), rules.pack))
     return Refusal(
         Code.INVALID_MESSAGE, cause("id_too_long", field=field, limit=long_id.max_characters)
     )
 
 
 def _check_sender(message: _Message, rules: Rules) -> Refusal | None:
-    """Refuse a message that its client may not send in this name, or in this way."""
+    """Refuse a message whose sender is not acceptable.
+
+    The sender or the recipient must belong to the hub's own force, and only a partner hub may
+    publish for another sender. A client of the hub's own force must also publish persistent
+    messages, with a `distributionID` that begins with its id.
+    """
     envelope = message.reading.envelope
     owner = message.owner
     directory = rules.directory
@@ -415,8 +455,10 @@ def _check_kind(message: _Message, rules: Rules) -> Refusal | None:
 
 
 def _check_expiry(message: _Message, rules: Rules) -> Refusal | None:
-    """Refuse a message that has expired, or that comes back from a retry or from parking after a
-    day."""
+    """Refuse a message that has expired, or that the hub has kept for more than 24 hours.
+
+    The second case concerns messages that return from a retry queue or from parking.
+    """
     if message.life_ms <= 0.0:
         return Refusal(
             Code.EXPIRED_MESSAGE_BEFORE_ROUTING, cause("expired", now=utc_text(message.now))
@@ -427,32 +469,33 @@ def _check_expiry(message: _Message, rules: Rules) -> Refusal | None:
 
 
 def _check_force(message: _Message, rules: Rules) -> Refusal | None:
-    """Refuse what may not leave the health force. The inbox of another force's hub is outside,
-    whoever is behind it.
+    """Refuse health-only content that is addressed to another force, such as the fire service.
 
-    A message for another vhost is checked after its conversion (`relay`).
+    The inbox of another force's hub counts as outside the health force, whoever the final recipient
+    is. A message for another vhost is checked later, after its conversion (see `relay`).
     """
     route = message.route
     reading = message.reading
-    if (
-        route is None
-        or route.vhost != rules.vhost
-        or stays_in_health(route.reader, message.recipient)
-    ):
+    if route is None or route.vhost != rules.vhost:
         return None
-    if reading.use_cases == (ERROR_REPORT,) and must_reduce(
-        reading, message.owner.client, route.reader
-    ):
-        return None  # `_send` removes its texts
-    kept = kept_inside(reading, message.delivery.body, rules.pack)
-    return None if kept is None else Refusal(Code.UNROUTABLE_MESSAGE, kept)
+    if stays_in_health(route.reader, message.recipient):
+        return None
+
+    is_report = reading.use_cases == (ERROR_REPORT,)
+    if is_report and must_reduce(reading, message.owner.client, route.reader):
+        return None  # `_write_for_reader` removes the report's texts
+
+    reason = kept_inside(reading, message.delivery.body, rules.pack)
+    return None if reason is None else Refusal(Code.UNROUTABLE_MESSAGE, reason)
 
 
 def _check_perimeter(message: _Message, rules: Rules) -> Refusal | None:
+    """Refuse a use case that may not be sent in this vhost."""
     return refused_use_case(message.reading.use_cases, rules.directory)
 
 
 def _check_sharing(message: _Message, rules: Rules) -> Refusal | None:
+    """Refuse a message that the operator's sharing policy forbids."""
     reader = message.recipient if message.route is None else message.route.reader.id
     return refused_sharing(
         message.reading, message.owner.client.id, reader, rules.sharing, message.is_bare_answer
@@ -460,15 +503,14 @@ def _check_sharing(message: _Message, rules: Rules) -> Refusal | None:
 
 
 def _check_sandbox(message: _Message, rules: Rules) -> Refusal | None:
-    return (
-        None
-        if message.route is None
-        else refused_sandbox(message.owner.client, message.route.reader)
-    )
+    """Refuse a message between a test client and a real client, unless that pair is allowed."""
+    if message.route is None:
+        return None
+    return refused_sandbox(message.owner.client, message.route.reader)
 
 
 def _check_recipient(message: _Message, rules: Rules) -> Refusal | None:
-    """Refuse a message that has no route, or that its reader declines."""
+    """Refuse a message that has no route to its recipient, or whose reader declines the use case."""
     if message.route is not None:
         return refused_by_reader(message.reading.use_cases, message.route.reader)
     directory = rules.directory
@@ -489,24 +531,26 @@ _CHECKS: Final = (
     _check_expiry,
     _check_force,
     _check_perimeter,
-    # After the sender's checks, so that nobody learns another's rights by taking its name.
+    # After the sender's checks, so that a forged senderID cannot probe another client's rights.
     _check_sharing,
-    # These two are last, so that a refusal by the policy does not tell who is on the hub.
+    # These two are last, so that a refusal by the policy does not reveal who is on the hub.
     _check_sandbox,
     _check_recipient,
 )
 
 
 def _is_report(envelope: Envelope, use_cases: Sequence[str]) -> bool:
-    """Return whether a valid message is an error report. `is_error_report` is for all other
-    messages."""
+    """Return whether a valid message is an error report.
+
+    For a body that is invalid or was not parsed, use `is_error_report`.
+    """
     return envelope.distributionKind == ERROR_KIND and all(
         case == ERROR_REPORT for case in use_cases
     )
 
 
 def refused_use_case(use_cases: Sequence[str], directory: Directory) -> Refusal | None:
-    """Refuse a use case that the vhost's perimeter does not carry."""
+    """Return a refusal if the vhost's perimeter does not carry one of the use cases."""
     for use_case in use_cases:
         if not directory.carries(use_case):
             perimeter = directory.perimeter
@@ -529,38 +573,38 @@ def refused_sharing(
     sharing: Sharing,
     is_bare_answer: bool = False,
 ) -> Refusal | None:
-    """Refuse what the sharing policy forbids. `client_id` published the message, and `reader_id`
-    would read it.
+    """Return a refusal if the sharing policy forbids the message.
 
-    No rule applies to a bare answer, but the limit on exercise traffic does.
+    `client_id` published the message, and `reader_id` would consume it. An answer whose free text
+    is removed (`is_bare_answer`) is exempt from the rules, but not from the restriction on exercise
+    traffic.
     """
     envelope = reading.envelope
     sender = envelope.senderID
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue
     exercise = envelope.distributionStatus == "Exercise"
     use_cases = () if is_bare_answer else reading.use_cases
-    unshared = sharing.refused(client_id, sender, reader_id, recipient, use_cases, exercise)
-    if unshared is None:
+    forbidden = sharing.refused(client_id, sender, reader_id, recipient, use_cases, exercise)
+    if forbidden is None:
         return None
     sender = cut(sender)
     recipient = cut(recipient)
-    if unshared.rule == EXERCISE:
+    if forbidden.rule == EXERCISE:
         return Refusal(
             Code.UNROUTABLE_MESSAGE, cause("exercise", sender=sender, recipient=recipient), EXERCISE
         )
     text = cause(
         "sharing",
-        rule=unshared.rule,
-        use_case=unshared.use_case,
+        rule=forbidden.rule,
+        use_case=forbidden.use_case,
         sender=sender,
         recipient=recipient,
     )
-    return Refusal(Code.UNROUTABLE_MESSAGE, text, unshared.rule)
+    return Refusal(Code.UNROUTABLE_MESSAGE, text, forbidden.rule)
 
 
 def refused_sandbox(client: Client, reader: Client) -> Refusal | None:
-    """Refuse a message between a test client and a real one, unless the directory allows the
-    pair."""
+    """Return a refusal if only one of the two is a test client, and the pair is not allowed."""
     if client.may_exchange_with(reader):
         return None
     if client.test:
@@ -573,7 +617,7 @@ def refused_sandbox(client: Client, reader: Client) -> Refusal | None:
 
 
 def refused_by_reader(use_cases: Sequence[str], reader: Client) -> Refusal | None:
-    """Refuse a use case that its reader declines."""
+    """Return a refusal if the reading client has opted out of one of the use cases (`declines`)."""
     for use_case in reader.declines:
         if use_case in use_cases:
             text = cause("declined", reader=reader.id, use_case=use_case)
@@ -584,7 +628,7 @@ def refused_by_reader(use_cases: Sequence[str], reader: Client) -> Refusal | Non
 
 
 def refused_size(body: bytes, reader: Client) -> Refusal | None:
-    """Refuse a body above the limit of the client that would read it."""
+    """Return a refusal if the body exceeds the size limit of the client that would read it."""
     if not reader.max_message_bytes or len(body) <= reader.max_message_bytes:
         return None
     text = cause("too_large_for", reader=reader.id, size=len(body), limit=reader.max_message_bytes)

@@ -1,6 +1,7 @@
-"""The inputs and results of a decision: `Rules`, and one class for each kind of decision.
+"""The inputs and results of `decide`: `Rules`, and one class for each kind of decision.
 
-Each decision has `client_id`, the client that published the message, and `facts` for its log lines.
+Every decision has `client_id`, the client that published the message, and `facts`, the fields of
+the message that may be logged.
 """
 
 from collections.abc import Mapping, Sequence
@@ -31,7 +32,7 @@ from validators import Fault, Pack
 
 
 class OtherVhost(Struct, frozen=True):
-    """A vhost whose clients read other models, and the conversion that leads there."""
+    """Another vhost that messages can be routed to, and the conversion to its models."""
 
     name: str
     directory: Directory
@@ -40,8 +41,10 @@ class OtherVhost(Struct, frozen=True):
 
 
 class Rules(Struct, frozen=True):
-    """The rules of one vhost: one immutable value, replaced as a whole when the directory
-    changes."""
+    """Everything that `decide` needs to know about one vhost.
+
+    The value is immutable, and is replaced as a whole when the directory changes.
+    """
 
     vhost: str
     directory: Directory
@@ -50,14 +53,17 @@ class Rules(Struct, frozen=True):
     inbox_ttl_ms: int
     sharing: Sharing
     other_vhosts: Mapping[str, OtherVhost] = field(default_factory=dict)
-    """By name. A vhost whose pack this worker lacks is missing."""
+    """The hub's other vhosts, by name. A vhost is left out if this worker lacks its pack."""
     forwarded_headers: tuple[str, ...] = TRACE_HEADERS
-    """The names of a client's headers that reach the recipient."""
+    """The names of the client's AMQP headers that the hub passes on to the recipient."""
     deadlines: tuple[Deadline, ...] = ()
     limits: QueueLimits = QueueLimits()
     has_client_queues: bool = True
-    """False until `hubex topology apply` has upgraded a hub of release 2.0
-    (docs/delivery.md#upgrade-from-20)."""
+    """Whether each client has its own dispatch queue.
+
+    False until `hubex topology apply` has upgraded a hub of release 2.0
+    (docs/delivery.md#upgrade-from-20).
+    """
     shared_queues: tuple[str, ...] = ()
     """The dispatch queues of release 2.0 that may still hold messages."""
 
@@ -67,24 +73,22 @@ class Rules(Struct, frozen=True):
         return self.directory if other is None else other.directory
 
     def pack_in(self, vhost: str) -> Pack:
-        """Return the pack of a vhost; this vhost's if the worker lacks that one."""
+        """Return the pack of the named vhost, or this vhost's own pack if the worker lacks it."""
         other = self.other_vhosts.get(vhost)
         return self.pack if other is None else other.pack
 
     def conversion_code(self, client: Client) -> Code:
-        """Return the code for a failed conversion, in the models in which this client reads its
-        reports."""
+        """Return the error code for a failed conversion, chosen so that the client can parse it."""
         return conversion_code(self.pack_in(self.directory.report_route(client).vhost))
 
 
 class Facts(Struct, frozen=True, gc=False):
-    """The fields of a message that may be logged (see `message_ids`), empty if they could not be
-    read.
+    """The fields of a message that may be logged (see `message_ids`). Unreadable fields are empty.
 
     `message_id` is set only if it differs from the distributionID. For an Ack or an Error,
-    `references` is the distributionID that it answers; `ack_refused` and `ack_step` come from an
-    Ack. `reference` is the original distributionID, truncated but not redacted: only its sender may
-    see it.
+    `references` is the distributionID of the message that it answers; `ack_refused` and `ack_step`
+    come from an Ack. `reference` is the message's own distributionID, truncated but not redacted:
+    only the sender may see it.
     """
 
     distribution_id: str = ""
@@ -99,11 +103,11 @@ class Facts(Struct, frozen=True, gc=False):
     ack_refused: bool = False
     ack_step: str = ""
     status_code: int = 0
-    """The code in an error report."""
+    """The status code in the message, if the message is an error report."""
     sent_at: float = 0.0
-    """Its `dateTimeSent`, in epoch seconds."""
+    """The message's `dateTimeSent`, in epoch seconds."""
     more_references: tuple[Reference, ...] = ()
-    """The other messages that an envelope with several answers is about."""
+    """The answered messages after the first, if the envelope contains several answers."""
 
 
 NO_FACTS: Final = Facts()
@@ -112,8 +116,10 @@ NO_FACTS: Final = Facts()
 def read_facts(
     envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Sequence[Reference] = ()
 ) -> Facts:
-    """Return what may be logged of a message. `answers` is what an acknowledgement or an error
-    report refers to."""
+    """Extract the fields of a message that may be logged.
+
+    `answers` lists the messages that an acknowledgement or an error report refers to.
+    """
     if envelope is None:
         return NO_FACTS
     first = answers[0] if answers else ABOUT_NONE
@@ -148,8 +154,10 @@ def read_facts(
 
 
 class Forward(Struct, frozen=True):
-    """Publish it to the inbox `queue`. `expiration_ms` None: the inbox's own TTL applies. `body` is
-    the delivery's, byte for byte, unless it was `converted_to` another format.
+    """The decision to publish the message to the inbox `queue`, in the same vhost.
+
+    If `expiration_ms` is None, the inbox's own TTL applies. `body` is the delivery's body, byte for
+    byte, unless the hub rewrote it in the format `converted_to`.
     """
 
     queue: str
@@ -162,19 +170,24 @@ class Forward(Struct, frozen=True):
     client_id: str
     facts: Facts
     lost: tuple[str, ...] = ()
-    """The fields that XML cannot carry as they were, or that may not leave the health force."""
+    """The fields that were changed for XML, or removed because they must stay in the health force.
+    """
     filled: tuple[str, ...] = ()
+    """The fields whose values the hub supplied."""
     drops_properties: bool = False
-    """If so, none of the client's AMQP headers or properties are forwarded."""
+    """Whether to forward the message without any of the client's AMQP headers and properties."""
 
 
 class Convert(Struct, frozen=True):
-    """Convert the message for a client of another vhost. This may need the remembered vehicles of
-    its case."""
+    """The decision to convert the message for a client of another vhost.
+
+    `relay.convert_for_reader` turns this into `Relay` or `Refuse`. The conversion may need the
+    vehicle state of the message's case (see `fleets`).
+    """
 
     other: OtherVhost
     reader: Client
-    """The recipient, or the partner hub that speaks for it."""
+    """The client that will consume the message: the recipient, or the recipient's partner hub."""
     reading: ValidMessage
     queue: str
     expiration_ms: int | None
@@ -182,15 +195,17 @@ class Convert(Struct, frozen=True):
     client_id: str
     facts: Facts
     is_bare_answer: bool = False
-    """It passes the sharing policy only as an answer, and `reading` has no free text any more
-    (`answers`)."""
+    """Whether the sharing policy lets this answer pass only without free text (see `answers`).
+
+    If so, the free text is already removed from `reading`.
+    """
 
 
 class Relay(Struct, frozen=True):
-    """Publish converted messages to the inbox `queue` of another vhost, as one unit.
+    """The decision to publish converted messages to the inbox `queue` of another vhost.
 
-    `conversion` names the conversion, and `lost` the fields that it dropped or changed. If there
-    are no `bodies`, `left_out` says why.
+    The `bodies` form one unit: all must be confirmed. `conversion` names the conversion, and `lost`
+    the fields that it dropped or changed. If there are no `bodies`, `left_out` gives the reason.
     """
 
     vhost: str
@@ -206,21 +221,22 @@ class Relay(Struct, frozen=True):
     fleet: Fleet | None = None
     """The case's vehicles after this message, if the hub must remember them."""
     drops_properties: bool = False
-    """As in `Forward`."""
+    """Whether to forward the message without any of the client's AMQP headers and properties."""
     warnings: tuple[Fault, ...] = ()
-    """About the message as it was sent."""
+    """The validator's warnings about the original message, before its conversion."""
     filled: tuple[str, ...] = ()
-    """The fields whose values the hub made up."""
+    """The fields whose values the hub supplied."""
     left_out: "Refuse | None" = None
-    """The report about each vehicle or status that the recipient does not get."""
+    """The error report that lists the vehicles or statuses that the conversion had to omit."""
 
 
 class Refuse(Struct, frozen=True):
-    """Send an RS-ERROR to `client`, or only record it if that client does not listen.
+    """The decision to send an error report (RS-ERROR) to `client` instead of delivering.
 
-    `client` is None if the message is an error report itself, or if its key is invalid: then the
-    message is parked. `rule` is the rule of the sharing policy that refused the message, or "" if
-    another check did.
+    If the client does not read its reports, the report is logged as undeliverable. `client` is None
+    if the message is itself an error report, or if its routing key is invalid: then the message is
+    parked. `rule` is the rule of the sharing policy that refused the message, or "" if another
+    check did.
     """
 
     code: Code
@@ -231,19 +247,20 @@ class Refuse(Struct, frozen=True):
     facts: Facts
     rule: str = ""
     is_final: bool = True
-    """False: the message may still arrive."""
+    """False if the report is only a notice, because the message may still be delivered."""
     identity: str = ""
-    """If set, reports with the same one have the same distributionID."""
+    """If set, the report's distributionID is derived from this text, so repeats get the same id."""
     is_over_quota: bool = False
-    """True: its client has too much unread in the recipient's inbox (docs/delivery.md#quota)."""
+    """Whether the client has too much unread in the recipient's inbox (docs/delivery.md#quota)."""
     is_declined: bool = False
-    """True: its recipient has asked not to get such messages. Nobody misses it, so nobody is paged
-    for it."""
+    """Whether the recipient has opted out of such messages. No operator is paged for these."""
 
 
 class Wait(Struct, frozen=True):
-    """The directory does not know the client yet. The message stays in its queue until a version
-    does, and is parked after a minute.
+    """The decision to wait, because the publishing client is not in the directory yet.
+
+    The message stays unacknowledged until a new version of the directory has the client. After a
+    minute the message is parked.
     """
 
     client_id: str
@@ -251,7 +268,7 @@ class Wait(Struct, frozen=True):
 
 
 class Retry(Struct, frozen=True):
-    """Publish the input to a retry queue."""
+    """The decision to publish the delivery to a retry queue, and process it again later."""
 
     reason: str
     client_id: str
@@ -259,7 +276,10 @@ class Retry(Struct, frozen=True):
 
 
 class Park(Struct, frozen=True):
-    """Park the input and, unless `client` is None, report that to it (500)."""
+    """The decision to move the delivery to the parking queue, where an operator can replay it.
+
+    Unless `client` is None, that client gets an error report with code 500.
+    """
 
     reason: str
     reference: str
@@ -267,14 +287,15 @@ class Park(Struct, frozen=True):
     client_id: str
     facts: Facts
     refused: Refuse | None = None
-    """The refusal that its sender could not be told of."""
+    """The refusal of the message, if it is parked because no report could go to its sender."""
 
 
 class Discard(Struct, frozen=True):
-    """Acknowledge and count a message without forwarding it: a dead report, an expired parked
-    message, or a report for a client that reads none.
+    """The decision to acknowledge and count a message without forwarding it.
 
-    `report` is the error report about it, if its sender needs one.
+    This applies to a dead-lettered error report, an expired parked message, a request of the watch,
+    and a report for a client that reads no reports. `report` is the error report to send, if the
+    sender needs one.
     """
 
     reason: str
@@ -282,7 +303,7 @@ class Discard(Struct, frozen=True):
     facts: Facts
     report: Refuse | None = None
     unread_by: str = ""
-    """The client that this report is for, and that reads none."""
+    """The id of the recipient, if the message is a report for a client that reads no reports."""
 
 
 Decision = Forward | Convert | Relay | Refuse | Wait | Retry | Park | Discard

@@ -1,7 +1,7 @@
-"""A delivery and its state, from its arrival until it is settled.
+"""A message that a worker has received from the broker, and its state until it is settled.
 
-Hub headers are read here, once, and only where clients cannot have written them
-(docs/delivery.md#hub-headers).
+The hub's own headers (`x-hub-*`) are read here, once, and only on deliveries where a client cannot
+have written them (docs/delivery.md#hub-headers).
 """
 
 from enum import Enum, IntEnum, StrEnum, auto
@@ -15,86 +15,103 @@ from router.core.routing.decisions import Decision, Wait
 from router.errors import MalformedProperties
 
 NORMAL_PRIORITY_MAX: Final = 4
-"""A quorum queue delivers messages with a higher AMQP priority ahead of the others
-(docs/delivery.md#order)."""
+"""The highest AMQP priority that counts as normal.
+
+A quorum queue delivers messages with a higher priority ahead of the others
+(docs/delivery.md#order).
+"""
 UNDECIDED: Final = Wait("")
-"""The decision of a delivery before the first one, and after it is settled."""
+"""The placeholder in `Delivery.decision` before the first decision and after settlement."""
 
 
 class Role(IntEnum):
-    """What kind of queue a delivery comes from. It decides how the message is read and whether hub
-    headers count. (An integer because it is a key on the hot path.)
+    """The kind of queue that a delivery comes from.
+
+    The role selects the function that decides on the message, and whether the hub's headers can be
+    trusted. It is an IntEnum for speed: it is a dictionary key for every message.
     """
 
     DISPATCH = auto()
+    """A client's dispatch queue."""
     UNKNOWN = auto()
+    """`dispatch.unknown`, for unknown routing keys and messages that return from a retry."""
     DEAD_INBOX = auto()
+    """The dead letters of inboxes."""
     DEAD_SHARD = auto()
+    """The dead letters of dispatch queues."""
     DEAD_PARKED = auto()
+    """The dead letters of the parking queue."""
     OVERDUE = auto()
+    """The watch's requests for overdue notices."""
 
 
 _DISPATCH = Role.DISPATCH
 _UNKNOWN = Role.UNKNOWN
-"""Aliases for the hot path: looking up an Enum member is eight times slower than a global (Python
-3.11)."""
+"""Aliases for speed: in Python 3.11, reading an Enum member is 8 times slower than a global."""
 
 
 class DeliveryState(IntEnum):
-    """Where a delivery is. Only `Inputs.move` changes that."""
+    """The stage that a delivery has reached in the worker. Only `Inputs.move` changes it."""
 
     BROKER = 0
-    """Not in this worker's hands: the broker delivers it again."""
+    """The worker is not processing the delivery, and the broker will deliver it again."""
     PENDING = auto()
-    """It waits for its decision, perhaps behind a message that is being published."""
+    """The delivery waits for its decision, perhaps behind a message that is being published."""
     HELD = auto()
-    """It waits for another attempt, or behind such a message, while others pass."""
+    """The delivery waits for another attempt, or behind a message that does. Others may pass it."""
     UNSETTLED = auto()
-    """It is decided on, and its outputs are not all confirmed."""
+    """The decision is made, but the broker has not yet confirmed all resulting publishes."""
     SETTLED = auto()
+    """Nothing is left to publish, so the delivery can be acknowledged."""
 
 
 class FallbackAction(Enum):
-    """Where a message goes that has waited for long enough."""
+    """What the worker does with a held message once it stops retrying the message in memory."""
 
     PARK = auto()
     RETRY = auto()
-    RECORD = auto()
+    LOG_UNDELIVERABLE = auto()
 
 
 class Fallback(NamedTuple):
-    """How a message leaves whose attempts were given up, and the reason for the log."""
+    """The action for a message that the worker has stopped holding, and the reason to log."""
 
-    way: FallbackAction
+    action: FallbackAction
     reason: str
 
 
 class UndeliverableReason(StrEnum):
-    """Why an error report is recorded instead of sent (docs/delivery.md#reports)."""
+    """Why an error report is logged as undeliverable instead of sent (docs/delivery.md#reports)."""
 
     INBOX_FULL = "inbox_full"
-    """The client has stopped listening."""
+    """The client's `info` inbox is full, because the client has stopped reading it."""
     READS_NO_REPORTS = "reads_no_reports"
-    """The directory says so."""
+    """The client has `reports = false` in the directory."""
     NO_INBOX = "no_inbox"
     INBOX_SILENT = "inbox_silent"
-    """The broker did not store a report that is not the last one about its message, and the hub
-    gave it up."""
+    """The broker did not store a notice (a report that is not final), and the hub stopped retrying.
+    """
     NOBODY = "nobody"
-    """The message is an error report itself, or its key names no client, and it is not parked."""
+    """There is no client to report to, and the message is not parked either.
+
+    The message is itself an error report, or its routing key names no client.
+    """
     BUG = "internal_error"
-    """The hub could not make the report."""
+    """An error in the hub's own code prevented the report."""
 
 
 class UndeliverableReport(NamedTuple):
     """The client that did not get an error report, and why."""
 
     client_id: str
-    why: UndeliverableReason
+    reason: UndeliverableReason
 
 
 class Delivery(Struct, eq=False):
-    """An unsettled input. `received_at` is monotonic, in seconds."""
+    """A message that the worker has received from the broker, with its processing state.
+
+    `received_at` is a monotonic time, in seconds.
+    """
 
     queue: str
     role: Role
@@ -103,61 +120,76 @@ class Delivery(Struct, eq=False):
     exchange: str
     routing_key: str
     raw_properties: bytes
-    """Parsed at once and dropped: they may be as long as a frame, and no memory bound counts
-    them."""
+    """The encoded AMQP properties, which are parsed at once and then cleared.
+
+    They can be as long as a frame, and no memory limit counts them.
+    """
     body: bytes
     received_at: float
     properties: Properties | None = None
-    """None when they cannot be read."""
+    """The parsed AMQP properties, or None if they are malformed."""
     has_trusted_headers: bool = False
-    """Whether its `x-hub-*` headers were written by the hub, and so can be trusted."""
+    """Whether the `x-hub-*` headers were written by the hub, and so can be trusted."""
     publish_key: str = ""
-    """The routing key that its client published with; "" when the hub's copy does not say."""
+    """The routing key that the client published with; "" if the hub's copy does not carry it."""
     has_copies: bool = False
-    """Whether its client published it with CC."""
+    """Whether the client published the message with a `CC` header."""
     transient: bool = False
-    """Whether its client published it as not persistent. What the hub stores is always
-    persistent."""
+    """Whether the client published the message as non-persistent.
+
+    The hub's own copies are always persistent, so they carry this fact in a header.
+    """
     overtakes: bool = False
-    """Whether its client gave it an AMQP priority with which the broker may deliver it before
-    earlier messages."""
+    """Whether the AMQP priority is so high that the message may have overtaken earlier ones."""
     replayed: bool = False
-    """Whether it was parked, and an operator replayed it."""
+    """Whether an operator replayed the message from the parking queue."""
     home: str = ""
-    """The vhost in which its client published it, where that is another one: reports go there."""
+    """The vhost in which the client published the message, or "" if that is this vhost.
+
+    Error reports about the message follow the routes of that vhost.
+    """
     attempt: int = 0
-    """How often it was retried."""
+    """How many times the message has been through a retry queue."""
     first_seen_ms: int = 0
-    """When the hub first saw it, in epoch milliseconds; 0: just now."""
+    """When the hub first received the message, in epoch milliseconds; 0 on its first arrival."""
     delivery_count: int = 0
     crashes: int = 0
-    """How many workers of this replica died while they decided on it."""
+    """How many workers of this replica died while they processed the message."""
     possible_duplicate: bool = False
-    """Whether its recipient may have it already, or may have got later messages of the same client
-    before it."""
-    place: DeliveryState = DeliveryState.BROKER
+    """The duplicate flag: the recipient may already have this message, or a later one."""
+    state: DeliveryState = DeliveryState.BROKER
     counted_bytes: int = 0
-    """What it adds to the size of its place: its body, and those of its outputs."""
+    """The bytes that this delivery counts for in `ledger.Sizes`: its body and its outputs' bodies.
+    """
     sequence: str = ""
-    """The name of the messages that go out one at a time, if it is one of them (`waiting`)."""
-    exit: Fallback | None = None
-    """Set when it, or an earlier message of its sequence, was given up."""
+    """The name of the ordered sequence that the message belongs to, or "" (see `waiting`)."""
+    fallback: Fallback | None = None
+    """Set when the worker stops retrying this message, or an earlier one of its sequence."""
     was_measured: bool = False
-    """Whether it has waited for a measurement of its inbox, and has not been decided on since."""
+    """Whether the recipient's inbox was just measured for this message's quota check.
+
+    The next decision on the message resets this.
+    """
     parking_attempted: bool = False
-    """Whether parking has answered its copy, with an ack or a nack: it is not offered again after a
-    later failure."""
+    """Whether the broker has confirmed or nacked the publish to the parking queue.
+
+    If so, a later failure does not park the message again.
+    """
     unreported: UndeliverableReport | None = None
-    """Set before it is settled, if the error report about it, or the one that it is, reached
-    nobody."""
+    """Set before settlement if an error report could not be delivered.
+
+    That is either the report about this message, or this message if it is itself a report.
+    """
     body_sha256: str = ""
-    """Set with its first event, so that a large body is hashed once."""
+    """The body's hash, cached when the first event is written so that it is computed once."""
     decided_at: float = 0.0
-    """Epoch seconds: the time of its events."""
+    """When the decision was made, in epoch seconds. The message's events carry this time."""
     decision: Decision = UNDECIDED
     ledger: object = None
-    """The ledger of the channel that delivered it. If its pipeline now has another ledger, that
-    channel is gone."""
+    """The `Inputs` of the channel that delivered the message.
+
+    If the pipeline now has another `Inputs`, that channel has closed.
+    """
 
     def __post_init__(self) -> None:
         role = self.role
@@ -167,10 +199,11 @@ class Delivery(Struct, eq=False):
             self.redelivered or exchange == names.SHARD_EXCHANGE or role is _UNKNOWN
         )
         try:
-            self.properties = properties = parse(self.raw_properties)
+            properties = parse(self.raw_properties)
         except MalformedProperties:
             pass
         else:
+            self.properties = properties
             self.has_copies = "CC" in properties.headers.reserved
             self.transient = not properties.persistent
             self.overtakes = properties.priority > NORMAL_PRIORITY_MAX
@@ -185,7 +218,7 @@ class Delivery(Struct, eq=False):
     def _read_hub_headers(self) -> None:
         """Read the hub's own headers, unless the delivery came straight from a client."""
         if self.role is Role.DEAD_SHARD and self.exchange == names.DEAD_SHARD:
-            # A dead letter keeps its headers and routing key. The key tells whether the hub or a
+            # A dead letter keeps its headers and routing key. The key shows whether the hub or a
             # client published it.
             self.has_trusted_headers = self.routing_key.startswith(names.DISPATCH_PREFIX)
         else:
@@ -207,51 +240,59 @@ class Delivery(Struct, eq=False):
         self.attempt = max(0, properties.number(names.HEADER_ATTEMPT))
         self.first_seen_ms = properties.number(names.HEADER_FIRST_SEEN)
         if self.role is Role.DEAD_PARKED and properties.text(names.HEADER_NOTICE_1_0):
-            self.role = Role.OVERDUE  # hubex 1.0 asked for notices here; they are no message's end
+            # hubex 1.0 queued its requests for notices here. They are not expired messages.
+            self.role = Role.OVERDUE
 
     @property
     def publisher(self) -> str:
-        """The name in its client's routing key; on the hub's own copies, that client's id. Most
-        have one for both."""
+        """The client's name in `publish_key`: its key name, or its id on the hub's own copies.
+
+        For most clients the two are the same.
+        """
         return names.sender_of(self.publish_key)[0]
 
     @property
-    def came_marked(self) -> bool:
-        """Whether its client marked it as a possible duplicate; only a partner hub is believed
-        (docs/delivery.md#hub-headers)."""
+    def has_duplicate_header(self) -> bool:
+        """Whether the message arrived with the header `x-hub-possible-duplicate`.
+
+        The caller must trust this only from a partner hub (docs/delivery.md#hub-headers).
+        """
         return (
             self.properties is not None
             and self.properties.value(names.HEADER_POSSIBLE_DUPLICATE) is True
         )
 
     def left_ms(self, now: float) -> int:
-        """Return how many milliseconds longer the hub may keep the message (0 or less: none). `now`
-        is epoch seconds.
+        """Return for how many more milliseconds the hub may keep the message.
+
+        The result is 0 or negative if the time is up. `now` is epoch seconds.
         """
         now_ms = int(now * 1000)
         return names.KEPT_MAX_MS - max(0, now_ms - (self.first_seen_ms or now_ms))
 
     @property
     def died_in_inbox(self) -> bool:
-        """Whether it is the dead letter of an inbox, or the parked copy of one."""
+        """Whether an inbox dead-lettered the message, even if it has been parked since."""
         if self.role is Role.DEAD_PARKED:
             return names.is_inbox(self.death()[1])
         return self.role is Role.DEAD_INBOX
 
     def death(self) -> tuple[str, str]:
-        """Return why and in which queue the message was dead-lettered. After a retry, the hub's own
-        header says so."""
+        """Return the reason for which the message was dead-lettered, and the queue that did so.
+
+        Both come from the broker's `x-death` header or, after a retry, from the hub's copy of it.
+        """
         properties = self.properties
         # A dead letter's key is its queue's name.
         queue = self.routing_key.encode(errors="replace").decode()
         if properties is None:
             return "unknown", queue
-        kept = properties.text(names.HEADER_DEATH)
-        if kept and self.has_trusted_headers:
-            reason, _, queue = kept.partition(" ")
+        hub_header = properties.text(names.HEADER_DEATH)
+        if hub_header and self.has_trusted_headers:
+            reason, _, queue = hub_header.partition(" ")
             return reason, queue
         deaths = properties.value("x-death")
-        newest = (
-            deaths[0] if isinstance(deaths, list) and deaths and isinstance(deaths[0], dict) else {}
-        )
+        newest = {}
+        if isinstance(deaths, list) and deaths and isinstance(deaths[0], dict):
+            newest = deaths[0]
         return str(newest.get("reason", "unknown")), str(newest.get("queue", queue))

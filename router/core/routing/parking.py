@@ -1,7 +1,6 @@
-"""The decisions about a message that the hub cannot deliver, and who is told
-(docs/delivery.md#parking). Pure.
+"""Decides on messages that the hub cannot deliver, and whom to notify (docs/delivery.md#parking).
 
-Nothing here decodes a body: that may be what failed.
+Nothing here decodes a body, because decoding may be the step that failed.
 """
 
 from router import names
@@ -13,15 +12,19 @@ from router.core.routing.delivery import Delivery
 
 
 def owner_of(delivery: Delivery, rules: Rules) -> KeyOwner | None:
-    """Return the client that owns the delivery's key, even one missing from the directory; None for
-    an invalid key."""
+    """Return the client that owns the delivery's routing key, or None if the key is invalid.
+
+    A client that is not in the directory is inferred from the key.
+    """
     owners = rules.home_directory(delivery.home).owners
     return owners.get(delivery.publish_key) or owner_by_key(delivery.publish_key)
 
 
 def reported_to(delivery: Delivery, rules: Rules) -> tuple[Client | None, str]:
-    """Return the client that gets reports about a message (None: nobody), and the id of its
-    publisher."""
+    """Return the client to send error reports about a message to, and the publisher's id.
+
+    The client is None if the routing key is invalid, or if the message is itself an error report.
+    """
     owner = owner_of(delivery, rules)
     if owner is None:
         return None, delivery.publisher
@@ -29,14 +32,16 @@ def reported_to(delivery: Delivery, rules: Rules) -> tuple[Client | None, str]:
 
 
 def park(delivery: Delivery, rules: Rules, reason: str, facts: Facts = NO_FACTS) -> Park:
-    """Decide to park a delivery; its id is scanned from the raw bytes."""
+    """Decide to park a delivery. Unless `facts` has its id, the raw bytes are scanned for it."""
     client, client_id = reported_to(delivery, rules)
     return Park(reason, facts.reference or scan_reference(delivery.body), client, client_id, facts)
 
 
 def park_refused_report(refused: Refuse) -> Park:
-    """Decide to park an error report that was refused: its sender cannot be told, so an operator
-    must see it."""
+    """Decide to park a client's error report that the hub has refused.
+
+    The hub never answers a report with a report, so an operator must see it instead.
+    """
     return Park(
         names.REASON_REPORT_REFUSED,
         refused.reference,
@@ -48,7 +53,7 @@ def park_refused_report(refused: Refuse) -> Park:
 
 
 def not_stored(parked: Park) -> Refuse:
-    """Refuse a message that could not be parked, telling its sender that it is stored nowhere."""
+    """Refuse a message that could not be parked, with a report that it will never be delivered."""
     if parked.refused is not None:
         return parked.refused
     text = cause("unkept", reason=parked.reason)
@@ -63,14 +68,13 @@ def not_stored(parked: Park) -> Refuse:
 
 
 def death_cause(delivery: Delivery) -> str:
-    """Return the cause that says why and where a dead letter died."""
+    """Return the error text that says which queue dead-lettered a message, and for what reason."""
     reason, queue = delivery.death()
     return cause("dead_letter", reason=reason, queue=queue)
 
 
 def report_due(delivery: Delivery) -> Refuse | None:
-    """Return the error report that a delivery's decision still needs when its other outputs are
-    stored, if any."""
+    """Return the error report to send once the delivery's other publishes are confirmed, if any."""
     decision = delivery.decision
     if isinstance(decision, Refuse):
         return decision
@@ -80,7 +84,7 @@ def report_due(delivery: Delivery) -> Refuse | None:
         return decision.left_out
     if not isinstance(decision, Park) or decision.client is None:
         return None
-    is_dead = delivery.died_in_inbox  # its replay delivers nothing
+    is_dead = delivery.died_in_inbox  # replaying a dead letter only repeats its report
     text = death_cause(delivery) if is_dead else cause("parked", reason=decision.reason)
     client = decision.client
     facts = decision.facts

@@ -1,8 +1,10 @@
-"""Convert a message for a client of another vhost, and check it as it will arrive
-(docs/concepts/conversions.md).
+"""Converts a message for a client of another vhost, and checks the converted message.
 
-Law: a recipient gets nothing that its models refuse, and no more of a patient than its perimeter
-may know. The sharing policy judges the message as sent (`decide`) and as delivered.
+See docs/concepts/conversions.md.
+
+Invariant: a recipient gets nothing that is invalid in its own models, and no more patient data than
+its perimeter allows. The sharing policy is applied twice: to the message as sent (in `decide`), and
+here to the message as delivered.
 """
 
 from hashlib import blake2b
@@ -39,7 +41,7 @@ _ABOUT_VEHICLES: Final = (*_FROM_HEALTH, "RC-RI")
 
 
 def is_about_vehicles(convert: Convert) -> bool:
-    """Return whether the message takes vehicles into the other perimeter."""
+    """Return whether the message is about vehicles, and crosses between health and fire."""
     return (
         convert.other.conversion.changes_perimeter
         and convert.reading.use_cases[0] in _ABOUT_VEHICLES
@@ -54,14 +56,15 @@ def needs_fleet(convert: Convert) -> bool:
 
 
 def build_fleet_key(convert: Convert) -> str:
-    """Return the name under which the case's vehicles are remembered, or "" if the conversion needs
-    none."""
+    """Return the key of the case's vehicle state, or "" if the conversion needs no such state."""
     return hash_case(convert.reading.text) if needs_fleet(convert) else ""
 
 
 def hash_case(text: bytes) -> str:
-    """Hash the sender, recipient and case of a valid message. An exercise never shares the hash of
-    a real case."""
+    """Hash the sender, recipient and case id of a valid message.
+
+    An exercise never gets the same hash as a real case.
+    """
     envelope = orjson.loads(text)
     message = envelope["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
     case_ids = [
@@ -77,53 +80,66 @@ def hash_case(text: bytes) -> str:
 def convert_for_reader(
     convert: Convert, fleet: Fleet | None, rules: Rules, now: float = inf
 ) -> Relay | Refuse:
-    """Return the messages for the other vhost, or the refusal. `fleet` is what is known under
-    `build_fleet_key`, and `now` the time in epoch seconds, which matters only for what is
-    remembered.
+    """Convert a message for the other vhost, and return the decision to relay or to refuse it.
+
+    `fleet` is the vehicle state stored under `build_fleet_key`. `now` is in epoch seconds, and
+    affects only the new vehicle state.
     """
     other = convert.other
     facts = convert.facts
     wanted = convert.reader.wire_format
     bodies = []
     room = Room(rules.max_message_bytes)
-    # A conversion to the fire service's models reduces a message itself. Another force may also
-    # read the health models.
+
+    # A conversion to the fire service's models removes health-only parts by itself. A client of
+    # another force may also read the health models: then these parts must be removed here.
     is_leaving = must_reduce(convert.reading, convert.client, convert.reader)
     reduces = is_leaving and not (
         other.conversion.changes_perimeter and other.conversion.target.is_fire
     )
     try:
-        made = other.conversion.convert(convert.reading.text, fleet, rules.max_message_bytes, now)
-        if made.fleet is not None and not fits(made.fleet, rules.max_message_bytes):
+        converted = other.conversion.convert(
+            convert.reading.text, fleet, rules.max_message_bytes, now
+        )
+        if converted.fleet is not None and not fits(converted.fleet, rules.max_message_bytes):
             raise refusal("vehicles_too_large")
-        lost = list(made.lost)
-        filled = made.filled
+        lost = list(converted.lost)
+        filled = converted.filled
         if convert.is_bare_answer:
             lost += FREE_TEXTS
-        for text in made.messages:
+        for text in converted.messages:
             if reduces:
                 text, removed, added = reduce_message(text)
                 lost += removed
                 filled += added
-            found = read_json(text, other.pack, cause_of_converted)
-            if isinstance(found, Unread):
-                raise NotConvertible(found.cause)
-            if (kept := _kept(found, convert, rules)) is not None:
-                return _refuse(convert, kept)
+            parsed = read_json(text, other.pack, cause_of_converted)
+            if isinstance(parsed, Unread):
+                raise NotConvertible(parsed.cause)
+            forbidden = _kept(parsed, convert, rules)
+            if forbidden is not None:
+                return _refuse(convert, forbidden)
+
             body, changed = convert_format(text, wanted, other.pack, rules.max_message_bytes)
             room.take(len(body))  # XML is longer than the JSON that the conversion has counted
             bodies.append(body)
             lost += changed
-            if (too_large := refused_size(body, convert.reader)) is not None:
+            too_large = refused_size(body, convert.reader)
+            if too_large is not None:
                 return _refuse(convert, too_large)
     except NotConvertible as error:
         return _refuse(convert, Refusal(rules.conversion_code(convert.client), error.cause))
+
     is_to_other_force = leaves_health(
         convert.client, convert.reader, convert.reading.envelope.recipient
     )
     drops_properties = (
         is_to_other_force or other.conversion.changes_perimeter or convert.is_bare_answer
     )
+    left_out = None
+    if converted.left_out:
+        left_out = _refuse(
+            convert, Refusal(rules.conversion_code(convert.client), converted.left_out)
+        )
     return Relay(
         other.name,
         convert.queue,
@@ -135,13 +151,11 @@ def convert_for_reader(
         convert.client,
         convert.client_id,
         facts,
-        made.fleet,
+        converted.fleet,
         drops_properties,
         convert.reading.warnings,
         filled,
-        _refuse(convert, Refusal(rules.conversion_code(convert.client), made.left_out))
-        if made.left_out
-        else None,
+        left_out,
     )
 
 
@@ -160,17 +174,17 @@ def _refuse(convert: Convert, refusal: Refusal) -> Refuse:
     )
 
 
-def _kept(found: ValidMessage, convert: Convert, rules: Rules) -> Refusal | None:
-    """Return why a converted message may not reach its recipient, or None."""
+def _kept(converted: ValidMessage, convert: Convert, rules: Rules) -> Refusal | None:
+    """Return the refusal if a converted message may not reach its recipient, or else None."""
     reader = convert.reader
-    is_inside = stays_in_health(reader, found.envelope.recipient)
-    kept = None if is_inside else kept_inside(found, found.text, convert.other.pack)
-    if kept is not None:
-        return Refusal(Code.UNROUTABLE_MESSAGE, kept)
+    is_inside = stays_in_health(reader, converted.envelope.recipient)
+    reason = None if is_inside else kept_inside(converted, converted.text, convert.other.pack)
+    if reason is not None:
+        return Refusal(Code.UNROUTABLE_MESSAGE, reason)
     return (
-        refused_use_case(found.use_cases, convert.other.directory)
+        refused_use_case(converted.use_cases, convert.other.directory)
         or refused_sharing(
-            found, convert.client_id, reader.id, rules.sharing, convert.is_bare_answer
+            converted, convert.client_id, reader.id, rules.sharing, convert.is_bare_answer
         )
-        or refused_by_reader(found.use_cases, reader)
+        or refused_by_reader(converted.use_cases, reader)
     )

@@ -1,5 +1,4 @@
-"""A small hub for the tests of the core and the session: clients, rules, messages and deliveries,
-made by hand."""
+"""Builds clients, rules, messages and deliveries for the unit tests of the core and session."""
 
 from collections.abc import Sequence
 from datetime import UTC, datetime
@@ -47,13 +46,12 @@ CLIENTS = (SDIS, FIRE, SAMU, SAMU2, FLAT, XML, POLICE)
 
 @cache
 def pack() -> Pack:
-    """The real pack of the hub."""
+    """Return the model pack that ships with the hub."""
     return load_pack(Path(schemas.__path__[0]) / "v3")
 
 
 class EasyPack:
-    """A pack that finds every content to be RS-ERROR or RC-REF: for tests of what comes behind the
-    validation."""
+    """A fake pack that accepts any content as RS-ERROR or RC-REF, to test the later steps."""
 
     def judge(self, content: bytes | msgspec.Raw) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
         return ("RS-ERROR" if b'"error":' in bytes(content) else "RC-REF",), ()
@@ -67,7 +65,7 @@ class EasyPack:
 
 
 def rules(pack_in_use: Any = None, clients: tuple[Client, ...] = CLIENTS, **changes: Any) -> Rules:
-    """The rules of the tests' vhost, by the real pack unless another is given."""
+    """Return the rules of the test vhost, with the shipped pack unless another is given."""
     values: dict[str, Any] = {
         "vhost": "test",
         "directory": Directory(clients, "test"),
@@ -82,7 +80,7 @@ def rules(pack_in_use: Any = None, clients: tuple[Client, ...] = CLIENTS, **chan
 def rules_between(
     here: Side, there: Side, clients: Sequence[Client], others: Sequence[Client]
 ) -> Rules:
-    """The rules of the vhost "test" with `clients`, beside the vhost "there" with `others`."""
+    """Return the rules of vhost "test" with `clients`, and of a vhost "there" with `others`."""
     vhosts = (Vhost("test", "v3", here.perimeter), Vhost("there", "v3", there.perimeter))
     placed = [
         replace(each, vhosts=(name,))
@@ -98,12 +96,12 @@ def rules_between(
 
 
 def when(seconds_from_now: float) -> str:
-    """A date-time as the models want it, seconds from `NOW`."""
+    """Return a date-time in the models' format, at an offset in seconds from `NOW`."""
     return datetime.fromtimestamp(NOW + seconds_from_now, UTC).strftime("%Y-%m-%dT%H:%M:%S+00:00")
 
 
 def reference(**fields: Any) -> dict[str, Any]:
-    """A content element that is a whole RC-REF."""
+    """Return a content element with a complete acknowledgement (RC-REF)."""
     message = {
         "messageId": "m-1",
         "sender": {"name": "samu050", "URI": "hubex:fr.health.hub.samu050"},
@@ -117,7 +115,7 @@ def reference(**fields: Any) -> dict[str, Any]:
 
 
 def error(**fields: Any) -> dict[str, Any]:
-    """A content element that is a whole RS-ERROR."""
+    """Return a content element with a complete error report (RS-ERROR)."""
     code = {"statusCode": 300, "statusString": "INVALID_MESSAGE"}
     said = {
         "errorCode": code,
@@ -129,14 +127,14 @@ def error(**fields: Any) -> dict[str, Any]:
 
 
 def content_of(kind: str) -> list[dict[str, Any]]:
-    """What goes with a distributionKind."""
+    """Return valid content for a distributionKind."""
     return [error() if kind == "Error" else reference()]
 
 
 def envelope(
     sender: Client | str = SAMU, recipient: Client | str = SDIS, **changes: Any
 ) -> dict[str, Any]:
-    """A whole message as a value. A change of None takes the field away."""
+    """Return a complete message as a dictionary. Passing None for a field removes that field."""
     sender_id = sender if isinstance(sender, str) else sender.id
     value = {
         "distributionID": f"{sender_id}_1",
@@ -158,19 +156,18 @@ def envelope(
 
 
 def body(sender: Client | str = SAMU, recipient: Client | str = SDIS, **changes: Any) -> bytes:
-    """As `envelope`, in bytes."""
+    """Return the result of `envelope` as JSON bytes."""
     return orjson.dumps(envelope(sender, recipient, **changes))
 
 
 def raw_properties(**values: Any) -> bytes:
-    """A property list as in a content header; JSON and persistent unless said otherwise (None:
-    absent)."""
+    """Encode AMQP properties, by default JSON and persistent. None omits a property."""
     values = {"content_type": "application/json", "delivery_mode": 2, **values}
     return ContentHeader(0, 0, Basic.Properties(**values)).marshal()[12:]
 
 
 def decoded(first: bytes, last: bytes) -> Basic.Properties:
-    """Both halves of an output's properties, as a recipient reads them, numbered 1."""
+    """Return an output's properties as the recipient would parse them, with publish number 1."""
     read = ContentHeader()
     read.unmarshal(
         b"\x00\x3c\x00\x00" + bytes(8) + first + b"\x00\x00\x00\x00\x00\x00\x00\x01" + last
@@ -192,7 +189,7 @@ def delivery(
     received_at: float = 100.0,
     **values: Any,
 ) -> Delivery:
-    """A delivery: by default a client's, in the dispatch queue that its key leads to."""
+    """Return a delivery; by default a client's message in that client's dispatch queue."""
     return Delivery(
         queue or names.dispatch_queue(names.sender_of(key)[0].encode(errors="replace").decode()),
         role,
@@ -207,15 +204,13 @@ def delivery(
 
 
 def published_by(key: str = SAMU.publish_keys[0]) -> dict[str, str]:
-    """The headers by which the hub's copy of a message tells who published it, and with which kind
-    of key."""
+    """Return the hub headers that name the publishing client and the kind of its routing key."""
     client_id, kind = names.sender_of(key)
     return {names.HEADER_CLIENT: client_id, **({names.HEADER_PUBLISHED: kind} if kind else {})}
 
 
 def from_hub(payload: bytes, key: str = SAMU.publish_keys[0], **values: Any) -> Delivery:
-    """A delivery that the hub itself gave back to a dispatch queue: from a retry queue, or by
-    replay."""
+    """Return a delivery that the hub put back into a dispatch queue, after a retry or a replay."""
     headers = {**published_by(key), **values.pop("headers", {})}
     queue = names.dispatch_queue(names.sender_of(key)[0])
     values.setdefault("queue", queue)

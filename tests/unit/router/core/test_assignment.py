@@ -1,5 +1,6 @@
-"""Ranks of workers: even, agreed on, and few hand-overs. The broker's side is played: a line of
-consumers a queue, of which the first is delivered to.
+"""Tests that workers share queues evenly, agree with each other, and need few handovers.
+
+The broker is simulated: each queue has a list of consumers, of which the first is active.
 """
 
 from collections import Counter
@@ -71,7 +72,7 @@ def test_queue_assignment_does_not_depend_on_the_order_of_the_workers(
 
 @given(st.sets(st.integers(0, 10_000).map(lambda number: f"w{number}"), min_size=9, max_size=30))
 def test_removing_a_worker_without_queues_does_not_change_the_assignment(workers: set[str]) -> None:
-    """It subscribes to nothing, so the others do not see it."""
+    """A worker without queues has no subscription, so the other workers never see it."""
     found = readers(QUEUES, workers, "v")
     ranking = {each for rank in found.values() for each in (rank.owner, rank.standby) if each}
     assert readers(QUEUES, ranking, "v") == found
@@ -125,8 +126,8 @@ CASES = (
     ("second", True, "second", "second", None),  # nobody to hand over to
     ("second", True, "", None, None),
     ("other", False, "", None, None),
-    ("other", True, "other owner second", "other", Move.GIVE_UP),
-    ("other", True, "other owner", "other", Move.GIVE_UP),
+    ("other", True, "other owner second", "other", Move.RELEASE),
+    ("other", True, "other owner", "other", Move.RELEASE),
     ("other", True, "other second", "other", None),  # the owner has not come yet
     ("other", True, "other second owner", "second", Move.LEAVE),
     ("other", True, "other third owner", "third", None),  # the stand-by has not come yet
@@ -154,8 +155,10 @@ def test_an_unassigned_worker_leaves_a_queue_whose_owner_is_the_active_consumer(
 
 
 class Play:
-    """A broker's lines of consumers, and workers that read them at different times. Additions are
-    seen a turn late, removals at once: so the management API does it (measured on 3.10.8).
+    """Simulates the broker's consumer lists, and workers that poll them at different times.
+
+    New consumers appear one turn late and removed ones vanish at once, as in the management API
+    (measured on 3.10.8).
     """
 
     def __init__(self, chance: Random) -> None:
@@ -179,7 +182,7 @@ class Play:
                 line.remove(worker)
 
     def turn(self) -> None:
-        """Everybody reads once, in any order; the API samples somewhere between."""
+        """Let every worker poll once, in any order. The API takes its sample in between."""
         order = sorted(self.pending)
         self.chance.shuffle(order)
         sample_at = self.chance.randrange(len(order) + 1)
@@ -228,7 +231,7 @@ class Play:
         return {queue: line[0] for queue, line in self.lines.items()}
 
     def settle(self) -> None:
-        """Three or four turns as a rule; nine were the most in 17 000 random changes."""
+        """Run turns until stable: usually 3 or 4, and at most 9 in 17 000 random changes."""
         for _ in range(16):
             self.turn()
         wanted = readers(QUEUES, self.pending, "v")

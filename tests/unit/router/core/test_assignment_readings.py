@@ -1,6 +1,4 @@
-"""A worker's assignment from reading to reading: when the broker tells nothing, while the worker is
-young, what waits for a second reading, and when it is settled.
-"""
+"""Tests how one worker's assignment reacts to successive, stale or failed consumer listings."""
 
 from router.core.assignment import (
     AWAY_SECONDS,
@@ -75,8 +73,7 @@ def test_a_new_worker_subscribes_at_once_and_the_old_one_hands_over_at_the_secon
 
 
 def test_a_pending_queue_handover_survives_failed_polls_of_the_consumer_list() -> None:
-    """With a sick node in the cluster every other reading may fail, and the queues are to be shared
-    all the same."""
+    """With an unhealthy node, every second poll may fail. The queues must still get shared."""
     old = share("a-0", frozenset(("a-0",)))
     seen = {queue: QueueConsumers(frozenset(("a-0", "b-0")), "a-0") for queue in EVERYTHING}
     for at, reading in enumerate((seen, None, None)):
@@ -94,7 +91,7 @@ def test_a_queue_handover_is_dropped_when_the_next_poll_does_not_confirm_it() ->
 
 
 def test_a_stale_consumer_list_does_not_repeat_a_queue_handover_at_every_poll() -> None:
-    """Each would stop the queue for a moment, and a busy broker may show what was 5 s ago."""
+    """Each handover pauses the queue briefly, and a busy broker's list may be 5 s old."""
     old = share("a-0", frozenset(("a-0",)))
     seen = {queue: QueueConsumers(frozenset(("a-0", "b-0")), "a-0") for queue in EVERYTHING}
     theirs = dict.fromkeys(owned_by("b-0", "a-0", "b-0"), Move.HAND_OVER)
@@ -131,7 +128,7 @@ def test_a_worker_subscribes_to_all_queues_when_the_consumer_list_stays_unavaila
 
 
 def test_a_worker_without_a_consumer_list_starts_with_its_own_queues_and_later_takes_all() -> None:
-    """A hub without a monitoring user: its own workers, and all queues after 10 s."""
+    """Without a monitoring user, a worker cannot list consumers, so it takes all after 10 s."""
     made, mine = share(), owned_by("a-0", *PAIR)
     assert made.moves(None, set(), 100.0) == dict.fromkeys(mine, Move.OWN)
     assert made.moves(None, EVERYTHING, 101.0) == {}
@@ -148,8 +145,7 @@ def test_a_new_broker_session_discards_pending_queue_handovers() -> None:
 
 
 def test_no_queue_is_left_to_dead_workers_that_the_broker_still_lists() -> None:
-    """Where both its owner and its stand-by were such, nobody read it for as long as they were
-    listed."""
+    """Regression: a queue went unread while the broker listed its dead owner and stand-by."""
     ghosts = {"hub.dead.shard": QueueConsumers(frozenset(("z-0", "z-1")), "z-0")}
     held: dict[str, set[str]] = {worker: set() for worker in PAIR}
     shares = {worker: share(worker) for worker in PAIR}
@@ -167,7 +163,7 @@ def test_no_queue_is_left_to_dead_workers_that_the_broker_still_lists() -> None:
                 if move in (Move.OWN, Move.STAND_BY, Move.STAND_IN)
             }
             held[worker] -= {
-                queue for queue, move in found.items() if move in (Move.GIVE_UP, Move.LEAVE)
+                queue for queue, move in found.items() if move in (Move.RELEASE, Move.LEAVE)
             }
         if second == 5:
             assert EVERYTHING - held["a-0"] - held["a-1"], "there is a queue of theirs alone"
@@ -177,7 +173,7 @@ def test_no_queue_is_left_to_dead_workers_that_the_broker_still_lists() -> None:
 def test_an_assignment_is_settled_once_the_worker_is_the_active_consumer_of_all_its_queues() -> (
     None
 ):
-    """Before, a hand-over may be due, and what is delivered meanwhile comes again."""
+    """Until then a handover may be due, which would cause messages to be redelivered."""
     new, theirs = share("b-0", frozenset(("b-0",))), owned_by("b-0", "a-0", "b-0")
     new.moves(all_of("a-0"), set(), 100.0)
     assert not new.settled
@@ -211,7 +207,7 @@ def test_an_assignment_is_settled_at_once_for_a_single_worker_or_without_a_consu
         assert made.settled
 
 
-def test_workers_of_a_large_hub_rest_between_listings_unless_a_client_was_added() -> None:
+def test_workers_of_a_large_hub_list_consumers_less_often_unless_a_client_was_added() -> None:
     queues = [f"dispatch.client{number}" for number in range(1000)]
     assignment = Assignment("a-0", {f"a-{index}" for index in range(8)}, (queues,), "v")
     assignment.moves({}, set(), 1.0)

@@ -79,7 +79,7 @@ class Witness(Stage):
         return [*here, *self.relayed, *self.probes]
 
     def settled(self, delivery: Delivery, latency_seconds: float) -> None:
-        assert delivery.place is DeliveryState.UNSETTLED
+        assert delivery.state is DeliveryState.UNSETTLED
         assert delivery in self.stored or delivery.unreported is not None
         assert all(output.delivery is not delivery for output in self.open_outputs())
         assert (
@@ -247,28 +247,28 @@ class EveryRole(RuleBasedStateMachine):
             for place in earlier:
                 del self.unacknowledged[place]
         stage.acked.clear()
-        open_places = [each.place for pipeline in stage.pipelines for each in in_hand(pipeline)]
+        open_places = [each.state for pipeline in stage.pipelines for each in in_hand(pipeline)]
         assert len(open_places) == len(self.unacknowledged), "only what is settled is acknowledged"
 
     @invariant()
     def bytes_and_held_messages_are_counted(self) -> None:
-        by_place: Counter[DeliveryState] = Counter()
+        by_state: Counter[DeliveryState] = Counter()
         for pipeline in self.stage.pipelines:
             deliveries = in_hand(pipeline)
             assert pipeline.inputs.held == sum(
-                each.place is DeliveryState.HELD for each in deliveries
+                each.state is DeliveryState.HELD for each in deliveries
             )
             for each in deliveries:
-                assert each.counted_bytes == len(each.body) or each.place is DeliveryState.UNSETTLED
-                by_place[each.place] += each.counted_bytes
-        assert self.stage.shared.sizes.by_place == [by_place[place] for place in DeliveryState]
+                assert each.counted_bytes == len(each.body) or each.state is DeliveryState.UNSETTLED
+                by_state[each.state] += each.counted_bytes
+        assert self.stage.shared.sizes.by_state == [by_state[place] for place in DeliveryState]
 
     @invariant()
     def what_is_unsettled_waits_for_an_answer(self) -> None:
         awaited = {output.delivery for output in self.stage.open_outputs()}
         for pipeline in self.stage.pipelines:
             assert {
-                each for each in in_hand(pipeline) if each.place is DeliveryState.UNSETTLED
+                each for each in in_hand(pipeline) if each.state is DeliveryState.UNSETTLED
             } <= awaited
 
     @invariant()
@@ -294,7 +294,7 @@ class EveryRole(RuleBasedStateMachine):
             self.the_broker_answers_everything_while_the_clock_stands(set())
             self.time_passes(1.0)
         self.acknowledgements_are_right()
-        assert self.unacknowledged == {} and not any(self.stage.shared.sizes.by_place)
+        assert self.unacknowledged == {} and not any(self.stage.shared.sizes.by_state)
         assert not any(pipeline.waiting.sequences for pipeline in self.stage.pipelines)
 
 

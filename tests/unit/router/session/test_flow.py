@@ -284,8 +284,8 @@ def test_each_publish_outcome_triggers_the_action_listed_in_the_outcome_table(
     new = stage.published[before:]
     assert (kind, outcome, 2.0) in stage.outcomes
     recorded = {
-        Step.RECORD_FULL: UndeliverableReason.INBOX_FULL,
-        Step.RECORD_MISSING: UndeliverableReason.NO_INBOX,
+        Step.LOG_FULL: UndeliverableReason.INBOX_FULL,
+        Step.LOG_MISSING: UndeliverableReason.NO_INBOX,
     }
     assert stage.acked == ([(1, 1, True)] if step is Step.DONE or step in recorded else [])
     assert stage.unreported == ([(SAMU.id, recorded[step])] if step in recorded else [])

@@ -245,7 +245,7 @@ def test_a_pause_changes_neither_the_order_nor_the_duplicate_flags(sender: Clien
         False,
     ]
     assert [delivery.tag for delivery in stage.received_from] == list(range(1, 9))
-    assert stage.acked_tags()[-1] == 8 and not any(stage.shared.sizes.by_place)
+    assert stage.acked_tags()[-1] == 8 and not any(stage.shared.sizes.by_state)
 
 
 def test_a_repeat_that_causes_the_pause_keeps_its_duplicate_flag() -> None:
@@ -305,7 +305,7 @@ def test_a_drain_during_a_pause_ends_at_once_and_leaves_the_waiting_messages_to_
     assert len(stage.pipelines[0].inputs) == 0
     stage.advance(1.0)
     assert identifiers(stage.published) == list("abcd")
-    assert max(stage.acked_tags()) == 4 and not any(stage.shared.sizes.by_place)
+    assert max(stage.acked_tags()) == 4 and not any(stage.shared.sizes.by_state)
 
 
 @ORDERINGS
@@ -321,7 +321,7 @@ def test_after_a_channel_is_lost_during_a_pause_the_redelivered_messages_go_out_
     stage.advance(1.0)
     stage.confirm_all()
     assert identifiers(stage.published) == list("abcdefe")
-    assert stage.acked_tags()[-1] == 3 and not any(stage.shared.sizes.by_place)
+    assert stage.acked_tags()[-1] == 3 and not any(stage.shared.sizes.by_state)
 
 
 def test_a_held_message_in_strict_order_keeps_its_place_through_the_measurements_of_its_attempts() -> (

@@ -380,7 +380,7 @@ class Books(RuleBasedStateMachine):
                 UndeliverableReason.INBOX_FULL: {NACKED},
                 UndeliverableReason.NO_INBOX: {"returned and closed", RETURNED},
             }
-            assert found.unreported is not None and said & proofs[found.unreported.why], story
+            assert found.unreported is not None and said & proofs[found.unreported.reason], story
         for at, (kind, state) in enumerate(states):
             if kind != "report" and state in ("returned and closed", NACKED):
                 assert len(states) > at + 1 or trials, story  # something took its place
@@ -401,7 +401,7 @@ class Books(RuleBasedStateMachine):
         assert shared.sizes.pending_bytes == sum(len(one.body) for one in undecided)
         taken = [one for pipeline in pipelines for one in pipeline.inputs._taken]
         decided = [
-            one for one in taken if one.place is not DeliveryState.SETTLED and one not in in_line
+            one for one in taken if one.state is not DeliveryState.SETTLED and one not in in_line
         ]
         open_outputs = [
             one for pipeline in pipelines for one in pipeline.outputs.older_than(float("inf"))

@@ -1,4 +1,4 @@
-"""What release 2.0 wrote is read in this release's form (docs/delivery.md#upgrade-from-20)."""
+"""Tests reading a directory that release 2.0 wrote (docs/delivery.md#upgrade-from-20)."""
 
 from typing import Any
 
@@ -33,5 +33,5 @@ def test_a_version_of_this_release_and_a_malformed_one_stay_as_they_are(
     assert upgraded_version(version) is version
 
 
-def test_a_client_that_is_no_table_is_left_for_the_validation_to_refuse() -> None:
+def test_the_upgrade_leaves_a_malformed_client_entry_for_validation_to_reject() -> None:
     assert without_removed_keys({"shards": 2, "client": ["a"]}) == {"client": ["a"]}

@@ -1,5 +1,4 @@
-"""One route for each party and vhost, which only the directory changes
-(docs/protocol.md#routes)."""
+"""Tests that each party has one route from each vhost (docs/protocol.md#routes)."""
 
 from datetime import UTC, datetime
 from functools import cache

@@ -1,4 +1,4 @@
-"""Who may send which use cases to whom: the policy as a table, and what is wrong with one."""
+"""Tests the sharing policy: which messages its rules allow, and how it is validated."""
 
 from collections.abc import Callable
 

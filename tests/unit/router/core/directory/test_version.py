@@ -1,4 +1,4 @@
-"""Versions of the clients directory: who changed what, what follows, and who has left something."""
+"""Tests the versions of the directory: their change history, differences and former clients."""
 
 from datetime import timedelta
 
@@ -40,7 +40,7 @@ def test_a_directory_version_survives_a_json_round_trip() -> None:
     "place", ["", "content", "client", "vhost", "perimeter", "link", "former", "changes"]
 )
 def test_a_directory_version_with_an_unknown_field_is_rejected(place: str) -> None:
-    """The next version of this release would be without it."""
+    """Otherwise this release would drop the field when it writes the next version."""
     whole = version(A, after=version(B), links=(LINK,), perimeters=(Perimeter("15-X", ()),))
     plain = msgspec.json.decode(msgspec.json.encode(whole))
     found = (plain | plain["content"] | {"": plain})[place]

@@ -1,5 +1,4 @@
-"""Whatever was written before: what others changed is never undone by accident, and nobody is
-forgotten early."""
+"""Tests on random histories of the directory that no change or former client is forgotten."""
 
 from datetime import UTC, datetime, timedelta
 from itertools import pairwise
@@ -43,7 +42,7 @@ histories = st.lists(contents, min_size=1, max_size=6)
 
 
 def written(history: list[Content]) -> list[Version]:
-    """Each content as a version; the first has number 1."""
+    """Turn each content into the next version of the directory, starting at number 1."""
     made: list[Version] = []
     for minute, content in enumerate(history):
         at = NOW + timedelta(minutes=minute)
@@ -93,7 +92,7 @@ def test_a_directory_version_with_any_history_survives_a_json_round_trip(
 def test_the_directory_remembers_every_former_client_of_a_vhost_and_its_queues(
     history: list[Content],
 ) -> None:
-    """Until its time is over and its queues are empty, which `next_version` is told."""
+    """A former client is kept until the caller passes it to `next_version` as `gone`."""
     last = written(history)[-1]
     for vhost in VHOSTS:
         ever = {
@@ -119,7 +118,7 @@ def test_the_directory_remembers_every_former_client_of_a_vhost_and_its_queues(
 
 
 def test_the_directory_diff_shows_reordered_rules_as_well_as_an_added_rule() -> None:
-    """The first rule that fits decides."""
+    """The order of the rules matters, because the first matching rule decides."""
     before, after = (
         Content((), Policy(rule=rules)) for rules in ((NO, YES), (YES, NO, SharingRule("x", True)))
     )
@@ -131,6 +130,6 @@ def test_the_directory_diff_shows_reordered_rules_as_well_as_an_added_rule() -> 
 def test_the_directory_diff_is_empty_exactly_when_no_entry_changed(
     before: Content, after: Content
 ) -> None:
-    """The order of clients means nothing; that of rules does, for the first that fits decides."""
+    """Reordering clients is not a change. Reordering rules is, because the first match decides."""
     same = before.entries() == after.entries()
     assert (changes(before, after) == ()) == same

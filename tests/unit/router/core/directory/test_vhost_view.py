@@ -1,4 +1,4 @@
-"""The directory: names, owners of keys, and every fault found at once."""
+"""Tests one vhost's view of the directory: queue names, routing keys, and validation errors."""
 
 import itertools
 
@@ -170,8 +170,7 @@ def test_the_id_of_another_hub_is_a_valid_client_id_but_that_of_this_hub_is_not(
 
 @pytest.mark.parametrize("kind", ("message", "ack", "info"))
 def test_a_client_id_that_ends_like_a_publish_routing_key_is_rejected(kind: str) -> None:
-    """Its messages would be another client's: a key names its client whatever the directory
-    says."""
+    """Such an id would be parsed as another client's routing key."""
     for naming in Naming:
         (fault,) = faults_of((Client(f"fr.x.out.{kind}", naming=naming),))
         assert fault.rule is Rule.RESERVED and ".out." in str(fault)
@@ -187,8 +186,7 @@ def test_a_client_id_longer_than_243_characters_is_rejected() -> None:
 def test_an_inbox_name_collision_in_either_naming_scheme_is_reported_with_both_clients(
     namings: tuple[Naming, Naming],
 ) -> None:
-    """A client's naming may change, and its old queues stay for a while: nobody else may read
-    them."""
+    """After a change of naming, a client's old queues remain, and no other client may read them."""
     clients = (Client("fr.x", naming=namings[0]), Client("fr.x.in", naming=namings[1]))
     faults = faults_of(clients)
     assert {fault.rule for fault in faults} == {Rule.COLLISION} and len(faults) == 3
@@ -228,7 +226,7 @@ def test_the_directory_rejects_invalid_id_prefixes_for_a_partner_hub(
 
 
 def test_the_directory_rejects_two_partner_hubs_with_the_same_id_prefix() -> None:
-    """A message has one way to its recipient."""
+    """Each recipient must have exactly one route."""
     (fault,) = faults_of(
         [Client("a", speaks_for=("fr.fire", "x")), Client("b", speaks_for=("fr.fire.sdis-50", "x"))]
     )

@@ -1,4 +1,4 @@
-"""The accounts of unread messages against a model of a first-in, first-out inbox."""
+"""Tests the quota accounts against a simulated first-in, first-out inbox."""
 
 from collections import deque
 
@@ -29,7 +29,7 @@ RETRY_QUEUE = names.RETRY_QUEUES[-1]
 
 
 class Inbox:
-    """One inbox, and the accounts of its senders."""
+    """A simulated inbox, with the quota accounts of its senders."""
 
     def __init__(self, limits: QueueLimits = LIMITS, name: str = "x.message") -> None:
         self.name = name
@@ -76,7 +76,7 @@ class Inbox:
 
 @pytest.fixture
 def spent() -> Inbox:
-    """An unread inbox in which the sender `a` has used its quota for cases."""
+    """Return an unread inbox in which the sender `a` has used up its quota for cases."""
     inbox = Inbox()
     inbox.flood()
     return inbox
@@ -126,7 +126,7 @@ def test_positions_and_statuses_of_a_sender_leave_it_the_whole_quota_for_cases()
     assert inbox.flood(Traffic.CASE) >= QUOTA_MIB
 
 
-def test_positions_and_statuses_of_twenty_senders_leave_room_for_the_cases_of_each() -> None:
+def test_positions_and_statuses_of_twenty_senders_leave_space_for_the_cases_of_each() -> None:
     inbox, senders = Inbox(), [f"samu{number}" for number in range(20)]
     for sender in senders:
         inbox.flood(Traffic.POSITION, sender)
@@ -136,7 +136,7 @@ def test_positions_and_statuses_of_twenty_senders_leave_room_for_the_cases_of_ea
         assert {inbox.send(8 * KIB, Traffic.CASE, sender) for _ in range(300)} == {Admission.PASS}
 
 
-def test_a_flood_to_a_very_slow_reader_is_retried_and_leaves_room_for_other_senders() -> None:
+def test_a_flood_to_a_very_slow_reader_is_retried_and_leaves_space_for_other_senders() -> None:
     inbox = Inbox()
     admissions = set()
     for _ in range(200):
@@ -148,7 +148,7 @@ def test_a_flood_to_a_very_slow_reader_is_retried_and_leaves_room_for_other_send
     assert {inbox.send(8 * KIB, sender="b") for _ in range(300)} == {Admission.PASS}
 
 
-def test_an_old_measurement_refuses_nothing(spent: Inbox) -> None:
+def test_no_message_is_refused_because_of_a_stale_inbox_measurement(spent: Inbox) -> None:
     spent.read(1000)
     later = spent.now + 1.01 * FRESH_SECONDS
     assert spent.account().admit(Traffic.CASE, 1, later, was_measured=False) is Admission.MEASURE
@@ -167,7 +167,7 @@ def test_refusals_begin_again_once_the_recipient_has_stopped_reading(spent: Inbo
 @pytest.mark.parametrize(
     "answer", [None, QueueMeasurement(0, 0)], ids=("no answer", "a queue that timed out")
 )
-def test_a_failed_measurement_refuses_nothing_and_forgets_nothing(
+def test_after_a_failed_inbox_measurement_messages_pass_and_the_unread_count_is_kept(
     spent: Inbox, answer: QueueMeasurement | None
 ) -> None:
     account, unread_bytes = spent.account(), spent.account().unread_bytes
@@ -180,7 +180,9 @@ def test_a_failed_measurement_refuses_nothing_and_forgets_nothing(
     assert spent.send() is Admission.REFUSE
 
 
-def test_an_inbox_that_stays_empty_without_consumers_is_believed_in_the_end(spent: Inbox) -> None:
+def test_an_inbox_that_stays_empty_without_consumers_is_eventually_trusted_to_be_empty(
+    spent: Inbox,
+) -> None:
     account = spent.account()
     spent.read(1000)
     for seconds in (0, DOUBT_SECONDS):
@@ -266,7 +268,7 @@ def fill(
     size_bytes: int = MIB,
     now: float = 0.0,
 ) -> int:
-    """Reserve room until there is none, and return for how many messages there was."""
+    """Reserve quota until it is used up, and return how many messages fitted."""
     reserved = 0
     while quotas.reserve(sender, recipient, traffic, queue, size_bytes, LIMITS, now):
         reserved += 1
@@ -331,9 +333,7 @@ def test_a_sender_is_not_refused_while_its_recipient_reads_more_slowly_than_othe
         inbox.read(19)
 
 
-def test_a_flood_to_many_absent_recipients_is_bounded_in_all_and_leaves_a_small_quota_for_each() -> (
-    None
-):
+def test_a_flood_to_many_absent_recipients_is_capped_but_each_keeps_a_small_quota() -> None:
     inboxes = [Inbox(name=f"x{number}.message") for number in range(30)]
     for inbox in inboxes:
         inbox.quotas = inboxes[0].quotas

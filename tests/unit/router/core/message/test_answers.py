@@ -1,5 +1,4 @@
-"""Answers pass a one-way rule, bare; and each of their references is known, also when the hub
-refuses them."""
+"""Tests answers (acknowledgements and error reports) under one-way rules, and their references."""
 
 from typing import Any
 
@@ -92,7 +91,7 @@ def test_an_answer_against_a_one_way_rule_arrives_valid_and_without_any_free_tex
     assert (WITHHELD_CAUSE if kind == "Error" else '"refused":true') in text.decode()
 
 
-def test_an_answer_against_a_one_way_rule_is_bare_on_another_vhost_too() -> None:
+def test_an_answer_against_a_one_way_rule_loses_its_free_text_in_another_vhost_too() -> None:
     between = rules_between(Side("v3", "15-15"), Side("v3", "15-15"), [SAMU], [SAMU2])
     in_force = replace(between, sharing=Sharing(Policy(rule=(ONE_WAY,)), (SAMU, SAMU2)))
     given = delivery(answer(SAMU2, smuggling(reference())), f"{SAMU.id}.out.ack", **PROPERTIES)
@@ -128,7 +127,7 @@ def test_a_rule_that_allows_one_use_case_and_forbids_the_rest_allows_its_answer(
     )
 
 
-def test_no_other_content_passes_a_one_way_rule_with_an_answer() -> None:
+def test_an_answer_bundled_with_other_content_does_not_pass_a_one_way_rule() -> None:
     other = {"jsonContent": {"embeddedJsonContent": {"message": {"customContent": {"a": SECRET}}}}}
     for payload, key in (
         (answer(SAMU2, reference(), other), "ack"),
@@ -146,7 +145,9 @@ def test_no_other_content_passes_a_one_way_rule_with_an_answer() -> None:
     ),
     ids=("nothing may come the other way", "its recipient is blocked"),
 )
-def test_an_answer_is_refused_where_there_can_be_no_message_to_answer(in_force: Rules) -> None:
+def test_an_answer_is_refused_if_no_message_may_go_in_the_opposite_direction(
+    in_force: Rules,
+) -> None:
     decision = decided(answer(SAMU2, reference()), in_force)
     assert isinstance(decision, Refuse) and decision.rule == "one-way"
 
@@ -167,7 +168,7 @@ def test_the_properties_of_a_health_actor_stay_in_the_health_force_on_a_shared_v
 # ---- references ----------------------------------------------------------------------------------
 
 
-def test_every_reference_of_an_envelope_is_read_with_its_own_verdict() -> None:
+def test_every_reference_of_an_envelope_is_read_with_its_own_refused_flag() -> None:
     content = reference(distributionID="a_1"), reference(distributionID="a_2:hub-2", refused=True)
     facts = decided(answer(SAMU2, *content), ruled()).facts
     assert referenced(facts) == ["a_1", "a_2"]

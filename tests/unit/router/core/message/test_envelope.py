@@ -1,6 +1,4 @@
-"""The envelope: the fast path accepts only what the pack accepts, and the reference id is found in
-any bytes, in linear time.
-"""
+"""Tests that the fast envelope parsers agree with the schema, and that scans take linear time."""
 
 from typing import Any
 
@@ -165,9 +163,7 @@ def test_the_envelope_parsers_agree_with_the_schema_on_randomly_corrupted_messag
 def test_the_envelope_parsing_shortcut_gives_the_same_result_as_the_full_parse(
     data: st.DataObject,
 ) -> None:
-    """Whatever stands in the place of a field or beside one: with a content that is valid, the
-    short way and the long one read the same.
-    """
+    """With valid content, both parsers must agree however the envelope's fields are altered."""
     pieces = [
         b'"%s":%s' % (name.encode(), orjson.dumps(value)) for name, value in envelope().items()
     ]
@@ -306,8 +302,7 @@ HOSTILE = {
 
 @pytest.mark.parametrize("name", HOSTILE)
 def test_scanning_hostile_bytes_for_the_distribution_id_does_not_stall(name: str) -> None:
-    """It runs on poison, and on every unreadable body of a client: a quadratic scan would stop the
-    worker."""
+    """The scan runs on every poison or unreadable body, so quadratic time would stall a worker."""
     with no_stall():
         assert scan_reference(HOSTILE[name]) == NO_REFERENCE
         assert reference_id(HOSTILE[name]) == NO_REFERENCE

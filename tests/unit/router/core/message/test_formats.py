@@ -1,5 +1,4 @@
-"""Each recipient in its own format: what is converted, what leaves as it came, and what neither
-format can carry."""
+"""Tests that each recipient gets its own format, JSON or XML, and what conversion loses."""
 
 from pathlib import Path
 
@@ -125,7 +124,7 @@ def test_the_byte_order_mark_and_encoding_declaration_of_xml_are_normalised(
 def test_alternative_xml_content_types_are_accepted_from_partner_hubs_only(
     content_type: str | None,
 ) -> None:
-    """Its recipient gets the one name that the national libraries know."""
+    """The recipient gets `application/xml`, the only XML type that the national libraries know."""
     for recipient in (XML, SAMU):
         given = delivery(
             xml(body(SDIS, recipient)), SDIS.publish_keys[0], content_type=content_type
@@ -213,7 +212,7 @@ def test_the_conversion_error_code_is_one_that_the_schema_version_defines(
 def test_a_message_that_conversion_grows_beyond_the_size_limit_is_refused_with_600(
     written_in: Format, sign: str
 ) -> None:
-    """The broker would close the channel for it, and with it everybody's messages."""
+    """Publishing it would make the broker close the channel, which other messages also use."""
     recipient = XML if written_in is Format.JSON else SAMU
     case = own_message()
     case_of(case)["location"]["name"] = sign * (MAX_MESSAGE_BYTES * 3 // 4)
@@ -227,7 +226,7 @@ def test_a_message_that_conversion_grows_beyond_the_size_limit_is_refused_with_6
 
 @pytest.mark.parametrize("levels", (120, 130, 240))
 def test_xml_nested_to_the_maximum_depth_is_converted_to_json(levels: int) -> None:
-    """Repeated ones are lists: twice as many levels in JSON."""
+    """Repeated XML elements become lists, so the JSON can have twice as many levels."""
     error = {
         "errorCode": {"statusCode": 300, "statusString": "INVALID_MESSAGE"},
         "errorCause": "cause",

@@ -1,4 +1,4 @@
-"""Nobody can make a recipient's answers large with long ids, and no honest id is too long."""
+"""Tests that overlong ids are refused, and that realistic ids are not."""
 
 from typing import Any
 
@@ -55,7 +55,7 @@ def test_an_id_passes_at_its_limit_and_is_refused_with_300_above_it(
 
 
 @pytest.mark.parametrize("field", ["senderID", "explicitAddressValue"])
-def test_a_long_party_in_the_envelope_is_refused(field: str) -> None:
+def test_an_overlong_sender_or_recipient_in_the_envelope_is_refused(field: str) -> None:
     text = (
         body(senderID=TOO_LONG) if field == "senderID" else body(recipient=f"{SDIS.id}.{TOO_LONG}")
     )
@@ -77,9 +77,7 @@ def test_every_id_that_an_answer_may_repeat_is_bounded(field: str) -> None:
 
 
 @given(st.text('x"\\/é\n', min_size=1, max_size=5), st.integers(0, 600))
-def test_a_long_id_is_found_whatever_it_escapes_and_wherever_it_begins(
-    piece: str, indent: int
-) -> None:
+def test_a_long_id_is_found_despite_json_escapes_and_at_any_offset(piece: str, indent: int) -> None:
     long_id = (piece * len(TOO_LONG))[: len(TOO_LONG)]
     assert (
         long_field(b" " * indent + body(content=[reference(distributionID=long_id)]))
@@ -150,7 +148,7 @@ def test_a_long_id_is_refused_even_if_a_repeated_key_follows_it() -> None:
 
 
 @pytest.mark.parametrize("field", ["URI", "derefURI"])
-def test_an_attachment_is_no_id_however_long_it_is(field: str) -> None:
+def test_a_long_attachment_is_not_refused_as_a_long_id(field: str) -> None:
     attachment = {"URI": "https://example.org/photo", field: "A" * 50_000}
     message = own_message()
     case_of(message)["initialAlert"]["attachment"] = [attachment]

@@ -1,4 +1,4 @@
-"""No patient's data leave the health force: each model of each pack, and each way to quote one."""
+"""Tests that no patient data leaves the health force, in any model and however it is quoted."""
 
 import json
 from random import Random
@@ -70,7 +70,7 @@ def decided(
 
 
 def refused(decision: Decision, name: str = "v3") -> str:
-    """The cause; nothing of the message is in it or in the report."""
+    """Return the cause of a refusal, after checking that it quotes nothing from the message."""
     assert isinstance(decision, Refuse) and decision.code == Code.UNROUTABLE_MESSAGE, decision
     told = report_for(delivery(b"{}"), decision, rules(pack(name)), NOW)
     assert told is None or CANARY.encode() not in told.body
@@ -108,8 +108,7 @@ def test_a_health_only_use_case_is_delivered_only_to_health_recipients(
 def test_a_health_only_use_case_is_not_routed_through_a_non_health_partner_hub(
     name: str, model: str, root: str, hub_id: str
 ) -> None:
-    """Whichever hub it is, and whatever the hub behind which the recipient is says that it speaks
-    for."""
+    """This holds for every such hub, whichever parties it claims to speak for."""
     parts = content({**header(), root: full(pack(name)._use_cases[root].node, Random(1))})
     police = Client("fr.police.hub", speaks_for=("fr.police", "fr.health", "sga-nexsis"))
     health = Client(
@@ -152,7 +151,7 @@ def test_an_error_report_to_a_non_health_recipient_loses_its_texts_even_within_o
 
 
 def case_with(**more: Any) -> list[Any]:
-    """The content of a full RC-EDA, without `additionalInformation` unless it is given."""
+    """Return the content of a full RC-EDA, without `additionalInformation` unless it is given."""
     case = full(pack()._use_cases["createCase"].node, Random(1))
     del case["additionalInformation"]
     return content({**header(), "createCase": case | more})
@@ -243,7 +242,7 @@ def test_a_case_is_forwarded_byte_for_byte_unless_its_custom_map_must_be_removed
 
 
 def quotes() -> dict[str, Any]:
-    """Ways in which an error report quotes a health message."""
+    """List the ways in which an error report can quote a health message."""
     case = full(pack()._use_cases["createCaseHealth"].node, Random(1))
     whole = orjson.loads(body(SAMU, SAMU2, content=content({**header(), "createCaseHealth": case})))
     return {
@@ -324,7 +323,7 @@ def test_the_patient_data_check_also_covers_xml_comments_and_xml_only_elements()
 
 
 def _names(node: Node, inside: bool, seen: set[tuple[int, bool]], found: set[str]) -> set[str]:
-    """Those of all fields; with `inside` false, those of a patient alone."""
+    """Collect the names of all fields or, if `inside` is false, only those of a patient."""
     if isinstance(node, Array):
         return _names(node.items, inside, seen, found)
     if isinstance(node, Object) and (id(node), inside) not in seen:

@@ -1,5 +1,4 @@
-"""The error report: valid against the hub's own pack, to the client whose key it was, and never
-twice with one id."""
+"""Tests that the hub's error reports are valid, correctly addressed, and have unique ids."""
 
 from datetime import UTC, datetime
 from uuid import UUID
@@ -113,5 +112,5 @@ def test_an_error_report_id_can_be_made_for_a_non_utf8_routing_key() -> None:
     assert report_id(DEFAULT_HUB_ID, b"body", key, NOW).startswith(DEFAULT_HUB_ID)
 
 
-def test_the_shipped_pack_finds_no_fault_in_the_reports_of_the_hub() -> None:
+def test_the_error_reports_of_the_hub_are_valid_against_the_shipped_pack() -> None:
     assert report_faults(pack()) == ()

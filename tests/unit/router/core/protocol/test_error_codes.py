@@ -1,4 +1,4 @@
-"""The sentences of refusals: French and English, each with its facts, none with anything else."""
+"""Tests that every error text exists in French and English, with matching placeholders."""
 
 import ast
 import re
@@ -18,7 +18,7 @@ def placeholders(text: str) -> set[str]:
 
 
 def uses() -> dict[str, list[set[str]]]:
-    """Every `cause(name, …)` in the core, with the facts that it gives."""
+    """Find every call of `cause(name, …)` in the core, with the placeholders that it fills."""
     found: dict[str, list[set[str]]] = {}
     for path in CORE.rglob("*.py"):
         for node in ast.walk(ast.parse(path.read_bytes())):

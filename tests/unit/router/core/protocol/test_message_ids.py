@@ -1,4 +1,4 @@
-"""The ids that logs show, and which message an acknowledgement or an error report is about."""
+"""Tests which ids are logged, and how the message that an answer refers to is found."""
 
 from hashlib import sha256
 

@@ -1,5 +1,4 @@
-"""When a sender is told that its message is overdue, and what it is told
-(docs/delivery.md#overdue)."""
+"""Tests the deadlines and the texts of overdue notices (docs/delivery.md#overdue)."""
 
 import msgspec
 import orjson

@@ -1,5 +1,4 @@
-"""Which messages get the mark: a repeated id, and a message that comes behind a newer one. Memory
-is bounded."""
+"""Tests that repeated and late messages get the duplicate flag, within bounded memory."""
 
 from collections import deque
 from itertools import count
@@ -24,7 +23,7 @@ IDS = map(str, count())
 
 
 def repeated(window: DuplicateWindow, client: str, distribution_id: str, now: float) -> bool:
-    return window.must_mark(
+    return window.add_and_check(
         client, Facts(distribution_id, client, sent_at=NOW + now), now, NOW + now
     )
 
@@ -32,15 +31,17 @@ def repeated(window: DuplicateWindow, client: str, distribution_id: str, now: fl
 def late(
     window: DuplicateWindow, sent: float, came: float, sender: str = "a", client: str = "a"
 ) -> bool:
-    """Return whether a message with a new id is marked. Times are seconds after NOW."""
-    return window.must_mark(client, Facts(next(IDS), sender, sent_at=NOW + sent), came, NOW + came)
+    """Return whether a message with a new id is flagged. Times are seconds after NOW."""
+    return window.add_and_check(
+        client, Facts(next(IDS), sender, sent_at=NOW + sent), came, NOW + came
+    )
 
 
 def held_ids(window: DuplicateWindow) -> int:
     return sum(len(order) for _, order in window._ids.values())
 
 
-def test_a_message_id_repeated_within_the_window_is_marked_as_a_duplicate() -> None:
+def test_a_message_id_repeated_within_the_window_is_flagged_as_a_duplicate() -> None:
     window = DuplicateWindow()
     assert not repeated(window, "a", "id-1", 0.0)
     assert not repeated(window, "a", "id-2", 0.0)
@@ -63,7 +64,7 @@ def test_the_duplicate_window_forgets_an_id_ten_minutes_after_its_last_arrival()
 
 
 def test_the_duplicate_window_forgets_an_id_after_ten_thousand_newer_ones() -> None:
-    """The newcomer is one of the ten thousand."""
+    """The message that is being checked counts as one of the ten thousand."""
     window = DuplicateWindow()
     repeated(window, "a", "first", 0.0)
     for number in range(WINDOW_IDS - 2):
@@ -133,7 +134,7 @@ def test_a_message_arriving_after_a_newer_one_is_a_possible_duplicate_despite_cl
     assert marks == [False, False, False, True, True, True, False, False]
 
 
-def test_a_message_out_of_order_by_less_than_a_second_is_not_marked_as_a_duplicate() -> None:
+def test_a_message_out_of_order_by_less_than_a_second_is_not_flagged_as_a_duplicate() -> None:
     window = DuplicateWindow()
     assert [late(window, sent, 2) for sent in (1.9, 1.0, 0.5)] == [False, False, True]
 
@@ -142,7 +143,7 @@ def test_duplicate_and_late_messages_both_update_the_duplicate_window() -> None:
     window = DuplicateWindow()
     assert not repeated(window, "a", "id", 0)
     assert repeated(window, "a", "id", 40)
-    assert window.must_mark("a", Facts("late", "a", sent_at=NOW + 20), 41, NOW + 41)
+    assert window.add_and_check("a", Facts("late", "a", sent_at=NOW + 20), 41, NOW + 41)
     assert repeated(window, "a", "late", 42)
 
 
@@ -153,7 +154,7 @@ def test_message_order_is_tracked_separately_for_each_sender_behind_a_partner_hu
     assert late(window, -61, 0, "slow", "partner")
 
 
-def test_a_client_cannot_get_messages_of_another_client_marked_as_out_of_order() -> None:
+def test_a_client_cannot_get_messages_of_another_client_flagged_as_out_of_order() -> None:
     window = DuplicateWindow()
     assert not late(window, 60, 0, "a", "other")
     assert not late(window, 0, 0, "a", "a")
@@ -164,7 +165,7 @@ def test_a_send_date_far_in_the_future_does_not_disturb_out_of_order_detection()
     assert [late(window, sent, 10) for sent in (5, 10**9, 10, 7)] == [False, False, False, True]
 
 
-def test_a_sender_whose_clock_is_set_back_is_marked_out_of_order_for_a_day_at_most() -> None:
+def test_a_sender_whose_clock_is_set_back_is_flagged_out_of_order_for_a_day_at_most() -> None:
     window = DuplicateWindow()
     late(window, 0, 0)
     assert late(window, -(10**9), NEWEST_SECONDS)
@@ -191,7 +192,7 @@ def test_order_tracking_keeps_the_last_send_date_of_an_idle_client_for_a_day() -
     assert not window._newest
 
 
-def test_after_a_takeover_a_worker_marks_old_messages_as_possible_duplicates() -> None:
+def test_after_a_takeover_a_worker_flags_old_messages_as_possible_duplicates() -> None:
     window = DuplicateWindow(started_at=NOW)
     assert [late(window, sent, 50) for sent in (10, 11, 12, 50 - LATE_SECONDS, 50)] == [
         True,
@@ -202,7 +203,7 @@ def test_after_a_takeover_a_worker_marks_old_messages_as_possible_duplicates() -
     ]
 
 
-def test_after_a_new_channel_a_worker_marks_old_messages_as_possible_duplicates() -> None:
+def test_after_a_new_channel_a_worker_flags_old_messages_as_possible_duplicates() -> None:
     window = DuplicateWindow(started_at=NOW)
     assert not late(window, 1, 1)
     assert not late(window, 2, 30), "a backlog of which it has seen all"
@@ -210,12 +211,12 @@ def test_after_a_new_channel_a_worker_marks_old_messages_as_possible_duplicates(
     assert late(window, 3, 50)
 
 
-def test_the_backlog_after_a_restart_is_not_marked_as_possible_duplicates() -> None:
+def test_the_backlog_after_a_restart_is_not_flagged_as_possible_duplicates() -> None:
     window = DuplicateWindow(started_at=NOW)
     assert not any(late(window, sent, 2) for sent in range(-300, 3))
 
 
-def test_a_sender_with_a_slow_clock_is_marked_as_out_of_order_only_briefly_after_a_takeover() -> (
+def test_a_sender_with_a_slow_clock_is_flagged_as_out_of_order_only_briefly_after_a_takeover() -> (
     None
 ):
     window = DuplicateWindow(started_at=NOW - 86_400)

@@ -1,5 +1,4 @@
-"""The ledgers against naive models: what is settled, what is open, and confirms that do not add
-up."""
+"""Tests the tracking of deliveries and confirms against simple reference implementations."""
 
 from typing import Any
 
@@ -18,7 +17,7 @@ from tests.unit.router.core.making import delivery
 
 
 class Thing:
-    """Stands in for an output: the ledgers look at nothing else."""
+    """A stub with only those attributes of an output that the ledgers use."""
 
     def __init__(self, published_at: float = 0.0) -> None:
         self.published_at, self.returned = published_at, False
@@ -30,13 +29,13 @@ def made(**values: Any) -> Any:
 
 
 def publish(ledger: UnconfirmedOutputs, thing: Any) -> int:
-    """The number that it got."""
+    """Publish an output, and return its publish number."""
     ledger.publish(thing, thing.published_at, 4096, [])
     return ledger.last_number
 
 
 class InputsMachine(RuleBasedStateMachine):
-    """Cumulative acknowledgements say the settled prefix, the whole of it, and never more."""
+    """Checks that cumulative acks cover exactly the settled deliveries at the front."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -47,7 +46,7 @@ class InputsMachine(RuleBasedStateMachine):
 
     @rule(gap=st.integers(1, 3))
     def arrive(self, gap: int) -> None:
-        """Tags grow, but those of deliveries that were never decided on are missing."""
+        """Add a delivery. Tags increase, with gaps for deliveries that were never processed."""
         thing = delivery(b"x" * gap)
         thing.tag = (self.all[-1].tag if self.all else 0) + gap
         self.all.append(thing)
@@ -63,7 +62,7 @@ class InputsMachine(RuleBasedStateMachine):
     def acknowledge(self) -> None:
         prefix = []
         for thing in self.all:
-            if thing.place is not DeliveryState.SETTLED:
+            if thing.state is not DeliveryState.SETTLED:
                 break
             prefix.append(thing.tag)
         expected = prefix[-1] if prefix and prefix[-1] > self.acknowledged else 0
@@ -74,13 +73,13 @@ class InputsMachine(RuleBasedStateMachine):
     def what_is_open_is_counted(self) -> None:
         assert len(self.ledger) == sum(thing.tag > self.acknowledged for thing in self.all)
         unsettled_bytes = sum(
-            len(thing.body) for thing in self.all if thing.place is DeliveryState.UNSETTLED
+            len(thing.body) for thing in self.all if thing.state is DeliveryState.UNSETTLED
         )
         assert (self.sizes.pending_bytes, self.sizes.unsettled_bytes) == (0, unsettled_bytes)
 
 
 class Outputs(RuleBasedStateMachine):
-    """Publishes and confirms against a plain dict of open numbers."""
+    """Compares publishes and confirms with a plain dictionary of unconfirmed numbers."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -111,8 +110,7 @@ class Outputs(RuleBasedStateMachine):
     @precondition(lambda self: self.open)
     @rule(data=st.data())
     def confirm_up_to(self, data: st.DataObject) -> None:
-        """The broker names a number that is open; all open ones up to it are closed, in their
-        order."""
+        """Confirm cumulatively, which must close all publishes up to the number, in order."""
         number = data.draw(st.sampled_from(sorted(self.open)))
         closed = [self.open.pop(one) for one in sorted(self.open) if one <= number]
         assert self.ledger.take(number, True) == closed
@@ -126,7 +124,7 @@ class Outputs(RuleBasedStateMachine):
 
     @rule(data=st.data(), multiple=st.booleans())
     def confirm_what_is_not_open(self, data: st.DataObject, multiple: bool) -> None:
-        """Refused, and nothing is closed by it."""
+        """Confirm an unknown number, which must raise an error and change nothing."""
         closed = sorted(set(range(1, self.published + 1)) - set(self.open))
         oldest = min(self.open, default=self.published + 1)
         wrong = [-1, 0, self.published + 1, self.published + 2**40]
@@ -170,8 +168,7 @@ TestOutputs = Outputs.TestCase
 
 
 def test_the_confirm_ledger_handles_multiple_and_out_of_order_confirms() -> None:
-    """Measured: 2, 25, 171 with `multiple`, singles out of order between them, nacks coalesced
-    too."""
+    """A real broker was seen to mix cumulative and single confirms, and to coalesce nacks too."""
     ledger = UnconfirmedOutputs(1)
     things = [made() for _ in range(10)]
     for thing in things:
@@ -216,7 +213,7 @@ INPUT = delivery(b"{}")
 def publish_to(
     on: UnconfirmedOutputs, queue: str, now: float = 0.0
 ) -> tuple[Output, Basic.Publish]:
-    """The output, and its method as the broker reads it."""
+    """Publish to a queue, and return the output and its decoded `basic.publish` method."""
     output, frames = (
         Output(OutputKind.FORWARD, INPUT, "hub.inbox", queue, b"", b"", b"x"),
         list[bytes](),

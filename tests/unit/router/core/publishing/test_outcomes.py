@@ -1,5 +1,7 @@
-"""The outcome table: no empty cell, and what the law says of each column. (session/test_flow walks
-each cell.)"""
+"""Tests that the outcome table is complete and keeps its invariant.
+
+session/test_flow runs the pipeline through each cell of the table.
+"""
 
 from itertools import product
 
@@ -35,7 +37,7 @@ def test_a_publish_is_complete_only_when_confirmed_unless_it_is_an_undeliverable
         step = TABLE[kind, outcome]
         assert step is not Step.DONE
         is_for_nobody = kind in REPORTS and outcome in (Outcome.NACKED, Outcome.RETURNED)
-        assert (step in (Step.RECORD_FULL, Step.RECORD_MISSING)) is is_for_nobody
+        assert (step in (Step.LOG_FULL, Step.LOG_MISSING)) is is_for_nobody
 
 
 def test_an_error_report_whose_publish_fails_is_retried_or_held() -> None:

@@ -1,5 +1,4 @@
-"""What is published for a decision: where to, with which properties; and a retry is the input, not
-an output."""
+"""Tests the destination, properties and body of the publishes for each kind of decision."""
 
 from typing import Any
 
@@ -193,7 +192,7 @@ def test_repeated_reports_about_one_message_have_distinct_ids() -> None:
 
 
 def test_a_report_sent_to_another_vhost_references_the_original_message_id() -> None:
-    """What the hub made of a message has an id of the hub's own."""
+    """A converted message has an id that the hub made, which the sender would not recognise."""
     between = rules_between(Side("v3"), Side("v3"), (), (SAMU,))
     given, refused = (
         delivery(body()),
@@ -211,7 +210,7 @@ def test_a_report_sent_to_another_vhost_references_the_original_message_id() -> 
 
 
 def parked(given: Delivery, reason: str = "poison") -> tuple[Output, ...]:
-    """The copy, and the report that follows its confirm."""
+    """Return the parked copy, and the error report that follows once the copy is confirmed."""
     copy = outputs.build_parked_copy(given, park(given, RULES, reason), RULES, NOW)
     notice = report_for(given, park(given, RULES, reason), RULES, NOW)
     return (copy,) if notice is None else (copy, notice)
@@ -292,7 +291,7 @@ def test_a_parked_message_is_kept_until_it_expires_and_at_most_a_day(
 
 @pytest.mark.parametrize("reason", ("retry_queue_full", names.REASON_POISON))
 def test_the_ttl_of_a_parked_message_counts_from_when_the_hub_first_saw_it(reason: str) -> None:
-    """Parked again after a replay, it would begin anew each time."""
+    """Otherwise the TTL would start again each time that a replayed message is parked."""
     for hours, expected_ms in ((1, 23 * 3_600_000), (30, 1)):
         seen = {"x-hub-first-seen": int(NOW - hours * 3600) * 1000}
         copy, _ = parked(
@@ -363,8 +362,7 @@ def test_each_retry_republishes_the_message_with_the_next_delay_until_attempts_r
 
 
 def test_a_retry_remembers_the_cc_header_and_delivery_mode_of_the_original_publish() -> None:
-    """The hub's copies carry no CC and are all persistent: what the checks ask for must travel
-    beside them."""
+    """The hub's copies are persistent and have no CC, so a header must keep both facts."""
     given = delivery(body(), headers={"CC": ["fr.x"], "x-hub-published": "forged"}, delivery_mode=1)
     for attempt in range(2):
         retried = outputs.retry(given, "unknown_key", NOW)
@@ -423,8 +421,7 @@ def test_a_message_parked_by_the_delivery_limit_keeps_only_history_written_by_th
 
 
 def test_a_retried_dead_letter_keeps_its_dead_letter_reason_and_queue() -> None:
-    """On its way back x-death is gone: only the hub's own header can still name the reason and the
-    queue."""
+    """A retry loses `x-death`, so the hub's own header must carry the reason and the queue."""
     deaths = [{"reason": "rejected", "queue": "fr.x.in.message", "count": 1}]
     given = delivery(
         body(),
@@ -471,8 +468,7 @@ def test_the_history_header_is_limited_in_length_and_keeps_the_newest_entries() 
 
 
 def test_parked_and_retried_copies_with_maximal_client_headers_fit_in_one_frame() -> None:
-    """A content header is one frame: 128 KiB where nothing else is negotiated, 8 KiB at least
-    beside the client's."""
+    """All headers must fit into one frame: 128 KiB by default, and at least 8 KiB for the hub's."""
     long = {name: "x" * 250 for name in ("message_id", "app_id", "reply_to", "correlation_id")}
     raw = raw_properties(headers={f"own{number:02d}": "o" * 501 for number in range(32)}, **long)
     key = b"\xff".decode("utf-8", "surrogateescape") * 255
@@ -496,7 +492,7 @@ def test_boolean_integer_and_text_headers_are_encoded_as_amqp_table_entries() ->
 def test_headers_of_forwarded_and_converted_messages_fit_in_the_smallest_frame_max(
     lengths: list[int],
 ) -> None:
-    """With the longest names and ids, and what the broker adds to a redelivery."""
+    """The test uses the longest names and ids, plus the headers that a redelivery adds."""
     longest = Client("fr.health." + "x" * 233)
     table = {f"header-{number}": "y" * length for number, length in enumerate(lengths)}
     in_use = rules(EasyPack(), vhost="v" * 255, forwarded_headers=tuple(table))

@@ -1,4 +1,4 @@
-"""Only a worker that dies between `mark` and `survived` leaves a mark."""
+"""Tests that a crash marker remains only if a worker dies between `mark` and `survived`."""
 
 from itertools import count
 from zlib import crc32
@@ -34,13 +34,13 @@ def test_a_message_is_remembered_as_poison_after_two_worker_crashes(
     assert [survive(memory, body) for _ in range(2)] == [2, 2]
 
 
-def test_processing_a_message_successfully_clears_its_crash_mark(memory: memoryview) -> None:
+def test_processing_a_message_successfully_clears_its_crash_marker(memory: memoryview) -> None:
     crash(memory, b"innocent")
     assert survive(memory, b"innocent") == 1
     assert not any(memory)
 
 
-def test_nested_processing_of_messages_leaves_no_crash_mark(memory: memoryview) -> None:
+def test_nested_processing_of_messages_leaves_no_crash_marker(memory: memoryview) -> None:
     marks = CrashMarkers(memory)
     assert [marks.mark(SEED, body) for body in (b"held", b"held", b"given up")] == [0, 0, 0]
     marks.survived()
@@ -55,7 +55,7 @@ def test_crashes_on_the_same_body_are_counted_separately_per_queue_and_vhost(
     assert [crash(memory, b"{}", seed) for seed in seeds] == [0, 0, 0]
 
 
-def test_a_message_that_shares_a_hash_slot_with_poison_neither_gets_nor_clears_its_crash_mark(
+def test_a_message_that_shares_a_hash_slot_with_poison_neither_gets_nor_clears_its_crash_marker(
     memory: memoryview,
 ) -> None:
     slot = crc32(b"poison", SEED) % SLOTS

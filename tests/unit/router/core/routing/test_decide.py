@@ -1,5 +1,4 @@
-"""The decision on a client's message: what passes, who may write for whom, and whose word
-counts."""
+"""Tests `decide` on clients' messages: routing, sending on behalf of others, and header trust."""
 
 from typing import Any
 
@@ -113,7 +112,7 @@ def test_the_amqp_expiration_is_set_only_below_the_configured_inbox_ttl() -> Non
 
 
 def test_the_expiry_check_respects_the_time_zone_offset() -> None:
-    """17:06:40+02:00 is now."""
+    """The test's current time is 17:06:40+02:00."""
     assert refused(body(dateTimeExpires="2025-06-15T17:06:40+02:00")).code == 400
     assert forwarded(body(dateTimeExpires="2025-06-15T17:06:41+02:00")).expiration_ms == 1_000
 
@@ -231,7 +230,7 @@ def test_a_message_with_the_routing_key_of_a_former_naming_is_attributed_to_its_
 
 
 def without(*gone: Client, **changes: Any) -> Rules:
-    """The rules once these clients have been removed."""
+    """Return the rules after these clients have been removed from the directory."""
     staying = tuple(client for client in CLIENTS if client not in gone)
     return rules(clients=staying, directory=Directory(staying, "test", gone), **changes)
 
@@ -245,7 +244,7 @@ def test_queued_messages_of_a_removed_client_are_still_delivered_or_reported(gon
 
 @pytest.mark.parametrize("sender", (SAMU, FLAT))
 def test_a_new_message_to_a_removed_client_is_refused_with_501(sender: Client) -> None:
-    """Its queues are still there, and nobody reads them."""
+    """A removed client's queues still exist, but nobody reads them."""
     decision = decide(delivery(body(sender, SAMU2), sender.publish_keys[0]), without(SAMU2), NOW)
     assert isinstance(decision, Refuse) and (decision.code, decision.client) == (
         Code.UNROUTABLE_MESSAGE,
@@ -322,7 +321,7 @@ def test_an_unroutable_error_report_causes_no_further_error_report() -> None:
 
 
 def test_a_refused_message_that_only_embeds_an_error_report_is_still_reported() -> None:
-    """An envelope inside the content: the first kind that a message names is its own."""
+    """The content quotes another envelope. Only the first distributionKind in the body counts."""
     inner = {"distributionKind": "Error", "error": {"errorCode": {}}}
     told = refused(body(content=[reference(customContent=inner)]))
     assert (told.code, told.client) == (Code.INVALID_MESSAGE, SAMU)
@@ -334,14 +333,14 @@ def test_a_refused_message_that_only_embeds_an_error_report_is_still_reported() 
 
 
 class PickyPack(EasyPack):
-    """Refuses what comes fast and finds no fault when it is asked for them."""
+    """A fake pack whose fast validation rejects everything, but whose full one finds no error."""
 
     def judge(self, content: object) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
         raise ContentFaults([Fault("$", "model", "x", "object")])
 
 
 class OpenPack(EasyPack):
-    """Finds no fault in anything."""
+    """A fake pack that accepts every message."""
 
 
 class BrokenPack(EasyPack):
@@ -414,7 +413,7 @@ def test_hub_headers_forged_by_a_client_do_not_change_the_routing_decision() -> 
 def test_the_24_hour_lifetime_of_a_message_counts_from_when_the_hub_first_saw_it(
     origin: str,
 ) -> None:
-    """A retry or a replay begins no new day."""
+    """A retry or a replay does not restart the 24 hours."""
 
     def seen(hours: float) -> Decision:
         headers = {
@@ -445,7 +444,7 @@ def test_the_sender_of_a_retried_message_is_taken_from_the_hub_header() -> None:
 
 
 def test_the_expiry_of_a_retried_message_is_checked_again() -> None:
-    """Forty seconds in a retry queue: an expiration is less by that, or it is refused 400."""
+    """After 40 s in a retry queue, a message has 40 s less to live, or is refused with 400."""
     given = from_hub(body(dateTimeExpires=when(50)), headers={"x-hub-attempt": 2})
     later = decide(given, RULES, NOW + 40)
     assert isinstance(later, Forward) and later.expiration_ms == 10_000

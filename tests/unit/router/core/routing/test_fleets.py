@@ -1,4 +1,4 @@
-"""The memory of vehicles: the newest record counts, for a day, within each client's bound."""
+"""Tests the vehicle state: the newest one wins, lasts a day, and each client has a size limit."""
 
 import tracemalloc
 from itertools import permutations
@@ -13,7 +13,7 @@ MIB = 1024 * 1024
 FIRST, SECOND, THIRD = (Fleet((Vehicle(name, "", None, "SMUR", None, True),)) for name in "abc")
 
 
-def test_the_newest_vehicle_record_wins_regardless_of_arrival_order_and_clock_skew() -> None:
+def test_the_newest_vehicle_state_wins_regardless_of_arrival_order_and_clock_skew() -> None:
     ahead, behind = Fleets(), Fleets()
     records = [ahead.put("samu", "k", fleet, 100.0, MIB) for fleet in (FIRST, SECOND)]
     behind.take(records[-1])
@@ -25,7 +25,7 @@ def test_the_newest_vehicle_record_wins_regardless_of_arrival_order_and_clock_sk
         assert reader.get("samu", "k", 100.0) == THIRD
 
 
-def test_the_vehicle_record_of_a_case_expires_after_a_day() -> None:
+def test_the_vehicle_state_of_a_case_expires_after_a_day() -> None:
     fleets = Fleets()
     fleets.put("samu", "k", FIRST, 100.0, MIB)
     assert [fleets.get("samu", "k", now + KEPT_SECONDS) for now in (99.0, 101.0)] == [FIRST, None]
@@ -53,7 +53,7 @@ def test_a_client_that_floods_the_vehicle_store_evicts_only_its_own_oldest_cases
         assert fleets.get("quiet", "k", 0.0) == FIRST
 
 
-def test_a_flood_does_not_push_records_of_other_clients_out_of_the_vehicle_stream() -> None:
+def test_a_flood_does_not_push_states_of_other_clients_out_of_the_vehicle_stream() -> None:
     writer, large = Fleets(), Fleet((Vehicle("x" * 60_000, "", None, "SMUR", None, True),))
     stream = [writer.put("quiet", f"{number}", FIRST, 0.0, MIB) for number in range(300)]
     stream += [writer.put("flood", f"{number}", large, number, MIB) for number in range(100)]
@@ -70,7 +70,7 @@ def test_an_expired_case_is_not_rewritten_to_the_vehicle_stream() -> None:
     assert b"expired" not in fleets.put("samu", "new", FIRST, KEPT_SECONDS + 1, MIB)
 
 
-def test_a_malformed_vehicle_record_raises_a_decode_error() -> None:
+def test_a_malformed_vehicle_state_raises_a_decode_error() -> None:
     for body in (b"", b"{}", b"\xff"):
         with pytest.raises(DecodeError):
             Fleets().take(body)

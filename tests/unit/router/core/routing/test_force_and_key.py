@@ -1,4 +1,4 @@
-"""A client whose id tells neither its force nor its key, as NexSIS (docs/protocol.md#names)."""
+"""Tests clients whose force and key do not follow from their id (docs/protocol.md#names)."""
 
 from typing import Any
 

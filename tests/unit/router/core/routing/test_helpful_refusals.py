@@ -1,4 +1,4 @@
-"""A refusal says what its sender can change."""
+"""Tests that the text of a refusal says what the sender must change."""
 
 from copy import deepcopy
 
@@ -19,7 +19,7 @@ def refusal(payload: bytes) -> Refuse:
     return decision
 
 
-def test_a_message_that_expired_by_a_wrong_offset_is_told_the_time_of_the_hub() -> None:
+def test_a_message_that_expired_by_a_wrong_offset_is_refused_with_the_current_time() -> None:
     # Guadeloupe's clock, half an hour ahead.
     cause = refusal(body(dateTimeExpires="2025-06-15T11:36:40+00:00")).cause
     assert "2025-06-15 15:06:40 UTC" in cause and "offset" in cause and "décalage horaire" in cause
@@ -38,13 +38,15 @@ def test_a_message_that_expired_by_a_wrong_offset_is_told_the_time_of_the_hub() 
         (True, b"\xf0\x9f\x9a"),
     ),
 )
-def test_half_of_an_emoji_is_refused_as_half_of_a_character(is_xml: bool, half: bytes) -> None:
+def test_a_lone_surrogate_is_refused_with_a_text_about_half_of_a_character(
+    is_xml: bool, half: bytes
+) -> None:
     whole = body(content=[reference(errorDistributionID="Chute HALF")])
     refused = refusal((pack().xml.write_message(whole) if is_xml else whole).replace(b"HALF", half))
     assert "half of a character" in refused.cause and "moitié d'un caractère" in refused.cause
 
 
-def test_another_syntax_error_beside_a_whole_emoji_is_not_called_half_of_a_character() -> None:
+def test_a_syntax_error_next_to_a_valid_emoji_is_not_blamed_on_a_lone_surrogate() -> None:
     refused = refusal(
         body(content=[reference(errorDistributionID="HALF")]).replace(b'HALF"', rb'\ud83d\ude91"x')
     )

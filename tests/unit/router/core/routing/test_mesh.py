@@ -1,4 +1,4 @@
-"""Two hubs, each a client of the other: who passes, who is refused, and where the reports go."""
+"""Tests routing and error reports between two hubs, each of which is a client of the other."""
 
 from typing import Any
 
@@ -85,8 +85,7 @@ def test_an_unknown_health_recipient_is_refused_instead_of_being_routed_to_a_par
 def test_an_error_report_is_addressed_to_the_original_sender_behind_a_partner_hub(
     sender: str,
 ) -> None:
-    """Also of a message that cannot be read, or is parked. Whoever takes another's name is not
-    answered there."""
+    """This also holds for unreadable and parked messages. A forged sender is never addressed."""
     addressed = sender if sender.startswith("fr.fire.") else TO_FIRE.id
     readable = body(sender, "fr.police.x")
     for payload in (readable, readable[:-1], readable.replace(b'"senderID":', b'"senderID" : ')):

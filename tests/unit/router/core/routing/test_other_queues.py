@@ -1,5 +1,4 @@
-"""The decision on what comes from the hub's own queues, on poison; and one decision for any bytes
-from anywhere."""
+"""Tests `decide` on dead letters, parked messages, poison messages and arbitrary bytes."""
 
 from typing import Any
 
@@ -108,7 +107,7 @@ def test_an_expired_dead_letter_is_reported_with_500_and_not_400() -> None:
 
 
 def test_a_dead_letter_report_uses_the_newest_x_death_entry() -> None:
-    """Newest first: an inbox of an earlier life may stand behind it."""
+    """`x-death` lists the newest entry first. Older entries may name another inbox."""
     deaths = [
         {"reason": "rejected", "queue": "new.in.message"},
         {"reason": "expired", "queue": "old.in.message"},
@@ -162,7 +161,7 @@ def test_a_dead_lettered_error_report_is_discarded() -> None:
 
 
 def test_a_dead_letter_of_a_client_not_yet_in_the_directory_waits() -> None:
-    """A forward names its client alone: in the wrong naming, its report would come back."""
+    """A forwarded message does not carry its client's naming, so the inbox cannot be guessed."""
     assert decide(dead(body(), headers={"x-hub-client": "fr.new"}), RULES, NOW) == Wait("fr.new")
 
 
@@ -221,7 +220,7 @@ def test_a_message_with_an_unknown_routing_key_is_parked_and_reported_to_the_der
 
 
 def test_a_message_of_a_known_client_in_the_unknown_key_queue_is_routed_normally() -> None:
-    """Its bindings are made anew, or came later than the message."""
+    """This happens if the client's bindings were missing when the message was published."""
     for payload in (body(), body(dateTimeExpires="2020-01-01T00:00:00+00:00"), b"x"):
         for key in (KEY, SAMU.id):
             given = given_from(Role.UNKNOWN, payload, key, names.UNKNOWN_EXCHANGE)
@@ -363,8 +362,7 @@ def test_an_expired_parked_message_is_never_parked_again() -> None:
 def test_a_message_that_expired_in_a_dispatch_queue_is_refused_with_400(
     queue: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Clients may give a message an AMQP expiration; it is no poison. After a retry, a hub header
-    says why."""
+    """An AMQP expiration is not a sign of poison. After a retry, a hub header has the reason."""
     forbid_decoding(monkeypatch)
     death = {"reason": "expired", "queue": "dispatch.02"}
     given = given_from(

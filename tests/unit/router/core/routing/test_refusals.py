@@ -1,4 +1,4 @@
-"""Every check of the protocol in its order: what it refuses, with which code, and what it says."""
+"""Tests each check of the protocol: its order, what it refuses, its error code and its text."""
 
 from typing import Any
 
@@ -36,7 +36,7 @@ from tests.unit.router.core.making import (
 
 
 class Case:
-    """A message with one thing wrong. Two cases on end make a message with both."""
+    """A message with one defect. Two cases can be combined into a message with both defects."""
 
     def __init__(self, code: int, says: str, key: str | None = None, **changes: Any) -> None:
         self.code, self.says, self.key = code, says, key
@@ -103,8 +103,10 @@ def test_each_message_check_refuses_with_its_error_code_and_reason(name: str) ->
 def test_a_message_that_fails_two_checks_is_refused_by_the_earlier_one(
     first: str, second: str
 ) -> None:
-    """Where both change one field, the first has it; a message without health actor has a wrong
-    sender too."""
+    """If both cases change the same field, the first case's value is used.
+
+    A message without a health actor also has a wrong sender.
+    """
     decision = judged(IN_ORDER[first], IN_ORDER[second])
     assert decision.code == IN_ORDER[first].code and IN_ORDER[first].says in decision.cause
 
@@ -307,8 +309,7 @@ def test_a_forged_sender_id_is_refused_with_200_to_the_routing_key_owner() -> No
 @pytest.mark.parametrize("first", (False, True))
 @pytest.mark.parametrize("escaped", (False, True))
 def test_a_duplicate_json_key_is_refused_with_300_and_named(escaped: bool, first: bool) -> None:
-    """A recipient that takes the other one would see another sender, or a use case that it may not
-    have."""
+    """A recipient that used the other value could see another sender, or a forbidden use case."""
     address: Place = ("descriptor", "explicitAddress", "explicitAddressValue")
     message: Place = ("content", 0, "jsonContent", "embeddedJsonContent", "message")
     for place, again in (
