@@ -270,7 +270,7 @@ def next_version(
 ) -> Version:
     """Return the version that follows `before` and has the content `wanted`.
 
-    `gone` lists the former clients that can be forgotten, because their queues have been deleted.
+    `gone` lists the former clients that can be forgotten, because their queues are empty.
     """
     number = before.number + 1 if before else first_number
     old_entries = content_of(before).entries()

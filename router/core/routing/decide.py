@@ -510,7 +510,7 @@ def _check_sandbox(message: _Message, rules: Rules) -> Refusal | None:
 
 
 def _check_recipient(message: _Message, rules: Rules) -> Refusal | None:
-    """Refuse a message that has no route to its recipient, or whose reader declines the use case."""
+    """Refuse a message that has no route to its recipient, or that its reader has opted out of."""
     if message.route is not None:
         return refused_by_reader(message.reading.use_cases, message.route.reader)
     directory = rules.directory
