@@ -164,7 +164,7 @@ class Pipeline:
 
     def _decide(self, delivery: Delivery) -> None:
         shared = self._shared
-        way_out = delivery.exit
+        way_out = delivery.fallback
         rules = shared.rules
         wall = shared.wall()
         if way_out is not None and way_out.action is FallbackAction.LOG_UNDELIVERABLE:
