@@ -187,16 +187,16 @@ class Pipeline:
     def _decide(self, delivery: Delivery) -> None:
         """Ask the core for a decision, or apply the fallback of a message held for too long."""
         shared = self._shared
-        fallback = delivery.exit
+        fallback = delivery.fallback
         rules = shared.rules
         wall = shared.wall()
-        if fallback is not None and fallback.way is FallbackAction.RECORD:
+        if fallback is not None and fallback.action is FallbackAction.LOG_UNDELIVERABLE:
             self._log_as_undeliverable(delivery, UndeliverableReason.INBOX_SILENT)
         elif delivery.sequence and self.waiting.holds_notice(delivery):
             self._report(delivery)
         elif fallback is None:
             self._carry_out(delivery, decide(delivery, rules, wall), wall)
-        elif fallback.way is FallbackAction.RETRY:
+        elif fallback.action is FallbackAction.RETRY:
             self._retry(delivery, fallback.reason)
         else:
             self._carry_out(
@@ -241,10 +241,10 @@ class Pipeline:
     ) -> None:
         """Set the duplicate flag if the recipient may already have this message, or a later one."""
         # Remember the id on the first attempt only, or a retry would look like a repeat.
-        seen_before = is_first_attempt and self.window.must_mark(
+        seen_before = is_first_attempt and self.window.add_and_check(
             decision.client_id, decision.facts, delivery.received_at, wall
         )
-        flagged_by_partner = decision.client.speaks_for and delivery.came_marked
+        flagged_by_partner = decision.client.speaks_for and delivery.has_duplicate_header
         inbox_unresponsive = decision.queue in self._shared.breaker.open
         has_high_priority = delivery.overtakes
 
@@ -476,7 +476,7 @@ class Pipeline:
             is_info_full = outcome is Outcome.NACKED and output.goes_to_info
             self._step(
                 output,
-                Step.RECORD_FULL if is_info_full else step,
+                Step.LOG_FULL if is_info_full else step,
                 f"publish_{outcome.name.lower()}",
             )
         except Exception as error:
@@ -495,16 +495,16 @@ class Pipeline:
                 self._report(delivery)
             case Step.REFUSE if isinstance(decision, Forward | Relay):
                 self._carry_out(delivery, unroutable(decision), shared.wall())
-            case Step.RECORD_FULL if output.kind in (OutputKind.FORWARD, OutputKind.RELAY):
+            case Step.LOG_FULL if output.kind in (OutputKind.FORWARD, OutputKind.RELAY):
                 delivery.decision = Discard(
                     names.REASON_READS_NO_REPORTS, decision.client_id, decision.facts
                 )
                 self._log_as_undeliverable(
                     delivery, UndeliverableReason.INBOX_FULL, names.reader_of(output.queue)
                 )
-            case Step.RECORD_FULL:
+            case Step.LOG_FULL:
                 self._log_as_undeliverable(delivery, UndeliverableReason.INBOX_FULL)
-            case Step.RECORD_MISSING:
+            case Step.LOG_MISSING:
                 self._log_as_undeliverable(delivery, UndeliverableReason.NO_INBOX)
             case Step.RETRY:
                 self._retry(

@@ -39,7 +39,7 @@ class Relayer:
             body = shared.fleets.put(
                 convert.client_id, key, converted.fleet, wall, shared.rules.max_message_bytes
             )
-            vehicle_state = outputs.record(delivery, body)
+            vehicle_state = outputs.build_vehicle_state(delivery, body)
         if not converted.bodies:
             assert converted.left_out is not None  # a conversion gives a message or a reason
             delivery.decision = converted.left_out

@@ -245,7 +245,7 @@ def test_pausing_to_measure_an_inbox_changes_neither_the_order_nor_the_duplicate
         False,
     ]
     assert [delivery.tag for delivery in stage.received_from] == list(range(1, 9))
-    assert stage.acked_tags()[-1] == 8 and not any(stage.shared.sizes.by_place)
+    assert stage.acked_tags()[-1] == 8 and not any(stage.shared.sizes.by_state)
 
 
 def test_a_duplicate_that_triggers_an_inbox_measurement_keeps_its_duplicate_flag() -> None:
@@ -303,7 +303,7 @@ def test_a_drain_during_an_inbox_measurement_ends_at_once_and_leaves_messages_un
     assert len(stage.pipelines[0].inputs) == 0
     stage.advance(1.0)
     assert identifiers(stage.published) == list("abcd")
-    assert max(stage.acked_tags()) == 4 and not any(stage.shared.sizes.by_place)
+    assert max(stage.acked_tags()) == 4 and not any(stage.shared.sizes.by_state)
 
 
 @ORDERINGS
@@ -319,7 +319,7 @@ def test_messages_stay_in_order_when_a_channel_is_lost_during_an_inbox_measureme
     stage.advance(1.0)
     stage.confirm_all()
     assert identifiers(stage.published) == list("abcdefe")
-    assert stage.acked_tags()[-1] == 3 and not any(stage.shared.sizes.by_place)
+    assert stage.acked_tags()[-1] == 3 and not any(stage.shared.sizes.by_state)
 
 
 def test_a_held_strict_order_message_stays_first_when_its_retries_trigger_measurements() -> None:
