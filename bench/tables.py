@@ -110,8 +110,8 @@ def summary(result: Result) -> Iterable[str]:
     options = result.options
     yield (
         f"machine: {machine.cpu_model}, {machine.cores} cores, "
-        f"{machine.memory_bytes / MIB / 1024:.1f} GiB, Linux "
-        f"{machine.kernel}, load before {result.load_before:.2f}"
+        f"{machine.memory_bytes / MIB / 1024:.1f} GiB, Linux {machine.kernel}, load before "
+        f"{result.load_before:.2f}"
     )
     yield (
         f"versions: Python {machine.python}, "

@@ -107,9 +107,8 @@ class Inboxes:
     async def __aenter__(self) -> Self:
         if not self._client.test:
             raise ClientError(
-                f"client {self._client.id!r} is not marked `test = true` in the directory: "
-                "its inboxes belong to"
-                " its real software"
+                f"client {self._client.id!r} is not marked `test = true` in the directory: its "
+                "inboxes belong to its real software"
             )
         try:
             await self._open()

@@ -112,9 +112,8 @@ class Release:
             source = f"the shipped pack {named.pack}: no XSD declares it"
         else:
             self.faults.append(
-                f"no XSD declares {root}, so generation and namespaces are unknown: "
-                "import the whole release, with its"
-                " folder xsd, or give --generation "
+                f"no XSD declares {root}, so generation and namespaces are unknown: import the "
+                "whole release, with its folder xsd, or give --generation "
                 f"{'|'.join(pack.generation for pack in self._shipped)}"
             )
             return ""

@@ -36,14 +36,14 @@ _KINDS_EN: Final = {
 
 _CORSICA: Final = {
     "fr": (
-        " (les modèles nationaux n'acceptent pas les codes de la Corse, 2A… et 2B… : "
-        "n'en inventez pas ; donnez le nom"
-        " de la commune et omettez inseeCode, ou, s'il est obligatoire, l'adresse qui le contient)"
+        " (les modèles nationaux n'acceptent pas les codes de la Corse, 2A… et 2B… : n'en "
+        "inventez pas ; donnez le nom de la commune et omettez inseeCode, ou, s'il est "
+        "obligatoire, l'adresse qui le contient)"
     ),
     "en": (
-        " (the national models cannot hold the codes of Corsica, 2A… and 2B…: do not make one up; "
-        "give the commune's"
-        " name and leave out inseeCode or, where it is required, the address that has it)"
+        " (the national models cannot hold the codes of Corsica, 2A… and 2B…: do not make one "
+        "up; give the commune's name and leave out inseeCode or, where it is required, the "
+        "address that has it)"
     ),
 }
 
@@ -132,9 +132,8 @@ _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
     ),
     "surrogate": lambda f: (
         f"un texte contient la moitié d'un caractère (surrogate{_place(f, 'ligne', 'colonne')}), "
-        "sans doute d'un"
-        " emoji : écrivez chaque caractère en entier, "
-        "et ne tronquez un texte qu'entre deux caractères"
+        "sans doute d'un emoji : écrivez chaque caractère en entier, et ne tronquez un texte "
+        "qu'entre deux caractères"
     ),
     "utf8": _utf8_fr,
     "type": lambda f: f"attendu : {_fr(f.expected)}, trouvé : {_fr(f.found)}",

@@ -52,10 +52,9 @@ def with_client(content: Content, wanted: Wanted) -> Content:
         )
     if wanted.test and not known.test:
         raise NotPossible(
-            f"client {wanted.id} already exists and is a real one. "
-            "As a test client it would be cut off from all real"
-            " clients, and the test pages could read its inboxes: choose another id, "
-            "or change the directory by hand"
+            f"client {wanted.id} already exists and is a real one. As a test client it would be "
+            "cut off from all real clients, and the test pages could read its inboxes: choose "
+            "another id, or change the directory by hand"
         )
     form = known.format if wanted.format in (None, known.wire_format) else wanted.format
     updated = replace(known, editor=wanted.editor or known.editor, format=form)

@@ -32,8 +32,7 @@ from router.core.directory.vhosts import CROSSINGS, FIRE, HEALTH, Vhost
 _GRANTS: Final = "additional_permissions"
 _DIRECT_CISU: Final = (
     "directCISU plays no part. A SAMU that lists 15-nexsis gets the fire service's models there; "
-    "all others get health "
-    "models on 15-15"
+    "all others get health models on 15-15"
 )
 
 
@@ -99,11 +98,10 @@ def _explain_packs(
             )
         elif others and vhost.pack != home.pack:
             findings.to_check.add(
-                f"NexSIS has the pack {home.pack}, and {vhost.name} has {vhost.pack}. "
-                "A vehicle of a type that"
-                f" {vhost.pack} lacks, such as VECTEUR_SANTE, is left out, and pages the on-call. "
-                "Give that vhost the"
-                " `pack` of the release that the software of these clients runs",
+                f"NexSIS has the pack {home.pack}, and {vhost.name} has {vhost.pack}. A vehicle "
+                f"of a type that {vhost.pack} lacks, such as VECTEUR_SANTE, is left out, and "
+                "pages the on-call. Give that vhost the `pack` of the release that the software "
+                "of these clients runs",
                 *others,
                 in_full=True,
             )
@@ -334,8 +332,8 @@ class _Clients:
         )
         rules.add(
             f"{NEXSIS.id} is NexSIS, of the fire force. It publishes with the key {NEXSIS.key}, "
-            "receives in XML for "
-            f"{' and '.join(self.by_id[NEXSIS.id].speaks_for)}, and gets no error reports"
+            f"receives in XML for {' and '.join(self.by_id[NEXSIS.id].speaks_for)}, and gets no "
+            "error reports"
         )
         if facts is not None and self._files.says(NEXSIS.id, "useXML") and not facts["useXML"]:
             self._findings.unapplied.add(

@@ -51,9 +51,8 @@ def _assumed(content: Content, findings: Findings) -> Iterator[str]:
     ):
         yield (
             f"Warning: NexSIS gets vehicles (RC-RI) as in release {SHIPPED_RELEASE} of the "
-            "models. Release"
-            f" {NEWEST_RELEASE} refuses them. If NexSIS runs that, "
-            "make its pack and import again with --nexsis-pack"
+            f"models. Release {NEWEST_RELEASE} refuses them. If NexSIS runs that, make its pack "
+            "and import again with --nexsis-pack"
         )
 
 
@@ -62,9 +61,8 @@ def _different(content: Content) -> Iterator[str]:
     without_notices = sum(not client.notices for client in readers)
     if without_notices:
         yield (
-            f"Overdue notices are off for {_counted(without_notices, 'client')}, "
-            "as on the national hub: nobody tells"
-            " them that a case was not acknowledged. To turn them on, "
+            f"Overdue notices are off for {_counted(without_notices, 'client')}, as on the "
+            "national hub: nobody tells them that a case was not acknowledged. To turn them on, "
             "run `hubex clients import --notices FILE...`"
         )
     if with_notices := len(readers) - without_notices:

@@ -43,10 +43,9 @@ def explain_danger(
     for policy in _find_ruling(queue, "operator_policy", operators):
         if _is_low(limit := policy.definition.get("delivery-limit", NO_DELIVERY_LIMIT)):
             return (
-                f"operator policy {policy.name!r} sets delivery-limit={limit}. "
-                f"Take {PARKED} out of its pattern, or"
-                f" give {PARKED} an operator policy with a priority above {policy.priority} and"
-                f" delivery-limit={NO_DELIVERY_LIMIT}"
+                f"operator policy {policy.name!r} sets delivery-limit={limit}. Take {PARKED} out "
+                f"of its pattern, or give {PARKED} an operator policy with a priority above "
+                f"{policy.priority} and delivery-limit={NO_DELIVERY_LIMIT}"
             )
     ruling = _find_ruling(queue, "policy", policies)
     for policy in ruling:

@@ -79,15 +79,14 @@ SETTLE_SECONDS: Final = 2.0
 DRAIN_WAIT_SECONDS: Final = 30.0
 """How long an upgrade waits for the routers to empty the shared dispatch queues of release 2.0."""
 STILL_DRAINING: Final = (
-    "they still hold messages. The routers of this release deliver those first, "
-    "and then the newer ones; run `hubex"
-    " topology apply` again afterwards, to delete the empty queues"
+    "they still hold messages. The routers of this release deliver those first, and then the "
+    "newer ones; run `hubex topology apply` again afterwards, to delete the empty queues"
 )
 NOTHING_TO_CHANGE: Final = "nothing to change"
 BEGINS_ANEW: Final = (
-    "the directory was lost, and begins anew from the file here: rules, "
-    "routes and marks that only a newer file has"
-    " are not in force until `hubex topology apply --replace` is run with that one"
+    "the directory was lost, and begins anew from the file here: rules, routes and marks that "
+    "only a newer file has are not in force until `hubex topology apply --replace` is run with "
+    "that one"
 )
 
 Say = Callable[[str], None]

@@ -74,9 +74,8 @@ def _caught_up(config: Config, file: DirectoryFile, now: Version, others: Others
     }.values()
     if merged.conflicts:
         advice = (
-            "the file is unchanged: give it the hub's values (or move it away), "
-            "run `hubex topology apply --take`, and"
-            " edit it again; or --replace applies it as it is"
+            "the file is unchanged: give it the hub's values (or move it away), run "
+            "`hubex topology apply --take`, and edit it again; or --replace applies it as it is"
         )
         raise Outdated(
             *merged.conflicts, *(undone if others is Others.REFUSE else ()), advice, source=source

@@ -41,9 +41,9 @@ def local_authority(option: Path | None, config: Config) -> Authority:
     if option is None and config.broker.ca_file and not authority.exists():
         require_authority_machine(config)
         raise PkiError(
-            f"this machine does not keep the authority of {config.broker.ca_file}: "
-            "run the command on the machine that"
-            " does, or ask your PKI. `--folder` names the folder of another authority"
+            f"this machine does not keep the authority of {config.broker.ca_file}: run the "
+            "command on the machine that does, or ask your PKI. `--folder` names the folder of "
+            "another authority"
         )
     return authority
 

@@ -43,9 +43,9 @@ class DataOfAnotherVersion(LocalClusterError):
     def __init__(self, name: str, made_by: str, installed: str) -> None:
         maker = f"RabbitMQ {made_by}" if made_by else "an unknown RabbitMQ"
         super().__init__(
-            f"{name} has data of {maker}, and this is {installed}: "
-            f"hubex local down --wipe --name {name} removes them "
-            f"with their messages; or name the tools of that RabbitMQ in {VARIABLE}"
+            f"{name} has data of {maker}, and this is {installed}: hubex local down --wipe --name "
+            f"{name} removes them with their messages; or name the tools of that RabbitMQ in "
+            f"{VARIABLE}"
         )
 
 

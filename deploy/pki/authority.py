@@ -145,9 +145,8 @@ class Authority:
             for each in parsed:
                 if each.signer is None:
                     raise PkiError(
-                        f"the nodes have a list of {each.crl.issuer.rfc4514_string()}, "
-                        "whose key is not in"
-                        f" {self.folder}: restore a newer backup"
+                        f"the nodes have a list of {each.crl.issuer.rfc4514_string()}, whose key "
+                        f"is not in {self.folder}: restore a newer backup"
                     )
                 listed.setdefault(names[each.signer], []).extend(each.crl)
             oldest = books.authorities[0]

@@ -96,12 +96,10 @@ SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "it first.",
     ),
     "partial_update": (
-        "Une autre force ne lit pas RS-EDA-MAJ, et le hub ne garde pas les dossiers : "
-        "envoyez le RS-EDA entier, avec "
-        "distributionKind Update.",
-        "Another force does not read RS-EDA-MAJ, and the hub keeps no cases: "
-        "send the whole RS-EDA, with "
-        "distributionKind Update.",
+        "Une autre force ne lit pas RS-EDA-MAJ, et le hub ne garde pas les dossiers : envoyez le "
+        "RS-EDA entier, avec distributionKind Update.",
+        "Another force does not read RS-EDA-MAJ, and the hub keeps no cases: send the whole "
+        "RS-EDA, with distributionKind Update.",
     ),
 }
 """The French and the English template of each refusal, by the refusal's name."""

@@ -39,9 +39,8 @@ def capacity_warnings(
         return
     if clients > TESTED_MAX_CLIENTS:
         yield (
-            f"warning: the vhosts have {clients} clients in all. "
-            f"Beyond {TESTED_MAX_CLIENTS} the broker's management"
-            f" API may become too slow for health and overdue notices; {GUIDE}"
+            f"warning: the vhosts have {clients} clients in all. Beyond {TESTED_MAX_CLIENTS} the "
+            f"broker's management API may become too slow for health and overdue notices; {GUIDE}"
         )
     used_ratio = _size_bytes(version) / max_message_bytes
     if used_ratio >= DIRECTORY_WARNING_RATIO:

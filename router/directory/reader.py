@@ -32,9 +32,8 @@ PREFETCH: Final = 16
 """The prefetch count. A stream delivers nothing to a consumer that sets none."""
 MISSING: Final = "the broker has no directory: run `hubex topology apply`"
 UNREADABLE: Final = (
-    "its last version cannot be read: use the newer release of hubex that wrote it; "
-    "if there is none, see"
-    " docs/how-to/back-up.md"
+    "its last version cannot be read: use the newer release of hubex that wrote it; if there is "
+    "none, see docs/how-to/back-up.md"
 )
 ANSWER_SECONDS: Final = 30.0
 """How long to wait for the stream, which is silent without a majority of its replicas.

@@ -97,9 +97,8 @@ METRICS: Final = (
         "hubex_unreported_total",
         _C,
         ("vhost", "sender"),
-        "Error reports and overdue notices that were recorded, "
-        "because their client could not get them. Those"
-        " about messages that their recipient declines do not count",
+        "Error reports and overdue notices that were recorded, because their client could not "
+        "get them. Those about messages that their recipient declines do not count",
     ),
     Metric(
         "hubex_sender_messages_total",
@@ -113,9 +112,8 @@ METRICS: Final = (
         "hubex_sender_bytes_total",
         _C,
         ("vhost", "sender"),
-        "Bodies taken from a client's dispatch queue, "
-        "without valid answers (acknowledgements and error reports)"
-        " of up to 64 KiB",
+        "Bodies taken from a client's dispatch queue, without valid answers (acknowledgements "
+        "and error reports) of up to 64 KiB",
     ),
     Metric(
         "hubex_quota_used_ratio",
@@ -221,10 +219,8 @@ METRICS: Final = (
         _C,
         ("vhost", "failure"),
         "What broke between the hub and the broker (blocked, consumer_cancelled, channel_closed, "
-        "undeliverable,"
-        " deliveries_stopped, connection_lost, heartbeat_missed, silent, not_stored), "
-        "once for each session or queue"
-        " that it hit",
+        "undeliverable, deliveries_stopped, connection_lost, heartbeat_missed, silent, "
+        "not_stored), once for each session or queue that it hit",
     ),
     Metric(
         "hubex_blocked_seconds_total", _C, ("vhost",), "Time a publishing connection was blocked"

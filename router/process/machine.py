@@ -50,9 +50,8 @@ def memory_faults(config: Config, vhosts: int) -> list[str]:
         return []
     return [
         f"{workers} workers need up to {needed // MIB} MiB ({in_hand // MIB} MiB each in each of "
-        f"{vhosts} vhosts), but "
-        f"the limit is {most // MIB} MiB: lower workers.count or workers.undecided_max_bytes, "
-        "or add memory"
+        f"{vhosts} vhosts), but the limit is {most // MIB} MiB: lower workers.count or "
+        "workers.undecided_max_bytes, or add memory"
     ]
 
 

@@ -42,9 +42,8 @@ REASONS = {
     "dispatch.fr.a stands still: 1 waiting, none settled for 31 s, "
     "held by a foreign consumer (user u, connection c, "
     "node n)": (
-        "dispatch.fr.a n'avance plus : 1 en attente, aucun traité depuis 31 s, "
-        "tenue par un consommateur étranger "
-        "(utilisateur u, nœud n)"
+        "dispatch.fr.a n'avance plus : 1 en attente, aucun traité depuis 31 s, tenue par un "
+        "consommateur étranger (utilisateur u, nœud n)"
     ),
     "no connection (no answer in time)": "pas de connexion (pas de réponse à temps)",
     "no TLS: the certificate has expired": "pas de TLS : …",

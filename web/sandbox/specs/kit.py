@@ -256,9 +256,9 @@ def _readme_lines(
         )
     else:
         yield (
-            "1. Mettez ici votre certificat, `certificat.pem`, et sa clé, `cle.pem`. "
-            "Leur autorité vous les donne ; le "
-            f"CN est {common_name}. Pour Java, les mêmes dans `certificat.p12`."
+            "1. Mettez ici votre certificat, `certificat.pem`, et sa clé, `cle.pem`. Leur "
+            f"autorité vous les donne ; le CN est {common_name}. Pour Java, les mêmes dans "
+            "`certificat.p12`."
         )
     if has_authorities:
         yield (
@@ -274,6 +274,6 @@ def _readme_lines(
         yield "\n## SDK Java national\n"
         yield (
             "Il déduit sa clé du nom de sa file, ce qui n'est juste qu'avec les noms `flat`. "
-            "Avec ceux-ci, il acquitte "
-            "par une mauvaise clé et cesse de lire : demandez à l'exploitant `--naming flat`."
+            "Avec ceux-ci, il acquitte par une mauvaise clé et cesse de lire : demandez à "
+            "l'exploitant `--naming flat`."
         )

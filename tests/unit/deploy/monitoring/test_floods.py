@@ -88,9 +88,8 @@ def fires_alone(alert: str, labels: dict[str, str], summary: str) -> dict[str, A
             "fr.health.b.in.message",
             0.5,
             "warning",
-            f"Messages of {SAMU} on 15-18 that their recipient has not taken fill 50% "
-            "of its quota in"
-            " fr.health.b.in.message",
+            f"Messages of {SAMU} on 15-18 that their recipient has not taken fill 50% of its "
+            "quota in fr.health.b.in.message",
         ),
         (
             "fr.health.b.in.message",

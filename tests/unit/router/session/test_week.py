@@ -156,10 +156,9 @@ def simulate(sender: Callable[[random.Random], Seconds], busiest_inbox: str, sec
         simulation.pass_one_second()
 
     print(
-        f"{sender.__name__}: {simulation.messages} messages, {simulation.outages} outages,"
-        f" {simulation.broker.depth_questions} measurements, "
-        f"at most {simulation.highest_ratio:.0%} of a quota"
-        f" and {simulation.most_snapshots} snapshots"
+        f"{sender.__name__}: {simulation.messages} messages, {simulation.outages} outages, "
+        f"{simulation.broker.depth_questions} measurements, at most "
+        f"{simulation.highest_ratio:.0%} of a quota and {simulation.most_snapshots} snapshots"
     )
     assert simulation.highest_ratio > 0.1, "the outages must have used some of a quota"
     assert simulation.observer.warnings == []
