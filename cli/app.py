@@ -1,8 +1,8 @@
-"""The console script `hubex`. Each word after it has a file of its name in this folder, with
-`register(app)`.
+"""The console script `hubex`.
 
-Only the file of the command that is called is loaded, so that no command waits for the imports of
-the others.
+Each command has a file of the same name in this folder, with a function `register(app)`. Only the
+file of the command that is called is loaded, so that no command waits for the imports of the
+others.
 """
 
 import sys
@@ -10,11 +10,11 @@ from collections.abc import Callable
 from importlib import import_module
 from importlib.metadata import version as installed
 from io import TextIOWrapper
-from typing import Annotated, Any, Final
+from typing import Annotated, Final
 
 import typer
-from typer.core import TyperGroup
 
+from cli.parts.help import Group, use_plain_help
 from cli.parts.terminal import say
 
 COMMANDS: Final = {
@@ -32,7 +32,7 @@ COMMANDS: Final = {
     "For operators: find out what happens": ("health", "trace", "route", "parked"),
     "For developers of hubex": ("test", "bench"),
 }
-"""The commands by who uses them, as `hubex --help` shows them."""
+"""The commands, grouped by audience, as `hubex --help` shows them."""
 
 
 def groups() -> list[str]:
@@ -40,21 +40,21 @@ def groups() -> list[str]:
     return [name for names in COMMANDS.values() for name in names]
 
 
-class _InOrder(TyperGroup):
+class _TopLevel(Group):
     """Lists the commands in the order and under the headings of `COMMANDS`."""
 
-    def list_commands(self, ctx: Any) -> list[str]:
-        for heading, names in COMMANDS.items():
-            for name in self.commands.keys() & names:
-                self.commands[name].rich_help_panel = heading  # type: ignore[attr-defined]
-        return [name for name in groups() if name in self.commands]
+    def headings(self) -> dict[str, list[str]]:
+        return {
+            heading: [name for name in names if name in self.commands]
+            for heading, names in COMMANDS.items()
+        }
 
 
 def assemble(arguments: list[str]) -> typer.Typer:
     """Build the command line with only the command that the arguments name, or else with all
     commands."""
     app = typer.Typer(
-        cls=_InOrder,
+        cls=_TopLevel,
         no_args_is_help=True,
         add_completion=False,
         pretty_exceptions_enable=False,
@@ -66,6 +66,7 @@ def assemble(arguments: list[str]) -> typer.Typer:
     names = groups()
     for name in [argument for argument in arguments[:1] if argument in names] or names:
         import_module(f"cli.{name}").register(app)
+    use_plain_help(app)
     return app
 
 
@@ -78,7 +79,7 @@ def add_group(app: typer.Typer, name: str, help: str, *commands: Callable[..., N
     app.add_typer(group, name=name)
 
 
-def _tell_version(asked: bool) -> None:
+def _print_version(asked: bool) -> None:
     if asked:
         say(f"hubex {installed('hubex')}")
         raise typer.Exit
@@ -88,7 +89,7 @@ def _options(
     version: Annotated[
         bool,
         typer.Option(
-            "--version", help="Show the version and exit.", is_eager=True, callback=_tell_version
+            "--version", help="Show the version and exit.", is_eager=True, callback=_print_version
         ),
     ] = False,
 ) -> None:

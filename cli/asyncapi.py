@@ -22,12 +22,15 @@ def register(app: typer.Typer) -> None:
 def asyncapi(
     pack: PackName = "v3",
     client: Annotated[
-        str, typer.Option(metavar="ID", help="With this client's own names, as the broker has it.")
+        str, typer.Option(metavar="ID", help="Use this client's own queue names and routing keys.")
     ] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Print an AsyncAPI 3 document: servers, queues and keys, every message with schema and
-    example, error codes."""
+    """Print the hub's interface as an AsyncAPI 3 document.
+
+    The document has the servers, queues and routing keys, every message with its schema and an
+    example, and the error codes.
+    """
     with failing(ClientError):
         settings = settings_of(config)
         content = (

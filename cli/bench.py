@@ -55,7 +55,7 @@ DEFAULT_RESULTS: Final = Path("bench/results")
 DEFAULT_MESSAGES = 50_000
 DRAIN_ROUNDS = 5
 INCOMPLETE: Final = 3
-"""Exit code of `bench chaos`; 2 is for a command that cannot be done."""
+"""The exit code of `bench chaos` when a kind of fault went untested; 2 is for usage errors."""
 AGAINST: Final = {
     "shovel": (SHOVEL,),
     "shovel-tcp": (SHOVEL_TCP,),
@@ -66,7 +66,8 @@ AGAINST: Final = {
 
 Results = Annotated[Path, typer.Option(help="Folder of the result file.")]
 Rate = Annotated[
-    float, typer.Option(min=0, max=1e6, help="Messages a second; 0: as fast as confirms come.")
+    float,
+    typer.Option(min=0, max=1e6, help="Messages a second; 0 means as fast as the broker confirms."),
 ]
 Nodes = Annotated[int, typer.Option(help="Nodes of the broker: 1, or 3 behind a balancer.")]
 Messages = Annotated[
@@ -74,7 +75,7 @@ Messages = Annotated[
 ]
 Rounds = Annotated[int, typer.Option(min=1, max=50, help="Times that each measurement is made.")]
 Seconds = Annotated[float, typer.Option(min=1, max=86_400, help="Time of each load at --rate.")]
-Values = Annotated[str, typer.Option(help="Numbers, with commas between.")]
+Values = Annotated[str, typer.Option(help="The prefetch counts to try, separated by commas.")]
 
 
 def register(app: typer.Typer) -> None:
@@ -93,30 +94,41 @@ def register(app: typer.Typer) -> None:
 
 def run(
     messages: Annotated[
-        int, typer.Option(min=0, max=2_000_000, help="Messages in each round; 0: 50000.")
+        int, typer.Option(min=0, max=2_000_000, help="Messages in each round; 0 means 50000.")
     ] = 0,
     seconds: Annotated[
-        float, typer.Option(min=0, max=86_400, help="Time of a load, instead of messages.")
+        float,
+        typer.Option(
+            min=0,
+            max=86_400,
+            help="Run the load for this many seconds, instead of a number of messages.",
+        ),
     ] = 0.0,
     rate: Rate = 0.0,
     prefill: Annotated[
         bool, typer.Option("--prefill", help="Drain a backlog instead of a load.")
     ] = False,
     rounds: Annotated[
-        int, typer.Option(min=0, max=50, help="0: 5 for a backlog, 1 for a load.")
+        int,
+        typer.Option(
+            min=0, max=50, help="The number of rounds; 0 means 5 for a backlog and 1 for a load."
+        ),
     ] = 0,
     clients: Annotated[
         int, typer.Option(min=2, max=500, help="Clients, each sending to the next.")
     ] = 50,
     workers: Annotated[
-        int, typer.Option(min=0, max=64, help="Worker processes; 0: one a core.")
+        int, typer.Option(min=0, max=64, help="Worker processes; 0 means one for each core.")
     ] = 0,
     prefetch: Annotated[
         int, typer.Option(min=1, max=2000, help="Unacknowledged messages of each client.")
     ] = DEFAULT_PREFETCH,
     seed: Annotated[int, typer.Option(help="The same seed gives the same messages.")] = 1,
     mix: Annotated[
-        str, typer.Option(help="rc-eda (3.3 KB), first, all, or sample=weight,...")
+        str,
+        typer.Option(
+            help="The messages to send: rc-eda (3.3 KB), first, all, or sample=weight,..."
+        ),
     ] = "rc-eda",
     invalid_share: Annotated[
         float, typer.Option(min=0, max=1, help="Share of invalid messages.")
@@ -132,23 +144,24 @@ def run(
         typer.Option(min=0, max=1, help="Share of the clients that write to an older version."),
     ] = 0.0,
     size: Annotated[
-        int, typer.Option(min=0, max=10_000_000, help="Bytes that smaller bodies grow to.")
+        int, typer.Option(min=0, max=10_000_000, help="Pad smaller bodies to this many bytes.")
     ] = 0,
     against: Annotated[
         str,
         typer.Option(
             help=(
-                "shovel, shovel-tcp, both, unconverted or none; if not given, both for a backlog, "
-                "none for a load."
+                "What to compare with: shovel, shovel-tcp, both, unconverted or none. By "
+                "default both for a backlog, and none for a load."
             )
         ),
     ] = "",
     results: Results = DEFAULT_RESULTS,
     nodes: Nodes = 1,
 ) -> None:
-    """Measure each message's latency under load; with --prefill, the rate of draining a backlog.
+    """Measure the latency under load, or with --prefill how fast a backlog is drained.
 
-    Exit code 1 when a message was lost, came twice without a mark, or came out of order.
+    The exit code is 1 if a message was lost, arrived twice without the duplicate flag, or arrived
+    out of order.
     """
     routers_alone = invalid_share or xml_share or xml_senders or converted_share
     against = against or (
@@ -202,18 +215,23 @@ def run(
 
 def compare(
     messages: Messages = 20_000,
-    rate: Annotated[float, typer.Option(min=1, max=1e6, help="Messages/s for latency.")] = 300.0,
+    rate: Annotated[
+        float, typer.Option(min=1, max=1e6, help="Messages a second while latency is measured.")
+    ] = 300.0,
     seconds: Seconds = 10.0,
     rounds: Rounds = 3,
-    forwarders: Annotated[str, typer.Option(help="Some of them only, with commas between.")] = "",
+    forwarders: Annotated[
+        str, typer.Option(help="Measure only these forwarders, separated by commas.")
+    ] = "",
     nodes: Nodes = 1,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Measure throughput and latency: the router with a realistic mix over TLS, then the router,
-    the broker's shovel and FastStream with plain JSON cases.
+    """Compare the router's throughput and latency with those of other forwarders.
 
-    Exit code 1 when the router or the shovel broke a promise. FastStream is a development
-    dependency.
+    The router is first measured with a realistic mix of messages over TLS. Then the router, the
+    broker's shovel and FastStream (a development dependency) are measured with plain JSON cases.
+
+    The exit code is 1 if the router or the shovel broke a delivery guarantee.
     """
     chosen = tuple(forwarders.split(",")) if forwarders else FORWARDERS
     if unknown := sorted(set(chosen) - set(FORWARDERS)):
@@ -244,7 +262,7 @@ def compare(
 
 
 def _compare_on(traffic: str, options: Options, rate: float, seconds: float) -> Comparison:
-    """Measure the drains and the load of one kind of traffic, on a broker of their own."""
+    """Start a broker for one kind of traffic, and measure a backlog and a steady load on it."""
     with _broker("compare", _shape("compare", options)) as (broker, folder, console):
         say(f"{traffic} traffic", err=True)
         variants = (options, as_load(options, rate, seconds))
@@ -254,19 +272,28 @@ def _compare_on(traffic: str, options: Options, rate: float, seconds: float) -> 
 
 
 def sweep(
-    workers: Annotated[str, typer.Option(help="Workers in all, with commas between.")] = "1,2",
+    workers: Annotated[
+        str, typer.Option(help="The total numbers of workers to try, separated by commas.")
+    ] = "1,2",
     prefetch: Values = "8,16,32,64,128",
-    routers: Annotated[int, typer.Option(min=1, max=8, help="Routers; several need --rate.")] = 1,
+    routers: Annotated[
+        int, typer.Option(min=1, max=8, help="The number of routers; more than one needs --rate.")
+    ] = 1,
     messages: Messages = 20_000,
-    rate: Annotated[float, typer.Option(min=0, max=1e6, help="Messages/s; 0: a backlog.")] = 0.0,
+    rate: Annotated[
+        float, typer.Option(min=0, max=1e6, help="Messages a second; 0 drains a backlog instead.")
+    ] = 0.0,
     seconds: Seconds = 20.0,
     rounds: Rounds = 3,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Measure the rate, the CPU time and each worker's share of a realistic mix over TLS, for every
-    combination of workers and prefetch.
+    """Measure every combination of worker count and prefetch.
 
-    Exit code 1 when a message was lost, came twice without a mark, or came out of order.
+    The command sends a realistic mix of messages over TLS, and reports the rate, the CPU time and
+    each worker's share.
+
+    The exit code is 1 if a message was lost, arrived twice without the duplicate flag, or arrived
+    out of order.
     """
     axes = _numbers("workers", workers, 64), _numbers("prefetch", prefetch, 2000)
     if routers > 1 and not rate:
@@ -286,14 +313,15 @@ def sweep(
 
 def soak(
     rate: Annotated[float, typer.Option(min=1, max=1e6, help="Messages a second.")] = 300.0,
-    hours: Annotated[float, typer.Option(min=0.005, max=240, help="How long.")] = 1.0,
+    hours: Annotated[
+        float, typer.Option(min=0.005, max=240, help="How many hours the load lasts.")
+    ] = 1.0,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Put a load on one router for hours and watch the memory and the open descriptors of its
-    processes.
+    """Load one router for hours, and watch its memory and open file descriptors.
 
-    Exit code 1 when one grows by more than 5 % and 2 MiB, or by more than 2 descriptors, or is
-    restarted; and when a promise was broken.
+    The exit code is 1 if a process grows by more than 5 % and 2 MiB, or by more than 2 descriptors,
+    or is restarted. It is also 1 if a delivery guarantee was broken.
     """
     with _broker("soak") as (broker, folder, console):
         options = Options(live=True, rate=rate)
@@ -309,24 +337,31 @@ def chaos(
         int, typer.Option(help="The same seed gives the same faults in the same order.")
     ] = 1,
     minutes: Annotated[
-        float, typer.Option(min=0.1, max=1440, help="Each kind of fault strikes at least once.")
+        float,
+        typer.Option(
+            min=0.1,
+            max=1440,
+            help="How many minutes to run. Each kind of fault strikes at least once.",
+        ),
     ] = 10.0,
     rate: Annotated[
         float, typer.Option(min=1, max=1e6, help="Messages a second; stay below overload.")
     ] = RATE,
     clients: Annotated[
-        int, typer.Option(min=2, max=1000, help="Every second one only reads.")
+        int, typer.Option(min=2, max=1000, help="The number of clients. Half of them only read.")
     ] = CLIENTS,
     nodes: Nodes = 3,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Kill, freeze and cut off each part of the hub under load, one after the other, cut the power
-    of all, and account for every message that was confirmed to its sender.
+    """Break each part of the hub under load, and check that no message is lost.
 
-    Exit code 1 when one was lost or came twice without a mark, when the hub did not recover, or
-    when it did not go on without a frozen or cut-off node. Exit code 3 when nothing was broken, but
-    a kind of fault was left out or never met enough messages. In both cases the logs are kept
-    beside the result.
+    The command kills, freezes and cuts off each part in turn, and simulates a power cut of all
+    parts. It accounts for every message that was confirmed to its sender.
+
+    The exit code is 1 if a message was lost or arrived twice without the duplicate flag, if the hub
+    did not recover, or if it did not keep working without a frozen or cut-off node. The exit code
+    is 3 if nothing went wrong, but a kind of fault was left out or never met enough messages. In
+    both cases the logs are kept beside the result.
     """
     if nodes not in (1, NODES):
         fail(f"bench chaos: --nodes is 1 or {NODES}")
@@ -364,11 +399,10 @@ def micro(
     ] = False,
     only: Annotated[str, typer.Option(help="Count only these messages, such as json,ack.")] = "",
 ) -> None:
-    """Time each part of the data path with pytest-benchmark. It needs no broker.
+    """Time each part of the data path with pytest-benchmark, without a broker.
 
-    Read the column Min, on a machine that does nothing else.
-
-    The counts of --instructions do not depend on the machine's load.
+    Run this on an idle machine, and read the column Min. The counts of --instructions do not depend
+    on the machine's load.
     """
     if instructions:
         return _print_instructions(only.split(",") if only else list(SCENARIOS))
@@ -403,14 +437,14 @@ def _print_instructions(scenarios: list[str]) -> None:
 
 
 class Console:
-    """Progress on standard error: a bar on a terminal, else a line for each new step."""
+    """Shows progress on standard error: a bar on a terminal, or else a line for each new step."""
 
     def __init__(self, bar: Callable[[str, float], None] | None) -> None:
         self._bar = bar
         self._last = ""
 
     def __call__(self, text: str, share: float) -> None:
-        """Show that `share` of the whole is done, 0 to 1."""
+        """Show the progress. `share` is the part of the work that is done, from 0 to 1."""
         if self._bar is not None:
             self._bar(text, share)
         elif text != self._last:
@@ -478,8 +512,9 @@ def _numbers(name: str, text: str, most: int) -> list[int]:
 
 
 def _chaos_shape(nodes: int) -> Shape:
-    """Return the cluster shape for chaos: with network namespaces, needed for partitions, if the
-    machine allows them.
+    """Return the shape of the cluster for `bench chaos`.
+
+    Partitions need network namespaces, so the shape has them if the machine allows it.
     """
     if nodes == 1:
         return Shape()

@@ -43,22 +43,30 @@ NationalFiles = Annotated[
 ]
 ImportVhosts = Annotated[
     list[str] | None,
-    typer.Option("--vhost", metavar="V", help="For new clients of a file that names no versions."),
+    typer.Option(
+        "--vhost", metavar="V", help="The vhost for new clients, if their file names no versions."
+    ),
 ]
 Id = Annotated[str, typer.Argument(metavar="ID", help="The client's id.")]
 Ids = Annotated[list[str], typer.Argument(metavar="ID...", help="The ids of the clients.")]
 Vhosts = Annotated[
     list[str] | None,
-    typer.Option("--vhost", metavar="V", help="Where it may connect; a new client needs one."),
+    typer.Option(
+        "--vhost",
+        metavar="V",
+        help="A vhost that the client may connect to; required for a new client.",
+    ),
 ]
 Force = Annotated[
-    bool, typer.Option("--force", help="Send what its inboxes hold back to the senders.")
+    bool,
+    typer.Option("--force", help="Return the messages in the client's inboxes to their senders."),
 ]
 
 
 def register(app: typer.Typer) -> None:
     about = (
-        "Who is on the hub. `audit.log` beside its file (`directory.file`) has who changed what."
+        "Add, move, block and remove clients. Each change is logged in `audit.log`, "
+        "beside the directory's file (`directory.file`)."
     )
     add_group(app, "clients", about, add, move, remove, block, unblock, list_, import_)
 
@@ -66,40 +74,52 @@ def register(app: typer.Typer) -> None:
 def add(
     id: Id,
     vhost: Vhosts = None,
-    editor: Annotated[str, typer.Option(help="Who makes its software.")] = "",
+    editor: Annotated[str, typer.Option(help="The vendor of the client's software.")] = "",
     format: Annotated[
         Format | None,
-        typer.Option(help="What it reads; by default json for fr.health., xml for partner hubs."),
+        typer.Option(
+            help="The format that the client receives; by default json for ids in fr.health, "
+            "and xml for partner hubs."
+        ),
     ] = None,
     naming: Annotated[
-        Naming | None, typer.Option(help="Names of its queues and keys; by default in-out.")
+        Naming | None,
+        typer.Option(help="How the client's queues and routing keys are named; by default in-out."),
     ] = None,
     test: Annotated[
-        bool, typer.Option("--test", help="A new test client, cut off from all real ones.")
+        bool,
+        typer.Option(
+            "--test",
+            help="Make the new client a test client, which is cut off from all real clients.",
+        ),
     ] = False,
     login: Annotated[
         list[str] | None,
         typer.Option(
             metavar="CN",
-            help="The common name of a certificate that acts for it; by default its id.",
+            help="The common name of a certificate that acts for the client; by default the "
+            "client's id.",
         ),
     ] = None,
     kit: Annotated[
-        Path | None, typer.Option(metavar="DIR", help="Write all that its editor needs there.")
+        Path | None,
+        typer.Option(
+            metavar="DIR", help="Write everything that the client's editor needs into this folder."
+        ),
     ] = None,
     config: ConfigFile = None,
 ) -> None:
-    """Put a client on the hub: directory, queues, user and rights. Print what its editor needs for
-    each of its vhosts.
+    """Add a client to the hub, with its queues, broker user and rights.
 
-    With --kit it is files instead: certificate, samples, and clients in Python, Node and Java that
-    run. A hub with a private authority (`hubex pki`) makes the certificate. With several vhosts,
-    each has a folder.
+    The command prints what the client's editor needs to connect to each vhost. With --kit it writes
+    files instead: a certificate, samples, and working clients in Python, Node and Java, in one
+    folder for each vhost if there are several. The certificate is issued only by a hub with a
+    private authority (`hubex pki`).
 
-    It may send as soon as the command ends. Repeated, the command changes nothing. A client that
-    exists gets the editor, the format, further vhosts and logins; its naming stays, and so do its
-    routes (`hubex clients move`). Of several vhosts of one perimeter, a new client receives on the
-    first.
+    The client may send as soon as the command ends. Repeating the command changes nothing. For an
+    existing client, it sets the editor and the format, and adds vhosts and logins; the naming and
+    the routes stay (see `hubex clients move`). A new client with several vhosts of one perimeter
+    receives on the first of them.
     """
     with _failing():
         settings = settings_of(config)
@@ -159,25 +179,32 @@ def add(
 def move(
     id: Id,
     to: Annotated[
-        str, typer.Option(metavar="VHOST", help="Where it shall receive; one of its vhosts.")
+        str,
+        typer.Option(
+            metavar="VHOST",
+            help="The vhost on which the client is to receive; it must be one of the client's "
+            "vhosts.",
+        ),
     ],
     away_from: Annotated[
         str,
         typer.Option(
             "--from",
             metavar="VHOST",
-            help="Between 15-15 and 15-18: where it shall no longer receive.",
+            help="For a move between 15-15 and 15-18: the vhost on which the client stops "
+            "receiving.",
         ),
     ] = "",
     force: Annotated[
-        bool, typer.Option("--force", help="Also while nobody reads its inboxes there.")
+        bool,
+        typer.Option("--force", help="Move the client even if its new inboxes have no consumer."),
     ] = False,
     config: ConfigFile = None,
 ) -> None:
-    """Let a client receive on another vhost: its messages, acknowledgements and error reports.
+    """Make a client receive its messages, acknowledgements and error reports on another vhost.
 
-    Its software must be subscribed to its three inboxes there. It can still read its old inboxes
-    and send on its old vhost. The same command goes back.
+    The client's software must already be subscribed to its three inboxes there. The client can
+    still read its old inboxes, and send on its old vhost. Use the same command to move it back.
     """
     with _failing():
         settings = settings_of(config)
@@ -185,11 +212,14 @@ def move(
 
 
 def remove(ids: Ids, force: Force = False, config: ConfigFile = None) -> None:
-    """Take clients off the hub at once: no rights, no connections, and nothing new is sent to them.
+    """Remove clients from the hub at once.
 
-    What they had sent is still delivered and reported. Their empty queues are deleted by the first
-    `topology apply` after a day. With an unknown id, nobody is removed. A client whose inboxes hold
-    messages stays, and the command ends with exit code 2.
+    The clients lose their rights and connections, and nothing new is sent to them. Messages that
+    they have already sent are still delivered or reported. Their empty queues are deleted by the
+    first `topology apply` after a day.
+
+    If one id is unknown, no client is removed. A client whose inboxes hold messages is kept, and
+    the exit code is then 2.
     """
     with _failing():
         settings = settings_of(config)
@@ -208,11 +238,11 @@ def remove(ids: Ids, force: Force = False, config: ConfigFile = None) -> None:
 
 
 def block(id: Id, config: ConfigFile = None) -> None:
-    """Take a client's rights and connections away at once. Its inboxes and what it sent before
-    stay.
+    """Take away a client's rights and close its connections, at once.
 
-    It works for certificates of any authority, and lasts until `unblock`. A login that it shares
-    with other clients connects again for those.
+    The client's inboxes stay, and so do the messages that it has already sent. A block works for
+    certificates of any authority, and lasts until `unblock`. A login that the client shares with
+    other clients can reconnect for those.
     """
     with _failing():
         settings = settings_of(config)
@@ -230,7 +260,7 @@ def unblock(id: Id, config: ConfigFile = None) -> None:
 
 
 def list_(config: ConfigFile = None) -> None:
-    """List the clients with what the broker knows of them; figures are up to 10 s old."""
+    """List the clients with the broker's figures about them, which are up to 10 s old."""
     with _failing():
         settings = settings_of(config)
         content = asyncio.run(directory_in_force(settings)).content
@@ -244,7 +274,7 @@ def import_(
     files: NationalFiles,
     vhost: ImportVhosts = None,
     nexsis_pack: Annotated[
-        str, typer.Option(metavar="PACK", help="The models in which NexSIS receives.")
+        str, typer.Option(metavar="PACK", help="The model pack in which NexSIS receives messages.")
     ] = "",
     add_vehicles: Annotated[
         bool,
@@ -253,19 +283,19 @@ def import_(
         ),
     ] = False,
     notices: Annotated[
-        bool, typer.Option("--notices", help="Tell these clients when a case is overdue.")
+        bool, typer.Option("--notices", help="Notify these clients when a case is overdue.")
     ] = False,
     config: ConfigFile = None,
 ) -> None:
-    """Write the national hub's vhosts, clients and routes into the directory's file
-    (docs/reference/national.md).
+    """Import the national hub's vhosts, clients and routes into the directory's file.
 
-    Each key is applied or named. If one cannot be applied and would change who gets what, nothing
-    is written.
+    Each key of the imported files is either applied or listed as not applied. If a key cannot be
+    applied and would change who receives what, nothing is written. See docs/reference/national.md.
 
-    A second import shows what changed; it removes no client, and keeps what the files cannot say.
+    A second import shows what has changed. It removes no client, and keeps the settings that the
+    imported files cannot express.
 
-    `hubex topology apply` then puts it all in force.
+    Run `hubex topology apply` afterwards to put the result in force.
     """
     with _failing():
         choices = Choices(tuple(dict.fromkeys(vhost or ())), nexsis_pack, add_vehicles, notices)

@@ -1,4 +1,4 @@
-"""`hubex convert`: valid files in another format, model version or perimeter, without a broker."""
+"""`hubex convert`: converts message files as the hub would, without a broker."""
 
 import time
 from collections.abc import Sequence
@@ -39,11 +39,12 @@ To = Annotated[
     typer.Option(
         "--to",
         metavar="json|xml|PACK|15-15|15-18",
-        help="A format, a model pack or a perimeter; may be repeated to ask for one of each.",
+        help="The target: a format, a model pack or a perimeter. Repeat the option to "
+        "combine one of each.",
     ),
 ]
 Out = Annotated[
-    Path | None, typer.Option(help="A folder for the results; due for more than one file.")
+    Path | None, typer.Option(help="The folder for the results; required with more than one file.")
 ]
 Format = Literal["json", "xml"]
 EXAMPLE_SAMU = "fr.health.exemple.samu"
@@ -63,26 +64,24 @@ def convert(
     model: ModelName = None,
     config: ConfigFile = None,
 ) -> None:
-    """Convert messages to another format, model version or perimeter: one file to standard output,
-    or all to a folder.
+    """Convert messages to another format, model version or perimeter.
 
-    A file holds a whole message or a bare use case; one that is in the wanted
-    format already keeps its bytes. A bare use case has no sender and no
-    recipient: where the result needs one, it gets an example.
+    One file goes to standard output; several go to the folder of --out. A file holds a whole
+    message or a bare use case. A file that is already in the wanted format keeps its bytes. A bare
+    use case has no sender and no recipient, so it gets example values where the result needs them.
 
-    It converts as the hub does from a vhost that has `--pack` to one that has the
-    pack of `--to`, with the code maps of both, and names the lost and the filled
-    fields on standard error. `--pack v1 --to v3` stays within a perimeter; `--to
-    15-18` and `--to 15-15` come from the other one. Unless `--to` names a pack
-    too, they write in `--pack` if that is like v3 and has no code maps, else in
-    v3.
+    The conversion is the one that the hub makes from a vhost with `--pack` to a vhost with the pack
+    of `--to`, with the code maps of both. Fields that are lost or filled in are listed on standard
+    error. `--pack v1 --to v3` stays within a perimeter. `--to 15-18` and `--to 15-15` convert from
+    the other perimeter. Unless `--to` also names a pack, the result is then in `--pack` if that
+    pack is like v3 and has no code maps, and otherwise in v3.
 
-    Give files about vehicles in their order: a status needs the list before it.
-    When one message becomes several, `-2`, `-3` … follow the file's name.
+    Give files about vehicles in their order: a status needs the vehicle list that came before it.
+    When one message becomes several, `-2`, `-3` … are added to the file's name.
 
-    What is not valid, or has no form there, is not converted, and said on
-    standard error. Exit code 0: all are converted; 1: one is not; 2: misuse, or a
-    file that cannot be read or written (the others are converted).
+    A message that is invalid, or that has no equivalent in the target, is reported on standard
+    error. The exit code is 0 if all files are converted, and 1 if one is not. It is 2 for a usage
+    error or a file that cannot be read or written; the other files are still converted.
     """
     judging, rootless = chosen(pack, config, model)
     wanted = _wanted(to, judging, rootless, config)
@@ -104,8 +103,10 @@ def convert(
 
 
 class _Wanted(Struct):
-    """The target that `--to` names. `fleets` has the vehicles of the earlier files, by sender,
-    recipient and case."""
+    """The target of the conversion, as `--to` names it.
+
+    `fleets` has the vehicles of the files converted so far, by sender, recipient and case.
+    """
 
     format: Format | None
     rootless: UseCase | None
@@ -148,8 +149,10 @@ def _check_folder(files: list[str], out: Path) -> None:
 def _results(
     file: str, body: bytes, pack: Pack, wanted: _Wanted
 ) -> list[tuple[Format, bytes]] | None:
-    """Convert one file; return each result with its format. Print the reasons and return None if
-    that fails."""
+    """Convert one file, and return each result with its format.
+
+    If the conversion fails, print the reasons and return None.
+    """
     document = judge(pack, body, wanted.rootless)
     form = wanted.format or document.format
     if document.faults:
@@ -191,8 +194,10 @@ def _write_format(file: str, document: Document, form: Format, wanted: _Wanted) 
 def _convert_models(
     file: str, document: Document, conversion: Conversion, fleets: dict[str, Fleet]
 ) -> Sequence[bytes]:
-    """Return the JSON of what a document becomes in the other version or perimeter; none if it is
-    refused."""
+    """Convert a document to the other version or perimeter, and return the results as JSON.
+
+    There are no results if the conversion is refused.
+    """
     assert document.json is not None  # it is valid
     text = document.json if document.whole else _add_envelope(document.json, conversion)
     key = hash_case(text)

@@ -1,5 +1,7 @@
-"""`hubex demo`: run a hub on this machine, play the ten steps and the story, then stay up for one's
-own messages."""
+"""`hubex demo`: runs a hub on this machine and plays two scenarios through it.
+
+The hub then stays up, so that the user can send messages of their own.
+"""
 
 import asyncio
 import shutil
@@ -39,27 +41,31 @@ def register(app: typer.Typer) -> None:
 
 def demo(
     once: Annotated[
-        bool, typer.Option("--once", help="End after the story instead of staying up.")
+        bool, typer.Option("--once", help="Exit after the demo has played, instead of staying up.")
     ] = False,
     no_tls: Annotated[
-        bool, typer.Option("--no-tls", help="Passwords instead of certificates, for experiments.")
+        bool,
+        typer.Option("--no-tls", help="Use passwords instead of certificates, for experiments."),
     ] = False,
     mesh: Annotated[
         bool,
         typer.Option(
             "--mesh",
-            help="Two linked hubs: SDIS 50 on that of the fire service, SAMU 50 on its own.",
+            help="Start two linked hubs: one for the fire service (SDIS 50), and one for the "
+            "medical control room (SAMU 50).",
         ),
     ] = False,
     root: Annotated[
-        Path | None, typer.Option(help="Where the demo keeps its folder; as a rule .hubex.")
+        Path | None, typer.Option(help="Where the demo keeps its folder; by default .hubex.")
     ] = None,
 ) -> None:
     """Start a private hub, and show a case on its way from a fire service to a SAMU.
 
-    First one message and its acknowledgement, in ten steps. Then a whole rescue between control
-    rooms that speak different models. The demo speaks French if the locale does. With --once, the
-    exit code is 0 only if all arrived.
+    A SAMU is a medical emergency control room. The demo first follows one message and its
+    acknowledgement, in ten steps. It then plays a whole rescue between control rooms that use
+    different message models. The demo speaks French if the locale does.
+
+    With --once, the exit code is 0 only if every message arrived.
     """
     _obey_signals()
     errors = (ClientError, ManagementError, LocalClusterError, BrokerNotFound, PkiError)
@@ -110,8 +116,7 @@ def _play(hub: DemoHub) -> list[Handled]:
 
 
 def _show_on_pages(config: Config, played: list[Handled]) -> None:
-    """Give the pages the bodies that the demo's clients have written, and have taken out of their
-    inboxes."""
+    """Pass to the web pages the bodies that the demo's clients have sent and received."""
     from web.sandbox.contents import message_of  # only a demo that stays up needs them
     from web.sandbox.history import History
 
@@ -155,8 +160,10 @@ def _stay_up(advice: list[str], *hubs: DemoHub) -> None:
 
 
 def _invitation(config: Config) -> str:
-    """Return a link into the test interface, as the demo's clients and as an operator. It opens on
-    the rescue."""
+    """Return an invitation link for the test interface, which opens on the rescue.
+
+    The link lets its holder act as the demo's clients and as an operator.
+    """
     from web.shared.access import Access  # only a demo that stays up needs it
 
     access = Access(config.ihm.file)
@@ -217,8 +224,10 @@ def _say(text: str) -> None:
 
 
 def _obey_signals() -> None:
-    """Make every stop signal act as Ctrl-C. (asyncio ends tasks properly only under Python's own
-    handler.)"""
+    """Make every stop signal act as Ctrl-C.
+
+    asyncio ends its tasks properly only under Python's own SIGINT handler.
+    """
     signal.signal(signal.SIGINT, signal.default_int_handler)
     when_terminated(_interrupt)
 

@@ -18,13 +18,13 @@ def register(app: typer.Typer) -> None:
 
 
 def health(
-    json: Annotated[bool, typer.Option("--json", help="One JSON object.")] = False,
+    json: Annotated[bool, typer.Option("--json", help="Print one JSON object.")] = False,
     config: ConfigFile = None,
 ) -> None:
     """Show whether the hub and each of its dependencies is UP, DEGRADED or DOWN, and why.
 
-    Exit code 0 when messages pass (UP, DEGRADED), 1 when they do not (DOWN): what Docker and
-    Kubernetes want.
+    The exit code is 0 when messages pass (UP or DEGRADED), and 1 when they do not (DOWN), as the
+    health checks of Docker and Kubernetes expect.
     """
     with failing():
         settings = settings_of(config)

@@ -1,4 +1,7 @@
-"""`hubex ihm`: the test interface, and who is invited to it."""
+"""`hubex ihm`: serves the web pages, and manages the invitations to them.
+
+IHM is French for user interface.
+"""
 
 import shlex
 from collections.abc import Iterator
@@ -32,8 +35,8 @@ def register(app: typer.Typer) -> None:
 def run(context: typer.Context, config: ConfigFile = None) -> None:
     """Serve the web pages: the operators' overview and search, and the test interface.
 
-    Without a further command it serves the pages until Ctrl-C. Guests enter by invitation;
-    operators too, unless `login.issuer` names their identity provider.
+    Without a subcommand, the pages are served until Ctrl-C. Guests enter by invitation. So do
+    operators, unless `login.issuer` names their identity provider.
     """
     context.obj = config
     if context.invoked_subcommand is not None:
@@ -49,20 +52,29 @@ def run(context: typer.Context, config: ConfigFile = None) -> None:
 def invite(
     context: typer.Context,
     clients: Annotated[
-        list[str] | None, typer.Argument(metavar="CLIENT…", help="Whom they may act as.")
+        list[str] | None,
+        typer.Argument(metavar="CLIENT…", help="The clients that the guest may act as."),
     ] = None,
     guest: Annotated[
         str, typer.Option("--for", help="Who is invited: a name, for the audit log.")
     ] = "",
     operator: Annotated[
-        bool, typer.Option("--operator", help="Also the overview and the states of all messages.")
+        bool,
+        typer.Option(
+            "--operator", help="Also give access to the overview and to the states of all messages."
+        ),
     ] = False,
     days: Annotated[
-        int, typer.Option(min=1, max=366, help="How long it lasts; longer for an editor's CI.")
+        int,
+        typer.Option(
+            min=1,
+            max=366,
+            help="How many days the invitation lasts. Choose more for an editor's CI.",
+        ),
     ] = 7,
     config: ConfigFile = None,
 ) -> None:
-    """Print an invitation link. Anybody who has it may enter until it ends."""
+    """Print an invitation link. Anybody who has the link may enter until it expires."""
     if not guest:
         fail("the guest has no name: give --for NAME")
     if not clients and not operator:
@@ -74,22 +86,24 @@ def invite(
                 f"{settings.ihm.address}/login"
             )
         _note(settings, "ihm invite", guest=guest, clients=clients or [], operator=operator)
-        say(
-            f"{settings.ihm.address}/#{access.invite(guest, tuple(clients or ()), operator, days * 86_400)}"
-        )
+        token = access.invite(guest, tuple(clients or ()), operator, days * 86_400)
+        say(f"{settings.ihm.address}/#{token}")
 
 
 def revoke(
     context: typer.Context,
-    guest: Annotated[str, typer.Argument(metavar="NAME")],
+    guest: Annotated[
+        str, typer.Argument(metavar="NAME", help="The name of the guest or operator.")
+    ],
     config: ConfigFile = None,
 ) -> None:
     """End all invitations and logins of a name, at once, in every browser.
 
-    If several machines serve the operators' pages, run it on each (docs/how-to/open-the-pages.md).
+    If several machines serve the operators' pages, run the command on each
+    (docs/how-to/open-the-pages.md).
 
-    Also lists the keys that this guest downloaded, even after the invitation has expired: they work
-    until revoked.
+    The command also lists the private keys that this guest downloaded, even if the invitation has
+    expired. Those keys work until their certificates are revoked.
     """
     from router.observe.audit import Audit
     from web.sandbox.downloads import downloaded_keys
@@ -114,8 +128,7 @@ def revoke(
 
 
 def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
-    """Yield the certificates that a guest holds, then the commands that end those that may still be
-    valid."""
+    """Yield lines that list a guest's certificates, then commands to disable the valid ones."""
     from cli.parts.authority import authority_of
 
     authority = authority_of(None, settings)
@@ -149,7 +162,7 @@ def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
 
 
 def guests(context: typer.Context, config: ConfigFile = None) -> None:
-    """List the current guests and logins, and when they end."""
+    """List the current guests and logins, and when they expire."""
     with _access(context, config) as (_, access):
         invited = access.guests()
     for guest in invited:

@@ -1,4 +1,4 @@
-"""`hubex local`: the private broker for trying things out, started and stopped by hand."""
+"""`hubex local`: starts and stops a private broker for trying things out."""
 
 from contextlib import AbstractContextManager
 from typing import Annotated
@@ -13,14 +13,14 @@ from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, Shape,
 from router.settings.tls import PkiError
 
 Name = Annotated[str, typer.Option(help="Which local cluster; each has its own folder and ports.")]
-WhichNode = Annotated[str, typer.Argument(metavar="NODE", help="Its number, or its name.")]
+WhichNode = Annotated[str, typer.Argument(metavar="NODE", help="The node's number or name.")]
 
 
 def register(app: typer.Typer) -> None:
     add_group(
         app,
         "local",
-        "A private RabbitMQ on this machine, for this machine only.",
+        "Run a private RabbitMQ that only this machine can reach.",
         up,
         down,
         status,
@@ -32,22 +32,38 @@ def register(app: typer.Typer) -> None:
 def up(
     name: Name = "default",
     nodes: Annotated[
-        int, typer.Option(help="1 or 3, on 127.0.0.11 to 13.", show_default="as it was made, or 1")
+        int,
+        typer.Option(
+            help="The number of nodes: 1, or 3 on 127.0.0.11 to 127.0.0.13.",
+            show_default="as before, or 1 for a new cluster",
+        ),
     ] = 0,
-    lb: Annotated[bool, typer.Option("--lb", help="HAProxy before the three.")] = False,
+    lb: Annotated[
+        bool, typer.Option("--lb", help="Put HAProxy in front of the three nodes.")
+    ] = False,
     netns: Annotated[
-        bool, typer.Option("--netns", help="A network namespace for each of the three (root).")
+        bool,
+        typer.Option(
+            "--netns", help="Give each of the three nodes a network namespace. Needs root."
+        ),
     ] = False,
     no_tls: Annotated[
-        bool, typer.Option("--no-tls", help="Passwords instead of certificates, for experiments.")
+        bool,
+        typer.Option("--no-tls", help="Use passwords instead of certificates, for experiments."),
     ] = False,
     address: Annotated[
         list[str] | None,
-        typer.Option(help="Another loopback address of a node, once for each.", metavar="IP"),
+        typer.Option(
+            help="Use this loopback address for a node. Give the option once for each node.",
+            metavar="IP",
+        ),
     ] = None,
 ) -> None:
-    """Start or repair the local broker, and write a configuration, two test clients and a message
-    for it."""
+    """Start or repair the local broker.
+
+    The command also writes a hub configuration for this broker, two test clients and a sample
+    message.
+    """
     with _failing():
         own = tuple(address or ())
         shape = Shape(nodes or len(own) or 1, lb=lb, netns=netns, tls=not no_tls, addresses=own)
@@ -75,7 +91,10 @@ def down(
 
 
 def status(name: Name = "default") -> None:
-    """Show which parts are running. Exit code 1 if the broker does not serve."""
+    """Show which parts of the local broker are running.
+
+    The exit code is 1 if the broker does not serve.
+    """
     with _failing():
         found = LocalCluster.open(state_root(), name).status()
     _show(found)
@@ -83,8 +102,10 @@ def status(name: Name = "default") -> None:
 
 
 def drain(node: WhichNode, name: Name = "default") -> None:
-    """Put a node into maintenance: no clients, no leaders. Refused when a queue would lose its
-    majority."""
+    """Put a node into maintenance, so that it has no clients and leads no queue.
+
+    The command is refused if a queue would lose its majority.
+    """
     with _failing():
         cluster = LocalCluster.open(state_root(), name)
         cluster.drain(cluster.node(node))
@@ -92,7 +113,7 @@ def drain(node: WhichNode, name: Name = "default") -> None:
 
 
 def revive(node: WhichNode, name: Name = "default") -> None:
-    """Take a node back into service, with its share of the leaders."""
+    """Take a node back into service, and give it its share of the queue leaders."""
     with _failing():
         cluster = LocalCluster.open(state_root(), name)
         cluster.revive(cluster.node(node))

@@ -22,23 +22,21 @@ from router.core.protocol.message_ids import redact
 from router.observe.audit import Audit
 from router.settings.config import Config
 
-Vhost = Annotated[str, typer.Option(help="Only this one; by default all.")]
+Vhost = Annotated[str, typer.Option(help="Only this vhost; by default all vhosts.")]
 Reason = Annotated[
-    str, typer.Option(metavar="R", help="Only those that were parked for this reason.")
+    str, typer.Option(metavar="R", help="Only the messages that were parked for this reason.")
 ]
 Body = Annotated[
     bool, typer.Option("--body", help="Print the payload too; this is written to the audit file.")
 ]
-Ids = Annotated[
-    list[str], typer.Argument(metavar="ID...", help="As `hubex parked list` shows them.")
-]
+Ids = Annotated[list[str], typer.Argument(metavar="ID...", help="Ids from `hubex parked list`.")]
 
 
 def register(app: typer.Typer) -> None:
     add_group(
         app,
         "parked",
-        "Messages that the hub keeps because it could not deliver them.",
+        "Inspect, replay or drop the messages that the hub could not deliver.",
         list_,
         show,
         replay_,
@@ -47,7 +45,7 @@ def register(app: typer.Typer) -> None:
 
 
 def list_(reason: Reason = "", vhost: Vhost = "", config: ConfigFile = None) -> None:
-    """List what is parked, oldest first, without payloads."""
+    """List the parked messages, oldest first, without their payloads."""
 
     async def work(settings: Config) -> list[tuple[str, ...]]:
         found = (held.parked async for held in _look(settings, vhost))
@@ -62,14 +60,16 @@ def list_(reason: Reason = "", vhost: Vhost = "", config: ConfigFile = None) -> 
 def show(
     id: Annotated[
         str,
-        typer.Argument(metavar="ID", help="As `hubex parked list` shows it, or a distributionID."),
+        typer.Argument(metavar="ID", help="An id from `hubex parked list`, or a distributionID."),
     ],
     body: Body = False,
     vhost: Vhost = "",
     config: ConfigFile = None,
 ) -> None:
-    """Show a parked message; all of them, when it was parked more than once. No payload without
-    --body."""
+    """Show a parked message, or every copy if it was parked more than once.
+
+    The payload is shown only with --body.
+    """
 
     async def work(settings: Config) -> bool:
         found = False
@@ -96,18 +96,22 @@ async def _look(settings: Config, vhost: str) -> AsyncGenerator[Held, None]:
 
 
 def replay_(
-    ids: Annotated[list[str] | None, typer.Argument(metavar="[ID...]", help="Which ones.")] = None,
+    ids: Annotated[
+        list[str] | None,
+        typer.Argument(metavar="[ID...]", help="The ids of the messages to replay."),
+    ] = None,
     all_: Annotated[
-        bool, typer.Option("--all", help="All of them, or all of one --reason.")
+        bool,
+        typer.Option("--all", help="Replay all parked messages, or all with the given --reason."),
     ] = False,
     reason: Reason = "",
     vhost: Vhost = "",
     config: ConfigFile = None,
 ) -> None:
-    """Send parked messages through the hub again, marked as possible duplicates.
+    """Send parked messages through the hub again, flagged as possible duplicates.
 
-    An expired one is refused, and its sender gets a report. Exit code 1 when one could not be
-    replayed; it stays parked.
+    An expired message is refused, and its sender gets an error report. A message that cannot be
+    replayed stays parked, and the exit code is then 1.
     """
     wanted = set(ids or ())
     if bool(wanted) == all_ or (reason and not all_):

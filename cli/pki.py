@@ -1,5 +1,4 @@
-"""`hubex pki`: certificates of a private authority, checks of any certificate, and revocation
-lists."""
+"""`hubex pki`: manages a private authority, checks certificates, and fetches revocation lists."""
 
 import re
 import stat
@@ -39,7 +38,7 @@ Folder = Annotated[
     Path | None,
     typer.Option(
         help="The authority's folder.",
-        show_default="that of broker.ca_file if its books are there, or pki",
+        show_default="the folder of broker.ca_file if it has books.json, or else pki",
     ),
 ]
 Name = Annotated[
@@ -51,7 +50,7 @@ def register(app: typer.Typer) -> None:
     add_group(
         app,
         "pki",
-        "Certificates: a private authority for tests and pilots, checks, revocation lists.",
+        "Issue certificates for tests and pilots, check certificates, and fetch revocation lists.",
         init,
         issue,
         renew,
@@ -63,7 +62,10 @@ def register(app: typer.Typer) -> None:
 
 
 def init(folder: Folder = None, config: ConfigFile = None) -> None:
-    """Create a private authority. In production, the national PKI issues the certificates."""
+    """Create a private certificate authority, for tests and pilots.
+
+    In production, the national PKI issues the certificates.
+    """
     with _failing():
         authority = local_authority(folder, settings_of(config))
         made = authority.init()
@@ -78,11 +80,16 @@ def issue(
     folder: Folder = None,
     host: Annotated[
         list[str] | None,
-        typer.Option(help="Of a server: a name or address that clients reach it by. Repeatable."),
+        typer.Option(
+            help="Issue a server certificate for this host name or address. May be repeated."
+        ),
     ] = None,
     config: ConfigFile = None,
 ) -> None:
-    """Make a certificate and its key, in one file: a client's, or with --host a server's."""
+    """Issue a certificate and its key, in one file.
+
+    The certificate is for a client, or with --host for a server.
+    """
     with _failing():
         file = local_authority(folder, settings_of(config)).issue(login, tuple(host or ()))
     say(str(file))
@@ -90,26 +97,33 @@ def issue(
 
 def renew(
     login: Annotated[
-        str, typer.Argument(metavar="[LOGIN]", help="Whose certificate; nobody's with an option.")
+        str,
+        typer.Argument(
+            metavar="[LOGIN]",
+            help="The login whose certificate is renewed. Omit it with --ca or --lists.",
+        ),
     ] = "",
     folder: Folder = None,
     ca: Annotated[
-        bool, typer.Option("--ca", help="A new authority, beside the one before it.")
+        bool, typer.Option("--ca", help="Create a new authority. The previous one stays trusted.")
     ] = False,
     lists: Annotated[
-        bool, typer.Option("--lists", help="The authority's revocation lists.")
+        bool, typer.Option("--lists", help="Sign the authority's revocation lists anew.")
     ] = False,
     learn_from: Annotated[
         Path | None,
         typer.Option(
             metavar="DIR",
-            help="With --lists, after a restore: add what the nodes' lists in DIR revoke.",
+            help="With --lists, after a restore: add the revocations of the nodes' lists, "
+            "which are in DIR.",
         ),
     ] = None,
     config: ConfigFile = None,
 ) -> None:
-    """Replace a certificate and its key; the one before stays valid to its end. The hub shows the
-    new one from its next connection on, the broker within five seconds.
+    """Replace a certificate and its key.
+
+    The old certificate stays valid until it expires. The hub uses the new certificate from its next
+    connection on, and the broker within five seconds.
     """
     if ca + lists + bool(login) != 1:
         fail("give either a client or --ca or --lists")
@@ -144,17 +158,21 @@ def renew(
 
 def revoke(
     login: Annotated[
-        str, typer.Argument(metavar="[LOGIN]", help="Whose certificates; nobody's with --ca.")
+        str,
+        typer.Argument(
+            metavar="[LOGIN]", help="The login whose certificates are revoked. Omit it with --ca."
+        ),
     ] = "",
     folder: Folder = None,
     config: ConfigFile = None,
-    ca: Annotated[bool, typer.Option("--ca", help="Trust none but the newest authority.")] = False,
+    ca: Annotated[
+        bool, typer.Option("--ca", help="Stop trusting all authorities but the newest.")
+    ] = False,
 ) -> None:
-    """Revoke a login's certificates, and block each client that it acts for
-    (`hubex clients block`).
+    """Revoke a login's certificates, and block each client that the login acts for.
 
-    A certificate of another authority is that one's to revoke; the clients are blocked all the
-    same.
+    The clients are blocked as by `hubex clients block`. A certificate of another authority can only
+    be revoked by that authority, but the clients are still blocked.
     """
     if ca == bool(login):
         fail("give either a client or --ca")
@@ -233,17 +251,21 @@ def _row(each: Issued, now: datetime) -> tuple[str, ...]:
 def check_(
     files: Annotated[
         list[Path],
-        typer.Argument(metavar="FILE…", help="PEM: a certificate, then what leads to its CA."),
+        typer.Argument(
+            metavar="FILE…",
+            help="PEM files, each with a certificate followed by its intermediate authorities.",
+        ),
     ],
     ca: Annotated[
-        Path | None, typer.Option(help="The trusted authorities (PEM); as a rule `broker.ca_file`.")
+        Path | None,
+        typer.Option(help="The trusted authorities (PEM); by default `broker.ca_file`."),
     ] = None,
     config: ConfigFile = None,
 ) -> None:
-    """Check certificates: show their use, their expiry and every fault. Exit code 1 if one has a
-    fault.
+    """Check certificates, and show their use, their expiry and every problem.
 
-    A client's CN must be a login of the directory, or one of the hub's own users.
+    A client's CN must be a login of the directory, or one of the hub's own users. The exit code is
+    1 if a certificate has a problem.
     """
     now = datetime.now(UTC)
     with _failing():
@@ -285,7 +307,8 @@ def fetch(
         ),
     ] = None,
     ca: Annotated[
-        Path | None, typer.Option(help="The trusted authorities (PEM); as a rule `broker.ca_file`.")
+        Path | None,
+        typer.Option(help="The trusted authorities (PEM); by default `broker.ca_file`."),
     ] = None,
     into: Annotated[
         Path | None, typer.Option(help="The lists' folder.", show_default="crl, beside --ca")
@@ -300,8 +323,8 @@ def fetch(
 ) -> None:
     """Rebuild the broker's folder of revocation lists from their distribution points.
 
-    A source that fails keeps its last list, and the exit code is 2. The broker decides whether a
-    fetched list comes into force: `hubex health` has its verdict.
+    A source that fails keeps its last list, and the exit code is then 2. The broker decides whether
+    a fetched list comes into force; `hubex health` shows its decision.
     """
     with _failing():
         loaded = settings_of(config)
@@ -332,7 +355,7 @@ def _logins(config: Config) -> set[str] | None:
 
 
 def _file_faults(file: Path, ca_file: Path) -> Iterator[str]:
-    """Yield the faults of the file's private key, if it has one."""
+    """Yield the problems of the file's private key, if the file has a key."""
     if b"PRIVATE KEY" not in file.read_bytes():
         return
     if stat.S_IMODE(file.stat().st_mode) & 0o077:

@@ -1,5 +1,7 @@
-"""`hubex recette`: check an acceptance book, play it against an editor's software, or play the
-editor."""
+"""`hubex recette`: the commands for the acceptance book ("cahier de recette").
+
+They check a book, play it against an editor's software, or play the editor's side.
+"""
 
 import asyncio
 import os
@@ -38,7 +40,9 @@ ClientId = Annotated[str, typer.Option("--client", metavar="ID", help="The edito
 Files = Annotated[
     Path | None,
     typer.Option(
-        "--files", metavar="DIR", help="Where the book's files are; by default beside it."
+        "--files",
+        metavar="DIR",
+        help="The folder of the book's message files; by default that of the book.",
     ),
 ]
 Invitation = Annotated[
@@ -56,7 +60,7 @@ def register(app: typer.Typer) -> None:
     add_group(
         app,
         "recette",
-        "The acceptance book: prove that software speaks with the hub.",
+        "Test an editor's software against the acceptance book.",
         import_,
         run,
         play,
@@ -66,16 +70,19 @@ def register(app: typer.Typer) -> None:
 def import_(
     book: Annotated[Path, typer.Argument(help="A book in the public format (JSON).")],
     files: Files = None,
-    pack: Annotated[str, typer.Option(help="The models that its files must be valid in.")] = "v3",
+    pack: Annotated[
+        str, typer.Option(help="The model pack against which the book's files are validated.")
+    ] = "v3",
     name: Annotated[
-        str, typer.Option(help="Its name in pages and reports; by default its file's.")
+        str,
+        typer.Option(help="The book's name in pages and reports; by default the name of its file."),
     ] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Check a book, and name all that is wrong with it by case and step.
+    """Check an acceptance book, and list its errors by case and step.
 
-    With a hub's configuration, a book without errors is offered to all guests. Exit code 1 if it
-    has errors.
+    With a hub's configuration, a book without errors is offered to all guests. The exit code is 1
+    if the book has errors.
     """
     from router.settings.config import find_config
     from validators import load_pack
@@ -114,16 +121,20 @@ def import_(
 def run(
     client: ClientId,
     book: Annotated[
-        Path | None, typer.Option(metavar="FILE", help="By default hubex's own book.")
+        Path | None, typer.Option(metavar="FILE", help="The book to play; by default hubex's own.")
     ] = None,
     files: Files = None,
     case: Annotated[
-        str, typer.Option(metavar="TEXT", help="Only cases with this in their category or label.")
+        str,
+        typer.Option(
+            metavar="TEXT", help="Play only the cases with this text in their category or label."
+        ),
     ] = "",
     skip: Annotated[
         list[str] | None,
         typer.Option(
-            metavar="TEXT", help="No cases with this, such as another role's; repeatable."
+            metavar="TEXT",
+            help="Skip the cases with this text, such as those of another role. May be repeated.",
         ),
     ] = None,
     timeout: Annotated[
@@ -138,9 +149,11 @@ def run(
     invitation: Invitation = "",
     config: ConfigFile = None,
 ) -> None:
-    """Play the book against your software, without a browser, and print a line for each step.
+    """Play the acceptance book against your software, without a browser.
 
-    Exit code 0: nothing failed. 1: something failed, or was not done. 2: misuse."""
+    The command prints one line for each step. The exit code is 0 if nothing failed, 1 if a step
+    failed or was not done, and 2 for a usage error.
+    """
     from web.sandbox.recette.remote import HubAway
 
     with _remote(invitation, client, config) as remote:
@@ -194,8 +207,10 @@ def run(
 
 
 def _write_reports(remote: "Remote", runs: str, folder: Path | None) -> dict[str, Any]:
-    """Return the report, and write its files. Begin again if a late answer changes a verdict
-    meanwhile."""
+    """Write the report's files, and return the report.
+
+    Start again if a late answer changes a verdict in the meantime.
+    """
     while True:
         summary: dict[str, Any] = remote.ask(f"/report.json?run={runs}")
         if folder is None:
@@ -227,8 +242,10 @@ def _has(case: dict[str, Any], text: str) -> bool:
 
 
 def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dict[str, Any]:
-    """Return a book as the hub lists it. Send it first, unless its files are elsewhere and it has
-    been imported."""
+    """Return the hub's listing of a book.
+
+    Upload the book first, unless its files are elsewhere and it has been imported already.
+    """
     from web.sandbox.recette.book import OWN_BOOK, find_files
 
     text = b"" if book is None else book.read_bytes()
@@ -246,7 +263,7 @@ def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dic
 def _play_cases(
     remote: "Remote", cases: list[dict[str, Any]], asked: dict[str, Any]
 ) -> Iterator[dict[str, Any]]:
-    """Play each case, and yield its run as it ended."""
+    """Play each case, and yield the final state of its run."""
     vhosts = Counter(case["vhost"] for case in cases)
     is_there = {
         vhost: remote.wait_for_software(vhost, asked["timeout_seconds"]) for vhost in vhosts
@@ -276,13 +293,15 @@ def play(
     wrong: Annotated[
         str, typer.Option(metavar="STEP", help="Get one value wrong in the steps with this id.")
     ] = "",
-    seed: Annotated[int, typer.Option(help="Chooses that value.")] = 0,
+    seed: Annotated[int, typer.Option(help="The random seed that chooses the wrong value.")] = 0,
     invitation: Invitation = "",
     config: ConfigFile = None,
 ) -> None:
-    """Play the editor's side of whatever case is run for this client, until Ctrl-C.
+    """Play the editor's side of every case that is run for this client, until Ctrl-C.
 
-    For demonstrations and tests. It logs in to the broker as `hubex recv` does."""
+    This is meant for demonstrations and tests. The command logs in to the broker as `hubex recv`
+    does.
+    """
     from clientlib.connect import ClientError
     from web.sandbox.recette.play import Editor, Mistake
 
@@ -299,8 +318,11 @@ def play(
 
 @contextmanager
 def _remote(invitation: str, client: str, config: Path | None) -> Iterator["Remote"]:
-    """Yield the API. Without an invitation, invite whoever can write the hub's own file, for as
-    long as this lasts."""
+    """Yield a client of the test interface's API.
+
+    Without an invitation, create a temporary one for the duration of the block. That needs write
+    access to the hub's own file of invitations.
+    """
     from router.observe.audit import Audit
     from router.observe.person import account, command_person
     from router.settings.config import find_config

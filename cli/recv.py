@@ -18,7 +18,12 @@ def register(app: typer.Typer) -> None:
 
 def run(
     client: Annotated[
-        str, typer.Option("--as", metavar="CLIENT", help="Which client reads; marked test = true.")
+        str,
+        typer.Option(
+            "--as",
+            metavar="CLIENT",
+            help="The client whose inboxes are read. It must be a test client (test = true).",
+        ),
     ],
     ack: Annotated[
         bool,
@@ -28,19 +33,21 @@ def run(
     ] = False,
     body: Annotated[bool, typer.Option("--body", help="Print the bodies too.")] = False,
     count: Annotated[
-        int, typer.Option(min=0, metavar="N", help="End after so many; 0: at Ctrl-C.")
+        int, typer.Option(min=0, metavar="N", help="Exit after N messages; 0 waits for Ctrl-C.")
     ] = 0,
     timeout: Annotated[
-        float | None, typer.Option(min=0, metavar="S", help="End after so many seconds.")
+        float | None, typer.Option(min=0, metavar="S", help="Exit after S seconds.")
     ] = None,
     vhost: Annotated[
-        str, typer.Option(help="By default the first one that the client is on.")
+        str, typer.Option(help="The vhost to connect to; by default the client's first vhost.")
     ] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Print what arrives for a test client and acknowledge it. Never beside another consumer.
+    """Print the messages that arrive for a test client, and acknowledge them.
 
-    A lost connection is made again. Exit code 1 when the time was up before N messages had come."""
+    The command refuses to read an inbox that has another consumer. It reconnects if the connection
+    is lost. The exit code is 1 if the timeout passes before N messages have arrived.
+    """
     with failing(ClientError):
         work = receive(
             settings_of(config),

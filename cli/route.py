@@ -1,4 +1,4 @@
-"""`hubex route`: what the hub would do with a message."""
+"""`hubex route`: shows what the hub would do with a message, without sending it."""
 
 import asyncio
 from datetime import datetime
@@ -24,22 +24,29 @@ def register(app: typer.Typer) -> None:
 def route(
     sender: Annotated[
         str,
-        typer.Option("--from", metavar="ID", help="A client, or somebody behind a partner hub."),
+        typer.Option(
+            "--from", metavar="ID", help="The sender: a client, or a party behind a partner hub."
+        ),
     ],
     recipient: Annotated[str, typer.Option("--to", metavar="ID", help="The recipient.")],
     file: Annotated[
         Path | None, typer.Argument(metavar="[FILE]", help="A message, or a bare use case.")
     ] = None,
     vhost: Annotated[
-        str, typer.Option(help="Where it is sent; by default each vhost of the sender.")
+        str,
+        typer.Option(
+            help="The vhost on which the message is sent; by default each vhost of the sender."
+        ),
     ] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Say where a message would go: inbox, conversion and lost fields, or the refusal and its rule.
-    Sends nothing.
+    """Show where a message would go, without sending it.
 
-    The message gets a new id, new dates and these two parties. Exit code 0: it would be delivered
-    from at least one vhost; 1: from none.
+    The answer is the inbox, with the conversion and the fields that it loses, or else the refusal
+    and the rule behind it. For this check the message gets a new id, new dates, and the given
+    sender and recipient.
+
+    The exit code is 0 if the message would be delivered from at least one vhost, and otherwise 1.
     """
     with failing(ClientError):
         settings = settings_of(config)

@@ -1,4 +1,4 @@
-"""`hubex run`: the hub itself, a supervisor and its workers, until a signal ends it."""
+"""`hubex run`: runs the hub itself, a supervisor and its workers, until a signal stops it."""
 
 import os
 from importlib.metadata import version
@@ -33,8 +33,11 @@ def register(app: typer.Typer) -> None:
 def run(
     config: Annotated[Path | None, typer.Option(help="The configuration file (TOML).")] = None,
 ) -> None:
-    """Run the hub. SIGTERM drains, a second one closes at once, SIGHUP reads the model packs
-    again."""
+    """Run the hub's router.
+
+    SIGTERM stops the router after it has finished the messages in progress. A second SIGTERM stops
+    it at once. SIGHUP reloads the model packs.
+    """
     try:
         path = find_config(config, os.environ)
         settings = load_config(path, os.environ)

@@ -33,9 +33,12 @@ _JSON_FOLDER: Final = "json-schema"
 _XSD_FOLDER: Final = "xsd"
 _ROOT_AND_NAMESPACE: Final = re.compile(r"(?:([\w.-]+)=)?(.*)", re.DOTALL)
 
-Language = Annotated[Lang, typer.Option("--lang", help="Of labels and sentences.")]
+Language = Annotated[Lang, typer.Option("--lang", help="The language of labels and explanations.")]
 Packs = Annotated[
-    list[str] | None, typer.Argument(metavar="[DIR|PACK]...", help="Default: every pack.")
+    list[str] | None,
+    typer.Argument(
+        metavar="[DIR|PACK]...", help="The packs or folders to check; by default every pack."
+    ),
 ]
 Published = Annotated[
     Path,
@@ -50,8 +53,8 @@ Namespace = Annotated[
     typer.Option(
         metavar="[ROOT=]URI",
         help=(
-            "Where no XSD tells: the base XML namespace, or that of one root element. "
-            "May be repeated."
+            "The base XML namespace, or the namespace of one root element, if no XSD "
+            "gives it. May be repeated."
         ),
     ),
 ]
@@ -59,17 +62,31 @@ Generation = Annotated[
     str | None,
     typer.Option(
         metavar="|".join(GENERATIONS),
-        help="Where the files do not tell: the pack to convert it like.",
+        help="Convert the new pack like this generation. Needed only if the files do not "
+        "show the generation.",
     ),
 ]
 
 
 def register(app: typer.Typer) -> None:
-    add_group(app, "schemas", "Model packs.", list_, show, diff, check, import_, codes)
+    add_group(
+        app,
+        "schemas",
+        "List, inspect, compare and import model packs.",
+        list_,
+        show,
+        diff,
+        check,
+        import_,
+        codes,
+    )
 
 
 def list_(config: ConfigFile = None) -> None:
-    """List every pack with its version, location and use cases. Exit code 1 if one is broken."""
+    """List every pack with its version, location and use cases.
+
+    The exit code is 1 if a pack is broken.
+    """
     broken = False
     for name, folder in pack_folders(_load(config).packs.folder).items():
         where = "shipped" if folder.parent == shipped_packs() else str(folder)
@@ -90,18 +107,21 @@ def list_(config: ConfigFile = None) -> None:
 
 def show(
     model: Annotated[
-        str, typer.Argument(metavar="MODEL", help="Such as RC-EDA, or its root element.")
+        str,
+        typer.Argument(
+            metavar="MODEL", help="A model such as RC-EDA, or the name of its root element."
+        ),
     ],
     field: Annotated[
-        str, typer.Argument(metavar="FIELD", help="Such as qualification.locationKind.code.")
+        str,
+        typer.Argument(metavar="FIELD", help="A field such as qualification.locationKind.code."),
     ] = "",
     pack: PackName = "v3",
-    xml: Annotated[bool, typer.Option("--xml", help="Types and namespace as in XML.")] = False,
+    xml: Annotated[bool, typer.Option("--xml", help="Show the XML types and namespace.")] = False,
     lang: Language = "fr",
     config: ConfigFile = None,
 ) -> None:
-    """Show a model's fields as a tree, or the details of one field: its place, its form and its
-    codes."""
+    """Show a model's fields as a tree, or one field with its path, format and codes."""
     models = models_of(pack, config)
     root = next(
         (root for root, entry in models.entries.items() if model in (root, entry.model)), None
@@ -126,14 +146,18 @@ def show(
 def diff(
     old: Annotated[str, typer.Argument(metavar="OLD", help="A pack or its folder.")],
     new: Annotated[str, typer.Argument(metavar="NEW", help="A pack or its folder.")],
-    output: Annotated[Literal["text", "markdown", "json"], typer.Option("--format")] = "text",
+    output: Annotated[
+        Literal["text", "markdown", "json"],
+        typer.Option("--format", help="The format of the output."),
+    ] = "text",
     lang: Language = "fr",
     config: ConfigFile = None,
 ) -> None:
     """Show what changes from one pack to another, and whom each change breaks.
 
-    Senders: a message that the old pack takes is refused by the new one. Recipients: the new pack
-    takes a message that the old one refused. Exit code 1 when something breaks senders.
+    A change breaks senders if the new pack refuses a message that the old pack accepts. It breaks
+    recipients if the new pack accepts a message that the old pack refuses. The exit code is 1 if a
+    change breaks senders.
     """
     changes = compare(models_of(old, config), models_of(new, config))
     if output == "json":
@@ -147,7 +171,7 @@ def diff(
 def check(packs: Packs = None, config: ConfigFile = None) -> None:
     """Load packs and compile all their validators.
 
-    Every fault is a line; exit code 1 when there is one.
+    Each error is printed on one line. The exit code is 1 if there is an error.
     """
     imported = _load(config).packs.folder
     folders = (
@@ -176,14 +200,14 @@ def import_(
     generation: Generation = None,
     config: ConfigFile = None,
 ) -> None:
-    """Make a pack of a release of the models, in `packs.folder`.
+    """Create a pack in `packs.folder` from a release of the models.
 
-    Namespaces come from its XSDs; the generation from those and its fields.
-    Where the files do not tell, it asks for an option.
-    It refuses an option that contradicts them.
+    The XML namespaces are read from the release's XSDs, and the generation is inferred from the
+    namespaces and the fields. If the files are not enough for that, the command asks for an option.
+    It refuses an option that contradicts the files.
 
-    A vhost then names the pack; SIGHUP reloads.
-    Exit code 1: each fault is a line, and nothing is written.
+    To use the pack, name it in a vhost, and reload the router with SIGHUP. If there are errors,
+    each is printed on one line, nothing is written, and the exit code is 1.
     """
     options = _options(generation, namespace or [])
     schemas, xsds = _find_files(directory)
@@ -230,16 +254,16 @@ def codes(
     pack: Annotated[str, typer.Option(help="The pack to copy.")] = "v3",
     config: ConfigFile = None,
 ) -> None:
-    """Make a pack with code maps, for a vhost that has its own code lists.
+    """Create a pack with code maps, for a vhost that has its own code lists.
 
     The hub then maps the codes of each case that leaves or enters that vhost.
 
-    Give the national file as it is: the older of its two versions is the vhost's
-    own. Or give files with the columns from,to,to_label:
-    from_cisu_to_rs_FIELD.csv for what leaves, from_rs_to_cisu_FIELD.csv for what
-    enters. FIELD is whats_happen, health_motive, risk_threat or location_kind.
+    Give the national file as it is: the older of its two versions is taken as the vhost's own. Or
+    give files with the columns from,to,to_label: from_cisu_to_rs_FIELD.csv for cases that leave the
+    vhost, and from_rs_to_cisu_FIELD.csv for cases that enter it. FIELD is whats_happen,
+    health_motive, risk_threat or location_kind.
 
-    Exit code 1: faults, and nothing is written.
+    If there are errors, nothing is written and the exit code is 1.
     """
     settings = _load(config)
     source = pack_folder(pack, settings.packs.folder)
@@ -266,8 +290,10 @@ def codes(
 
 
 def _read_maps(path: Path) -> tuple[CodeMaps, list[str]]:
-    """Read a CSV file, or each one of a folder; return the maps and the remarks. Raises PackError
-    or OSError."""
+    """Read a CSV file, or all CSV files of a folder, and return the code maps and the warnings.
+
+    Raises PackError or OSError.
+    """
     if not path.exists():
         fail(f"{path}: is neither a file nor a folder")
     tables = (
@@ -358,8 +384,10 @@ def _first_found(suffix: str, *folders: Path) -> list[Path]:
 
 
 def _release_name(directory: Path) -> str:
-    """Return the name of the release's root, so that the three ways to point at a release make the
-    same pack."""
+    """Return the name of the release's root folder.
+
+    The user may name the root or one of two folders in it; all three must give the same pack name.
+    """
     parts = directory.resolve().parts
     for inside in (_RESOURCES.parts, (*_RESOURCES.parts, _JSON_FOLDER)):
         if parts[-len(inside) :] == inside:
@@ -368,9 +396,9 @@ def _release_name(directory: Path) -> str:
 
 
 def _write(files: dict[str, dict[str, object]], target: Path, audit: Audit) -> Pack:
-    """Write a pack to a temporary folder, load and audit it, then move it into place; return it.
+    """Write a pack to a temporary folder, load and audit it, then move it into place.
 
-    Raises PackError or OSError.
+    Return the pack. Raises PackError or OSError.
     """
     beside = target.with_name(f".{target.name}.importing")
     shutil.rmtree(beside, ignore_errors=True)

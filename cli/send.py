@@ -30,18 +30,24 @@ def run(
     ] = "",
     fresh: Annotated[
         bool,
-        typer.Option("--fresh", help="A new distributionID, the client as sender, dates from now."),
+        typer.Option(
+            "--fresh",
+            help="Give the message a new distributionID, this client as its sender, and "
+            "current dates.",
+        ),
     ] = False,
     kind: Annotated[
-        str, typer.Option(help=f"The key: {', '.join(KINDS)}; by default that of distributionKind.")
+        str, typer.Option(help=f"The kind of routing key: {', '.join(KINDS)}; by default from distributionKind.")
     ] = "",
     vhost: Annotated[
-        str, typer.Option(help="By default the first one that the client is on.")
+        str, typer.Option(help="The vhost to connect to; by default the client's first vhost.")
     ] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Publish a message as a client, with the client's own key, and wait for the broker's
-    confirm."""
+    """Publish a message as a client, and wait for the broker's confirm.
+
+    The message is published with the client's own routing key.
+    """
     if kind and kind not in KINDS:
         fail(f"--kind is one of {', '.join(KINDS)}")
     with failing(ClientError):

@@ -15,15 +15,19 @@ from web.sandbox.specs.site import Site
 
 
 def register(app: typer.Typer) -> None:
-    add_group(app, "specs", "The specifications: models, codes, comparison, protocol.", build)
+    add_group(
+        app, "specs", "Publish the specifications: models, codes, comparison, protocol.", build
+    )
 
 
 def build(
     folder: Annotated[Path, typer.Argument(metavar="DIR", help="A new or empty folder.")],
     config: ConfigFile = None,
 ) -> None:
-    """Write the pages that `hubex ihm` serves at /specs/, with all files to download, for any web
-    server."""
+    """Write the specifications as a static web site, for any web server.
+
+    These are the pages that `hubex ihm` serves at /specs/, with all files to download.
+    """
     with failing(PackError):
         settings = settings_of(config)
         site = Site(settings, listed_content(settings).vhosts)

@@ -1,4 +1,4 @@
-"""`hubex trace`: where is my message?"""
+"""`hubex trace`: shows where a message is, and what happened to it."""
 
 import re
 from itertools import chain
@@ -38,17 +38,25 @@ def trace(
     id: Annotated[
         str,
         typer.Argument(
-            metavar="ID", help="A distributionID, messageId or caseId, or one that is referenced."
+            metavar="ID",
+            help="A distributionID, messageId or caseId, or an id that a message refers to.",
         ),
     ] = "",
     sender: Annotated[
-        str, typer.Option("--from", metavar="CLIENT", help="Without ID: list what it sent.")
+        str,
+        typer.Option(
+            "--from", metavar="CLIENT", help="Without ID: list the messages that this client sent."
+        ),
     ] = "",
     recipient: Annotated[
-        str, typer.Option("--to", metavar="CLIENT", help="Without ID: list what is for it.")
+        str,
+        typer.Option(
+            "--to", metavar="CLIENT", help="Without ID: list the messages for this client."
+        ),
     ] = "",
     since: Annotated[
-        str, typer.Option(metavar="TIME", help="Without ID: of the last 30m, 2h …")
+        str,
+        typer.Option(metavar="TIME", help="Without ID: how far to look back, such as 30m or 2h."),
     ] = "24h",
     late: Annotated[
         bool,
@@ -57,7 +65,8 @@ def trace(
         ),
     ] = False,
     json: Annotated[
-        bool, typer.Option("--json", help="One JSON object a message, stage or client.")
+        bool,
+        typer.Option("--json", help="Print one JSON object for each message, stage or client."),
     ] = False,
     follow: Annotated[
         bool, typer.Option("--follow", help="Keep showing new events, until interrupted.")
@@ -70,10 +79,10 @@ def trace(
     ] = None,
     config: ConfigFile = None,
 ) -> None:
-    """Show what became of a message and of its answers, on any replica.
+    """Show what happened to a message and to its answers, on any replica.
 
-    It asks `hubex watch`, and reads this machine's log if that has nothing. Exit code 1 when
-    nothing is found.
+    The command asks `hubex watch`, and reads this machine's log if the watch has nothing. The exit
+    code is 1 if nothing is found.
     """
     with failing(EventsError):
         settings = settings_of(config)

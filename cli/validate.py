@@ -1,4 +1,4 @@
-"""`hubex validate`: what is wrong with files, by a model pack, without a broker."""
+"""`hubex validate`: checks message files against a model pack, without a broker."""
 
 import sys
 import time
@@ -14,9 +14,10 @@ from validators.documents import Document, judge, verdict
 from validators.sentences import Lang, sentence
 from web.sandbox.case.warnings import contradictions_in
 
-Language = Annotated[Lang, typer.Option("--lang", help="Of the sentences.")]
+Language = Annotated[Lang, typer.Option("--lang", help="The language of the error messages.")]
 Output = Annotated[
-    Literal["text", "json"], typer.Option("--format", help="json: one object a file, a line each.")
+    Literal["text", "json"],
+    typer.Option("--format", help="The format of the output. json prints one line for each file."),
 ]
 
 _WORDS: Final = {
@@ -42,11 +43,14 @@ def validate(
     model: ModelName = None,
     config: ConfigFile = None,
 ) -> None:
-    """Check whole messages, or bodies of use cases alone ({"createCase": …}, or a bare XML root).
+    """Check message files against a model pack.
 
-    Every fault is named. Codes outside their nomenclature and contradictions refuse nothing, and
-    are warnings. Exit code 0: all are valid; 1: one is not; 2: misuse, or a file that cannot be
-    read (the others are judged all the same).
+    A file holds a whole message, or only the body of a use case ({"createCase": …}, or a bare XML
+    root). Every error is listed. Codes that are not in their code list, and fields that contradict
+    each other, are only warnings.
+
+    The exit code is 0 if all files are valid, and 1 if one is not. It is 2 for a usage error or an
+    unreadable file; the other files are still checked.
     """
     judging, rootless = chosen(pack, config, model)
     code = 0

@@ -1,5 +1,4 @@
-"""`hubex watch`: the index of all messages of the hub, and which of them wait for their
-acknowledgement."""
+"""`hubex watch`: indexes all messages of the hub, and tracks their acknowledgements."""
 
 import asyncio
 
@@ -15,14 +14,13 @@ def register(app: typer.Typer) -> None:
 
 
 def run(config: ConfigFile = None) -> None:
-    """Keep the events of all replicas for 24 hours: `hubex trace` and the overview ask for them
-    here.
+    """Run the watch, which tracks every message and its acknowledgement.
 
-    It also judges whether each client is served, and has senders told of what is overdue. Its pages
-    need a token.
+    The watch keeps the events of all router replicas for 24 hours, for `hubex trace` and the
+    overview page. It also works out whether each client receives its messages, and has senders
+    notified of overdue cases. Its HTTP pages need a token.
 
-    Run one for each hub, and a second one on another machine to stand by. Each may be killed at any
-    time.
+    Run one watch for each hub, and a standby on another machine. Either may be killed at any time.
     """
     # SQLite and the HTTP server are loaded for this command only.
     from router.status.http import HttpServer

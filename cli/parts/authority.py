@@ -1,4 +1,4 @@
-"""The private authority that commands work with."""
+"""Finds the private certificate authority that a command works with."""
 
 from pathlib import Path
 from typing import Final
@@ -11,15 +11,18 @@ from router.settings.tls import PkiError
 PKI: Final = Path("pki")
 """The default folder of an authority that the configuration does not name."""
 MACHINE_FILE: Final = "authority-machine"
-"""The playbook writes this file beside `broker.ca_file`. It names the machine that keeps a pilot's
-authority."""
+"""The file that names the machine which keeps a pilot's authority.
+
+The playbook writes this file beside `broker.ca_file`.
+"""
 
 
 def authority_of(option: Path | None, config: Config) -> Authority:
-    """Return the authority in `option`, else the broker's trusted one if it is kept here, else the
-    one in `PKI`.
+    """Return the private authority to use, which may not have been created yet.
 
-    It writes each change to the audit log before making it. It may not exist.
+    Its folder is `option` if given, else that of the authority which the broker trusts if this
+    machine keeps it, else `PKI`. The authority writes each change to the audit log before making
+    it.
     """
     note = Audit.of(config).note
     if option is not None:
@@ -34,8 +37,8 @@ def authority_of(option: Path | None, config: Config) -> Authority:
 def local_authority(option: Path | None, config: Config) -> Authority:
     """Return the authority as `authority_of` does, for a command that cannot work without it.
 
-    Raises PkiError if the hub trusts an authority that this machine does not keep. A second one
-    would be useless.
+    Raises PkiError if the hub trusts an authority that this machine does not keep, because
+    certificates from a second authority would be useless.
     """
     authority = authority_of(option, config)
     if option is None and config.broker.ca_file and not authority.exists():

@@ -1,4 +1,4 @@
-"""How a command ends early: one line and an exit code, no traceback."""
+"""Helpers that end a command early with one line and an exit code, and without a traceback."""
 
 import signal
 from collections.abc import Callable, Iterable, Iterator
@@ -26,16 +26,20 @@ def fail(text: str) -> NoReturn:
 
 
 def unknown(what: str, given: str, known: Iterable[str]) -> str:
-    """Format an error about an unknown name with suggestions:
-    `pack 'v3' has no model 'RC-EDB': RC-EDA?`."""
+    """Format an error about an unknown name, with the most similar known names.
+
+    For example: `pack 'v3' has no model 'RC-EDB': RC-EDA?`.
+    """
     near = get_close_matches(given, list(known), n=3, cutoff=0.4)
     return f"{what} {given!r}" + (f": {', '.join(near)}?" if near else "")
 
 
 @contextmanager
 def failing(*errors: type[Exception], prefix: str = "") -> Iterator[None]:
-    """End the command with one line on these errors, SettingsError and OSError; end it silently on
-    Ctrl-C."""
+    """End the command with a one-line error if the block raises an expected exception.
+
+    Expected are `errors`, SettingsError and OSError. Ctrl-C ends the command silently.
+    """
     expected: tuple[type[Exception], ...] = (SettingsError, OSError, *errors)
     try:
         yield

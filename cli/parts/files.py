@@ -1,4 +1,4 @@
-"""What `hubex validate` and `hubex convert` share: the pack, the files, and their progress."""
+"""Helpers that `hubex validate` and `hubex convert` share, to load a pack and read files."""
 
 import errno
 import os
@@ -21,20 +21,27 @@ STANDARD_INPUT: Final = "-"
 
 Files = Annotated[
     list[str],
-    typer.Argument(metavar="FILE...|-", help="JSON or XML, told by content; - is standard input."),
+    typer.Argument(
+        metavar="FILE...|-",
+        help="JSON or XML files; the format is detected from the content. - is standard input.",
+    ),
 ]
-PackName = Annotated[str, typer.Option("--pack", help="The model pack, by name.")]
+PackName = Annotated[str, typer.Option("--pack", help="The name of the model pack.")]
 ModelName = Annotated[
     str | None,
     typer.Option(
-        "--model", metavar="NAME", help="JSON files are bodies of this model, without their root."
+        "--model",
+        metavar="NAME",
+        help="Read JSON files as bodies of this model that have no root key.",
     ),
 ]
 
 
 def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, UseCase | None]:
-    """Load a pack and find the use case of `model`, if given. End the command if either does not
-    exist."""
+    """Load a pack, and find the use case of `model` if one is given.
+
+    End the command if the pack or the model does not exist.
+    """
     folder = shipped_packs() / name
     try:
         if not folder.is_dir():  # only imported packs need the configuration
@@ -51,8 +58,10 @@ def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, Use
 
 
 def contents(files: list[str]) -> Iterator[tuple[str, bytes | None]]:
-    """Yield each file's name and bytes. For an unreadable file, print an error and yield None as
-    its bytes."""
+    """Yield the name and the bytes of each file.
+
+    For an unreadable file, print an error and yield None as its bytes.
+    """
     if files.count(STANDARD_INPUT) > 1:
         fail("standard input (-) can be read once only")
     with progress_bar() as show:
@@ -81,8 +90,10 @@ def printed(file: str) -> str:
 
 
 def put(text: bytes) -> None:
-    """Write raw bytes to standard output, ending the command if that fails. Lets BrokenPipeError
-    pass."""
+    """Write raw bytes to standard output, and end the command if that fails.
+
+    BrokenPipeError is left to the caller.
+    """
     if sys.stdout is None:
         fail("standard output is closed")
     try:

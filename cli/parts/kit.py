@@ -1,4 +1,4 @@
-"""`hubex clients add --kit`: the editor's kit in a folder."""
+"""Writes the kit of `hubex clients add --kit`: the files that an editor needs to connect."""
 
 import sqlite3
 from contextlib import closing
@@ -22,10 +22,10 @@ _PUBLIC: Final = 0o644
 
 
 def write_kit(config: Config, version: Version, client_id: str, target: Path) -> None:
-    """Write a client's kit into `target`, in one folder per vhost if it has several.
+    """Write a client's kit into `target`, in one folder for each vhost if there are several.
 
-    From then on software plays the client, and not the pages. Raises PkiError, OSError or
-    SettingsError.
+    From then on the editor's software acts as the client, and the web pages no longer do. Raises
+    PkiError, OSError or SettingsError.
     """
     clients = version.content.clients
     packs = Packs(config.packs.folder)
@@ -82,8 +82,10 @@ def _let_software_play(config: Config, client_id: str) -> None:
 
 
 def _identity(config: Config, login: str) -> bytes:
-    """Return a login's certificate and key, issuing them if needed; b"" without a private
-    authority."""
+    """Return a login's certificate and key, and issue them first if needed.
+
+    Return b"" if the hub has no private authority.
+    """
     authority = authority_of(None, config)
     if not authority.exists():
         return b""

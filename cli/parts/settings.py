@@ -1,4 +1,4 @@
-"""The option `--config`, and the configuration that it leads to."""
+"""Defines the option `--config`, and loads the configuration that it names."""
 
 import os
 from pathlib import Path

@@ -1,7 +1,7 @@
-"""Prints text, tables and progress so that they fit the terminal. Output to a pipe or a file is
-never wrapped.
+"""Prints text, tables and progress so that they fit the terminal.
 
-rich is imported where it is needed, so that a command in a pipe does not wait for it.
+Output to a pipe or a file is never wrapped. rich is imported only where it is needed, so that a
+command in a pipe does not wait for the import.
 """
 
 import re
@@ -18,8 +18,7 @@ if TYPE_CHECKING:
 INDENT: Final = 4
 _UNWRAPPED_WIDTH: Final = 100_000
 _COPIED: Final = re.compile(r"\s*[{<]\S|\s+(\S*/|'.*/)?hubex'? ")
-"""Lines that people copy: message bodies and commands. The terminal wraps these without a line
-end."""
+"""Matches the lines that people copy (message bodies and commands), which we must not wrap."""
 
 
 def is_terminal(err: bool = False) -> bool:
@@ -33,8 +32,7 @@ def say(text: object = "", *, err: bool = False) -> None:
 
 
 def fit(text: str, *, err: bool = False) -> str:
-    """Return the text wrapped for the terminal, if the stream is one. The rest of a long line is
-    indented."""
+    """Wrap the text if the stream is a terminal, and indent the continuation lines."""
     if not is_terminal(err):
         return text
     console = _console(err=err)
@@ -58,11 +56,10 @@ def _wrap(line: str, console: "Console") -> list[str]:
 def print_table(
     rows: Sequence[Sequence[str]], heading: Sequence[str] = (), *, wrap_last: bool = False
 ) -> None:
-    """Print rows in columns. `wrap_last`: the last column holds sentences, which may take several
-    lines.
+    """Print rows in columns. With `wrap_last`, the last column may take several lines.
 
-    If the terminal is too narrow for the others, each row becomes a short list, so that no id is
-    broken.
+    If the terminal is too narrow for the other columns, each row is printed as a short list, so
+    that no id is broken.
     """
     from rich.table import Table
     from rich.text import Text
@@ -100,11 +97,10 @@ def print_table(
 
 @contextmanager
 def progress_bar() -> Iterator[Callable[[str, float], None] | None]:
-    """Yield `show(text, share)`, which draws a bar on standard error, or None if that is no
-    terminal.
+    """Yield a function `show(text, share)` that draws a progress bar on standard error.
 
-    `share` is what is done, from 0 to 1. The bar appears with the first call, and goes at 1 and at
-    the end.
+    Yield None if standard error is not a terminal. `share` is the part of the work that is done,
+    from 0 to 1. The bar appears at the first call, and disappears at 1 or when the block ends.
     """
     if not is_terminal(err=True):
         yield None

@@ -15,6 +15,8 @@ import typer
 from sphinx.application import Sphinx
 
 from cli.app import COMMANDS, assemble
+from cli.parts.examples import EXAMPLES
+from cli.parts.help import describe_parameter
 from docs.tables import shared_fields, values
 from router.observe.catalogue import METRICS
 from router.settings.config import config_reference
@@ -57,9 +59,11 @@ def describe_command(name: str, command: Any) -> Iterator[str]:
 
 def write_help(name: str, command: Any) -> Iterator[str]:
     yield f"\n### {name}\n\n{escape(command.help or '')}\n"
-    context = typer.Context(command)
-    for usage, meaning in filter(None, (each.get_help_record(context) for each in command.params)):
-        yield f"- `{usage}` {escape(meaning)}"
+    for parameter in command.params:
+        if not parameter.hidden:
+            usage, meaning = describe_parameter(parameter)
+            yield f"- `{usage}` {escape(meaning)}"
+    yield f"\nExample: `{EXAMPLES[name]}`"
 
 
 def list_commands() -> str:

@@ -1,13 +1,15 @@
-%% Tells the balancer (deploy/haproxy) whether this node should have clients.
+%% Answers the health check of the load balancer (deploy/haproxy): should clients use this node?
 %%
-%% Whoever connects gets one line, in the words of HAProxy's agent checks:
+%% Each connection gets one line, in the syntax of HAProxy's agent checks:
 %%
 %%   up #ok             The node sees a majority, and no other node sees more than it does.
-%%   up #link cut       A peer is silent for this node but answers a third one, which should have the clients.
-%%                      This node also hands it the queues that it leads: the only change that the check makes.
+%%   up #link cut       This node cannot reach a peer, but a third node (the "witness") can.
+%%                      Clients should use the witness. This node also transfers the leadership of
+%%                      its queues to the witness, which is the only change that this module makes.
 %%   down #no majority  The node can store nothing.
 %%
-%% Law: the answer comes from memory. It waits for no peer, queue or alarm (docs/concepts/broker.md#which-nodes-have-clients).
+%% Invariant: the answer comes from memory. It never waits for a peer, a queue or an alarm
+%% (docs/concepts/broker.md#which-nodes-have-clients).
 -module(hubex_check).
 -export([run/0]).
 -import(hubex_node, [now_ms/0]).
@@ -15,8 +17,8 @@
 -define(DEFAULT_PORT, "15690").
 -define(ROUND_MS, 500).
 -define(PING_MS, 1000).
-%% A link counts as cut, or as mended, when it has looked so for this long. A node that returns reaches its two peers
-%% up to `net_setuptime` apart, and that must move nobody's clients.
+%% A link counts as cut, or as restored, only after it has looked so for this long. A node that
+%% returns reaches its two peers up to `net_setuptime` apart, and that must not move any clients.
 -define(STEADY_MS, 5000).
 
 run() ->
@@ -32,7 +34,8 @@ listen() ->
     {ok, Listener} = gen_tcp:listen(Port, [{active, false}, {reuseaddr, true}, {backlog, 128} | address()]),
     answer(Listener).
 
-%% Returns the address of the management listener, as options; without one, the check listens on all addresses too.
+%% Return the address of the management listener, as options for `gen_tcp:listen`. If that listener
+%% has no address, the check listens on all addresses too.
 address() ->
     Listeners = [application:get_env(rabbitmq_management, Key, []) || Key <- [ssl_config, tcp_config]],
     case proplists:get_value(ip, lists:append(Listeners)) of
@@ -52,7 +55,8 @@ answer(Listener) ->
     end,
     answer(Listener).
 
-%% The majority is judged by Erlang's own connections (`net_ticktime`), so that slow pings never take out all nodes.
+%% Return the line for HAProxy. The majority is counted from Erlang's own connections
+%% (`net_ticktime`), so that slow pings can never take all nodes out of service.
 verdict(Peers, Connected, LinkCut) ->
     Lost = Peers -- Connected,
     if
@@ -63,7 +67,8 @@ verdict(Peers, Connected, LinkCut) ->
 
 %% ---- the links -----------------------------------------------------------------------------------
 
-%% `Since` is when the links last looked as `LinkCut` says. A look that fails must not end the answers.
+%% Check the links to the peers, for ever. `Since` is the last time at which the links looked as
+%% `LinkCut` says. A round that fails must not stop the answers to HAProxy.
 watch(LinkCut, Since) ->
     {Cut, At} = try
         hubex_node:attempt(?MODULE, fun() -> look(LinkCut, Since) end, {LinkCut, Since})
@@ -87,14 +92,16 @@ look(LinkCut, Since) ->
     Cut andalso Looks andalso hand_over(hd(Witnesses)),
     {Cut, At}.
 
-%% Returns the peers through which a silent peer answers. They are asked to try now, and not what they believe: for
-%% some seconds they still list a node that is gone.
+%% Return the witnesses: the peers that can reach a peer which this node cannot reach. Each is asked
+%% to send a ping now, because its own list of nodes has a lost node for some seconds more.
 witnesses(Peers) ->
     Silent = lists:filter(fun is_silent/1, Peers),
     [Witness || Witness <- Peers -- Silent, lists:any(fun(Peer) -> answers([Witness, Peer]) end, Silent)].
 
-%% Asks a witness to lead each Raft group that this node leads. Otherwise the two nodes that miss each other take the
-%% lead from one another, and messages wait for up to the whole cut (measured on 4.2.5). The next round repeats what fails.
+%% Transfer to the witness the leadership of each Raft group that this node leads. Otherwise the two
+%% nodes that cannot reach each other keep taking the leadership from one another, and messages may
+%% wait as long as the link is cut (measured on 4.2.5). The next round retries a transfer that
+%% fails.
 hand_over(Witness) ->
     [
         spawn(fun() -> ra:transfer_leadership(Leader, Heir) end)
@@ -102,7 +109,8 @@ hand_over(Witness) ->
         {_, At} = Heir <- Members, At =:= Witness
     ].
 
-%% A link under load answers late, but bytes arrive on it all the time. On a cut one none do.
+%% Return whether a peer neither answers a ping nor sends anything. A busy link answers late, but
+%% packets keep arriving on it; on a cut link, none arrive.
 is_silent(Peer) ->
     Before = received_packets(Peer),
     not answers([Peer]) andalso received_packets(Peer) =< Before.
@@ -115,7 +123,8 @@ received_packets(Peer) ->
 
 answers(Path) -> in_time(fun() -> ping(Path) end) =:= lists:last(Path).
 
-%% In a process of its own, because a full connection suspends its sender whatever the timeout.
+%% Return the result of `Ask`, or `timeout`. `Ask` runs in a process of its own, because a congested
+%% connection between nodes suspends the sender, whatever the timeout of the call.
 in_time(Ask) ->
     {Pid, Monitor} = spawn_monitor(fun() -> exit(Ask()) end),
     receive

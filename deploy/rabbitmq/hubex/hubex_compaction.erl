@@ -1,5 +1,6 @@
-%% Has RabbitMQ 4.3 compact the log of a queue that keeps far more than the queue holds. By itself it does so at each 32nd
-%% snapshot, whatever the size. See docs/concepts/broker.md#pinned-logs.
+%% Makes RabbitMQ 4.3 compact the Raft log of a queue when the log is far larger than the queue's
+%% messages. By itself, RabbitMQ compacts only at every 32nd snapshot, whatever the size. See
+%% docs/concepts/broker.md#pinned-logs.
 -module(hubex_compaction).
 -export([run/0]).
 
@@ -14,12 +15,14 @@ run() ->
     timer:sleep(?ROUND_MS),
     run().
 
-%% The newest segment is never compacted.
+%% Return by how many bytes a member's log exceeds what its messages need. The newest segment is
+%% never compacted, so a log with one segment has no excess.
 excess_bytes(#{log := #{num_segments := Segments}}) when Segments < 2 ->
     0;
 excess_bytes(#{system_config := #{data_dir := Data}, uid := Uid, machine := Queue}) ->
     Folder = filename:join(Data, binary_to_list(Uid)),
-    % Of a file's record: its size. A segment that was merged into another is a link for a while.
+    % Element 2 of a `file_info` record is the size. Links are not followed, because a segment that
+    % was merged into another remains for a while as a link.
     Kept = [element(2, Info) || File <- filelib:wildcard("*.segment", Folder),
                                 {ok, Info} <- [file:read_link_info(filename:join(Folder, File))]],
     hubex_node:excess_bytes(lists:sum(Kept), Queue).

@@ -1,18 +1,20 @@
-%% Refuses a subscription to an inbox that has too many, and one with large arguments.
-%% See docs/concepts/broker.md#consumers.
+%% Refuses a `basic.consume` on an inbox that has too many consumers, or with large arguments. An
+%% inbox is a queue from which a client of the hub reads. See docs/concepts/broker.md#consumers.
 %%
-%% RabbitMQ limits the consumers of one channel only, and their arguments only to a frame. It copies all of them for
-%% each reading of a vhost's consumers.
+%% RabbitMQ limits only the consumers of one channel, and limits their arguments only to the size of
+%% a frame. It copies all consumers with their arguments whenever those of a vhost are listed.
 %%
-%% Law: it closes the channel that asks (406) and nothing else; RabbitMQ 3.10 closes its connection (541, measured).
-%% Queues that are no inbox of a hub are left alone.
+%% Invariant: the module closes the channel that asks (406), and nothing else; RabbitMQ 3.10 closes
+%% that channel's connection (541, measured). Queues that are not inboxes of a hub are left alone.
 -module(hubex_consumers).
 -behaviour(rabbit_channel_interceptor).
 -export([run/0, description/0, init/1, applies_to/0, intercept/3]).
 
-%% On this node. Below `consumer_max_per_channel`, for which the broker closes the whole connection.
+%% The most consumers that one inbox may have on this node. It is below `consumer_max_per_channel`,
+%% at which the broker closes the whole connection.
 -define(INBOX_MAX_CONSUMERS, 32).
-%% As Erlang encodes them; x-priority takes 40.
+%% The largest size of a consumer's arguments, in Erlang's external format. x-priority takes 40
+%% bytes.
 -define(ARGUMENTS_MAX_BYTES, 1024).
 -define(INBOX_POLICIES, [<<"hub-inbox">>, <<"hub-partner">>]).
 
@@ -22,8 +24,9 @@ description() -> [{description, <<"Limits the consumers of a hub's inboxes">>}].
 
 init(Channel) -> hubex_node:attempt(?MODULE, fun() -> rabbit_channel:get_vhost(Channel) end, <<>>).
 
-%% The broker passes every method whatever this says. It only refuses all channels if two modules name the same one, and
-%% the sharding plugin names basic.consume.
+%% The list is empty on purpose. The broker passes every method to `intercept`, whatever the list
+%% says. But it refuses all channels if two interceptors list the same method, and the sharding
+%% plugin lists basic.consume.
 applies_to() -> [].
 
 intercept({'basic.consume', _, Queue, _, _, _, _, _, Arguments} = Method, Content, Vhost) ->
@@ -46,7 +49,8 @@ check(Name, Arguments) ->
         refuse("cette file a ses ~b consommateurs : annulez-en / this queue has its ~b consumers: cancel some",
                ?INBOX_MAX_CONSUMERS).
 
-%% The table is this node's, and needs no answer from the queue. A row may outlive its channel.
+%% Count a queue's consumers on this node. The ETS table is local, so the queue need not answer. A
+%% row may outlive its channel, so only living channels count.
 consumers(Name) ->
     Rows = ets:match(consumer_created, {{Name, '$1', '_'}, '_', '_', '_', '_', '_', '_'}),
     length([Channel || [Channel] <- Rows, node(Channel) =:= node(), is_process_alive(Channel)]).

@@ -1,13 +1,16 @@
-%% Takes the consumers of a lost node off the hub's queues, so that others get their messages. RabbitMQ 4.3 waits a minute
-%% for that, and may then keep a dead consumer for good. See docs/concepts/broker.md#consumers-of-a-lost-node.
+%% Removes the consumers of a lost node from the hub's queues, so that other consumers get their
+%% messages. RabbitMQ 4.3 waits a minute before it does so, and may then keep a dead consumer for
+%% ever. See docs/concepts/broker.md#consumers-of-a-lost-node.
 %%
-%% Law: it removes consumers only; what they held goes back to its place in the queue. A channel that has outlived its
-%% consumer is closed as soon as any node reaches it, so that no client believes that it is still subscribed.
+%% Invariant: the module only removes consumers; their unacknowledged messages return to their
+%% places in the queue. The channel of a removed consumer is closed as soon as any node can reach
+%% it, so that no client believes that it is still subscribed.
 -module(hubex_failover).
 -export([run/0, close_when_reached/2]).
 
 -define(ROUND_MS, 1000).
-%% After the start, and after a node came or went, queues elect leaders and replay their logs.
+%% How long the module keeps checking after its start, and after a node came or went. During that
+%% time, queues elect leaders and replay their logs.
 -define(UNSETTLED_MS, 300000).
 -define(ASK_MS, 1000).
 
@@ -34,17 +37,19 @@ look() ->
     ByNode = maps:groups_from_list(fun(#{channel := Channel}) -> node(Channel) end, Consumers),
     [remove(Node, lost(Node, Its)) || {Node, Its} <- maps:to_list(ByNode)].
 
-%% A queue that does not answer is asked again in the next round.
+%% Return the consumers of a queue. A queue that does not answer is asked again in the next round.
 consumers(Server) ->
     [consumer(Server, Row)
      || {ok, {_, Rows}, _} <- [catch ra:local_query(Server, fun(State) -> rabbit_fifo:query_consumers(State) end, ?ASK_MS)],
         Row <- maps:values(Rows)].
 
-%% One that is both active and suspected was suspected twice, and the queue will never serve it again.
+%% Describe a consumer. A consumer that is both active and `suspected_down` is stuck: it was
+%% suspected twice, and the queue will never deliver to it again.
 consumer(Server, {Channel, Tag, _, _, IsActive, Status, _, _}) ->
     #{server => Server, channel => Channel, tag => Tag, is_stuck => IsActive andalso Status =:= suspected_down}.
 
-%% Return the consumers of a node that cannot get messages. A node that is connected and slow keeps its own.
+%% Return those consumers of a node that cannot receive messages. A node that is connected but slow
+%% keeps all its consumers.
 lost(Node, Consumers) ->
     case lists:member(Node, [node() | nodes()]) andalso rpc:call(Node, erlang, processes, [], ?ASK_MS) of
         false ->
@@ -56,7 +61,8 @@ lost(Node, Consumers) ->
             [Each || #{channel := Channel, is_stuck := IsStuck} = Each <- Consumers, IsStuck orelse not is_map_key(Channel, Living)]
     end.
 
-%% Each node that is left remembers the channels, so that the restart of one does not spare them.
+%% Remove consumers from their queues, and have their channels closed. Every remaining node tries to
+%% close the channels, so that they are closed even if one of those nodes restarts.
 remove(_, []) ->
     ok;
 remove(Node, Consumers) ->
@@ -66,7 +72,8 @@ remove(Node, Consumers) ->
     [ra:pipeline_command(Server, rabbit_fifo:make_checkout({Tag, Channel}, remove, #{}))
      || #{server := Server, tag := Tag, channel := Channel} <- Consumers].
 
-%% End channels, and thereby their connections. A signal that is sent on a dying link is lost, so this waits for proof.
+%% Kill channels, and thereby their connections. A signal that is sent over a failing link is lost,
+%% so retry until the other node confirms each kill.
 close_when_reached(Node, Channels) ->
     case lists:member(Node, [node() | nodes()])
         andalso lists:all(fun(Channel) -> rpc:call(Node, erlang, exit, [Channel, kill], ?ASK_MS) =:= true end, Channels)

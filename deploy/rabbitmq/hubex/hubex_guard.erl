@@ -1,20 +1,27 @@
-%% Closes the connections of a client before they raise the memory alarm, which stops all publishers.
-%% See docs/concepts/broker.md#the-guard.
+%% Closes a client's connections before the client raises the memory alarm, which would block all
+%% publishers. See docs/concepts/broker.md#the-guard.
 %%
-%% RabbitMQ keeps two things in memory without a limit of bytes: what a transaction has published until the commit, and
-%% deliveries that a client has not read from its socket yet.
+%% RabbitMQ keeps two things in memory without a limit in bytes: the publishes of a transaction
+%% until its commit (`uncommitted`), and the deliveries that a client has not read from its socket
+%% yet (`unsent`).
 %%
-%% Law: what was confirmed and not acknowledged stays in its queue.
+%% Invariant: a message that was confirmed and not acknowledged stays in its queue.
 -module(hubex_guard).
 -export([run/0, close/4, report_closed/1, size_bytes/1]).
 
 -define(MIB, (1024 * 1024)).
--define(CLIENT_MAX_BYTES, (16 * ?MIB)). % in the open transactions of one user, on this node
--define(NODE_MAX_BYTES, (64 * ?MIB)).   % in those of all users together; above it, the user that holds most is closed
--define(UNSENT_MIN_BYTES, (32 * ?MIB)). % so much may always wait for the sockets of all users together
--define(SMALL_BYTES, (64 * 1024)).      % a smaller process does not count
--define(STEP_BYTES, (2 * ?MIB)).        % channels are measured each time the node's input or its binaries change by so much
+%% The most bytes in the open transactions of one user, on this node.
+-define(CLIENT_MAX_BYTES, (16 * ?MIB)).
+%% The same for all users together. Above this limit, the user that holds most is disconnected.
+-define(NODE_MAX_BYTES, (64 * ?MIB)).
+%% Unsent deliveries of all users together may always take this much, however short memory is.
+-define(UNSENT_MIN_BYTES, (32 * ?MIB)).
+%% A process that is smaller than this is not counted.
+-define(SMALL_BYTES, (64 * 1024)).
+%% Channels are measured each time the node's input or its binary memory changes by this much.
+-define(STEP_BYTES, (2 * ?MIB)).
 -define(ROUND_MS, 100).
+%% How long `hubex health` shows that a user was disconnected.
 -define(TOLD_SECONDS, 300).
 
 run() ->
@@ -25,7 +32,8 @@ watch({InputThen, BinariesThen} = MeasuredAt, Measuring, ClosedBefore) ->
     [enforce(Kind, #{}) || Kind <- [uncommitted, unsent]],
     Closed = closed(ClosedBefore, os:system_time(second)),
     hubex_node:tell(closed, Closed),
-    % Deliveries from a backlog come from the disk, which is no input.
+    % Watch the binaries too: deliveries from a backlog come from the disk, and do not count as
+    % input.
     {{{input, Input}, _}, Binaries} = {statistics(io), erlang:memory(binary)},
     {At, Measurers} = case max(Input - InputThen, abs(Binaries - BinariesThen)) >= ?STEP_BYTES of
         true -> {{Input, Binaries}, measure_all(Measuring)};
@@ -34,7 +42,7 @@ watch({InputThen, BinariesThen} = MeasuredAt, Measuring, ClosedBefore) ->
     timer:sleep(?ROUND_MS),
     watch(At, Measurers, Closed).
 
-%% Return user => when it was last closed, in seconds since 1970.
+%% Return a map from each recently disconnected user to the time of that, in seconds since 1970.
 closed(Closed, Now) ->
     receive
         {closed, User} -> closed(Closed#{User => Now}, Now)
@@ -44,7 +52,8 @@ closed(Closed, Now) ->
 
 %% ---- measuring -----------------------------------------------------------------------------------
 
-%% Start to measure each channel that may hold much, unless that is still under way. Return channel => its measurer.
+%% Start to measure each channel that may hold much memory, unless it is still being measured.
+%% Return a map from each channel to the process that measures it.
 measure_all(Before) ->
     Busy = maps:filter(fun(_, Pid) -> is_process_alive(Pid) end, Before),
     Channels = [Channel || rabbit:is_running(), Channel <- rabbit_channel:list_local(),
@@ -53,7 +62,8 @@ measure_all(Before) ->
            || Channel <- Channels, not is_map_key(Channel, Busy)],
     maps:merge(Busy, maps:from_list(New)).
 
-%% Tell the guard what a channel holds. Runs in a process of its own, because a channel may not answer.
+%% Send the guard the number of bytes that a channel holds. This runs in a process of its own,
+%% because a channel may not answer.
 measure(Channel) ->
     case catch rabbit_channel:info(Channel, [messages_uncommitted, user, connection]) of
         [{_, Messages}, {_, User}, {_, Connection}] ->
@@ -73,14 +83,16 @@ size_bytes(Pid) ->
         undefined -> 0
     end.
 
-%% Return the writer of a channel if deliveries wait in its mailbox, as a list. Both have the same supervisor.
+%% Return a list with the channel's writer process if deliveries wait in the writer's mailbox, or
+%% else an empty list. A channel and its writer have the same supervisor.
 busy_writer(Channel) ->
     [Pid || {parent, Supervisor} <- [process_info(Channel, parent)], {links, Pids} <- [process_info(Supervisor, links)],
             Pid <- Pids -- [Channel], {message_queue_len, Waiting} <- [process_info(Pid, message_queue_len)], Waiting > 0].
 
 %% ---- closing -------------------------------------------------------------------------------------
 
-%% Close the connections in which users hold too much of a kind, by the measures that have come in.
+%% Close the connections of the users that hold too many bytes of this kind (`uncommitted` or
+%% `unsent`), according to the measurements in the mailbox.
 enforce(Kind, Held) ->
     receive
         {holds, Kind, Pid, Holding} -> enforce(Kind, Held#{Pid => Holding})

@@ -1,19 +1,20 @@
-%% Finds the hub's quorum queues and streams that lack their member on this node, and makes it.
-%% See docs/concepts/broker.md#members-of-queues-and-streams.
+%% Finds the hub's quorum queues and streams that lack their member (replica) on this node, and
+%% creates that member. See docs/concepts/broker.md#members-of-queues-and-streams.
 %%
-%% The management API cannot do this: it calls a member online when its node runs, and it cannot add one to a stream.
+%% The management API cannot do this: it reports a member as online whenever its node runs, and it
+%% cannot add a member to a stream.
 %%
-%% Law: a node repairs after it has started, and when `hubex topology apply` asks; otherwise it only reports. It removes
-%% no member that has data.
+%% Invariant: a node repairs only after it has started, and when `hubex topology apply` asks; at
+%% other times it only reports. It never removes a member that has data.
 -module(hubex_members).
 -export([run/0]).
 
 -define(ROUND_MS, 2000).
 -define(AFTER_FAILURE_MS, 8000).
 -define(CHANGE_MS, 20000).
-%% RabbitMQ gives a new queue so many members, if the cluster has the nodes.
+%% The number of members that RabbitMQ gives a new queue, if the cluster has enough nodes.
 -define(MEMBERS, 3).
-%% `hubex topology apply` asks by giving this global parameter a new value.
+%% `hubex topology apply` asks for a repair by giving this global parameter a new value.
 -define(REQUEST, hubex_repair_members).
 %% A vhost with one of these streams belongs to a hub. Other applications' queues are left alone.
 -define(HUB_STREAMS, [<<"hub.cases">>, <<"hub.directory">>]).
@@ -21,8 +22,9 @@
 
 run() -> watch(unknown, started).
 
-%% `Before` is what the last round missed: a queue that is being made lacks members for a moment. `Served` is the request
-%% after which this node was whole.
+%% Check the members, for ever. `Before` has the queues that lacked a member in the previous round.
+%% A queue counts only if it lacks one twice, because a new queue lacks members for a moment.
+%% `Served` is the last request for a repair after which this node lacked nothing.
 watch(Before, Served) ->
     case hubex_node:members() of
         [_, _ | _] = Nodes ->
@@ -47,7 +49,8 @@ hub_queues() ->
     Vhosts = [amqqueue:get_vhost(Queue) || Queue <- All, lists:member(name(Queue), ?HUB_STREAMS)],
     [Queue || Queue <- All, lists:member(amqqueue:get_vhost(Queue), Vhosts)].
 
-%% In a cluster of more than three, the first nodes without a member take the free places.
+%% Return whether this node should have a working member of the queue, and has none. In a cluster of
+%% more than three nodes, missing members belong on the first nodes (by name) that have none.
 lacks_member(Queue, Nodes) ->
     Members = [Node || Node <- members(Queue), lists:member(Node, Nodes)],
     case lists:member(node(), Members) of
@@ -66,7 +69,7 @@ works(rabbit_stream_queue, Queue) ->
     Own = iolist_to_binary(maps:get(name, amqqueue:get_type_state(Queue))),
     is_pid(whereis(?COORDINATOR)) andalso lists:member(Own, Running).
 
-%% Returns vhost => how many queues, and the first of them.
+%% Return a map from each vhost to the number of these queues in it, and the first of their names.
 by_vhost(Queues) ->
     Add = fun(Queue, Vhosts) ->
         Name = name(Queue),
@@ -87,7 +90,8 @@ name(Queue) ->
 
 %% ---- the repair ----------------------------------------------------------------------------------
 
-%% A node in maintenance has stopped its members on purpose. The next round repeats what fails.
+%% Create the missing members, unless the node is in maintenance and has stopped them on purpose.
+%% The next round retries what fails.
 repair([], _) ->
     ok;
 repair(Queues, Nodes) ->
@@ -123,7 +127,7 @@ make_member(rabbit_stream_queue, Queue, Nodes) ->
         false -> rabbit_stream_queue:add_replica(amqqueue:get_vhost(Queue), name(Queue), node())
     end.
 
-%% Returns whether this node's member runs now, and false if it has no data.
+%% Restart this node's member if needed. Return true if it runs now, and false if it has no data.
 restart(System, Name) ->
     case is_pid(whereis(Name)) orelse ra:restart_server(System, {Name, node()}) of
         true -> true;
@@ -131,7 +135,8 @@ restart(System, Name) ->
         {error, name_not_registered} -> false
     end.
 
-%% The coordinator's leader adds each node that is no member, once a minute or when it is told to look.
+%% Make this node a new member of the stream coordinator. The coordinator's leader adds every node
+%% that is not a member, once a minute or when it gets the command below.
 rejoin_coordinator(Nodes) ->
     {ok, Members, Leader} = ra:members([{?COORDINATOR, Node} || Node <- Nodes -- [node()]], ?CHANGE_MS),
     Own = {?COORDINATOR, node()},

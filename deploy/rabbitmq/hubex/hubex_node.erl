@@ -1,32 +1,38 @@
-%% Runs the modules of this folder inside a node, and shows `hubex health` what they know. rabbitmq-env.conf starts it
-%% when the node has booted. See docs/concepts/broker.md#the-hubs-modules.
+%% Compiles and runs the modules of this folder inside a RabbitMQ node, and publishes their findings
+%% ("facts") for `hubex health`. rabbitmq-env.conf starts this module when the node has booted. See
+%% docs/concepts/broker.md#the-hubs-modules.
 %%
-%% Law: the modules call RabbitMQ's internal functions, so none may fail in silence. One that is missing, names a function
-%% that this RabbitMQ lacks, or crashes, is reported as broken. The node serves all the same, if it has hubex_tls.
+%% Invariant: no module fails silently. The modules call RabbitMQ's internal functions, which any
+%% release may change. A module is reported as broken if it is missing, calls a function that this
+%% RabbitMQ lacks, or crashes. The node still serves clients, provided that hubex_tls works.
 -module(hubex_node).
 -export([start/0, run/0, tell/2, attempt/3, expect_rows/2, intercept_channels/2]).
 -export([members/0, policy/1, queue_members/0, excess_bytes/2, now_ms/0]).
 
-%% In the order of their start, with the versions of RabbitMQ that need them: from the first, and before the second. The
-%% balancer's check brings the clients, so the limits come before it.
+%% The modules in the order in which they start, each with the RabbitMQ versions that need it: from
+%% the first version, up to but not including the second. hubex_check makes the balancer send
+%% clients, so the modules that enforce limits start before it.
 -define(ALL, {[0], [infinity]}).
 -define(MODULES, [
     {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_guard, ?ALL}, {hubex_unstored, ?ALL},
     {hubex_check, ?ALL}, {hubex_members, ?ALL}, {hubex_tls, ?ALL}, {?MODULE, ?ALL},
     {hubex_pinned, {[4, 0], [4, 3]}}, {hubex_compaction, {[4, 3], [infinity]}}, {hubex_failover, {[4, 3], [4, 4]}}
 ]).
-%% The facts are the description of an empty application of this name. A monitoring user reads that for each node in
-%% /api/nodes, it needs no majority, and it does not outlive the node.
+%% The facts are published as the description of an empty OTP application with this name. A
+%% monitoring user can read that description for each node in /api/nodes. It needs no majority, and
+%% it disappears with the node.
 -define(APPLICATION, hubex_guard).
 -define(SHOW_MS, 200).
 -define(ROUND_MS, 1000).
 -define(RESTART_MS, 5000).
-%% Longer than the restart and a module's round together, so that one that keeps failing stays broken.
+%% How long a module counts as broken after a failure. This is longer than a restart and one round
+%% of the module together, so that a module that keeps failing stays broken.
 -define(FAILURE_MS, 15000).
 
 start() ->
     spawn(fun() ->
-        % Of a row: {fact, Key}, its value and its teller; or {broken, Module}, why, and until when.
+        % A row is {{fact, Key}, Value, the pid that reported it} or {{broken, Module}, Reason,
+        % Until}.
         ets:new(?MODULE, [named_table, public]),
         {ok, Text} = application:get_key(rabbit, vsn),
         Version = [element(1, string:to_integer(Part)) || Part <- string:lexemes(Text, ".")],
@@ -51,7 +57,8 @@ exists({Module, Function, Arity}) ->
     code:ensure_loaded(Module),
     erlang:function_exported(Module, Function, Arity).
 
-%% Each run has a process of the module's name, so that its tables, sockets, linked processes and facts end with it.
+%% Run a module, and restart it whenever it ends. Each run has its own process, registered under the
+%% module's name, so that its tables, sockets, linked processes and facts end with that process.
 keep_running(Module) ->
     {Pid, Monitor} = spawn_monitor(fun() -> register(Module, self()), Module:run() end),
     receive
@@ -62,7 +69,8 @@ keep_running(Module) ->
     timer:sleep(?RESTART_MS),
     keep_running(Module).
 
-%% Only the place is told: the reason may hold a message.
+%% Report a module as broken. Only the failing function is reported, because the error's reason may
+%% contain a client's message.
 failed(Module, Stack) ->
     Places = [{In, Function, Arguments} || {In, Function, Arguments, _} <- Stack] ++ [{Module, run, 0}],
     broken(Module, ["it fails in ", name(hd(Places))], now_ms() + ?FAILURE_MS).
@@ -78,7 +86,8 @@ name({Module, Function, Arity}) -> io_lib:format("~s:~s/~b", [Module, Function, 
 
 %% ---- the facts -----------------------------------------------------------------------------------
 
-%% Show a value that JSON can hold (`Guard` in router/broker/monitor.py), until the module's process ends.
+%% Publish a fact until the calling process ends. The value must be encodable as JSON; `Guard` in
+%% router/broker/monitor.py reads it.
 tell(Key, Value) -> ets:insert(?MODULE, {{fact, Key}, Value, self()}).
 
 show(Shown) ->
@@ -98,18 +107,20 @@ show(Shown) ->
 publish(Facts) ->
     application:stop(?APPLICATION),
     application:unload(?APPLICATION),
-    % In ASCII: the management API would encode the bytes of an accent a second time.
+    % Escape all but ASCII, or the management API would encode the bytes of an accent a second time.
     Description = lists:flatten([if Unit < 128 -> Unit; true -> io_lib:format("\\u~4.16.0b", [Unit]) end
                                  || <<Unit:16>> <= unicode:characters_to_binary(rabbit_json:encode(Facts), utf8, utf16)]),
     ok = application:load({application, ?APPLICATION, [{description, Description}, {vsn, "1"}]}),
     ok = application:start(?APPLICATION).
 
-%% Streams replicate on connections of their own, which fall back to TCP if RabbitMQ cannot read the options' file.
+%% Return whether all traffic between the nodes uses TLS. Streams replicate over connections of
+%% their own, which fall back to plain TCP if RabbitMQ cannot read the file of TLS options.
 has_cluster_tls() ->
     lists:member(init:get_argument(proto_dist), [{ok, [["inet_tls"]]}, {ok, [["inet6_tls"]]}])
         andalso application:get_env(osiris, replication_transport, tcp) =:= ssl.
 
-%% Tell the administrators with their tags. The management API lists users to administrators only.
+%% Publish the names and tags of the administrators as a fact, because the management API lists
+%% users only to administrators.
 run() ->
     rabbit:is_running() andalso tell(administrators, maps:from_list([
         {Name, Tags} || User <- rabbit_auth_backend_internal:list_users(),
@@ -121,8 +132,8 @@ run() ->
 
 %% ---- for the modules -----------------------------------------------------------------------------
 
-%% Return what `Work` returns. After an error, report the module as broken and return `Otherwise`. An exit passes: that
-%% is how a channel is closed, and how a call to a process that has ended fails.
+%% Return what `Work` returns. After an error, report the module as broken and return `Otherwise`.
+%% Exits are not caught: an exit is how a channel is closed, and how a call to a dead process fails.
 attempt(Module, Work, Otherwise) ->
     try Work() catch error:_:Stack -> failed(Module, Stack), Otherwise end.
 
@@ -130,8 +141,9 @@ attempt(Module, Work, Otherwise) ->
 expect_rows(Table, Size) ->
     [] = [tuple_size(Row) || Row <- ets:lookup(Table, ets:first(Table)), tuple_size(Row) =/= Size].
 
-%% Keep a module among the channel interceptors, for ever: `rabbitmqctl stop_app` empties their registry. `Tables` are
-%% those that it reads, with the size of a row.
+%% Keep a module registered as a channel interceptor, for ever: `rabbitmqctl stop_app` empties the
+%% registry. `Tables` lists the ETS tables that the module reads, each with the expected size of a
+%% row.
 intercept_channels(Module, Tables) ->
     rabbit:is_running() andalso begin
         rabbit_registry:lookup_module(channel_interceptor, Module) =:= {ok, Module}
@@ -146,7 +158,8 @@ members() ->
     [Function | _] = [Name || Name <- [list_members, all], exists({rabbit_nodes, Name, 0})],
     [Node || rabbit:is_running(), Node <- rabbit_nodes:Function()].
 
-%% Return a queue and the name of its policy, which says what it is to the hub; `none` if it is gone.
+%% Return a queue and the name of its policy, or `none` if the queue is gone. The policy's name
+%% shows what the hub uses the queue for.
 policy(Name) ->
     case rabbit_amqqueue:lookup(Name) of
         {ok, Queue} -> {Queue, rabbit_policy:name(Queue)};
@@ -158,8 +171,9 @@ queue_members() ->
     [{Name, node()} || rabbit:is_running(), Queue <- rabbit_amqqueue:list(), <<"hub-", _/binary>> <- [rabbit_policy:name(Queue)],
                        {Name, _} <- [amqqueue:get_pid(Queue)], is_pid(whereis(Name))].
 
-%% Return by how much a log exceeds what its queue holds, given the queue's overview. A message takes more room in the log
-%% than in the queue's count.
+%% Return by how many bytes a Raft log exceeds what the queue's messages need, given the queue's
+%% overview. A message takes more space in the log than the queue counts for it, so allow twice its
+%% bytes plus 1 KiB.
 excess_bytes(LogBytes, #{num_messages := Messages} = Queue) ->
     Held = [enqueue_message_bytes, checkout_message_bytes, discard_message_bytes, discard_checkout_message_bytes],
     LogBytes - 2 * lists:sum([maps:get(Key, Queue) || Key <- Held]) - 1024 * Messages.

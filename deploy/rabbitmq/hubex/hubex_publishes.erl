@@ -1,24 +1,27 @@
-%% Keeps a flood from what all clients share: the node's write-ahead log, and the queue of dead letters. Also keeps a
-%% client's own order whatever low priorities it gives. See docs/concepts/broker.md#publishes.
+%% Protects what all clients share from one client's flood of publishes: the node's write-ahead log,
+%% and the dead-letter queue. Also keeps a client's messages in order, whatever low priorities it
+%% gives them. See docs/concepts/broker.md#publishes.
 %%
-%% Invariant: only a flooder's own channels wait, and only a flood of outsized properties is refused. Only the decoded
-%% properties change. The queue takes priority and expiration from these once, at the publish, and stores the client's
-%% bytes, which the workers get.
+%% Invariant: only the flooding user's own channels are slowed, and only a flood of oversized
+%% properties is refused. The module changes only the decoded copy of the properties. The queue
+%% reads priority and expiration from that copy once, at the publish. It stores the client's
+%% original bytes, and those are what the hub's workers receive.
 -module(hubex_publishes).
 -behaviour(rabbit_channel_interceptor).
 -export([run/0, channels_by_user/0, delay_new_channels/1]).
 -export([description/0, init/1, applies_to/0, intercept/3]).
 
 -define(ENTRANCE, <<"hubsante">>).
-%% Places in the records `content` and `P_basic`.
+%% The positions of fields in RabbitMQ's records `content` and `P_basic`.
 -define(PROPERTIES, 3).
 -define(ENCODED_PROPERTIES, 4).
 -define(PRIORITY, 6).
 -define(EXPIRATION, 9).
-%% That of a message without one.
+%% The priority of a message that has no priority property.
 -define(NORMAL_PRIORITY, 4).
 
-%% The limits are for one user on this node. A small message costs more than its bytes.
+%% The limits are for one user on this node. A message counts as at least LEAST_BYTES, because a
+%% small message costs the broker more than its size.
 -define(MIB, (1024 * 1024)).
 -define(LEAST_BYTES, (8 * 1024)).
 -define(TURN_MAX_BYTES, (8 * ?MIB)).
@@ -33,9 +36,9 @@
 -define(CHANNELS, hubex_publishing_channels).
 
 run() ->
-    % Of a row: what is counted and for which user, the bytes of the current period, and when that ends.
+    % A row is {{what is counted, User}, the bytes of the current period, the end of that period}.
     ets:new(?MODULE, [named_table, public, {write_concurrency, true}]),
-    % Of a row: a channel that has published to the hub, and its user.
+    % A row is {a channel that has published to the hub, its user}.
     ets:new(?CHANNELS, [named_table, public, {write_concurrency, true}]),
     spawn_link(fun forget_ended_channels/0),
     hubex_node:intercept_channels(?MODULE, [{channel_created, 2}]).
@@ -45,11 +48,13 @@ forget_ended_channels() ->
     [ets:delete(?CHANNELS, Channel) || {Channel, _} <- ets:tab2list(?CHANNELS), not is_process_alive(Channel)],
     forget_ended_channels().
 
-%% Return user => its channels that publish to the hub. Some may have ended.
+%% Return a map from each user to its channels that publish to the hub. Some channels may have
+%% ended.
 channels_by_user() ->
     maps:groups_from_list(fun({_, User}) -> User end, fun({Channel, _}) -> Channel end, ets:tab2list(?CHANNELS)).
 
-%% Make a user wait for new channels. A flooder that came back at once would keep the node busy with reading its sockets.
+%% Delay the opening of a user's new channels. A flooding client that reconnected at once would keep
+%% the node busy reading its sockets.
 delay_new_channels(User) ->
     ets:insert(?MODULE, {{delay, User}, 0, hubex_node:now_ms() + ?DELAY_MS}).
 
@@ -57,7 +62,7 @@ description() -> [{description, <<"Limits the speed, priorities and expirations 
 
 init(Channel) -> hubex_node:attempt(?MODULE, fun() -> element(2, rabbit_channel:get_user(Channel)) end, <<>>).
 
-%% As in hubex_consumers.erl.
+%% The list is empty on purpose; hubex_consumers.erl explains why.
 applies_to() -> [].
 
 intercept({'basic.publish', _, ?ENTRANCE, _, _, _} = Method, Content, User) ->
@@ -68,7 +73,8 @@ intercept({'channel.open', _} = Method, Content, User) ->
 intercept(Method, Content, _) ->
     {Method, Content}.
 
-%% Return the content as its queue shall see it. Properties that cannot be read are for the channel to refuse.
+%% Apply the limits to one publish, and return its content as the queue is to see it. Properties
+%% that cannot be decoded are left for the channel to refuse.
 admit(Content, User) ->
     ets:insert(?CHANNELS, {self(), User}),
     {BodyBytes, PropertiesBytes} = {rabbit_basic:msg_size(Content), properties_bytes(Content)},
@@ -98,15 +104,17 @@ limit_outsized_properties(User, PropertiesBytes, BodyBytes) when PropertiesBytes
 limit_outsized_properties(_, _, _) ->
     true.
 
-%% All queues of a node write to one log, so everybody's confirms wait behind what a flood has sent to its own queue.
-%% While a channel waits here, bodies gather in its mailbox. hubex_unstored.erl limits those.
+%% Make the channel wait while its user has used up the bytes of the current period. All queues of a
+%% node write to one log, so a flood into one queue delays the confirms of all. While a channel
+%% waits here, message bodies pile up in its mailbox; hubex_unstored.erl limits those.
 wait_for_turn(User, Bytes) ->
     case count({turn, User}, Bytes, ?TURN_MS) of
         {Before, _} when Before < ?TURN_MAX_BYTES -> ok;
         {_, LeftMs} -> timer:sleep(LeftMs), wait_for_turn(User, Bytes)
     end.
 
-%% The channel is listed first, because its client can publish without waiting for it to open.
+%% Make a new channel wait if its user is delayed. The channel is put into the table first, because
+%% its client can publish without waiting for the channel to open.
 wait_if_delayed(User) ->
     Now = hubex_node:now_ms(),
     case ets:lookup(?MODULE, {delay, User}) of
@@ -117,14 +125,16 @@ wait_if_delayed(User) ->
             ok
     end.
 
-%% RabbitMQ 4.3 has strict priorities: a message that says 0, as Spring's do, would wait behind all that say nothing.
+%% Raise a low priority to the normal one. RabbitMQ 4.3 has strict priorities: a message with
+%% priority 0, which is Spring's default, would wait behind all messages without a priority.
 level_priority(Properties) ->
     case element(?PRIORITY, Properties) of
         Low when is_integer(Low), Low < ?NORMAL_PRIORITY -> setelement(?PRIORITY, Properties, ?NORMAL_PRIORITY);
         _ -> Properties
     end.
 
-%% An expiration that is not valid stays, for the channel to refuse.
+%% Remove the expiration if the user has published too many expiring bytes in this period. An
+%% invalid expiration is left for the channel to refuse.
 limit_expiration(Properties, User, Bytes) ->
     case rabbit_basic:parse_expiration(Properties) of
         {ok, Ms} when is_integer(Ms) ->
@@ -136,7 +146,8 @@ limit_expiration(Properties, User, Bytes) ->
             Properties
     end.
 
-%% Count bytes in a period that begins with its first ones. Return how many it had before, and its milliseconds left.
+%% Add bytes to a counter whose period starts with the first bytes counted. Return the count before
+%% this call, and the milliseconds that are left of the period.
 count(Key, Bytes, PeriodMs) ->
     Now = hubex_node:now_ms(),
     case ets:update_counter(?MODULE, Key, [{2, Bytes}, {3, 0}], {Key, 0, Now + PeriodMs}) of

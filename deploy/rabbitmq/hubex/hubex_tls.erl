@@ -1,25 +1,34 @@
-%% Decides which revocation lists of the node's folder are in force, hands them to each handshake (`crl_cache` in
-%% advanced.config), and tells `hubex health` of them and of the node's certificates. docs/how-to/fetch-revocation-lists.md
+%% Decides which certificate revocation lists (CRLs) of the node's folder are in force, and gives
+%% them to each TLS handshake (`crl_cache` in advanced.config). Also reports the lists and the
+%% node's certificates to `hubex health`. See docs/how-to/fetch-revocation-lists.md.
 %%
-%% Law: this node's own TLS is the judge. A list is in force only when a handshake with it has passed; until then the one
-%% before it stays. An older list never replaces a newer one. A certificate that no list covers is refused.
+%% One process, the "judge", tests each new list with a "trial": a handshake on loopback. A "source"
+%% is a certificate from which `hubex pki fetch` learned where a list is published.
+%%
+%% Invariant: a list comes into force only after a trial with this node's own TLS has passed; until
+%% then the previous list stays. An older list never replaces a newer one. A certificate that no
+%% list covers is refused.
 -module(hubex_tls).
 -export([run/0, lookup/3, select/2, fresh_crl/2, verify/3]).
 
 -define(JUDGE, hubex_tls_judge).
-%% All lists that a known authority has signed. One that is only about authorities passes no trial, and counts for them.
+%% The key under which all lists signed by a known authority are kept. A list that covers only
+%% authorities passes no trial, but is still used to refuse revoked authorities.
 -define(SIGNED, hubex_tls_signed).
 -define(ROUND_MS, 2000).
-%% So long a handshake waits for new files to be judged. The broker gives it five seconds.
+%% How long a handshake waits for new files to be judged. The broker allows a handshake five
+%% seconds.
 -define(WAIT_MS, 3000).
 -define(TRIAL_MS, 60000).
-%% Unchanged files are judged again, because authorities begin and end.
+%% How often unchanged files are judged again, because authorities become valid and expire.
 -define(VERDICT_SECONDS, 60).
 -define(TURNED_AWAY_SECONDS, 600).
-%% A second above `ssl_pem_cache_clean` in rabbitmq-env.conf.
+%% How long handshakes may use a cached ca.pem: a second above `ssl_pem_cache_clean` in
+%% rabbitmq-env.conf.
 -define(TRUST_CACHE_SECONDS, 6).
 
-%% public_key's records and identifiers: not every installation has its header files.
+%% Copies of public_key's records and identifiers, because not every installation has its header
+%% files.
 -record('OTPTBSCertificate', {version, serial, signature, issuer, validity, subject, key, issuer_id, subject_id, extensions}).
 -record('TBSCertList', {version, signature, issuer, this_update, next_update, revoked, extensions}).
 -define(TBS, 'OTPTBSCertificate').
@@ -52,15 +61,17 @@ listener_options() ->
 
 %% ---- what a handshake asks (ssl_crl_cache_api) ---------------------------------------------------
 
-%% Return the lists of one distribution point of a certificate. OTP believes the first list of the authority's name, and
-%% compares only the hosts of URLs: it would let a revoked certificate in by the list of another part, or of another key.
+%% Return the lists of one distribution point of a certificate. OTP's own lookup takes the first
+%% list with the authority's name, and compares only the hosts of URLs. It could accept a revoked
+%% certificate by using the list of another partition, or of another key.
 lookup({'DistributionPoint', Point, _, _}, Issuer, {_, Cache}) ->
     case of_points(names(Point), hash(Issuer), in_force(Cache)) of
         [] -> not_available;
         Lists -> [Der || #{der := Der} <- Lists]
     end.
 
-%% Return the lists that claim all certificates of an authority. OTP asks when no distribution point has given an answer.
+%% Return the lists that cover all certificates of an authority. OTP calls this when no distribution
+%% point has yielded a list.
 select({rdnSequence, _} = Issuer, {_, Cache}) ->
     Lists = whole(hash(Issuer), in_force(Cache)),
     [judge(Folder) ! {turned_away, Issuer} || Lists =:= [], {dir, Folder} <- Cache],
@@ -70,7 +81,8 @@ select(Names, Handle) ->
 
 fresh_crl(_, List) -> List.
 
-%% Judge as OTP does, and refuse a revoked intermediate authority (`verify_fun`). Only those come with the event `valid`.
+%% The `verify_fun`: decide as OTP does by default, but also refuse a revoked intermediate
+%% authority. OTP uses the event `valid` only for authorities.
 verify(Authority, valid, State) ->
     [in_force(Cache) || {crl_cache, {?MODULE, {_, Cache}}} <- listener_options()],
     case is_revoked(element(2, Authority), persistent_term:get(?SIGNED, [])) of
@@ -85,7 +97,8 @@ is_revoked(#?TBS{issuer = Issuer, serial = Serial}, Lists) ->
     Read = [element(2, public_key:der_decode('CertificateList', Der)) || #{issuer := Of, der := Der} <- Lists, Of =:= hash(Issuer)],
     lists:any(fun(#'TBSCertList'{revoked = Entries}) -> is_list(Entries) andalso lists:keymember(Serial, 2, Entries) end, Read).
 
-%% Each handshake has a process of its own, which waits for the judge only once.
+%% Return the lists in force. Each handshake runs in its own process, and waits for the judge only
+%% once.
 in_force([{dir, Folder}]) -> put(?JUDGE, asked) =:= asked orelse ask(Folder, ?WAIT_MS), persistent_term:get(?MODULE, []);
 in_force([{trial, Lists}]) -> Lists.
 
@@ -116,7 +129,8 @@ ask(Folder, WaitMs) ->
         receive {Alias, Facts} -> {ok, Facts} after 0 -> late end
     end.
 
-%% Whoever needs it first starts it: clients come before `run` does. If it fails, the lists in force stay.
+%% Return the judge's pid, and start the judge if needed: clients may connect before `run` is
+%% called. If the judge crashes, the lists in force stay.
 judge(Folder) ->
     case whereis(?JUDGE) of
         undefined ->
@@ -126,11 +140,13 @@ judge(Folder) ->
             Pid
     end.
 
-%% `TurnedAway`: the name of an authority => when a certificate of it last found no list.
+%% The judge's loop. `TurnedAway` maps an authority's name to the last time at which one of its
+%% certificates was refused for lack of a list.
 serve(Folder, Before, TurnedAway) ->
     receive
         {turned_away, Issuer} ->
-            % On a busy node a handshake gives up before the first verdict. Its list may be in force by now.
+            % On a busy node, a handshake may time out before the lists are first judged. The list
+            % that it lacked may be in force by now.
             Its = [List || #{issuer := Of} = List <- persistent_term:get(?MODULE, []), Of =:= hash(Issuer)],
             case whole(hash(Issuer), Its) =:= [] andalso (Its =/= [] orelse not has_new_trust()) of
                 true -> serve(Folder, Before, TurnedAway#{common_name(Issuer) => now_seconds()});
@@ -148,9 +164,10 @@ serve(Folder, Before, TurnedAway) ->
             serve(Folder, Verdict, Recent)
     end.
 
-%% For some seconds, handshakes still trust an authority that has left ca.pem. It is no fault that it has no list.
+%% Return whether ca.pem has just changed. For some seconds, handshakes still trust an authority
+%% that was removed from it, and a missing list of that authority is not an error.
 has_new_trust() ->
-    % Of a file's record: its ctime.
+    % Element 7 of a `file_info` record is the ctime.
     [] =/= [File || {cacertfile, File} <- listener_options(), {ok, Info} <- [file:read_file_info(File, [{time, posix}])],
                     os:system_time(second) - element(7, Info) =< ?TRUST_CACHE_SECONDS].
 
@@ -165,7 +182,7 @@ look(Folder, #{digest := Judged, until := Until} = Before) ->
         true ->
             Before;
         false ->
-            % Or the trials would go by the authorities of five seconds ago.
+            % Clear the cache when ca.pem has changed, or the trials would use the old authorities.
             put(trusted, Trusted) =:= Trusted orelse ssl:clear_pem_cache(),
             {InForce, Signed, Facts} = decide(Files, certificates(Trusted), [Der || {_, Content} <- Sources, Der <- certificates(Content)]),
             persistent_term:put(?SIGNED, Signed),
@@ -208,8 +225,8 @@ decide(Files, Trusted, Sources) ->
 
 is_taken(#{refusal := Why}) -> Why =:= <<>>.
 
-%% Refuse a list that is older than the last good one of its key and place. A restored backup brings such a list, and
-%% it would let revoked certificates in again.
+%% Refuse a list that is older than the last good list with the same key and source. Restoring a
+%% backup brings back such a list, which would let revoked certificates in again.
 unless_older(#{refusal := <<>>, origin := File, issued := Issued, keys := [_ | _] = Keys} = List, Before) ->
     Newer = [Each || #{origin := Origin, issued := At, ends := Ends, keys := Signers} = Each <- Before,
                      At > Issued, Ends > now_seconds(), Signers =:= Keys, follows(File, Origin)],
@@ -220,8 +237,10 @@ unless_older(#{refusal := <<>>, origin := File, issued := Issued, keys := [_ | _
 unless_older(List, _) ->
     List.
 
-%% Return why a list is not taken, or <<>>. It is tried for the sources that name it, or else for its authority. That of an
-%% authority which only clients show cannot be tried: their handshakes judge it, and health says so.
+%% Return the reason why a list is refused, or <<>>. The list is tried with the sources that name
+%% it, or else with a stand-in certificate of its authority. A list cannot be tried if its authority
+%% appears only in the chains that clients send. Their own handshakes then test it, and health says
+%% so.
 refusal(#{der := _, issuer := Hash, ends := Ends} = List, Samples, Chains) ->
     Naming = [Sample || #{issuer := Of, points := Points} = Sample <- Samples, Of =:= Hash, Points -- map_get(urls, List) =/= Points],
     Tried = Naming ++ [stand_in(Chain, [List]) || Naming =:= [], [#{subject := Of} | _] = Chain <- Chains, Of =:= Hash],
@@ -234,7 +253,8 @@ refusal(#{der := _, issuer := Hash, ends := Ends} = List, Samples, Chains) ->
 refusal(_, _, _) ->
     <<"it cannot be read">>.
 
-%% A list that neither the certificate names nor its issuer's key has signed may not hold its revocation.
+%% Return whether a certificate is checked against a list that it does not name, and that its
+%% issuer's key has not signed. Such a list may lack the certificate's revocation.
 goes_by_another_key(#{issuer := Hash, points := Points, chain := [#{key := Key} | _]}, Lists) ->
     of_points(Points, Hash, Lists) =:= [] andalso lists:any(fun(#{keys := Keys}) -> not lists:member(Key, Keys) end, whole(Hash, Lists)).
 
@@ -252,7 +272,8 @@ follows({File, Content}, {FileBefore, Before}) ->
         _ -> File =:= FileBefore
     end.
 
-%% The last good lists lie beside the node's data, so that they outlast a restart. A full disk costs only that.
+%% Return the files of the last good lists. They are saved beside the node's data, so that they
+%% survive a restart. If the disk is full, only that copy is lost.
 remembered() ->
     case get(remembered) of
         undefined -> try binary_to_term(read(memory_file()), [safe]) catch error:badarg -> [] end;
@@ -267,14 +288,15 @@ memory_file() -> application:get_env(rabbit, data_dir, application:get_env(mnesi
 
 %% ---- trials --------------------------------------------------------------------------------------
 
-%% Return what revocation goes by in a source's certificate. Its dates and its number are left out, so that a source
-%% serves on when it has ended or is revoked.
+%% Return the fields of a source's certificate that decide which list applies. Its dates and serial
+%% number are left out, so that a source stays usable after it has expired or been revoked.
 sample(#{der := Der, signed := #?TBS{issuer = Issuer, extensions = Extensions}}, Chain) ->
     #{name => Issuer, issuer => hash(Issuer), chain => Chain,
       points => [Name || {_, Point, _, _} <- public_key:pkix_dist_points(Der), Name <- names(Point)],
       extensions => [{'Extension', Id, false, Value} || Id <- [?POINTS, ?AUTHORITY_KEY], Value <- extension(Id, Extensions)]}.
 
-%% Return the same for an authority without a source: a certificate that names these lists.
+%% Return what `sample` returns, for an authority that has no source: a made-up certificate that
+%% names these lists.
 stand_in([#{subject := Hash, signed := #?TBS{subject = Name}} | _] = Chain, Lists) ->
     Urls = [Url || #{points := Points} <- Lists, {uniformResourceIdentifier, _} = Url <- Points],
     Named = [{'DistributionPoint', {fullName, [Url]}, asn1_NOVALUE, asn1_NOVALUE} || Url <- Urls],
@@ -283,13 +305,16 @@ stand_in([#{subject := Hash, signed := #?TBS{subject = Name}} | _] = Chain, List
     Fits = fun(Form) -> holds(fun() -> public_key:pkix_dist_points(element(1, likeness(Name, [Form]))) =/= [] end) end,
     #{name => Name, issuer => Hash, chain => Chain, points => Urls, extensions => lists:sublist(lists:filter(Fits, Forms), 1)}.
 
-%% A handshake that fails even without a look at the lists says nothing of them, and must lock nobody out.
+%% Return whether a trial passes without a revocation check. If not, a failed trial says nothing
+%% about the lists, and must not lock anybody out.
 can_try(Sample) -> holds(fun() -> trial(Sample(), unchecked) =:= ok end).
 
-%% Shake hands on loopback, as the listener would with these lists. Return `ok`, or why it refuses.
+%% Run a handshake on loopback, as the listener would with these lists. Return `ok`, or the reason
+%% for the refusal.
 %%
-%% Nobody has a source's key here. So the client shows a likeness with a key of its own, and the trial forgives that
-%% the authority has not signed it. The connection leads nowhere.
+%% The node does not have a source's private key. So the client presents a look-alike certificate
+%% with a key of its own, and the trial ignores that the authority has not signed it. The connection
+%% gives access to nothing.
 trial(#{name := Issuer, extensions := Extensions, chain := Chain}, Lists) ->
     {Likeness, Key} = likeness(Issuer, Extensions),
     {Judge, Reasons} = {self(), make_ref()},
@@ -319,7 +344,7 @@ reasons(Tag) ->
         []
     end.
 
-%% A trial that runs out of time is no verdict: it fails the judge.
+%% A trial that times out decides nothing about the list: it crashes the judge instead.
 handshake(ServerOptions, ClientOptions) ->
     {ok, Listener} = gen_tcp:listen(0, [{ip, {127, 0, 0, 1}}, {active, false}, {nodelay, true}]),
     {ok, Port} = inet:port(Listener),
@@ -369,7 +394,8 @@ certificate(Der) ->
         error:_ -> []
     end.
 
-%% Return each way from a valid authority up to a root. `Below` is the way so far, the highest first.
+%% Return each chain from a valid authority up to a root. `Below` is the chain so far, highest
+%% first.
 chain([#{is_valid := false} | _], _) ->
     [];
 chain([Highest | _] = Below, Authorities) ->
@@ -384,8 +410,9 @@ has_signed(#{der := Issuer, subject := Hash}, #{der := Der, signed := #?TBS{issu
         Hash =:= hash(Name) andalso element(1, public_key:pkix_path_validation(Issuer, [Der], [{verify_fun, {OnlySignature, []}}])) =:= ok
     end).
 
-%% Return the facts of a list's file. `part` is what the list confines itself to, `urls` is where it came from, and `points`
-%% is what a certificate must name to get it. `keys` has the key that signed it.
+%% Parse the file of a list. `part` is the partition that the list covers, `urls` is where it was
+%% fetched, and `points` are the distribution points that a certificate must name for the list to
+%% apply. `keys` has the key that signed the list.
 list({_, Content} = File, Known) ->
     try
         [Der] = case Content of
@@ -406,7 +433,7 @@ list({_, Content} = File, Known) ->
         error:_ -> #{origin => File, issuer => none, authority => <<>>, ends => 0}
     end.
 
-%% `hubex pki fetch` writes them below the list.
+%% Return the URLs of a list, which `hubex pki fetch` writes below the PEM block.
 urls(Content) ->
     [{uniformResourceIdentifier, binary_to_list(hd(binary:split(Rest, <<"\n">>)))}
      || <<"-----BEGIN", _/binary>> <- [Content], Rest <- tl(binary:split(Content, <<"\nSource: ">>, [global]))].
@@ -424,7 +451,8 @@ common_name({rdnSequence, Parts} = Name) ->
     Texts = [text(Value) || Part <- Parts, {_, ?COMMON_NAME, Value} <- Part],
     case unicode:characters_to_binary(Texts) of <<_, _/binary>> = Whole -> Whole; _ -> list_to_binary(hash(Name)) end.
 
-%% A handshake gives these two kinds of string in DER.
+%% Return the text of a name's attribute. A handshake passes UTF8String (12) and PrintableString
+%% (19) still encoded in DER.
 text(<<Tag, Size, Text:Size/binary>>) when Tag =:= 12; Tag =:= 19 -> Text;
 text({Type, Text}) when Type =:= utf8String; Type =:= printableString -> Text;
 text(_) -> <<>>.

@@ -1,17 +1,17 @@
-%% Closes the connections of a client that publishes faster than its queue stores, on many channels at once.
-%% See docs/concepts/broker.md#the-guard.
+%% Closes the connections of a client that publishes, on many channels at once, faster than its
+%% queue can store. See docs/concepts/broker.md#the-guard.
 %%
-%% RabbitMQ stops reading a channel when 432 of its publishes are not stored yet. It does not add up a user's channels, so
-%% a hundred of them could hold 42 GiB.
+%% RabbitMQ stops reading from a channel when 432 of its publishes are not stored yet. It does not
+%% add up the channels of a user, so a hundred channels could hold 42 GiB.
 %%
-%% Invariant: a user's fullest channel does not count. So a user that publishes on one channel is never disconnected,
-%% however long its queue has no leader.
+%% Invariant: a user's fullest channel does not count. So a user that publishes on one channel is
+%% never disconnected, however long its queue has no leader.
 -module(hubex_unstored).
 -export([run/0]).
 
-%% In the other channels of one user, on this node.
+%% The most bytes that one user may hold on this node, in all its channels but the fullest.
 -define(MAX_BYTES, (128 * 1024 * 1024)).
-%% Channels are measured each time the node has read so much.
+%% Channels are measured each time the node has read this many more bytes.
 -define(STEP_BYTES, (?MAX_BYTES div 8)).
 -define(ROUND_MS, 100).
 -define(KILL_CHANNEL_MS, 500).
@@ -36,21 +36,27 @@ enforce(User, Channels) ->
     Sizes = measure(Channels),
     lists:sum(Sizes) - lists:max(Sizes) > ?MAX_BYTES andalso close(User, Channels).
 
-%% All are measured at once: on a flooded node each answer takes long, and one after the other would take seconds.
+%% Return the bytes that each channel holds. The channels are measured in parallel: on a flooded
+%% node each answer is slow, and measuring them in turn would take seconds.
 measure(Channels) ->
     Self = self(),
     Measurers = [spawn_urgent(fun() -> Self ! {self(), held_bytes(Channel)} end) || Channel <- Channels],
     [receive {Measurer, Bytes} -> Bytes end || Measurer <- Measurers].
 
-%% A channel's mailbox lies outside its heap, where its size does not show it. It is read last, so that no body counts twice.
+%% Return the bytes of a channel with its mailbox. The mailbox is outside the heap, so the size of
+%% the process does not include it. The mailbox is read last, so that no body counts twice.
 held_bytes(Channel) ->
     garbage_collect(Channel),
     HeapBytes = hubex_guard:size_bytes(Channel),
     HeapBytes + erlang:external_size(process_info(Channel, messages)).
 
-%% A connection stops reading as soon as it is told, and gives the reason when its channels have ended. It is told directly:
-%% rabbit_networking would first ask all nodes, while the flood goes on. Then it is told to end, since a flooder need not
-%% answer. It is not killed, because it would then count against its user's limit of connections for ever.
+%% Close the connections of these channels. A connection stops reading as soon as it is asked to
+%% shut down, and sends the reason to the client when its channels have ended.
+%%
+%% The request goes directly to the connection: rabbit_networking would first ask all nodes, while
+%% the flood goes on. Later the connection is ordered to terminate, because a flooding client may
+%% never answer. It is not killed, because it would then count against its user's connection limit
+%% for ever.
 close(User, Channels) ->
     hubex_publishes:delay_new_channels(User),
     Connections = lists:usort([proplists:get_value(connection, Facts)
