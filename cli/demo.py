@@ -219,7 +219,7 @@ def _command() -> str:
 
 
 def _say(text: str) -> None:
-    # Flushed: a step is told as it happens, also into a pipe.
+    # Flush, so that each step appears as it happens, even in a pipe.
     print(text, flush=True)
 
 

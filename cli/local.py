@@ -129,8 +129,8 @@ def _show(found: Status) -> None:
     say(f"{found.name}: {state}")
     for program, pid in found.pids.items():
         say(f"  {program:<19} pid {pid}")
-    for server, said in found.behind.items():
-        say(f"  {server:<19} {said}")
+    for server, state in found.behind.items():
+        say(f"  {server:<19} {state}")
     if found.pids:
         say(f"  AMQP                {found.address}:{found.amqp_port}")
         say(f"  management          {found.management_url}")

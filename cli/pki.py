@@ -335,8 +335,9 @@ def fetch(
             changes = update_config_map(config_map, update)
         else:
             changes = update_folder(into or ca_file.parent / "crl", update)
-    if why := changes.get(FAILED):
-        fail(f"the present list stays: {why.decode()}")
+    reason = changes.get(FAILED)
+    if reason:
+        fail(f"the present list stays: {reason.decode()}")
 
 
 def _trusted(option: Path | None, config: Config) -> Path:

@@ -57,7 +57,7 @@ def check(settings: Config) -> None:
     settings.broker.secret()
     broker_tls(settings.broker)
     settings.monitor.secret()
-    # Health tells if the directory has more vhosts than fit.
+    # `hubex health` reports it if the directory has more vhosts than fit.
     for fault in memory_faults(settings, vhosts=1):
         fail(fault)
 

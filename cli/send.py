@@ -37,7 +37,10 @@ def run(
         ),
     ] = False,
     kind: Annotated[
-        str, typer.Option(help=f"The kind of routing key: {', '.join(KINDS)}; by default from distributionKind.")
+        str,
+        typer.Option(
+            help=f"The kind of routing key: {', '.join(KINDS)}; by default from distributionKind."
+        ),
     ] = "",
     vhost: Annotated[
         str, typer.Option(help="The vhost to connect to; by default the client's first vhost.")

@@ -35,7 +35,7 @@ def write_kit(config: Config, version: Version, client_id: str, target: Path) ->
     directories = [
         rules.directory for rules in all_rules.values() if client_id in rules.directory.by_id
     ]
-    # The login that gives its holder the least beside this client.
+    # Choose the login that acts for the fewest other clients.
     served = {
         login: clients_of_login(login, clients) for login in directories[0].by_id[client_id].users
     }

@@ -1,5 +1,4 @@
-"""How a local cluster is reached: addresses, ports, users, and a hub's configuration that fits
-it."""
+"""Describes how to reach a local cluster, and writes a hub configuration for that cluster."""
 
 import json
 from collections.abc import Mapping
@@ -53,7 +52,7 @@ class Access:
 
     @property
     def management_ca_file(self) -> str:
-        """The trusted authority; "" without TLS."""
+        """The CA file with which the management API is verified; "" without TLS."""
         return str(self.certificates.authority.bundle) if self.certificates else ""
 
     @property
@@ -111,7 +110,7 @@ class Access:
         return path
 
     def _logins(self) -> dict[str, dict[str, Path]]:
-        """Return the login settings, by section."""
+        """Return the settings with which the hub logs in, for each section of the configuration."""
         if self.certificates is None:
             return {
                 "broker": {"password_file": self._secrets.file(ROUTER)},

@@ -1,7 +1,7 @@
-"""HAProxy in front of the nodes, with the configuration of deploy/haproxy. Local values are in its
-environment.
+"""Runs HAProxy in front of the nodes, with the configuration of deploy/haproxy.
 
-It runs as one process, so that a signal reaches all of it.
+The local addresses and ports are passed in environment variables. HAProxy runs as a single process,
+so that one signal reaches all of it.
 """
 
 import csv
@@ -23,7 +23,7 @@ HAPROXY: Final = "haproxy"
 CONFIGURATION: Final = Path(__file__).parents[1] / HAPROXY / "haproxy.cfg"
 BACKENDS: Final = ("amqp", "admin")
 SERVING_SECONDS: Final = 30.0
-"""HAProxy uses a node after three good checks, which take three seconds at most."""
+"""How long to wait until HAProxy uses a node. That needs three good checks, or three seconds."""
 
 
 def haproxy() -> str:
@@ -40,8 +40,10 @@ def haproxy() -> str:
 
 
 class Balancer(Service):
-    """The balancer of a cluster, all its state under `folder`. Methods block and raise
-    LocalClusterError."""
+    """The load balancer of a cluster, which keeps all its state under `folder`.
+
+    Methods block and raise LocalClusterError.
+    """
 
     name = HAPROXY
     stop_seconds = 10.0
@@ -58,7 +60,7 @@ class Balancer(Service):
         self._enter = enter
 
     def install(self) -> bool:
-        """Write HAProxy's files. Return whether any changed, in which case it needs a restart."""
+        """Write HAProxy's files. Return whether any changed, in which case HAProxy must restart."""
         self.folder.mkdir(exist_ok=True)
         changed = [
             install(self.folder / "haproxy.cfg", CONFIGURATION.read_text(encoding="utf-8")),
@@ -77,8 +79,10 @@ class Balancer(Service):
         self.sigcont()
 
     def ensure_up(self) -> None:
-        """Start HAProxy and wait until it uses every node for AMQP and management. Restart it once
-        if it does not."""
+        """Start HAProxy, and wait until it uses every node for AMQP and management.
+
+        If that does not happen in time, restart HAProxy once.
+        """
         # A node's check listens a moment after the node serves. HAProxy would take that node out,
         # and cut its clients.
         deadline = time.monotonic() + SERVING_SECONDS
@@ -94,8 +98,8 @@ class Balancer(Service):
                     return
                 time.sleep(2 * processes.POLL_SECONDS)
             self.kill9()
-        said = self._log.read_text(encoding="utf-8", errors="replace").splitlines()[-1:]
-        raise LocalClusterError(f"HAProxy does not start: see {self._log}, which ends with {said}")
+        tail = self._log.read_text(encoding="utf-8", errors="replace").splitlines()[-1:]
+        raise LocalClusterError(f"HAProxy does not start: see {self._log}, which ends with {tail}")
 
     def serves(self) -> bool:
         """Return whether HAProxy uses every node."""
@@ -105,10 +109,10 @@ class Balancer(Service):
         )
 
     def servers(self) -> dict[str, str]:
-        """Return the state of each server, like `{"amqp/node1": "UP"}`, or {} if HAProxy does not
-        answer.
+        """Return the state of each server, like `{"amqp/node1": "UP"}`.
 
-        A server that is failing its checks is "UP 1/2". Servers of last resort are left out.
+        Return {} if HAProxy does not answer. A server that is failing its checks is "UP 1/2".
+        Backup servers are left out.
         """
         try:
             table = self._ask("show stat")

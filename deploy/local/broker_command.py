@@ -1,8 +1,9 @@
-"""Which RabbitMQ a local broker runs, and how its tools are called.
+"""Finds the RabbitMQ that a local broker runs, and builds the command lines of its tools.
 
-The first of these is taken: what HUBEX_RABBITMQ names, the pinned version in the user's cache, the
-machine's own, and apt's in the user's cache. `broker_install` fills the cache. Debian's wrappers in
-/usr/sbin are never used: they change to the user and the folders of the system's own broker.
+The first of these that exists is used: the RabbitMQ that HUBEX_RABBITMQ names, the pinned version
+in the user's cache, the machine's own, and apt's in the user's cache. `broker_install` fills the
+cache. Debian's wrappers in /usr/sbin are never used, because they switch to the user and the
+folders of the system's own broker.
 """
 
 import hashlib
@@ -15,7 +16,9 @@ from pathlib import Path, PurePosixPath
 from typing import Final, NamedTuple
 
 VARIABLE: Final = "HUBEX_RABBITMQ"
-"""A command prefix, the folder of the tools, or both in this order: `env TZ=UTC`,
+"""The environment variable that chooses another RabbitMQ.
+
+Its value is a command prefix, the folder of the tools, or both in this order: `env TZ=UTC`,
 `/opt/rabbitmq/sbin`, `chroot /srv/rabbitmq-4.1 /opt/rabbitmq/sbin`. In a chroot the default folder
 is Debian's.
 """
@@ -32,7 +35,7 @@ class BrokerNotFound(Exception):
 
 
 class Package(NamedTuple):
-    """A line of the lock file."""
+    """A pinned conda package: one line of deploy/rabbitmq/conda.lock."""
 
     platform: str
     name: str
@@ -62,8 +65,10 @@ def cache() -> Path:
 
 
 def pinned_folder() -> Path:
-    """Return where the pinned packages are installed. Checkouts with other lock files get other
-    folders."""
+    """Return the folder in which the pinned packages are installed.
+
+    Checkouts with different lock files get different folders.
+    """
     digest = hashlib.sha256(
         "".join(package.sha256 for package in pinned_packages()).encode()
     ).hexdigest()
@@ -77,15 +82,16 @@ def apt_folder() -> Path:
 
 @dataclass(frozen=True)
 class Broker:
-    """An installed RabbitMQ: the folder of its tools, which may be inside a chroot, and the words
-    before a command."""
+    """An installed RabbitMQ: the folder of its tools, and the command prefix that runs them.
+
+    The folder may be inside a chroot.
+    """
 
     tools: Path
     prefix: tuple[str, ...] = ()
 
     def command(self, program: str) -> list[str]:
-        """Return the command line of a program of RabbitMQ (rabbitmqctl, ...) or of its Erlang
-        (erl, epmd)."""
+        """Return the command line of a RabbitMQ or Erlang program, such as rabbitmqctl or epmd."""
         # Conda, Debian and the official image all keep Erlang there. Any other is found on the
         # PATH.
         erlang = self.tools.parent.parent / "erlang" / "bin"
@@ -98,7 +104,10 @@ class Broker:
         ]
 
     def version(self) -> str:
-        """Return its version, like "4.2.5", without starting Erlang. Raises BrokerNotFound."""
+        """Return RabbitMQ's version, like "4.2.5", without starting Erlang.
+
+        Raises BrokerNotFound.
+        """
         script = 'ls "$(dirname "$(readlink -f "$0")")/../plugins"'
         plugins = _output([*self.prefix, "sh", "-c", script, str(self.tools / "rabbitmq-server")])
         if found := re.search(r"^rabbit_common-(\d+\.\d+\.\d+)", plugins, re.MULTILINE):
@@ -127,8 +136,10 @@ def find_broker() -> Broker:
 
 
 def named_broker() -> Broker | None:
-    """Return the RabbitMQ that HUBEX_RABBITMQ names. A prefix that stays in this file system names
-    none."""
+    """Return the RabbitMQ that HUBEX_RABBITMQ names, if it names one.
+
+    A command prefix that stays in this file system, such as `env TZ=UTC`, names none.
+    """
     words = _words()
     if not words:
         return None

@@ -1,8 +1,8 @@
-"""The files and the environment of a node: configuration, plugins and users.
+"""Builds the files and the environment of a local node: configuration, plugins and users.
 
-What every node of the hub has comes from deploy/rabbitmq; here are the local additions. The
-fallback, Debian's RabbitMQ 3.10, must understand all of it too: a key that it does not know stops
-it.
+The files that every node of a hub has come from deploy/rabbitmq; this module adds the local
+settings. The fallback broker, Debian's RabbitMQ 3.10, must understand them all, because it refuses
+to start with an unknown key.
 """
 
 import json
@@ -27,13 +27,14 @@ PLUGINS: Final = (
 )
 LOGIN_BY_CERTIFICATE: Final = "rabbitmq_auth_mechanism_ssl"
 PASSED_ON: Final = ("PATH", "TMPDIR", "TZ")
-"""Only these variables of our environment reach the broker: others could be RABBITMQ_* and ERL_* of
-another broker."""
+"""The only variables of our environment that reach the broker.
+
+Others could be the RABBITMQ_* and ERL_* variables of another broker.
+"""
 
 
 def install(path: Path, text: str) -> bool:
-    """Write a file readable only by its owner, if its text differs. Return whether it was
-    written."""
+    """Write a file that only its owner can read, and return whether its text had changed."""
     if path.is_file() and path.read_text(encoding="utf-8") == text:
         return False
     write_atomically(path, text.encode(), 0o600)
@@ -41,8 +42,10 @@ def install(path: Path, text: str) -> bool:
 
 
 class Tls(NamedTuple):
-    """Paths relative to the node's folder: Erlang reads its configuration file as Latin-1, and a
-    folder above may have any name.
+    """The paths of a node's TLS files, relative to the node's folder.
+
+    They are relative because Erlang reads its configuration as Latin-1, and the name of a parent
+    folder may contain any character.
     """
 
     bundle: str
@@ -52,8 +55,10 @@ class Tls(NamedTuple):
 
 
 def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: bool) -> str:
-    """Return a node's own configuration, which is read after the common one. `nodes` is the
-    cluster's size."""
+    """Return a node's own configuration, which is read after the common one.
+
+    `nodes` is the number of nodes in the cluster.
+    """
     lines = {
         **_listener(f"{address}:{ports.amqp}", tls),
         "cluster_name": LOCAL_CLUSTER_NAME,
@@ -69,8 +74,8 @@ def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: b
         "raft.wal_max_size_bytes": 128 * MIB,
         # Local only: depths in the management API are at most a second old.
         "collect_statistics_interval": 1000,
-        # So is its list of consumers, from which the workers' assignment follows; by default it is
-        # 5 s old.
+        # The same for the list of consumers, from which the workers' assignment follows. By
+        # default it is 5 s old.
         "management.sample_retention_policies.global.minute": 5,
         "management.sample_retention_policies.basic.minute": 1,
         "management.sample_retention_policies.detailed.minute": 5,
@@ -106,15 +111,17 @@ def _listener(place: str, tls: bool) -> dict[str, str]:
 
 
 HERE: Final = """\
-# The paths of the certificates are relative to this folder; a command prefix like chroot starts elsewhere.
+# The paths of the certificates are relative to this folder; chroot would start elsewhere.
 cd "$(dirname "$RABBITMQ_CONF_ENV_FILE")"
 
 """
 
 
 def common_files(tls: Tls | None) -> dict[str, str]:
-    """Return the files of deploy/rabbitmq by their path in it, with the paths of the local
-    certificates filled in."""
+    """Return the text of each file of deploy/rabbitmq, by its path in that folder.
+
+    The paths of the local certificates are filled in.
+    """
     paths = (path for pattern in COMMON for path in DEPLOYED.glob(pattern))
     texts = {str(path.relative_to(DEPLOYED)): path.read_text(encoding="utf-8") for path in paths}
     texts["rabbitmq-env.conf"] = HERE + texts["rabbitmq-env.conf"]
@@ -133,8 +140,10 @@ def common_files(tls: Tls | None) -> dict[str, str]:
 
 
 def _memory_bytes(nodes: int) -> int:
-    """Return a node's memory watermark: 40 % of the machine divided among the nodes, at most
-    3 GiB."""
+    """Return a node's memory watermark.
+
+    The nodes share 40 % of the machine's memory, and each gets at most 3 GiB.
+    """
     return min(
         3 * 1024 * MIB, os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") * 2 // 5 // nodes
     )
@@ -171,8 +180,7 @@ def erlang_environment(home: Path, addresses: Sequence[str], ports: Ports) -> di
 
 
 def node_environment(name: str, address: str, ports: Ports, folder: Path) -> dict[str, str]:
-    """Return the additional environment of a node and its tools, so that nothing is read from
-    /etc."""
+    """Return the variables that keep a node and its tools from reading anything in /etc."""
     return {
         # Also binds the short-lived Erlang processes of the start script to this address.
         "ERL_AFLAGS": f"-kernel inet_dist_use_interface {{{address.replace('.', ',')}}}",

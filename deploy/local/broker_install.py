@@ -1,8 +1,8 @@
 """Installs RabbitMQ into the user's cache, without root. The launcher `./hubex` runs this module.
 
-It installs the pinned packages of conda-forge. Where that fails, the machine's RabbitMQ serves, or
-else apt's. One installer works at a time, and a folder counts only once it is marked complete: the
-next run redoes an interrupted one.
+It installs the pinned packages of conda-forge. If that fails, the machine's RabbitMQ is used, or
+else apt's packages are unpacked. One installer works at a time. A folder is used only once it has
+the marker file `COMPLETE`, so the next run repeats an interrupted installation.
 """
 
 import asyncio
@@ -35,8 +35,7 @@ from router.settings.files import locked
 RATTLER_LOCK: Final = Path(__file__).parents[2] / "requirements/broker.lock"
 UNPACK_APT: Final = Path(__file__).with_name("apt_unpack.sh")
 ANSWER_SECONDS: Final = 15
-"""The timeout for a registry's first answer. A firewall that drops packets costs this much,
-once."""
+"""The timeout for a registry's first answer, which is lost once if a firewall drops packets."""
 DOWNLOAD_SECONDS: Final = 900
 SLOW_SECONDS: Final = 3.0
 RETRY_SECONDS: Final = 3600.0
@@ -48,8 +47,10 @@ class InstallError(Exception):
 
 
 def main() -> int:
-    """Make sure that there is a RabbitMQ, and say so if it is not the pinned one. Return the exit
-    code."""
+    """Make sure that a RabbitMQ is installed, and return the exit code.
+
+    Print a warning if that RabbitMQ is not the pinned version.
+    """
     try:
         if not named_broker() and not os.path.exists(pinned_folder() / COMPLETE):
             _install()
@@ -67,7 +68,7 @@ def _install() -> None:
         _fill(pinned_folder(), _install_pinned)
         return
     except InstallError as error:
-        why = error
+        reason = error
     try:
         find_broker()
     except BrokerNotFound as missing:
@@ -77,9 +78,9 @@ def _install() -> None:
             with suppress(OSError):
                 _failure_note().unlink()  # Without any broker, the next command must try again.
             raise BrokerNotFound(
-                f"from conda-forge: {why.__cause__ or why}\nfrom apt: {error}\n{missing}"
+                f"from conda-forge: {reason.__cause__ or reason}\nfrom apt: {error}\n{missing}"
             ) from None
-    _say(f"using RabbitMQ {find_broker().version()}, not {pinned_version()}: {why}")
+    _say(f"using RabbitMQ {find_broker().version()}, not {pinned_version()}: {reason}")
 
 
 def _fill(folder: Path, install: Callable[[Path, Path], None]) -> None:
@@ -132,8 +133,10 @@ def _install_pinned(folder: Path, scratch: Path) -> None:
 
 
 def _failure_note() -> Path:
-    """Return the file that says why the last download failed. Its time is that of the next
-    attempt."""
+    """Return the file that says why the last download failed.
+
+    The file's modification time is the earliest time for the next attempt.
+    """
     return cache() / "download-failed"
 
 
@@ -149,8 +152,7 @@ def _install_rattler() -> None:
 
 
 async def _download(folder: Path, scratch: Path) -> None:
-    """Download the pinned packages, check their hashes and install them. None of their scripts is
-    run."""
+    """Download the pinned packages, check their hashes, and install them without their scripts."""
     rattler = importlib.import_module("rattler")  # Only a machine that lacks the broker has it.
     channel = rattler.Channel("conda-forge").base_url
     records = []
@@ -183,7 +185,7 @@ def _unpack_apt(folder: Path, scratch: Path) -> None:
 
 
 def _run(command: list[str]) -> None:
-    """Run a command quietly. Raises InstallError with its last complaint."""
+    """Run a command quietly. Raises InstallError with the last line of its error output."""
     done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if done.returncode:
         raise InstallError(done.stderr.strip().rpartition("\n")[2])

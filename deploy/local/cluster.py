@@ -1,8 +1,9 @@
-"""The local cluster: a private RabbitMQ with its own names, ports, cookie, epmd and data, on
-loopback or a bridge.
+"""The local cluster: a private RabbitMQ for trying, testing and measuring.
 
-What runs is read from /proc (see `processes`), and `up` makes it what the files want. So `up` may
-be called at any time, also after something was killed, and by two commands at once.
+It has its own node names, ports, cookie, epmd and data, and listens on loopback or on a bridge.
+`up` reads from /proc which parts are running (see `processes`), and starts or restarts whatever
+does not match the cluster's files. So `up` may be called at any time: after a process was killed,
+or by two commands at once.
 """
 
 import json
@@ -51,8 +52,11 @@ class DataOfAnotherVersion(LocalClusterError):
 
 @dataclass(frozen=True)
 class Status:
-    """The state of a cluster. `pids` has the pid of each node, "epmd" and "haproxy"; `behind` the
-    balancer's view."""
+    """The state of a cluster.
+
+    `pids` has the pid of each node, of "epmd" and of "haproxy". `behind` has the state of each node
+    as the balancer sees it.
+    """
 
     name: str
     serving: bool
@@ -66,7 +70,7 @@ class Status:
 
 @dataclass(frozen=True)
 class Parts:
-    """What a cluster is made of. `network` and `balancer` are None where the layout has none."""
+    """The parts of a cluster. `network` and `balancer` are None if the layout has none."""
 
     network: Network | None
     epmds: list[Epmd]
@@ -83,11 +87,13 @@ class Parts:
         secrets: Passwords,
         certificates: Certificates | None,
     ) -> Self:
-        """Create the parts without touching the disk. Their state goes under `folder`; `tag` marks
-        their processes."""
+        """Create the objects for the parts, without touching the disk.
+
+        The parts keep their state under `folder`, and `tag` identifies their processes.
+        """
         network = Network(ports.base, layout, tag) if layout.host else None
-        # One epmd for all nodes, because each takes 127.0.0.1 too; or one in each network
-        # namespace.
+        # One epmd for all nodes, because every epmd also binds 127.0.0.1. With network
+        # namespaces, each node has its own.
         groups = [(address,) for address in layout.nodes] if network else [layout.nodes]
         epmds: list[Epmd] = []
         nodes: list[Node] = []
@@ -106,13 +112,15 @@ class Parts:
 
     @property
     def served(self) -> list[Node | Balancer]:
-        """The parts that have files of their own."""
+        """The nodes and the balancer, which are the parts with configuration files."""
         return [*self.nodes, *([self.balancer] if self.balancer else [])]
 
 
 def _names(layout: Layout) -> dict[str, str]:
-    """Return the node name for each address. The part before the @ differs, because epmd knows only
-    that."""
+    """Return the node name for each address.
+
+    The names differ before the @, because epmd knows only that part.
+    """
     if len(layout.nodes) == 1:
         return {layout.nodes[0]: f"{NODE_NAME}@{layout.nodes[0]}"}
     return {
@@ -130,18 +138,19 @@ def _balancer(
 
 
 class LocalCluster(Access):
-    """A private broker: one node, or three with or without a balancer. Nothing is started, written
-    or read before `up`.
+    """A private broker: one node, or three with or without a balancer.
 
-    Methods block; none may be called on an event loop. All raise LocalClusterError and
-    BrokerNotFound. `nodes`, `balancer` and `network` (None where there is none) are its parts.
+    Nothing is started, written or read before `up`. Methods block, so none may be called on an
+    event loop. All raise LocalClusterError and BrokerNotFound. The cluster's parts are `nodes`,
+    `balancer` and `network`; the last two may be None.
     """
 
     def __init__(
         self, root: Path, *, base_port: int, layout: Layout | None = None, name: str = "default"
     ) -> None:
-        """Describe a cluster in `root/name` that uses 20 ports from `base_port`. Raises ValueError
-        for an unsafe name.
+        """Describe a cluster in `root/name` that uses 20 ports from `base_port`.
+
+        Raises ValueError if the name is not safe as the name of a folder.
         """
         if not name.replace("-", "").replace("_", "").isalnum():
             raise ValueError("the name of a cluster has letters, digits, - and _ only")
@@ -154,11 +163,9 @@ class LocalCluster(Access):
         self._parts = Parts.of(
             self.layout, self.ports, self.folder, self._tag, self._secrets, certificates
         )
-        self.nodes, self.balancer, self.network = (
-            self._parts.nodes,
-            self._parts.balancer,
-            self._parts.network,
-        )
+        self.nodes = self._parts.nodes
+        self.balancer = self._parts.balancer
+        self.network = self._parts.network
 
     @classmethod
     def open(
@@ -169,14 +176,14 @@ class LocalCluster(Access):
         *,
         otherwise: Shape | None = None,
     ) -> Self:
-        """Return the existing cluster of this name, or a new one on free ports, shaped like `shape`
-        or `otherwise`.
+        """Return the existing cluster of this name, or else a new one on free ports.
 
-        Raises LocalClusterError if the existing cluster has another shape than `shape`.
+        A new cluster gets `shape`, or else `otherwise`. Raises LocalClusterError if `shape` is
+        given and the existing cluster has a different one.
         """
-        made = root / name / "ports.json"
-        if made.is_file():
-            kept = json.loads(made.read_text())
+        ports_file = root / name / "ports.json"
+        if ports_file.is_file():
+            kept = json.loads(ports_file.read_text())
             base_port = int(kept.pop("base"))
             layout = Layout(**kept | {"nodes": tuple(kept.get("nodes", Layout.nodes))})
             if shape not in (None, layout.shape):
@@ -202,10 +209,9 @@ class LocalCluster(Access):
     # ---- the whole -------------------------------------------------------------------------------
 
     def up(self) -> None:
-        """Start or repair whatever is down, frozen, drained or cut off, and wait until it all
-        serves.
+        """Start or repair every part that is down, frozen, drained or cut off.
 
-        Raises DataOfAnotherVersion.
+        Return when all parts serve. Raises DataOfAnotherVersion.
         """
         with self._locked():
             self._check_data()
@@ -224,7 +230,7 @@ class LocalCluster(Access):
             for epmd in self._parts.epmds:
                 epmd.ensure_up()
             for node in self.nodes:
-                node.sigcont()  # a frozen one does not register
+                node.sigcont()  # A frozen node cannot register with epmd.
             for node in self.nodes:
                 node.ensure_registered(REGISTER_SECONDS)
             formation.bring_up(self.nodes)
@@ -240,8 +246,7 @@ class LocalCluster(Access):
                     self.network.remove()
 
     def delete_data(self) -> None:
-        """End the cluster's processes and delete the nodes' data. Ports, passwords and certificates
-        stay."""
+        """Stop the cluster and delete the nodes' data. Ports and credentials stay."""
         with self._locked():
             self._stop_all()
             for node in self.nodes:
@@ -279,16 +284,17 @@ class LocalCluster(Access):
             epmd.kill9()
 
     def ctl(self, *arguments: str) -> str:
-        """Run rabbitmqctl on the first node and return its output. This takes seconds; the
-        management API is faster."""
+        """Run rabbitmqctl on the first node, and return its output.
+
+        This takes seconds; the management API is faster.
+        """
         return self.nodes[0].tool("rabbitmqctl", *arguments)
 
     def depths(self, vhost: str) -> dict[str, int | None]:
-        """Return the message count of each queue by rabbitmqctl, None for a queue that does not
-        answer.
+        """Return the message count of each queue, or None for a queue that does not answer.
 
-        The management API of RabbitMQ 3.10 may never recover the counts of queues whose leader was
-        killed or cut off.
+        This uses rabbitmqctl, because the management API of RabbitMQ 3.10 may never recover the
+        counts of queues whose leader was killed or cut off.
         """
         rows = self.ctl("list_queues", "--silent", "-p", vhost, "name", "messages").splitlines()
         return {
@@ -322,8 +328,7 @@ class LocalCluster(Access):
         )
 
     def leader(self, vhost: str, queue: str) -> Node:
-        """Return the leader of a quorum queue or a stream, according to the first node that
-        answers."""
+        """Return the leader of a quorum queue or stream, as the first node to answer names it."""
         path = "/".join(urllib.parse.quote(part, safe="") for part in (vhost, queue))
         for node in self.nodes:
             try:
@@ -349,8 +354,10 @@ class LocalCluster(Access):
     # ---- inside ----------------------------------------------------------------------------------
 
     def _check_data(self) -> None:
-        """Refuse data of another release series, on which RabbitMQ would crash or which it would
-        convert for good."""
+        """Raise DataOfAnotherVersion if the nodes' data come from another release series.
+
+        RabbitMQ would crash on such data, or convert them irreversibly.
+        """
         installed = find_broker().version()
         for node in self.nodes:
             made_by = node.data_version()
@@ -387,6 +394,7 @@ class LocalCluster(Access):
             self.balancer.stop()
         formation.stop(self.nodes)
         # Whatever is left: epmd, tools, helpers.
-        for found in (left := processes.find(self._tag)):
-            processes.send(found, self._tag, signal.SIGKILL)
+        left = processes.find(self._tag)
+        for process in left:
+            processes.send(process, self._tag, signal.SIGKILL)
         processes.wait_gone(left, self._tag, END_SECONDS)

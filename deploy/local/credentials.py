@@ -1,8 +1,8 @@
-"""Who may log in to a local cluster: passwords, the Erlang cookie, and with TLS certificates of an
-authority of its own.
+"""Creates the credentials of a local cluster: passwords, the Erlang cookie, and certificates.
 
-Everything is made once and kept in files that only their owner reads. No secret is on a command
-line or in an environment; the broker gets hashes, in a file.
+With TLS, the cluster has a certificate authority of its own. Everything is created once, and kept
+in files that only their owner can read. No secret appears on a command line or in an environment;
+the broker gets password hashes, in a file.
 """
 
 import base64
@@ -22,11 +22,11 @@ ADMIN: Final = "hubex-admin"
 ROUTER: Final = "hubex-router"
 MONITOR: Final = "hubex-monitor"
 WATCH: Final = "hubex-watch"
-"""`hubex topology apply` makes this user."""
+"""The broker user of the watch, which `hubex topology apply` creates."""
 CLIENTS: Final = "clients"
-"""Not a user: the one password of all client users."""
+"""The name under which the one password of all client users is kept. No such user exists."""
 WATCH_TOKEN: Final = "watch-token"  # noqa: S105
-"""Not a user: what the pages of the watch ask for."""
+"""The name under which the token for the watch's HTTP pages is kept. No such user exists."""
 CLUSTER_SCRIPT: Final = Path(__file__).parents[1] / "pki" / "cluster.sh"
 SCRIPT_SECONDS: Final = 60.0
 SPARE: Final = timedelta(days=30)
@@ -68,13 +68,15 @@ class Passwords:
 
 
 class Certificates:
-    """The authority under `folder` and what it issued. Methods block and raise PkiError and
-    OSError."""
+    """The certificate authority under `folder`, and the certificates that it has issued.
+
+    Methods block and raise PkiError and OSError.
+    """
 
     def __init__(self, folder: Path) -> None:
         self.authority = Authority(folder)
         self.cluster = folder / "cluster.pem"
-        """The secret of TLS between the nodes. A single node has none."""
+        """The certificate and key for TLS between the nodes. A single node has no such file."""
 
     def make(self, servers: Mapping[str, tuple[str, ...]]) -> None:
         """Create the authority if it is missing, and a valid certificate for each server and its

@@ -1,5 +1,7 @@
-"""Erlang's port mapper, which knows the nodes of a machine: one for all nodes, or one in each
-network namespace."""
+"""Runs epmd, the port mapper through which Erlang nodes find each other.
+
+A cluster has one epmd for all nodes, or one in each network namespace.
+"""
 
 import socket
 import time
@@ -18,8 +20,10 @@ PORT_BYTES: Final = 4
 
 
 class Epmd(Service):
-    """The port mapper on these addresses. `enter`: words before its command that put it into their
-    namespace."""
+    """The epmd that listens on these addresses.
+
+    `enter` is the command prefix that runs a program in their network namespace.
+    """
 
     stop_seconds = 10.0
 
@@ -45,8 +49,7 @@ class Epmd(Service):
         }
 
     def processes(self) -> list[Process]:
-        """Return the epmd processes on these addresses, including one that a node or a tool started
-        by itself."""
+        """Return the epmd processes on these addresses, even if a node or a tool started them."""
         return [
             found
             for found in processes.find(self._tag)

@@ -1,8 +1,8 @@
-"""Bringing the nodes of a cluster up, whatever state each of them was left in.
+"""Starts the nodes of a cluster in the right order, whatever state each was left in.
 
-The very first node starts alone and the others join it. Nodes with data start together, because
-none serves before a majority is there. A node that was killed while it joined starts again without
-data, after the others have forgotten it.
+In a new cluster, the first node starts alone and the others join it. Nodes with data start
+together, because none serves before a majority runs. A node that was killed while it joined is
+first removed from the cluster, and then starts again without data.
 """
 
 import signal
@@ -16,8 +16,10 @@ from deploy.local.processes import LocalClusterError
 
 JOIN_SECONDS: Final = 60.0
 CONSOLE_CHARACTERS: Final = 600
-"""How much of the console log to quote when a node does not start, since a test deletes its
-cluster's logs."""
+"""How much of the console log an error quotes when a node does not start.
+
+The quote is needed because a test deletes its cluster's logs.
+"""
 
 
 def bring_up(nodes: Sequence[Node]) -> None:
@@ -56,10 +58,10 @@ def _all_serve(nodes: Sequence[Node], join: Node | None = None) -> None:
             return
         for node in late:
             node.kill9()
-    said = " ".join((late[0].folder / "log" / "console.log").read_text(errors="replace").split())
+    console = " ".join((late[0].folder / "log" / "console.log").read_text(errors="replace").split())
     raise LocalClusterError(
         f"{late[0].name} does not start: "
-        f"see {late[0].folder / 'log'} (…{said[-CONSOLE_CHARACTERS:]})"
+        f"see {late[0].folder / 'log'} (…{console[-CONSOLE_CHARACTERS:]})"
     )
 
 

@@ -1,4 +1,4 @@
-"""`hubex run` as a child process: of the demo, of a bench, of a test."""
+"""Runs `hubex run` as a child process of the demo, of a benchmark or of a test."""
 
 import os
 import signal
@@ -22,13 +22,11 @@ ROUTER: Final = (*HUBEX, "run", "--config")
 
 
 class HubexProcess:
-    """A router, or what else `command` starts with a configuration file as its last argument.
+    """A running router, or another `command` whose last argument is a configuration file.
 
-    Started when it is made; inside `with` it is killed at the end. Its output goes to
-    `<name>.stderr` in `folder`.
-
-    Methods raise LocalClusterError. Settings of our own environment do not reach it; `marks` are
-    added to its own.
+    The constructor starts the process, and the end of a `with` block kills it. Its output goes to
+    `<name>.stderr` in `folder`. The process does not inherit our HUBEX_ variables; `marks` are
+    extra environment variables for it. Methods raise LocalClusterError.
     """
 
     def __init__(

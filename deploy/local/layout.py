@@ -1,7 +1,7 @@
-"""The address of each part of a cluster. The ports are the same on every address.
+"""Assigns an address to each part of a cluster. The ports are the same on every address.
 
-No part can be reached from outside this machine: addresses are those of loopback, or of a bridge
-that no network interface belongs to.
+No part can be reached from outside this machine: the addresses are on loopback, or on a bridge to
+which no physical interface is attached.
 """
 
 import ipaddress
@@ -14,9 +14,9 @@ from deploy.local.ports import BLOCK, LOWEST, free_base_port
 NODES: Final = 3
 """The size of a cluster: the fewest nodes that keep a majority when one is down."""
 BRIDGES: Final = ipaddress.IPv4Network("198.18.0.0/15")
-"""Reserved for benchmarks by RFC 2544."""
+"""The addresses for the clusters' bridges. RFC 2544 reserves this range for benchmarks."""
 BRIDGE_BITS: Final = 28
-"""Each cluster has a network of 14 addresses, which follows from its ports."""
+"""The prefix length of a cluster's network (14 addresses), which is derived from its ports."""
 
 
 @dataclass(frozen=True)
@@ -87,9 +87,11 @@ class Layout:
 
 @dataclass(frozen=True)
 class Shape:
-    """What a cluster is made of. `lb`: HAProxy before the nodes; `netns`: a network namespace for
-    each part; `tls`: certificates instead of passwords; `addresses`: the nodes' own, when they are
-    not the usual.
+    """The options with which a cluster is created.
+
+    `lb` puts HAProxy in front of the nodes. `netns` gives each part a network namespace. `tls`
+    makes users log in by certificate instead of password. `addresses` replaces the usual addresses
+    of the nodes.
     """
 
     nodes: int = 1
@@ -109,7 +111,8 @@ class Shape:
     def __str__(self) -> str:
         options = ((self.lb, " --lb"), (self.netns, " --netns"), (not self.tls, " --no-tls"))
         extras = "".join(text for given, text in options if given)
-        return f"--nodes {self.nodes}{extras}{''.join(f' --address {address}' for address in self.addresses)}"
+        addresses = "".join(f" --address {address}" for address in self.addresses)
+        return f"--nodes {self.nodes}{extras}{addresses}"
 
     def layout(self, base_port: int) -> Layout:
         """Return the layout for this shape. Raises ValueError if one of `addresses` is not on

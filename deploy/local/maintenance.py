@@ -1,8 +1,8 @@
-"""Taking a node out of service and back. Clients only have to reconnect.
+"""Takes a node out of service and back, so that its clients only have to reconnect.
 
-A node is drained only when each of its queues keeps a majority without it. Draining closes its
-listeners, so that the balancer stops using it, moves its queues' leaders to other nodes, and closes
-its connections.
+A node is drained only if each of its queues keeps a majority without it. Draining closes the node's
+listeners (so the balancer stops using it), moves its queue leaders to other nodes, and closes its
+connections.
 """
 
 from collections.abc import Sequence
@@ -14,10 +14,12 @@ from deploy.local.processes import LocalClusterError
 REFUSING_SECONDS: Final = 3.0
 """A node that refuses connections for this long counts as out of service."""
 CATCH_UP_SECONDS: Final = 30
-"""The time that queue members on a restarted node have to catch up; they take a second or two."""
+"""How long queue members on a restarted node may take to catch up; usually a second or two."""
 DRAIN_TRIES: Final = 3
-"""`rabbitmq-upgrade drain` stops half-way if a connection closes under it (`noproc`, on 3.10.8
-under load). Another call finishes the job.
+"""How often `rabbitmq-upgrade drain` is tried.
+
+The command stops half-way if a connection closes while it runs (`noproc`, on 3.10.8 under load).
+Another call finishes the job.
 """
 
 

@@ -1,5 +1,4 @@
-"""A bridge with a network namespace for each part of a cluster, so that connections between them
-can be cut.
+"""Gives each part of a cluster a network namespace on a bridge, so that links can be cut.
 
 A cut is silent, like a failed switch: each side gets a false hardware address for the other, so
 packets vanish without an error.
@@ -24,7 +23,7 @@ COMMAND_SECONDS: Final = 20.0
 def check_namespaces() -> None:
     """Raise LocalClusterError unless a network namespace with a bridge can be created.
 
-    It creates one to find out, because in a container even root may not be allowed to.
+    The check creates one, because in a container even root may not be allowed to.
     """
     if os.geteuid() != 0 or not shutil.which("ip") or not shutil.which("nsenter"):
         raise LocalClusterError(
@@ -42,10 +41,10 @@ def check_namespaces() -> None:
 
 
 class Network:
-    """The network of a cluster with namespaces. Methods block and raise LocalClusterError.
+    """The bridge and the namespaces of a cluster. Methods block and raise LocalClusterError.
 
-    `tag` is written on the bridge last, so that a network that was only half made is not taken for
-    a whole one. `host` is this machine's address on the bridge, where routers and clients are.
+    `tag` is written on the bridge last, so that a half-built network is never taken for a complete
+    one. `host` is this machine's address on the bridge, from which routers and clients connect.
     """
 
     def __init__(self, base_port: int, layout: Layout, tag: str) -> None:
@@ -60,8 +59,10 @@ class Network:
         self._parts = {self._name(number): addresses for number, addresses in enumerate(parts, 1)}
 
     def enter(self, address: str) -> list[str]:
-        """Return the command prefix that runs a program in this address's namespace, keeping its
-        pid."""
+        """Return the command prefix that runs a program in this address's namespace.
+
+        The program keeps the pid of the prefix's process.
+        """
         return ["nsenter", f"--net={NAMESPACES / self._where(address)}", "--"]
 
     def whole(self) -> bool:

@@ -1,4 +1,4 @@
-"""One node of the local cluster: its files, its start, its end, and whether it serves."""
+"""Configures, starts, stops and checks one node of the local cluster."""
 
 import base64
 import contextlib
@@ -24,19 +24,21 @@ from deploy.local.processes import Process, Service, output_of, wait_free
 from router.settings.http_client import opener
 
 BOOT_SECONDS: Final = 90.0
-"""A node usually boots in five seconds, but far slower on a busy machine with a long write-ahead
-log."""
+"""How long a node may take to boot.
+
+Five seconds is usual, but a busy machine with a long write-ahead log takes far longer.
+"""
 TOOL_SECONDS: Final = 120.0
-"""Above the minute that rabbitmq-upgrade waits for queues to move their leaders."""
+"""The timeout of RabbitMQ's tools. rabbitmq-upgrade waits up to a minute for leaders to move."""
 ANSWER_SECONDS: Final = 10.0
 """The timeout of the management API, which takes more than two seconds on a busy machine."""
 
 
 class Node(Service):
-    """A RabbitMQ node on one address, all its state under `folder`. Methods block.
+    """A RabbitMQ node on one address, which keeps all its state under `folder`. Methods block.
 
-    `names`: address -> full name of every node of its cluster. `enter`: words before each command
-    that put it into the node's network namespace.
+    `names` maps the address of every node of the cluster to that node's full name. `enter` is the
+    command prefix that runs a program in this node's network namespace.
     """
 
     stop_seconds = 30.0
@@ -76,7 +78,7 @@ class Node(Service):
         )
 
     def install(self) -> bool:
-        """Write the node's files. Return whether any changed, in which case it needs a restart."""
+        """Write the node's files. Return whether any changed, so that the node must restart."""
         for name in ("log", "conf.d", "hubex"):
             (self.folder / name).mkdir(parents=True, exist_ok=True)
         definitions = self.folder / "definitions.json"
@@ -118,8 +120,10 @@ class Node(Service):
 
     @property
     def whole(self) -> bool:
-        """Whether the node has ever served. If not, its data are incomplete and the next start
-        deletes them."""
+        """Whether the node has ever served.
+
+        If not, its data are incomplete, and the next start deletes them.
+        """
         return self._whole_mark.exists()
 
     def mark_whole(self) -> None:
@@ -130,14 +134,13 @@ class Node(Service):
         return self._whole_mark.read_text() if self.whole else None
 
     def delete_data(self) -> None:
-        """Delete its queues, messages and users. The node must be down."""
-        # First, so that data which are half deleted do not count.
+        """Delete the node's queues, messages and users. The node must be down."""
+        # Remove the marker first, so that half-deleted data are never taken for complete.
         self._whole_mark.unlink(missing_ok=True)
         shutil.rmtree(self.folder / "data", ignore_errors=True)
 
     def start(self, join: str = "") -> None:
-        """Start the node if it is down, or resume it if it is frozen, without waiting until it
-        serves.
+        """Start the node if it is down, or resume it if it is frozen. Do not wait for it.
 
         A node without data joins the node `join`, or else begins a new cluster.
         """
@@ -162,8 +165,7 @@ class Node(Service):
         return False
 
     def ensure_registered(self, seconds: float) -> None:
-        """Wait for a running node to register with a restarted epmd; stop the node if it does not
-        in time."""
+        """Wait for a running node to register with a restarted epmd, or else stop the node."""
         deadline = time.monotonic() + seconds
         while self.processes() and not self._registered():
             if time.monotonic() > deadline:
@@ -172,8 +174,7 @@ class Node(Service):
             time.sleep(processes.POLL_SECONDS)
 
     def serves(self) -> bool:
-        """Return whether the node is known to epmd, accepts AMQP connections and answers on its
-        management API."""
+        """Return whether the node is known to epmd, and answers on AMQP and its management API."""
         with contextlib.suppress(urllib.error.URLError, OSError, ValueError):
             return (
                 self._registered()
@@ -183,8 +184,10 @@ class Node(Service):
         return False
 
     def running_peers(self) -> set[str]:
-        """Return the names of the nodes that this one sees running, itself included; none if it
-        does not answer."""
+        """Return the names of the nodes that this node sees running, including its own.
+
+        The set is empty if this node does not answer.
+        """
         with contextlib.suppress(urllib.error.URLError, OSError, ValueError):
             return {
                 node["name"] for node in self.api("nodes?columns=name,running") if node["running"]
@@ -192,13 +195,17 @@ class Node(Service):
         return set()
 
     def takes_amqp(self) -> bool:
-        """Return whether the AMQP port is open. That holds for a frozen node too: the kernel
-        accepts connections."""
+        """Return whether the AMQP port is open.
+
+        This is true of a frozen node too, because the kernel still accepts connections.
+        """
         return is_port_taken(self.address, self.ports.amqp)
 
     def api(self, path: str) -> Any:
-        """GET a path of the management API as the administrator. Raises URLError, OSError or
-        ValueError."""
+        """GET a path of the management API as the administrator.
+
+        Raises URLError, OSError or ValueError.
+        """
         credentials = base64.b64encode(f"{ADMIN}:{self._secrets.password(ADMIN)}".encode()).decode()
         headers = {"Authorization": f"Basic {credentials}"}
         request = urllib.request.Request(f"{self.management_url}/api/{path}", headers=headers)
@@ -216,9 +223,10 @@ class Node(Service):
         # Helpers end by themselves when their pipe does.
         if processes.wait_gone(self.processes(), self._tag, 2):
             return
-        for left in (found := self.processes()):
-            processes.send(left, self._tag, signal.SIGKILL)
-        processes.wait_gone(found, self._tag, self.stop_seconds)
+        helpers = self.processes()
+        for helper in helpers:
+            processes.send(helper, self._tag, signal.SIGKILL)
+        processes.wait_gone(helpers, self._tag, self.stop_seconds)
 
     def stream_sizes(self) -> dict[Path, int]:
         """Return the bytes that each file of the node's streams has now."""
@@ -229,11 +237,10 @@ class Node(Service):
         return sizes
 
     def cut_streams_back(self, sizes: Mapping[Path, int]) -> None:
-        """Leave a killed node's streams as a power cut would, if the kernel last wrote them when
-        they had these sizes.
+        """Simulate a power cut by truncating a killed node's streams to earlier `sizes`.
 
-        RabbitMQ syncs all its other files before it confirms, so a kill leaves those as a power cut
-        does.
+        RabbitMQ syncs all its other files before it confirms, so for those a kill is already the
+        same as a power cut.
         """
         for file, size_bytes in self.stream_sizes().items():
             if file not in sizes:
@@ -247,8 +254,10 @@ class Node(Service):
             processes.send(machine, self._tag, number)
 
     def tool(self, tool: str, *arguments: str) -> str:
-        """Run a tool such as rabbitmqctl and return its output. Raises LocalClusterError with its
-        error text."""
+        """Run a tool such as rabbitmqctl, and return its output.
+
+        Raises LocalClusterError with the tool's error text.
+        """
         return output_of(
             [*self._enter, *find_broker().command(tool), *arguments],
             " ".join((tool, *arguments[:1])),

@@ -1,5 +1,4 @@
-"""Where local clusters are kept, and clusters that last only as long as the process that made
-them."""
+"""Says where local clusters are kept, and runs temporary clusters for tests and benchmarks."""
 
 import fcntl
 import os
@@ -18,8 +17,7 @@ def checkout() -> Path | None:
 
 
 def state_root() -> Path:
-    """Return the folder of all local clusters: in the checkout, or else in the working
-    directory."""
+    """Return the folder of all local clusters: in the checkout, or in the working directory."""
     return (checkout() or Path.cwd()) / ".hubex"
 
 

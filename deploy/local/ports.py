@@ -35,8 +35,11 @@ class Ports:
 
     @property
     def distribution(self) -> int:
-        """The Erlang distribution port. It differs for each node, because epmd refuses a port twice
-        on any address."""
+        """The Erlang distribution port.
+
+        Each node has its own, because epmd refuses the same port twice, even on different
+        addresses.
+        """
         return self.base + (3, 6, 7)[self.node]
 
     @property
@@ -60,13 +63,12 @@ class Ports:
 
     @property
     def check(self) -> int:
-        """Where a node tells the balancer whether it can serve
-        (deploy/rabbitmq/hubex/hubex_check.erl)."""
+        """The port of the balancer's health check (deploy/rabbitmq/hubex/hubex_check.erl)."""
         return self.base + 10
 
     @property
     def tools(self) -> tuple[int, int]:
-        """First and last port that rabbitmqctl and its like may listen on."""
+        """The first and last port on which tools such as rabbitmqctl may listen."""
         return self.base + 11, self.base + BLOCK - 1
 
     @property
@@ -75,7 +77,7 @@ class Ports:
 
 
 def is_port_taken(address: str, port: int) -> bool:
-    """Return whether a port is in use. In another network namespace, find out by connecting."""
+    """Return whether a port is in use. For another network namespace, test by connecting."""
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
@@ -99,8 +101,10 @@ def _answers(address: str, port: int) -> bool:
 
 
 def free_base_port(*addresses: str, preferred: int | None = None) -> int:
-    """Return the start of a block of ports that is free on every address: `preferred`, or else a
-    random one."""
+    """Return the first port of a block that is free on every address.
+
+    This is `preferred` if that block is free, or else a random one.
+    """
     candidates = random.sample(range(LOWEST, HIGHEST, BLOCK), 100)
     for base in [preferred, *candidates] if preferred else candidates:
         if not any(

@@ -1,9 +1,9 @@
-"""The processes of a cluster: started, found by a tag in their environment, signalled and ended.
+"""Starts, finds, signals and stops the processes of a local cluster.
 
-A process belongs to the cluster when its environment has the cluster's tag. Its children inherit
-the tag, so nothing is lost when the one that started them is dead, and there is no file of pids
-that could be out of date. Signals go through a pidfd that is checked after it was opened, so they
-never reach a process that got the same pid later.
+A process belongs to a cluster if its environment has the cluster's tag. Children inherit the tag,
+so they are found even after their parent has died, and there is no pid file that could be out of
+date. Signals go through a pidfd that is checked after it was opened, so they never reach a later
+process with the same pid.
 """
 
 import contextlib
@@ -32,13 +32,16 @@ _children: list[subprocess.Popen[bytes]] = []
 
 
 class LocalClusterError(Exception):
-    """The local cluster cannot do what was asked; one line that says why."""
+    """The local cluster cannot do what was asked. The text gives the reason in one line."""
 
 
 @dataclass(frozen=True, order=True)
 class Process:
-    """One process. `started` (hundredths of a second since the boot) tells it from a later one with
-    the same pid."""
+    """One process of a cluster.
+
+    `started`, in hundredths of a second since the boot, distinguishes it from a later process with
+    the same pid.
+    """
 
     started: int
     pid: int
@@ -47,8 +50,7 @@ class Process:
 
 
 def spawn(command: list[str], environment: Mapping[str, str], *, folder: Path, log: Path) -> None:
-    """Start a process in its own session, so that it outlives this one. Append its output to
-    `log`."""
+    """Start a process in its own session, so that it outlives ours, with its output in `log`."""
     with log.open("ab") as output:
         _children.append(
             subprocess.Popen(
@@ -71,8 +73,10 @@ def output_of(
     env: Mapping[str, str] | None = None,
     cwd: Path | None = None,
 ) -> str:
-    """Run a command and return its output. Raises LocalClusterError, whose text begins with
-    `name`."""
+    """Run a command, and return its output.
+
+    Raises LocalClusterError with a text that begins with `name`.
+    """
     try:
         done = subprocess.run(
             command, env=env, cwd=cwd, capture_output=True, text=True, timeout=seconds
@@ -90,16 +94,15 @@ def find(tag: str) -> list[Process]:
     """Return the running processes with this tag, oldest first."""
     _children[:] = [child for child in _children if child.poll() is None]
     for child in _children:
-        # Its environment is empty for a moment whenever it executes a program; a command prefix is
-        # one too.
+        # A child's environment reads as empty for a moment during each exec, including that of a
+        # command prefix. Wait, or the child would be missed.
         while child.poll() is None and not _environment(child.pid):
             time.sleep(EXECUTION_SECONDS)
     return sorted(process for pid in psutil.pids() if (process := _read(pid, tag)))
 
 
 def send(process: Process, tag: str, number: signal.Signals) -> None:
-    """Send a signal to the process if it is still running, and never to another with the same
-    pid."""
+    """Send a signal to the process if it still runs, and never to another with the same pid."""
     with contextlib.suppress(ProcessLookupError):
         descriptor = os.pidfd_open(process.pid)
         try:
@@ -135,8 +138,11 @@ def _read(pid: int, tag: str) -> Process | None:
 
 
 def _environment(pid: int) -> dict[str, str]:
-    """Return a process's environment: empty when it is gone, a zombie, not ours, or just executing
-    a program."""
+    """Return a process's environment.
+
+    It is empty if the process is gone, is a zombie, belongs to another user, or is in the middle of
+    an exec.
+    """
     try:
         return psutil.Process(pid).environ()
     except (psutil.Error, OSError):
@@ -185,8 +191,10 @@ class Service(ABC):
 
 
 def wait_free(places: Iterable[tuple[str, int]]) -> None:
-    """Wait until these ports are free; a killed process holds them for a moment. Raises
-    LocalClusterError."""
+    """Wait until these ports are free, since a killed process holds them for a moment.
+
+    Raises LocalClusterError on timeout.
+    """
     deadline = time.monotonic() + PORTS_SECONDS
     for address, port in places:
         while is_port_taken(address, port):

@@ -1,17 +1,17 @@
-"""A private certificate authority in a folder, for tests, demos and pilots. In production the
-national PKI issues the certificates.
+"""A private certificate authority in a folder, for tests, demos and pilots.
 
-The folder has (`ca.pem` and `crl` are public, only the owner reads the rest):
+In production the national PKI issues the certificates. In the folder, `ca.pem` and `crl` are
+public, and only the owner can read the rest:
 
     ca.pem              the trusted authorities, the newest last, for servers and clients
-    crl/<hash>.r0       the revocation list of each, named as OpenSSL and Erlang look for it
-    clients/<CN>.pem    a client's certificate and key, in one file so that both are replaced at once
-    servers/<name>.pem  the same of a server
+    crl/<hash>.r0       each authority's revocation list, named as OpenSSL and Erlang expect
+    clients/<CN>.pem    a client's certificate and key, in one file so that both change at once
+    servers/<name>.pem  a server's certificate and key
     ca/<CN>.pem         an authority's certificate and key
     books.json          what was issued and revoked
 
-Files are replaced atomically, one process at a time changes the folder, and a change is noted
-before it is made.
+Files are replaced atomically, one process at a time changes the folder, and each change is written
+to the audit log before it is made.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -33,19 +33,24 @@ from router.settings.files import locked, write_atomically
 from router.settings.tls import PkiError, certificate_file
 
 AUTHORITY_LIFETIME: Final = timedelta(days=3650)
-"""Longer than any pilot, because replacing the authority involves every partner."""
+"""How long an authority is valid: longer than any pilot, as replacing it involves all partners."""
 LIFETIME: Final = timedelta(days=365)
-"""A year, as public authorities do, so that people know how to renew."""
+"""How long a certificate is valid: a year, as with public authorities, so people learn to renew."""
 PUBLIC: Final = 0o644
 AUTHORITY_NAME: Final = "hubex CA"
 
 Note = Callable[..., None]
-"""Writes a command and its facts to the audit log. If it raises, the change is not made."""
+"""A function that writes a command and its details to the audit log.
+
+If the function raises, the change is not made.
+"""
 
 
 class Authority:
-    """The authority in `folder`. Methods block; all raise PkiError (one line), OSError and what
-    `note` raises."""
+    """The private certificate authority that is kept in `folder`.
+
+    Methods block. All raise PkiError (with one line of text), OSError, and whatever `note` raises.
+    """
 
     def __init__(self, folder: Path, note: Note = lambda _command, **_facts: None) -> None:
         self.folder = folder
@@ -118,7 +123,7 @@ class Authority:
             return books.authorities[-1]
 
     def renew_lists(self) -> None:
-        """Write the revocation lists anew, from the books."""
+        """Write the revocation lists anew, from the revocations in books.json."""
         with self._locked():
             books = read_books(self._books)
             self._note("pki renew", lists=books.authorities)
@@ -204,8 +209,10 @@ class Authority:
             return gone
 
     def revoke(self, name: str) -> int:
-        """Revoke every valid certificate of the name and publish the revocation list; return how
-        many were revoked."""
+        """Revoke every valid certificate of this name, and return how many there were.
+
+        The revocation list is written anew.
+        """
         with self._locked():
             books = read_books(self._books)
             now = _now()

@@ -1,4 +1,7 @@
-"""The books of an authority: every certificate that it signed, so that each can be revoked."""
+"""Reads and writes an authority's "books": the register of every certificate that it signed.
+
+The register is books.json. Without it, a certificate could not be revoked by name.
+"""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -15,8 +18,11 @@ PRIVATE: int = 0o600
 
 
 class Issued(Struct, frozen=True):
-    """A certificate. `serial` is hexadecimal; `authority` is the CN of its issuer; `hosts` are a
-    server's."""
+    """A certificate that the authority has issued.
+
+    `serial` is hexadecimal, and `authority` is the CN of the issuer. Only a server's certificate
+    has `hosts`.
+    """
 
     serial: str
     name: str
@@ -32,8 +38,10 @@ class Issued(Struct, frozen=True):
 
 
 class Revocation(Struct, frozen=True):
-    """An entry of a revocation list. `serial` is hexadecimal; `authority` is the CN of the list's
-    issuer."""
+    """An entry of a revocation list.
+
+    `serial` is hexadecimal, and `authority` is the CN of the list's issuer.
+    """
 
     serial: str
     authority: str
@@ -41,14 +49,18 @@ class Revocation(Struct, frozen=True):
 
 
 class Books(Struct, frozen=True):
-    """The CNs of the authorities and the issued certificates, both oldest first. The last authority
-    signs."""
+    """The register of an authority: its CNs and its issued certificates, both oldest first.
+
+    There are several CNs after the authority was renewed. The last one signs new certificates.
+    """
 
     authorities: tuple[str, ...]
     issued: tuple[Issued, ...] = ()
     unknown_revoked: tuple[Revocation, ...] = ()
-    """Revoked certificates that `issued` lacks, because they were issued after the backup from
-    which the books came."""
+    """Revoked certificates that are missing from `issued`.
+
+    They were issued after the backup from which the books were restored.
+    """
 
     def revocations(self) -> tuple[Revocation, ...]:
         """Return every revocation that the lists must have."""
@@ -60,8 +72,10 @@ class Books(Struct, frozen=True):
         return (*known, *self.unknown_revoked)
 
     def with_revocations(self, revocations: Iterable[Revocation]) -> "Books":
-        """Return a copy that also has these revocations. Those that the books already have keep
-        their dates."""
+        """Return a copy of the books with these revocations added.
+
+        A revocation that the books already have keeps its date.
+        """
         present = {each.serial for each in self.revocations()}
         new = {each.serial: each for each in revocations if each.serial not in present}
         issued = tuple(

@@ -1,7 +1,7 @@
-"""What is wrong with a certificate file, in plain words, for certificates of any authority.
+"""Explains in plain words what is wrong with a certificate file, whichever authority issued it.
 
-After the rules here OpenSSL judges too (`verification`), so a certificate without a fault is one
-that a TLS peer accepts.
+After the checks of this module, OpenSSL verifies the chain too (see `verification`). So a TLS peer
+accepts any certificate in which no problem is found.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -25,7 +25,7 @@ _E = ExtensionOID
 
 
 class Checked(Struct, frozen=True):
-    """The result of checking one file. If there are no `faults`, a broker accepts it for `use`."""
+    """The result of checking one file. Without `faults`, a broker accepts the file for `use`."""
 
     name: str
     use: Use | None
@@ -90,7 +90,7 @@ def _path(
 ) -> list[x509.Certificate]:
     """Return the chain from the leaf to a trusted root, or else the longest chain found.
 
-    Like the broker, prefer the authorities in the file itself.
+    Like the broker, prefer the authorities that are in the file itself.
     """
     longest = [leaf]
     seen = [leaf]
@@ -141,8 +141,11 @@ def _may_sign(certificate: x509.Certificate) -> bool:
 
 
 def _use(certificate: x509.Certificate) -> Use | None:
-    """Return the certificate's use. One that allows both counts as a server's if it names hosts, as
-    for linked hubs."""
+    """Return whether a certificate is for a client or for a server.
+
+    A certificate that allows both, as those of linked hubs do, counts as a server's if it names
+    hosts.
+    """
     if not _has(certificate, _E.EXTENDED_KEY_USAGE):
         return None
     allowed = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value

@@ -1,12 +1,12 @@
-"""Rebuilds the broker's folder of revocation lists from their sources
-(docs/how-to/fetch-revocation-lists.md).
+"""Rebuilds the broker's folder of revocation lists from their sources.
 
-Each source fails alone: it keeps its last list, and the others are still fetched. The folder then
-has
+A source is a URL, or a certificate that names one (docs/how-to/fetch-revocation-lists.md). A source
+that fails keeps its last list, and the others are still fetched. The folder then has:
 
-    <hash>.r0, .r1 …    the lists of each authority's name, each with its URLs below it
-    source-<digest>     what each source last held, without any key: the broker tries the lists on these certificates
-    fetch-failed        why a source failed. The broker reports it, and an alert follows
+    <hash>.r0, .r1 …    the lists for each authority's name, each followed by its URLs
+    source-<digest>     the last content of each source, without any private key; the broker tests
+                        the lists against these certificates
+    fetch-failed        why a source failed; the broker reports this, and an alert follows
 """
 
 import hashlib
@@ -43,14 +43,14 @@ FAILED: Final = "fetch-failed"
 SOURCE: Final = "source-"
 LIST_FILE: Final = re.compile(r"[0-9a-f]{8}\.r\d+")
 LIST_MAX_BYTES: Final = 16 * 1024 * 1024
-"""Some 400 000 entries. The broker reads the whole list at each handshake."""
+"""The largest list that is downloaded (400 000 entries). The broker reads it at each handshake."""
 DOWNLOAD_SECONDS: Final = 30.0
 REDIRECTS_MAX: Final = 3
 REASON_MAX_CHARACTERS: Final = 300
-"""A reason may quote the server, and must fit into a ConfigMap beside the lists."""
+"""The longest reason for a failure. A reason may quote the server, and must fit in a ConfigMap."""
 
 Changes = dict[str, bytes | None]
-"""The new content of files by their names; None removes one."""
+"""Maps the name of a file to its new content, or to None if the file is to be removed."""
 
 
 def fetch_lists(
@@ -118,8 +118,10 @@ def fetch_lists(
 def _read_sources(
     given: Iterable[str], files: Mapping[str, bytes], trusted: RevocationFile
 ) -> tuple[dict[str, RevocationFile], list[str]]:
-    """Return the sources by the names of their copies, and the failures. A source that fails is as
-    it last was."""
+    """Read the sources. Return them by the file names of their copies, and the failures.
+
+    For a source that cannot be read, the copy from the last fetch is used.
+    """
     before = dict[str, RevocationFile]()
     sources = dict[str, RevocationFile]()
     failures = list[str]()
@@ -141,8 +143,8 @@ def _read_sources(
                 is_any_lost = True
     if not sources and before:
         failures.append("no source is left")
-    # A folder that is gone or empty is more likely a mishap than the wish to lock a trusted
-    # authority's clients out.
+    # Keep the old sources of trusted authorities. A missing or empty folder is more likely an
+    # accident than a decision to lock their clients out.
     for name, source in before.items() if is_any_lost or not sources else ():
         if any(is_signed(each, by) for each in source.certificates for by in trusted.certificates):
             sources.setdefault(name, source)
@@ -150,7 +152,7 @@ def _read_sources(
 
 
 def _places(given: str) -> list[str]:
-    """Return a folder's files, or else what was given."""
+    """Return the files of `given` if it is a folder, or else `given` itself."""
     try:
         return sorted(
             str(each) for each in Path(given).iterdir() if not each.is_dir() and each.name[0] != "."
@@ -175,8 +177,10 @@ def _fetch(
 
 
 def _stays(old: Listed, fetched: Iterable[Listed]) -> bool:
-    """Tell whether a list without a source stays, such as the private authority's: while it is
-    valid, a known authority's, and no source speaks for it.
+    """Return whether to keep a list that was not fetched, such as that of the private authority.
+
+    Such a list is kept while it is valid, is signed by a known authority, and no fetched list
+    replaces it.
     """
     is_replaced = any(
         new.signer == old.signer if old.urls else new.is_edition_of(old) for new in fetched
@@ -209,8 +213,10 @@ def download(url: str, proxy: str) -> bytes:
 
 
 def _chunks(url: str, proxy: str) -> Iterator[bytes]:
-    """Yield the body. Redirects are followed, because the request has no secret and the list is
-    signed."""
+    """Yield the body of the response in chunks.
+
+    Redirects are followed, because the request has no secret and the list is signed.
+    """
     for _ in range(1 + REDIRECTS_MAX):
         try:
             with opener(proxy=proxy).open(url, timeout=DOWNLOAD_SECONDS) as answer:

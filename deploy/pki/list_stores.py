@@ -1,4 +1,4 @@
-"""Where a broker's revocation lists are: a folder, or a ConfigMap that its pods mount."""
+"""Updates a broker's revocation lists, which are in a folder or in a Kubernetes ConfigMap."""
 
 import base64
 import json
@@ -21,7 +21,7 @@ SERVICE_ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 API_SECONDS: Final = 30.0
 
 Update = Callable[[Mapping[str, bytes]], Changes]
-"""Gets the files that are there, by name, and returns how they must change."""
+"""A function that gets the current files by name, and returns how they must change."""
 
 
 def update_folder(folder: Path, update: Update) -> Changes:
@@ -39,8 +39,10 @@ def update_folder(folder: Path, update: Update) -> Changes:
 
 
 def update_config_map(name: str, update: Update) -> Changes:
-    """Change a ConfigMap of this pod's namespace, unless somebody else has meanwhile. Raises
-    PkiError, OSError."""
+    """Update a ConfigMap of this pod's namespace, unless another writer changes it meanwhile.
+
+    Raises PkiError or OSError.
+    """
     found = _ask(name)
     binary = found.get("binaryData", {})
     files = {key: text.encode() for key, text in found.get("data", {}).items()}

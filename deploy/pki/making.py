@@ -1,7 +1,7 @@
-"""Makes keys, certificates and revocation lists, which `authority` keeps.
+"""Creates keys, certificates and revocation lists. The module `authority` stores them.
 
-A certificate is for one use, that of a client or of a server. Keys are ECDSA P-256: all TLS 1.2 and
-1.3 stacks support them, and a handshake costs the broker a tenth of RSA's.
+A certificate is either for a client or for a server. Keys are ECDSA P-256: all TLS 1.2 and 1.3
+stacks support them, and a handshake costs the broker a tenth of what it costs with RSA.
 """
 
 import hashlib
@@ -18,7 +18,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 Key = ec.EllipticCurvePrivateKey
 CLOCKS_APART: Final = timedelta(minutes=5)
-"""Certificates are valid from a little before now, because other clocks may be late."""
+"""How far a new certificate is backdated, because the clocks of other machines may be late."""
 
 _SET = 0x31
 _SEQUENCE = 0x30

@@ -1,9 +1,8 @@
-"""Reads revocation lists and their sources, and keeps out the downloads that would undo a
-revocation. Pure.
+"""Parses revocation lists and their sources, and refuses downloads that would undo a revocation.
 
-Whether a list is in force is for the broker to say (deploy/rabbitmq/hubex/hubex_tls.erl). But it
-would take an old list that is served again. So a download must be the authority's latest word:
-signed by it, of the present, and no older than the one before.
+This module does no I/O. The broker decides whether a list comes into force
+(deploy/rabbitmq/hubex/hubex_tls.erl), but an old list that is served again must not reach it. So a
+download must be signed by its authority, valid now, and no older than the previous list.
 """
 
 import re
@@ -33,15 +32,17 @@ _Extension = TypeVar("_Extension", bound=x509.ExtensionType)
 
 
 class Point(Struct, frozen=True):
-    """Where one list is. The `urls` are tried in order. `issuer` is the hash of whose it must be,
-    or ""."""
+    """A distribution point: the URLs of one revocation list, which are tried in order.
+
+    `issuer` is the hash of the name of the authority that must have issued the list, or "" for any.
+    """
 
     urls: tuple[str, ...]
     issuer: str = ""
 
 
 class RevocationFile(Struct, frozen=True):
-    """What one of the operator's files holds."""
+    """The content of a source file from the operator: certificates, or URLs of lists."""
 
     certificates: tuple[x509.Certificate, ...] = ()
     urls: tuple[str, ...] = ()
@@ -59,7 +60,7 @@ class RevocationFile(Struct, frozen=True):
 
 
 class Listed(Struct, frozen=True):
-    """A list, the known certificate whose key has signed it, and where it was fetched."""
+    """A revocation list, the known certificate whose key signed it, and its source URLs."""
 
     crl: x509.CertificateRevocationList
     signer: x509.Certificate | None
@@ -70,7 +71,10 @@ class Listed(Struct, frozen=True):
         return issuer_hash(self.crl.issuer)
 
     def content(self) -> bytes:
-        """Return its file. By the URLs the broker knows which certificates the list is for."""
+        """Return the content of the list's file: the list in PEM, followed by its URLs.
+
+        The broker uses the URLs to decide to which certificates the list applies.
+        """
         return (
             self.crl.public_bytes(Encoding.PEM)
             + "".join(f"Source: {url}\n" for url in self.urls).encode()
@@ -80,8 +84,10 @@ class Listed(Struct, frozen=True):
         return (self.crl.next_update_utc or now) <= now
 
     def is_edition_of(self, other: "Listed") -> bool:
-        """Tell whether both are the same list at different times. One name may have several keys,
-        and several parts."""
+        """Return whether both are versions of the same list.
+
+        The issuer's name is not enough: one name may have several keys, and several partitions.
+        """
         own, others = (
             _extension(each.crl, x509.IssuingDistributionPoint) for each in (self, other)
         )
@@ -104,7 +110,7 @@ def parse_source(content: bytes) -> RevocationFile:
     ):
         with suppress(*_MALFORMED):
             source = RevocationFile(tuple(load(content)))
-            # Parsed when first asked for.
+            # These fields are parsed lazily. Read them now, so that errors are raised here.
             _ = source.points(), [each.subject for each in source.certificates]
             if source.certificates:
                 return source
@@ -125,7 +131,7 @@ def parse_list(content: bytes, known: Iterable[x509.Certificate]) -> Listed:
 
 
 def check_latest(new: Listed, point: Point, present: Iterable[Listed], now: datetime) -> None:
-    """Raise PkiError unless a download is the latest word of its authority."""
+    """Raise PkiError unless a download is signed, valid now, and no older than the present list."""
     crl = new.crl
     if point.issuer not in ("", new.issuer):
         raise PkiError(f"it is the list of another authority, {crl.issuer.rfc4514_string()}")
@@ -133,7 +139,7 @@ def check_latest(new: Listed, point: Point, present: Iterable[Listed], now: date
         raise PkiError(
             f"no known authority signed it (it claims to be of {crl.issuer.rfc4514_string()})"
         )
-    # Either would make the next right list look old.
+    # A delta list, or a list from the future, would make the next correct list look older.
     if _extension(crl, x509.DeltaCRLIndicator):
         raise PkiError("it is a delta list, which holds only the latest changes")
     if crl.last_update_utc > now + CLOCKS_APART:
@@ -157,8 +163,10 @@ def _load_der(content: bytes) -> list[x509.Certificate]:
 
 
 def _urls_of(certificate: x509.Certificate) -> tuple[str, ...]:
-    """Return the HTTP addresses of the list in which this certificate would be revoked; those for
-    any reason first."""
+    """Return the HTTP URLs of the list on which this certificate would appear if revoked.
+
+    Distribution points that cover all reasons for revocation come first.
+    """
     points = sorted(
         _extension(certificate, x509.CRLDistributionPoints) or (),
         key=lambda point: bool(point.reasons),
@@ -181,9 +189,9 @@ def _is_older(new: x509.CertificateRevocationList, present: x509.CertificateRevo
 
 def _signed(crl: x509.CertificateRevocationList, by: x509.Certificate) -> bool:
     try:
-        return issuer_hash(crl.issuer) == issuer_hash(by.subject) and crl.is_signature_valid(
-            by.public_key()
-        )  # type: ignore[arg-type]
+        if issuer_hash(crl.issuer) != issuer_hash(by.subject):
+            return False
+        return crl.is_signature_valid(by.public_key())  # type: ignore[arg-type]
     except _MALFORMED:
         return False
 

@@ -1,4 +1,4 @@
-"""Certificates in the form that Java and Windows want: PKCS12."""
+"""Converts certificates to PKCS12, the format that Java and Windows expect."""
 
 from typing import Final
 
@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives.serialization import pkcs12
 from router.settings.tls import PkiError
 
 PASSWORD: Final = "changeit"  # noqa: S105
-"""Java's own default: a store must have a password, and the file's mode protects the key."""
+"""The password of every store. It is Java's default; the file's mode is what protects the key."""
 _ENCRYPTION: Final = serialization.BestAvailableEncryption(PASSWORD.encode())
 
 

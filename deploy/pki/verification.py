@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from deploy.pki.making import Use, key_pem, new_certificate, new_key, new_signer, pem
 
 _HANDSHAKE: Final = b"\x16\x03\x03"
-"""A record of TLS 1.2 that carries handshake messages; its length follows."""
+"""The first bytes of a TLS 1.2 record with handshake messages. The record's length follows."""
 _CERTIFICATE: Final = b"\x0b"
 _RECORD_MAX_BYTES: Final = 16_384
 
@@ -26,11 +26,11 @@ _RECORD_MAX_BYTES: Final = 16_384
 def refusal(
     chain: Sequence[x509.Certificate], root: x509.Certificate, use: Use, crl_folder: Path | None
 ) -> str:
-    """Return OpenSSL's reason why a peer that trusts only `root` refuses the chain (leaf first), or
-    "".
+    """Return OpenSSL's reason for refusing the chain (leaf first), or "" if it is accepted.
 
-    A client's chain is judged as a server would, a server's as a client would. `crl_folder`: the
-    revocation lists, named as OpenSSL and Erlang look for them; None when there are none to ask.
+    Only `root` is trusted. A client's chain is verified as a server would verify it, and a server's
+    as a client would. `crl_folder` has the revocation lists, named as OpenSSL and Erlang look for
+    them; with None, revocation is not checked.
     """
     client = _new(ssl.PROTOCOL_TLS_CLIENT)
     server = _new(ssl.PROTOCOL_TLS_SERVER)

@@ -321,7 +321,7 @@ def test_commands_refuse_to_change_a_directory_written_by_a_newer_release(
 
 
 @pytest.mark.parametrize("lost", [names.DIRECTORY, names.DIRECTORY_COPY])
-def test_topology_apply_stores_the_version_again_if_only_the_stream_or_its_copy_is_lost(
+def test_topology_apply_restores_the_directory_if_its_stream_or_its_backup_copy_is_lost(
     site: Site, lost: str
 ) -> None:
     site.done("clients", "block", A)
@@ -356,7 +356,7 @@ def test_topology_apply_recreates_a_lost_directory_stream_from_the_file(
     assert site.done("topology", "plan") == ["nothing to change"]
 
 
-def test_a_command_does_not_take_the_copy_for_empty_while_another_reader_holds_it(
+def test_a_command_still_finds_the_directory_while_another_reader_holds_its_backup_copy(
     site: Site, cluster: LocalCluster
 ) -> None:
     with admin(cluster, site.own_vhost) as amqp:

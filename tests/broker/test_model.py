@@ -117,7 +117,7 @@ def test_random_scenarios_from_new_seeds_keep_the_delivery_invariants(
         ("one_vhost", BY_A_WRONG_ROUTE),
     ],
 )
-def test_the_model_finds_a_former_hub_bug_that_is_reintroduced(
+def test_model_checker_detects_a_reintroduced_hub_bug(
     make_world: MakeWorld, capsys: pytest.CaptureFixture[str], sabotage: str, invariants: set[str]
 ) -> None:
     world = make_world(sabotage)
@@ -184,7 +184,7 @@ def test_the_other_clients_are_served_under_each_attack(make_world: MakeWorld) -
         ("forgetful", "poison", {SERVED, "nobody is delayed by a third"}),
     ],
 )
-def test_the_model_finds_an_injected_bug_that_lets_one_client_hurt_another(
+def test_model_checker_detects_a_bug_that_lets_one_client_hurt_another(
     make_world: MakeWorld, sabotage: str, attack: str, invariants: set[str]
 ) -> None:
     with pytest.raises(Violation) as found:
@@ -228,7 +228,7 @@ def test_notices_and_traces_about_unresponsive_clients_agree_with_the_model(
 
 
 @pytest.mark.covers("watch", "router/core", "router/broker", "tests/support/model")
-def test_a_one_way_rule_and_acknowledgements_of_several_messages_hold_through_a_power_cut(
+def test_one_way_rules_and_multi_message_acknowledgements_still_work_after_a_power_cut(
     make_world: MakeWorld,
 ) -> None:
     world = make_world()
@@ -270,7 +270,7 @@ def test_a_one_way_rule_and_acknowledgements_of_several_messages_hold_through_a_
         ("silent_about_loss", {LOSS_TOLD}),
     ],
 )
-def test_the_model_finds_an_injected_false_statement_in_a_notice_or_trace(
+def test_model_checker_detects_a_wrong_notice_or_trace(
     make_world: MakeWorld, monkeypatch: pytest.MonkeyPatch, sabotage: str, invariants: set[str]
 ) -> None:
     if sabotage == "trace_says_delivered":  # the commands run in this process

@@ -306,7 +306,7 @@ def test_an_imported_vhost_accepts_only_its_supported_message_types(connect: Con
     samu.party.reported(501, samu.send(SEVERAL, request), "GEO-REQ")
 
 
-def test_vehicles_that_a_samu_declines_are_counted_and_do_not_raise_the_alert_for_untold_failures(
+def test_vehicles_declined_by_a_samu_are_counted_but_raise_no_undeliverable_report_alert(
     hub: Hub, connect: Connect
 ) -> None:
     nexsis, before = connect(NEXSIS), hub.metric("hubex_unreported_total")

@@ -170,7 +170,7 @@ def test_a_vehicle_invalid_in_the_target_schema_is_reported_within_one_perimeter
     assert taken(sdis)[1]["resourcesInfoCisu"]["resource"] == [engine]
 
 
-def test_each_message_about_vehicles_arrives_or_is_reported(hub: Hub) -> None:
+def test_each_vehicle_message_is_delivered_or_its_sender_gets_an_error_report(hub: Hub) -> None:
     new, old, sdis = (hub.party(client.id) for client in (SAMU_NEW, SAMU_OLD, SDIS))
     state = {"datetime": AT.format(0), "status": "DEPART"}
     vehicle = {
@@ -338,7 +338,7 @@ def test_a_trace_follows_a_message_into_the_other_vhost_and_back(hub: Hub) -> No
     )
 
 
-def test_vehicle_records_survive_a_restart_of_the_router(hub: Hub) -> None:
+def test_vehicle_state_survives_a_restart_of_the_router(hub: Hub) -> None:
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
     state = {"datetime": AT.format(0), "status": "DEPART"}
     vehicle = {
@@ -360,7 +360,7 @@ def test_vehicle_records_survive_a_restart_of_the_router(hub: Hub) -> None:
     assert taken(sdis)[1]["resourcesInfoCisu"]["resource"][0]["state"]["status"] == "ARRIVEE"
 
 
-def test_a_recreated_vehicle_stream_is_read_from_the_start_without_restoring_older_records(
+def test_a_recreated_vehicle_stream_is_read_from_the_start_without_restoring_older_state(
     hub: Hub, cluster: LocalCluster
 ) -> None:
     """After a restore of the broker the stream is a new one, and shorter than what the worker has

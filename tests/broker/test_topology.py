@@ -101,7 +101,8 @@ class Planner:
         wait_until(f"the depth of {queue}", lambda: wanted(read_depth(self.api, self.vhost, queue)))
 
     def url(self, user: str, password: str, vhost: str = "") -> str:
-        where = f"{self.config.broker.host}:{self.config.broker.port}/{quote(vhost or self.vhost, safe='')}"
+        broker = self.config.broker
+        where = f"{broker.host}:{broker.port}/{quote(vhost or self.vhost, safe='')}"
         return f"amqp://{quote(user, safe='')}:{quote(password, safe='')}@{where}"
 
     @asynccontextmanager

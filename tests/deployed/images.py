@@ -54,7 +54,8 @@ def build(name: str, source: Path, options: str = "") -> Path:
     layers."""
     if BASE.partition(":")[0] not in outside("buildah images"):
         outside(f"""made=$(buildah from scratch); buildah add --quiet $made "{CACHE}/base" /
-            buildah config --env PATH={PATH} $made; buildah commit --quiet --rm --format=docker $made {BASE}""")
+            buildah config --env PATH={PATH} $made
+            buildah commit --quiet --rm --format=docker $made {BASE}""")
     volumes = " ".join(
         f"--volume={place}:{place}:ro" for place in OF_THE_MACHINE if Path(place).exists()
     )
@@ -62,8 +63,8 @@ def build(name: str, source: Path, options: str = "") -> Path:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     # Without the format of Docker there is no health check.
-    outside(f"""buildah build --isolation=chroot --format=docker --pull=never --network=host --layers \
-            {volumes} {options} --tag={name} "{source}"
+    outside(f"""buildah build --isolation=chroot --format=docker --pull=never --network=host \
+            --layers {volumes} {options} --tag={name} "{source}"
         buildah push --quiet --disable-compression {name} "dir:{folder}" """)
     return folder
 

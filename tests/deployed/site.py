@@ -75,7 +75,8 @@ class Site:
 
     def page(self, path: str, options: str = "") -> Any:
         """Ask the pages where the Ingress would, with the cookies of earlier calls."""
-        script = f"""address=$(kubectl get service test-interface --output 'jsonpath={{.spec.clusterIP}}')
+        script = f"""address=$(kubectl get service test-interface \
+            --output 'jsonpath={{.spec.clusterIP}}')
             curl -fsS --retry 5 --retry-connrefused --cookie jar --cookie-jar jar {options} \\
                 --connect-to ::$address:9449 http://localhost{path}"""
         return json.loads(self.run(script))
@@ -108,7 +109,8 @@ class Site:
     def traffic(self) -> Iterator[Callable[[], None]]:
         """Send under the ledger during the block. Yield a function that waits for more messages to
         arrive."""
-        self.run(f"""address=$(kubectl get service broker-clients --output 'jsonpath={{.spec.clusterIP}}')
+        self.run(f"""address=$(kubectl get service broker-clients \
+            --output 'jsonpath={{.spec.clusterIP}}')
             rm /etc/hosts; printf '127.0.0.1 localhost\\n%s {ADDRESS}\\n' $address >/etc/hosts""")
         tls = self.folder.parent / "components" / "pilot" / "made" / "tls"
         with self.box.start(

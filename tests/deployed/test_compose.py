@@ -67,7 +67,8 @@ def test_a_revoked_certificate_is_refused_also_when_its_client_is_not_blocked(bo
         f"{EXEC} env HUBEX_DIRECTORY__CLIENTS_CERTIFICATES=old hubex send - --as {CLIENT} "
         "--fresh <sample.json"
     )
-    box.run(f"""{EXEC} hubex clients add {CLIENT} --editor X --format json --naming in-out --vhost {VHOST} --test |
+    box.run(f"""{EXEC} hubex clients add {CLIENT} --editor X --format json --naming in-out \
+            --vhost {VHOST} --test |
             grep '^{{' >sample.json
         {EXEC} sh -ec 'hubex pki issue {CLIENT}; mkdir old; cp tls/clients/{CLIENT}.pem old'
         {send}

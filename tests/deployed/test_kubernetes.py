@@ -98,7 +98,10 @@ def test_the_web_ui_pod_works_without_the_administrator_or_router_secrets(site: 
 
 
 def test_prometheus_scrapes_both_watch_pods(site: Site) -> None:
-    query = """on prometheus promtool query instant http://127.0.0.1:9090 'sum(up{job="hubex-watch"})'"""
+    query = (
+        "on prometheus promtool query instant http://127.0.0.1:9090 "
+        """'sum(up{job="hubex-watch"})'"""
+    )
     eventually("both are read", lambda: "=> 2 @" in site.run(query))
 
 
@@ -181,7 +184,8 @@ def test_the_crl_cron_job_makes_the_broker_refuse_a_revoked_certificate(site: Si
         f"! command hubex pki revoke {GONE} --folder tls"
     )
     login = f"""address=$(kubectl get service broker --output 'jsonpath={{.spec.clusterIP}}')
-        timeout 5 openssl s_client -quiet -connect $address:5671 -cert {made}/tls/clients/{GONE}.pem 2>&1 || true"""
+        timeout 5 openssl s_client -quiet -connect $address:5671 \
+            -cert {made}/tls/clients/{GONE}.pem 2>&1 || true"""
     assert "revoked" not in site.run(login)
     site.run(f"""daemon lists python -m http.server 8000 --directory {made}/tls/crl
         url=http://10.244.0.1:8000/$(ls {made}/tls/crl)

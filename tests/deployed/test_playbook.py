@@ -215,7 +215,8 @@ class TestPilot:
     def hub(wheels: dict[str, str], tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
         with fresh_machines(tmp_path_factory.mktemp("pilot")) as machines:
             machines.run(f"""{sys.executable} -c {shlex.quote(WEBHOOK)} >~/pager.log 2>/dev/null &
-                {sys.executable} -u -m smtpd --nosetuid --class DebuggingServer {OPERATOR}:8025 &>~/mail.log &""")
+                {sys.executable} -u -m smtpd --nosetuid --class DebuggingServer \
+                {OPERATOR}:8025 &>~/mail.log &""")
             machines.set(**PILOT)
             assert "A test page was sent" in machines.play().output.splitlines()[-1]
             add_clients(machines)
@@ -241,11 +242,13 @@ class TestPilot:
         assert "4.4.0" in hub.on("mq1", "apt-cache madison rabbitmq-server")
         assert "rabbitmq-server" not in hub.on("mq1", "apt-get --simulate dist-upgrade")
 
-    def test_the_test_page_reaches_the_pager_and_the_mail_address_once(self, hub: Machines) -> None:
+    def test_the_test_alert_reaches_the_pager_and_the_mail_address_once(
+        self, hub: Machines
+    ) -> None:
         assert len(pages(hub, "HubTestPage")) == 1
         assert "HubTestPage" in (hub.folder / "mail.log").read_text()
 
-    def test_commands_of_the_authority_name_its_machine_on_the_others_and_change_nothing(
+    def test_pki_commands_on_other_machines_change_nothing_and_name_the_machine_with_the_ca(
         self, hub: Machines
     ) -> None:
         kit = f"clients add fr.health.hub.samu610 --vhost {VHOST} --kit /tmp/kit"
@@ -258,7 +261,7 @@ class TestPilot:
             "hubex clients remove fr.health.hub.samu610",
         )
 
-    def test_an_operators_invitation_from_any_machine_opens_all_until_it_is_revoked(
+    def test_an_operator_invitation_from_one_machine_works_on_all_until_it_is_revoked(
         self, hub: Machines
     ) -> None:
         address, _, token = hub.on("mq2", "hubex ihm invite --operator --for Bob").partition("#")
@@ -269,7 +272,7 @@ class TestPilot:
         hub.run(commands("hubex ihm revoke NAME").replace("NAME", "Bob"))
         assert [web_page(hub, name, "/api/me", token) for name in NAMES] == ["null"] * 3
 
-    def test_the_sandbox_is_a_process_of_its_own_whose_machine_the_others_name(
+    def test_the_sandbox_runs_as_its_own_process_and_other_machines_say_where_it_is(
         self, hub: Machines
     ) -> None:
         invite = f"hubex ihm invite {SENDER} --for Marie"
@@ -314,7 +317,7 @@ class TestPilot:
         finally:
             hub.set_round_trip(0)
 
-    def test_an_empty_machine_replaces_the_first_from_a_backup_and_a_later_revocation_holds(
+    def test_restoring_the_first_machine_from_a_backup_keeps_later_revocations(
         self, hub: Machines
     ) -> None:
         hub.on("mq1", commands(f"hubex clients add {STOLEN}"))
@@ -507,7 +510,7 @@ class TestFilesOfASite:
                 f"""python3 -c 'import urllib.request as u; u.urlopen("http://{target}/metrics").read()'"""
             )
 
-    def test_a_firewall_before_the_streams_stops_the_playbook_before_any_change(
+    def test_a_firewall_that_blocks_the_stream_ports_stops_the_playbook_before_any_change(
         self, hub: Machines
     ) -> None:
         rule = "prohibit ipproto tcp dport 6400-6500"

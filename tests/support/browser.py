@@ -62,8 +62,10 @@ def window(browser: Browser, *expected: str, **options: Any) -> Iterator[Browser
 SIZES: Final = {"wide": {"width": 1280, "height": 800}, "narrow": {"width": 390, "height": 780}}
 SIDEWAYS: Final = """() => [document.documentElement, ...document.querySelectorAll("body *")]
   .filter((each) => each.clientWidth && each.scrollWidth > each.clientWidth)
-  .filter((each) => !each.parentElement || ["auto", "scroll"].includes(getComputedStyle(each).overflowX))
-  .map((each) => `${each.scrollWidth - each.clientWidth} px at ${each.tagName} ${each.className}`)"""
+  .filter((each) => !each.parentElement
+    || ["auto", "scroll"].includes(getComputedStyle(each).overflowX))
+  .map((each) =>
+    `${each.scrollWidth - each.clientWidth} px at ${each.tagName} ${each.className}`)"""
 """What scrolls sideways: the page, or anything in it."""
 BARS: Final = """() => [...document.querySelectorAll("body *")]
   .filter((each) => each.matches("body > :not(main), .writing > .tools, .list .tools > :not(.note)")
@@ -73,7 +75,8 @@ BARS: Final = """() => [...document.querySelectorAll("body *")]
 """The share of a narrow screen that is not content: the frame, the tools, and whatever stays while
 the page scrolls."""
 IS_ONE_ROW: Final = """(header) => [header, ...header.children]
-  .every((each) => each.getBoundingClientRect().bottom <= 56 && each.getBoundingClientRect().right <= innerWidth)"""
+  .every((each) => each.getBoundingClientRect().bottom <= 56
+    && each.getBoundingClientRect().right <= innerWidth)"""
 
 
 def look(page: Page, name: str, scheme: str) -> None:

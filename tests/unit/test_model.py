@@ -150,9 +150,7 @@ def test_the_test_oracle_fails_when_a_hub_report_is_only_logged_although_the_inb
     assert (ledger.open(), ledger.unnoticed()) == ([case], [])
 
 
-def test_the_test_oracle_fails_when_a_client_report_is_only_logged_although_the_inbox_had_room() -> (
-    None
-):
+def test_oracle_fails_when_a_client_report_is_only_logged_although_the_inbox_had_space() -> None:
     ledger = Ledger(FIRST)
     ledger.filled(INFO_OF_A)
     for client, to in ((A, B), (C, A)):

@@ -52,8 +52,10 @@ def alertmanager_config(
     mail_settings: Mapping[str, Any],
     watchdog_url: str,
 ) -> Config:
-    """Return the shipped routes with the site's receivers. A receiver whose address is "" tells
-    nobody."""
+    """Return the shipped Alertmanager routes with the site's receivers.
+
+    A receiver whose address is "" notifies nobody.
+    """
     config: Config = yaml.safe_load(str(shipped))
     # Mail that leaves the machine needs TLS, unless the site says otherwise.
     config["global"]["smtp_require_tls"] = "smtp_smarthost" in mail_settings
@@ -77,8 +79,7 @@ def _unless_empty(key: str, address: str, *, send_resolved: bool) -> list[Config
 
 
 def _targets(addresses: Mapping[str, str], port: int) -> list[Config]:
-    """Return static targets that alerts call by the machine's name, although Prometheus needs only
-    its address."""
+    """Return static targets that are scraped by address, and that alerts show by machine name."""
     return [
         {
             "targets": [f"[{address}]:{port}" if ":" in address else f"{address}:{port}"],

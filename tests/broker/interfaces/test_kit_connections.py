@@ -120,7 +120,7 @@ def test_an_example_client_reads_both_its_vhosts_and_acknowledges_in_the_models_
         assert len(program.wait("reçu message", 2)) == 2 and not program.said("non remis")
 
 
-def test_an_example_client_is_on_the_next_address_about_20_s_after_its_machine_goes_silent(
+def test_an_example_client_fails_over_about_20_s_after_its_hub_address_goes_silent(
     hub: Hub, kit: Kit
 ) -> None:
     """The silent machine keeps its connections open and accepts new ones. The name has two
@@ -221,7 +221,7 @@ SECTION_OF_MISTAKE: Final = {
 
 
 @pytest.mark.parametrize("mistake", SECTION_OF_MISTAKE)
-def test_the_first_day_page_quotes_what_an_example_client_prints_for_a_mistake(
+def test_the_first_day_guide_quotes_the_real_error_output_of_an_example_client(
     hub: Hub, kit: Kit, mistake: str
 ) -> None:
     if mistake == "frame_max" and (kit.command[0] != "node" or find_broker().version() < "4.1"):

@@ -44,7 +44,7 @@ def run(hub: Hub, sabotage: str, kills: int = KILLS) -> LedgerResult:
         return load.finish(hub.idle, settle_seconds=8.0 if sabotage == "early_ack" else 90.0)
 
 
-def test_killing_workers_under_load_loses_no_message_and_marks_every_duplicate(
+def test_killing_workers_under_load_loses_no_message_and_flags_every_duplicate(
     make_hub: Callable[[int], Hub], scale: Scale
 ) -> None:
     kills = scale(KILLS, 10)

@@ -130,7 +130,7 @@ def test_a_held_strict_order_message_does_not_block_other_clients_after_a_worker
 
 
 @pytest.mark.needs(RABBITMQ_4)
-def test_a_high_priority_message_is_marked_when_it_overtakes_and_is_refused_in_strict_order(
+def test_a_high_priority_message_gets_the_duplicate_flag_and_is_refused_in_strict_order(
     make_hub: Callable[..., Hub],
 ) -> None:
     hub = make_hub(

@@ -109,7 +109,7 @@ def disconnected(hub: Hub) -> set[str]:
     return set(guard.closed) if guard else set()
 
 
-def test_a_client_with_much_unstored_on_many_channels_is_disconnected(
+def test_a_client_with_many_unstored_publishes_on_many_channels_is_disconnected(
     make_hub: Callable[..., Hub],
 ) -> None:
     flooder = "fr.health.unstored.flooder"
@@ -137,7 +137,7 @@ def test_a_client_with_much_unstored_on_many_channels_is_disconnected(
     wait_until("no closed connection counts against the client", may_use_all_its_connections)
 
 
-def test_a_burst_on_one_channel_and_a_shovel_on_another_may_wait_for_their_queue(
+def test_a_client_with_a_burst_on_one_channel_and_a_shovel_on_another_stays_connected(
     make_hub: Callable[..., Hub],
 ) -> None:
     honest = "fr.health.unstored.honest"

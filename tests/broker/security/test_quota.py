@@ -106,7 +106,7 @@ def test_a_sender_beyond_its_quota_is_warned_then_refused_for_that_recipient_onl
     )
 
 
-def test_positions_beyond_their_quota_leave_the_room_of_cases(hub: Hub) -> None:
+def test_position_messages_over_their_quota_are_refused_while_cases_still_pass(hub: Hub) -> None:
     samu = hub.party(SAMU)
     send_all(hub, samu, [positions(samu, ABSENT) for _ in range(2 * QUOTA_MESSAGES)])
     refused_positions = refusals(hub, samu)
@@ -115,7 +115,7 @@ def test_positions_beyond_their_quota_leave_the_room_of_cases(hub: Hub) -> None:
     assert refusals(hub, samu) == refused_positions
 
 
-def test_nothing_is_refused_while_the_recipient_reads_many_times_the_quota(hub: Hub) -> None:
+def test_the_quota_refuses_nothing_as_long_as_the_recipient_keeps_reading(hub: Hub) -> None:
     samu, reader = hub.party(SAMU), hub.party(READER)
     for _ in range(20):
         sent = [samu.publish(positions(samu, READER)) for _ in range(QUOTA_MESSAGES // 2)]

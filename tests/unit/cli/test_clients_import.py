@@ -554,7 +554,9 @@ def test_clients_import_refuses_to_leave_a_linked_fire_service_as_a_client_of_it
     assert code != 0 and "hubex clients remove" in err and sdis in err
 
 
-def test_clients_import_names_authorized_as_not_applied_and_says_how_to_block(shell: Shell) -> None:
+def test_clients_import_warns_that_it_ignores_the_authorized_key_and_says_how_to_block(
+    shell: Shell,
+) -> None:
     said = imports(
         shell, file_of(entry(A, V3, authorized=False), entry(B, V3, authorized=True), entry(C, V3))
     )
@@ -590,7 +592,7 @@ def test_the_summary_of_an_import_says_that_notices_are_off_and_names_the_option
     assert (client(shell, A).notices, client(shell, NEXSIS).notices) == (True, False)
 
 
-def test_clients_import_warns_of_the_release_for_nexsis_until_a_pack_is_chosen(
+def test_clients_import_warns_about_the_model_release_of_nexsis_until_a_pack_is_chosen(
     shell: Shell,
 ) -> None:
     assert "release 3.4.0" in imports(shell, file_of(entry(A, V3), **TO_ACTIVE))

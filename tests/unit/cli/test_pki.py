@@ -297,7 +297,7 @@ def test_pki_check_detects_a_revoked_certificate_a_mismatched_key_and_a_missing_
     ("keeper", "said"), (("mq1", "the machine mq1 keeps"), ("", "on the machine that does"))
 )
 @pytest.mark.parametrize("command", (("renew", A), ("issue", A), ("init",), ("list",)))
-def test_pki_commands_on_a_machine_without_the_authority_say_where_they_work(
+def test_pki_commands_on_a_machine_without_the_ca_name_the_machine_that_has_it(
     run: Run, tmp_path: Path, command: tuple[str, ...], keeper: str, said: str
 ) -> None:
     first = Authority(tmp_path / "first")
@@ -316,7 +316,9 @@ def test_pki_commands_on_a_machine_without_the_authority_say_where_they_work(
     assert not (tmp_path / "pki").exists()
 
 
-def test_learning_from_a_folder_without_revocation_lists_fails(run: Run, tmp_path: Path) -> None:
+def test_pki_renew_fails_when_the_learn_from_folder_has_no_revocation_lists(
+    run: Run, tmp_path: Path
+) -> None:
     run("init")
     code, _, error = run("renew", "--lists", "--learn-from", str(tmp_path))
     assert code != 0 and "has no revocation list" in " ".join(error.split())

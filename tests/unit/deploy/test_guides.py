@@ -78,7 +78,7 @@ def test_a_document_names_only_paths_commands_and_options_that_exist(page: Path)
     assert unknown_words(text) == []
 
 
-def test_the_search_finds_a_moved_file_an_unknown_command_and_an_unknown_option() -> None:
+def test_the_document_check_detects_a_moved_file_an_unknown_command_and_an_unknown_option() -> None:
     text = (
         "```sh\npip install -r deploy/ansible/gone.lock\nhubex pki gone\n```\nRun `hubex "
         "health --gone`."

@@ -105,7 +105,7 @@ def test_the_playbook_checks_each_port_that_the_guide_opens_between_the_machines
     }
 
 
-def test_the_names_of_the_machines_go_into_the_templates_of_cloud_init_too() -> None:
+def test_the_playbook_adds_the_machine_names_to_the_cloud_init_templates_too() -> None:
     (naming,) = (task for task in tasks() if "ansible.builtin.blockinfile" in task)
     (finding,) = (task for task in tasks() if task.get("register") == "host_templates")
     assert (

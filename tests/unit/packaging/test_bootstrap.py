@@ -231,14 +231,15 @@ def test_the_launcher_runs_commands_that_start_no_broker_without_rabbitmq(
 
 
 APT = """#!/bin/sh
-# Runs what packages bring to be run when they are installed, as dpkg does: on the path that apt gives it.
+# Runs the packages' installation scripts as dpkg does: with the PATH that apt gives it.
 echo "apt-get $* [$DEBIAN_FRONTEND]" >>"$CALLS"
 for word; do
     case $word in DPkg::Path=*) PATH=${word#*=}:$PATH sh -c "$SCRIPTS" ;; esac
 done
 """
 SCRIPTS = """
-systemctl --system daemon-reload; deb-systemd-invoke restart rsyslog.service; invoke-rc.d haproxy start
+systemctl --system daemon-reload; deb-systemd-invoke restart rsyslog.service
+invoke-rc.d haproxy start
 service rabbitmq-server stop; systemctl preset rabbitmq-server
 """
 SERVICE_TOOLS = ("systemctl", "deb-systemd-invoke", "invoke-rc.d", "service", "update-rc.d")

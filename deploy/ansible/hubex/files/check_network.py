@@ -1,8 +1,9 @@
-"""Checks that the machines reach each other on every port, and that their clocks agree. Run on each
-machine:
+"""Checks that the machines reach each other on every port, and that their clocks agree.
+
+Run both commands on each machine:
 
     check_network.py listen ADDRESS PEERS PARITY RANGE…     prints the ports that it serves
-    check_network.py probe NAME ADDRESS PORTS               prints each fault, and ends with 1 if there is one
+    check_network.py probe NAME ADDRESS PORTS               prints each problem, and then exits 1
 
 A closed port and a firewall that rejects look the same, so `listen` opens the ports that are free
 and answers with its time. It takes only the even or the odd ports (PARITY 0 or 1), so that a node
@@ -24,16 +25,23 @@ CONNECT_SECONDS = 3.0
 THREADS = 128
 GREETING = b"time?"
 GREETING_SECONDS = 0.5
-"""Only a visitor that greets is a probe. The balancers and nodes of a running hub knock at these
-ports too."""
+"""How long to wait for `GREETING`, which only a probe sends.
+
+The balancers and nodes of a running hub connect to these ports too.
+"""
 CLOCK_TOLERANCE_SECONDS = 2.0
-"""Health complains from 5 s on (router/broker/monitor.py). Synchronised clocks differ by
-milliseconds."""
+"""The largest accepted difference between two clocks.
+
+`hubex health` reports 5 s or more (router/broker/monitor.py). Synchronised clocks differ by
+milliseconds.
+"""
 
 
 def listen(address: str, peers: int, parity: int, ranges: list[str]) -> None:
-    """Print the ports to probe, and answer on the free ones in the background until each peer has
-    come."""
+    """Print the ports to probe, and answer on the free ones until each peer has connected.
+
+    The answers come from a background process.
+    """
     selector = selectors.DefaultSelector()
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     ports: dict[str, list[int]] = {"answering": [], "in_use": []}
@@ -88,12 +96,16 @@ def _answer(selector: selectors.BaseSelector, peers: int) -> None:
 
 
 def probe(name: str, address: str, ports: dict[str, list[int]]) -> list[str]:
-    """Return a sentence for each fault between this machine and another. `ports` is what its
-    `listen` printed."""
+    """Return a sentence for each problem between this machine and another.
+
+    `ports` is what `listen` printed on the other machine.
+    """
 
     def visit(port: int) -> float | None:
-        """Return by how many seconds the other clock is certainly off, or None if the port cannot
-        be reached."""
+        """Return the least number of seconds by which the other machine's clock differs.
+
+        Return None if the port cannot be reached.
+        """
         before = time.time()
         try:
             with socket.create_connection((address, port), CONNECT_SECONDS) as connection:

@@ -14,7 +14,7 @@ from http.client import HTTPConnection
 from urllib.parse import urlsplit
 
 PATIENCE_SECONDS = 150.0
-"""A new cluster settles for some seconds, and the routes wait 30 s for similar alerts."""
+"""How long to wait: a new cluster takes seconds to settle, and the routes group alerts for 30 s."""
 COUNTER = re.compile(
     r'alertmanager_notification_requests(_failed)?_total\{.*receiver_name="(\w+)".*\} (\S+)'
 )

@@ -183,7 +183,9 @@ BROKER: Final = (
     Case(
         "BrokerDiskLow",
         {
-            f"rabbitmq_disk_space_available_bytes{{{NODE}}}": f"{90 * GIB}x9 {3 * GIB}x14 {90 * GIB}x30",
+            f"rabbitmq_disk_space_available_bytes{{{NODE}}}": (
+                f"{90 * GIB}x9 {3 * GIB}x14 {90 * GIB}x30"
+            ),
             f"rabbitmq_disk_space_available_limit_bytes{{{NODE}}}": f"{2 * GIB}x60",
         },
         9,
@@ -299,7 +301,9 @@ WATCHING: Final = (
                 f"{MESSAGES_IN}{{{INBOX.replace('message', kind)}}}": "0x9 2x19 0x30",
                 f"{MESSAGES_IN}{{{INBOX.replace('essai.in.message', 'busy.ack')}}}": "0 1x9 " * 6,
                 f"{MESSAGES_IN}{{{INBOX.replace('essai.in.message', 'trial.info')}}}": "2x60",
-                f'hubex_muted{{{HUB},sender="fr.health.trial",name="fr.health.trial.info"}}': "1x60",
+                f'hubex_muted{{{HUB},sender="fr.health.trial",name="fr.health.trial.info"}}': (
+                    "1x60"
+                ),
                 f"{MESSAGES_IN}{{{INBOX}}}": "2x60",
             },
             22,
@@ -313,7 +317,9 @@ WATCHING: Final = (
         Case(
             "HubClientNotListening",
             {
-                f"{CONSUMERS}{{{INBOX.replace('.in.', naming)}}}": f"1x{DAY_MINUTES - 1} 0x179 1x600",
+                f"{CONSUMERS}{{{INBOX.replace('.in.', naming)}}}": (
+                    f"1x{DAY_MINUTES - 1} 0x179 1x600"
+                ),
                 verdict("not_connected"): f"_x{DAY_MINUTES} 0x179 stale",
                 f"{CONSUMERS}{{{INBOX.replace('essai', 'sender')}}}": f"0x{2 * DAY_MINUTES}",
                 verdict("not_connected", "fr.health.sender"): f"0x{2 * DAY_MINUTES}",

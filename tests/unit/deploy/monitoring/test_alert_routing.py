@@ -40,7 +40,9 @@ ASKED = {
     "parked grows": "HubParkedGrows",
     "retry ladder in use": "HubRetryLadder",
     "dead letters from a recipient (client not consuming)": "HubDeadLetters",
-    "a control room that is absent, hangs or does not acknowledge": "HubClientWaiting HubClientsUnwatched",
+    "a control room that is absent, hangs or does not acknowledge": (
+        "HubClientWaiting HubClientsUnwatched"
+    ),
     "`messages_dlx` > 0": "BrokerDeadLettersStuck",
     "events dropped": "HubWatchForgets",
     "a client that was connected all week is gone": "HubClientNotListening",

@@ -208,7 +208,7 @@ def test_a_restored_authority_learns_later_revocations_and_keeps_them_in_its_nex
     assert [each.revoked is not None for each in restored.issued()] == [True]
 
 
-def test_a_backup_from_before_an_exchange_of_authorities_is_refused(
+def test_a_ca_backup_from_before_a_ca_rotation_is_refused(
     authority: Authority, tmp_path: Path
 ) -> None:
     restored = Authority(shutil.copytree(authority.folder, tmp_path / "restored"))
