@@ -39,7 +39,7 @@ def test_waits():
 
 
 class Run:
-    """A run of `hubex test`, with xdist, on a terminal of its own."""
+    """A run of `hubex test` on a terminal of its own."""
 
     def __init__(self, folder: Path, test: str) -> None:
         self.folder = folder
@@ -53,7 +53,9 @@ class Run:
             "signal.signal(signal.SIGINT, signal.default_int_handler);"
             "from cli.app import main; main()"
         )
-        arguments = ["test", "-q", "-p", "tests.conftest", "-c", os.devnull, str(folder)]
+        # A folder is run with xdist, a file without. xdist takes seconds to start.
+        target = folder if test == WITH_BROKER else folder / "test_inner.py"
+        arguments = ["test", "-q", "-p", "tests.conftest", "-c", os.devnull, str(target)]
         self.runner = subprocess.Popen(
             [sys.executable, "-c", program, *arguments, f"--rootdir={folder}"],
             stdin=device,

@@ -84,7 +84,7 @@ def test_the_help_has_every_command_under_its_heading() -> None:
         "app",
     }
     shown = subprocess.run([*HUBEX, "--help"], capture_output=True, text=True, timeout=60).stdout
-    places = [shown.index(f"{heading} ") for heading in COMMANDS]
+    places = [shown.index(f"{heading}:") for heading in COMMANDS]
     assert places == sorted(places) and places[0] < shown.index(" demo ") < places[1]
 
 
