@@ -49,7 +49,7 @@ def run_and_clean_up(command: Sequence[str]) -> int:
     watched.add(signal.SIGCHLD)
     former_mask = signal.pthread_sigmask(signal.SIG_BLOCK, watched)
 
-    pid = os.posix_spawn(command[0], command, os.environ, setsigmask=former_mask)
+    pid = os.posix_spawn(command[0], list(command), os.environ, setsigmask=former_mask)
     try:
         return _wait_for(pid, watched)
     finally:

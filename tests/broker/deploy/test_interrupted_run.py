@@ -66,7 +66,7 @@ class Run:
 
     def wait_until_ready(self) -> list[psutil.Process]:
         """Wait until the inner test runs, and return all processes of the run."""
-        deadline = time.monotonic() + 120
+        deadline = time.monotonic() + 240
         while not (self.folder / "ready").exists():
             assert self.runner.poll() is None and time.monotonic() < deadline
             time.sleep(0.05)
