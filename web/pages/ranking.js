@@ -1,6 +1,6 @@
 // The search by words, for the form and the specifications. No DOM.
 //
-// Law: a result `isSure` only if it says every word that was asked, in the same sense. "hors AVC" is no sure result for
+// Invariant: a result `isSure` only if it says every word that was asked, in the same sense. "hors AVC" is no sure result for
 // "AVC", nor "involontaire" for "volontaire". Only a sure result may be taken without the person choosing it.
 
 import { JARGON } from "./jargon.js";

@@ -1,7 +1,7 @@
 """The invariants of the model test, by docs/delivery.md. The ledger hears what clients send and
 what they read.
 
-Law: a message may meet any version of the directory from its publish on, so each version adds to
+Invariant: a message may meet any version of the directory from its publish on, so each version adds to
 what it may become. What arrives is judged at once. What is missing is judged when nothing can hold
 it up any more. Nothing of the hub is imported.
 """

@@ -1,7 +1,7 @@
 """Where a message must go, by docs/protocol.md, docs/concepts/conversions.md and
 docs/reference/configuration.md.
 
-Law: this file imports nothing of the hub. When the two disagree, the documents decide which one is
+Invariant: this file imports nothing of the hub. When the two disagree, the documents decide which one is
 wrong.
 """
 

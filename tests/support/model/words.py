@@ -1,6 +1,6 @@
 """Judges what the hub says: its notices, its verdicts and `hubex trace` (docs/delivery.md#overdue).
 
-Law: a word is true if it held at some time in which the hub may have looked. The broker's figures
+Invariant: a word is true if it held at some time in which the hub may have looked. The broker's figures
 are some seconds old, so that time begins `LAG_SECONDS` earlier. A sentence that is not listed here
 is false. Nothing of the hub is imported.
 """

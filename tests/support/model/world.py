@@ -1,6 +1,6 @@
 """The steps of the model test, played on a real hub by its clients and its operator.
 
-Law: every step can be played in every state. One that makes no sense there does nothing, so that
+Invariant: every step can be played in every state. One that makes no sense there does nothing, so that
 any step may be left out of a story. A step waits for conditions, never for a time.
 """
 

@@ -4,7 +4,7 @@
 %% joins as a new one; hubex_members.erl then gives it its queues. A node that they still count has forgotten its votes, and
 %% its return closes their clients' connections.
 %%
-%% Law: an empty node starts only when a running cluster does not count it, or when all nodes are empty. Two empty nodes
+%% Invariant: an empty node starts only when a running cluster does not count it, or when all nodes are empty. Two empty nodes
 %% never begin a new cluster beside a third that has messages. If the others go away after this check, the node waits for
 %% them (nodes.conf).
 -mode(compile).
