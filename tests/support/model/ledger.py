@@ -1,9 +1,9 @@
 """The invariants of the model test, by docs/delivery.md. The ledger hears what clients send and
 what they read.
 
-Invariant: a message may meet any version of the directory from its publish on, so each version adds to
-what it may become. What arrives is judged at once. What is missing is judged when nothing can hold
-it up any more. Nothing of the hub is imported.
+Invariant: a message may meet any version of the directory from its publish on, so each version adds
+to what it may become. What arrives is judged at once. What is missing is judged when nothing can
+hold it up any more. Nothing of the hub is imported.
 """
 
 from collections import Counter

@@ -1,8 +1,8 @@
 """Where a message must go, by docs/protocol.md, docs/concepts/conversions.md and
 docs/reference/configuration.md.
 
-Invariant: this file imports nothing of the hub. When the two disagree, the documents decide which one is
-wrong.
+Invariant: this file imports nothing of the hub. When the two disagree, the documents decide which
+one is wrong.
 """
 
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,7 @@
 """The steps of the model test, played on a real hub by its clients and its operator.
 
-Invariant: every step can be played in every state. One that makes no sense there does nothing, so that
-any step may be left out of a story. A step waits for conditions, never for a time.
+Invariant: every step can be played in every state. One that makes no sense there does nothing, so
+that any step may be left out of a story. A step waits for conditions, never for a time.
 """
 
 import os
