@@ -50,7 +50,7 @@ def test_a_permission_pattern_escapes_braces_that_the_broker_would_expand() -> N
     assert "{vhost}" not in names.exactly("fr.{vhost}")
 
 
-def test_every_distribution_kind_has_an_inbox_kind() -> None:
+def test_every_message_kind_of_the_envelope_maps_to_a_kind_of_inbox() -> None:
     assert names.KIND_OF_DISTRIBUTION == {
         "Report": "message",
         "Update": "message",

@@ -166,7 +166,7 @@ def content(message: bytes) -> bytes:
     return b'[{"jsonContent":{"embeddedJsonContent":{"message":%s}}}]' % message
 
 
-def test_the_fast_validator_returns_the_use_cases_of_valid_content_and_none_otherwise() -> None:
+def test_the_fast_validator_returns_the_message_types_of_valid_content_and_none_otherwise() -> None:
     header = Object("header", {"may": Text(), "id": Text()}, frozenset(("id",)), closed=False)
     leaf = Object("leaf", {"x": Number()})
     anything = Object("any", closed=False)
@@ -193,7 +193,7 @@ def test_the_fast_validator_returns_the_use_cases_of_valid_content_and_none_othe
         assert accept(left) is None
 
 
-def test_the_fast_validator_defers_use_cases_whose_header_it_cannot_check() -> None:
+def test_the_fast_validator_skips_message_types_whose_header_it_cannot_check() -> None:
     leaf = Object("leaf", {"x": Number()})
     header = Object("header", {"id": Object("any", closed=False)}, frozenset(("id",)), closed=False)
     accept = Acceptor(header, {"a": ("A", True, leaf), "b": ("B", False, leaf)}).accept

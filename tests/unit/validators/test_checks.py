@@ -117,7 +117,7 @@ def test_a_message_with_a_malformed_content_list_is_refused() -> None:
         }
 
 
-def test_validation_rejects_content_with_no_use_case_or_with_two() -> None:
+def test_validation_rejects_content_with_no_message_type_or_with_two() -> None:
     assert refused(envelope_of({})) == {("", "use_case")}
     assert refused(envelope_of(header())) == {("", "use_case")}
     assert ("", "use_case") in refused(envelope_of({"mystery": 1, "messageId": "x"}))
@@ -131,7 +131,7 @@ def test_validation_rejects_content_with_no_use_case_or_with_two() -> None:
     }
 
 
-def test_a_distribution_element_on_its_own_is_a_valid_use_case() -> None:
+def test_a_message_header_without_other_content_is_a_valid_message_type() -> None:
     alone = content_bytes(envelope_of({"distributionElement": header()}))
     assert accept(alone) == pack().check(alone) == ("RC-DE",)
     assert refused(envelope_of({"distributionElement": {**header(), "beside": 1}})) == set()
@@ -141,7 +141,7 @@ def test_a_distribution_element_on_its_own_is_a_valid_use_case() -> None:
     assert refused(envelope_of(both)) == {("", "use_case")}
 
 
-def test_the_message_header_is_required_only_by_use_cases_that_declare_it() -> None:
+def test_the_message_header_is_required_only_by_message_types_that_declare_it() -> None:
     bodies = own_bodies()
     without = refused(envelope_of({"reference": bodies["reference"]}))
     assert without == {(f".{name}", "required") for name in header()}

@@ -89,7 +89,7 @@ def judge(name: str, case: UseCase, value: Any) -> str:
 
 
 @pytest.mark.parametrize("family", FAMILIES)
-def test_both_validators_agree_with_the_jsonschema_library_on_each_use_case(
+def test_both_validators_agree_with_the_jsonschema_library_on_each_message_type(
     family: str, scale: Scale
 ) -> None:
     cases = [(name, case) for name, case in CASES if case.model == family]
@@ -219,7 +219,7 @@ def test_both_validators_agree_with_the_jsonschema_library_on_whole_messages(
 
 
 @pytest.mark.parametrize(("name", "case"), CASES, ids=lambda part: getattr(part, "model", part))
-def test_a_generated_message_of_every_use_case_is_valid(name: str, case: UseCase) -> None:
+def test_a_generated_message_of_every_message_type_is_valid(name: str, case: UseCase) -> None:
     checks, rnd = pack(name), Random(7)
     for _ in range(2):
         body = value_of(checks._use_cases[case.root].node, rnd)

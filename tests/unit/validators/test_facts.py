@@ -162,7 +162,7 @@ def test_the_envelope_schema_lists_its_fields_in_protocol_order(name: str) -> No
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_the_use_cases_of_each_schema_pack_match_the_reference_table(name: str) -> None:
+def test_the_message_types_of_each_schema_version_match_the_reference_table(name: str) -> None:
     manifest = loaded(name).manifest
     base, aliases = BASES[name]
     assert (manifest.pack, manifest.base_namespace, manifest.namespace_aliases) == (
@@ -203,7 +203,7 @@ def lists(pack_name: str) -> dict[str, list[tuple[str, str]]]:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_the_code_lists_of_each_schema_pack_match_the_reference_table(name: str) -> None:
+def test_the_code_lists_of_each_schema_version_match_the_reference_table(name: str) -> None:
     versions = {"v1": "24.08.20", "v2": "24.10.16", "v3": ""}
     found = {}
     for path in (PACK_FOLDER.parent / name / "nomenclatures").iterdir():
@@ -271,7 +271,7 @@ def test_schema_fields_use_the_code_lists_named_in_the_reference_table(
                 assert not drawing or id(node) in linked, (model, place.name, field)
 
 
-def test_code_lists_renamed_between_v2_and_v3_have_the_same_codes() -> None:
+def test_code_lists_renamed_between_schema_versions_2_and_3_have_the_same_codes() -> None:
     for old, new in RENAMED.items():
         codes = {code for code, _ in lists("v3")[new]}
         if old in lists("v2"):

@@ -55,7 +55,9 @@ def models(pack: Pack) -> dict[str, Node]:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_importing_published_schemas_reproduces_the_shipped_pack(name: str, tmp_path: Path) -> None:
+def test_importing_the_published_schemas_reproduces_the_schemas_shipped_with_the_hub(
+    name: str, tmp_path: Path
+) -> None:
     ours = load_pack(SCHEMAS / name)
     theirs = load_pack(written(imported(published(SCHEMAS / name), name), tmp_path / "next"))
     assert theirs.manifest == Manifest(
@@ -74,7 +76,7 @@ def test_importing_published_schemas_reproduces_the_shipped_pack(name: str, tmp_
         assert facts(before[root]) == facts(after[root]), root
 
 
-def test_an_imported_schema_pack_validates_like_the_shipped_one(tmp_path: Path) -> None:
+def test_imported_schemas_validate_like_those_shipped_with_the_hub(tmp_path: Path) -> None:
     ours = load_pack(PACK_FOLDER)
     theirs = load_pack(written(imported(published(PACK_FOLDER)), tmp_path / "next"))
     bodies = [own_message(), *(wrapped(root, body) for root, body in own_bodies().items())]
@@ -140,7 +142,7 @@ def test_schema_import_gives_the_same_manifest_for_equivalent_envelope_layouts()
     assert made["manifest.json"] == wanted["manifest.json"]
 
 
-def test_schema_import_makes_the_header_a_use_case_only_if_the_envelope_allows_it() -> None:
+def test_schema_import_makes_the_header_a_message_type_only_if_the_envelope_allows_it() -> None:
     files = published(PACK_FOLDER)
     alone = {
         "model": "RC-DE",

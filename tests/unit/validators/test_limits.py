@@ -218,7 +218,9 @@ def test_a_schema_with_an_invalid_limit_keyword_is_rejected(
     assert reader.faults == [f"a#/x: {told}"]
 
 
-def test_the_specifications_show_the_limits_and_a_valid_example(folder: Path, pack: Pack) -> None:
+def test_the_generated_schema_documentation_shows_the_limits_of_fields_and_a_valid_example(
+    folder: Path, pack: Pack
+) -> None:
     models = Models(folder)
     body = example(models, "beds")
     assert body.keys() == FIELDS.keys() and pack.check_case("beds", body, "$") == ()

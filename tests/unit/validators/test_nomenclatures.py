@@ -58,7 +58,7 @@ def test_warnings_about_unknown_codes_in_a_list_give_the_index_of_each_item() ->
     }
 
 
-def test_unknown_codes_cause_warnings_in_a_use_case_without_envelope() -> None:
+def test_unknown_codes_cause_warnings_in_a_message_type_without_envelope() -> None:
     body = case_of(with_codes(whatsHappen="C99.99.99"))
     (warning,) = pack().warnings_of_case("createCase", body, "$.createCase")
     assert warning.path == "$.createCase.qualification.whatsHappen.code"

@@ -17,7 +17,7 @@ FOLDERS = [PACK_FOLDER.parent / name for name in ("v1", "v2", "v3")]
     ("name", "version", "use_cases"),
     [("v1", "2.0+24.08.20", 16), ("v2", "2.0+24.10.16", 21), ("v3", "1.9", 23)],
 )
-def test_each_shipped_schema_pack_loads_with_its_version_and_use_cases(
+def test_each_shipped_set_of_schemas_loads_with_its_version_and_message_types(
     name: str, version: str, use_cases: int
 ) -> None:
     loaded = load_pack(PACK_FOLDER.parent / name)
@@ -26,7 +26,9 @@ def test_each_shipped_schema_pack_loads_with_its_version_and_use_cases(
 
 
 @pytest.mark.parametrize("folder", FOLDERS, ids=lambda folder: folder.name)
-def test_the_envelope_schema_and_the_pack_manifest_list_the_same_use_cases(folder: Path) -> None:
+def test_the_envelope_schema_and_the_manifest_file_list_the_same_message_types(
+    folder: Path,
+) -> None:
     manifest = load_pack(folder).manifest
     message = json.loads((folder / manifest.envelope.file).read_text())["definitions"]["Message"]
     one_root, branches = message["allOf"]
@@ -43,7 +45,7 @@ def test_the_envelope_schema_and_the_pack_manifest_list_the_same_use_cases(folde
 
 
 @pytest.mark.parametrize("folder", FOLDERS, ids=lambda folder: folder.name)
-def test_every_schema_and_code_list_is_used(folder: Path) -> None:
+def test_every_shipped_schema_and_code_list_is_used(folder: Path) -> None:
     manifest = load_pack(folder).manifest
     used = {"manifest.json", *(case.file for case in manifest.use_cases)}
     used |= {manifest.envelope.file, manifest.header.file}
@@ -89,7 +91,7 @@ def faults(folder: Path) -> tuple[str, ...]:
     return broken.value.faults
 
 
-def test_a_broken_schema_pack_is_rejected_with_all_its_errors(copied: Path) -> None:
+def test_a_broken_set_of_schemas_is_rejected_with_all_its_errors(copied: Path) -> None:
     (copied / "RC-REF.schema.json").unlink()
     (copied / "RS-SR.schema.json").write_text("{")
     (copied / "GEO-REQ.schema.json").write_text("[]")
@@ -156,7 +158,9 @@ def test_a_broken_schema_pack_is_rejected_with_all_its_errors(copied: Path) -> N
         assert any(fault.startswith(part) for fault in found), (part, found)
 
 
-def test_an_invalid_or_missing_pack_manifest_is_rejected_with_its_errors(copied: Path) -> None:
+def test_an_invalid_or_missing_manifest_of_a_set_of_schemas_is_rejected_with_its_errors(
+    copied: Path,
+) -> None:
     manifest = copied / "manifest.json"
     edit(manifest, lambda m: m["use_cases"].append(m["use_cases"][0]))
     assert faults(copied) == ("manifest.json: two use cases have the same root element",)
@@ -180,19 +184,21 @@ def test_an_invalid_or_missing_pack_manifest_is_rejected_with_its_errors(copied:
     assert faults(copied) == ("manifest.json: No such file or directory",)
 
 
-def test_a_schema_pack_without_use_cases_is_rejected(copied: Path) -> None:
+def test_a_set_of_schemas_without_message_types_is_rejected(copied: Path) -> None:
     edit(copied / "manifest.json", lambda m: m.update(use_cases=[]))
     assert faults(copied) == ("manifest.json: $.use_cases: is empty",)
 
 
-def test_a_loaded_schema_pack_works_after_its_files_are_deleted(copied: Path) -> None:
+def test_a_loaded_set_of_schemas_works_after_its_files_are_deleted(copied: Path) -> None:
     loaded = load_pack(copied)
     shutil.rmtree(copied)
     loaded.compile()
     assert loaded.check(content_bytes(own_message())) == ("RC-EDA",)
 
 
-def test_a_pack_whose_envelope_schema_has_no_path_to_the_message_is_rejected(copied: Path) -> None:
+def test_a_set_of_schemas_whose_envelope_has_no_path_to_the_message_is_rejected(
+    copied: Path,
+) -> None:
     envelope = copied / "EDXL-DE.schema.json"
     whole = envelope.read_text()
     for change, told in (
@@ -244,7 +250,9 @@ JUNK: tuple[Any, ...] = (
 )
 
 
-def test_a_randomly_corrupted_schema_pack_either_loads_or_raises_a_pack_error(copied: Path) -> None:
+def test_a_randomly_corrupted_set_of_schemas_either_loads_or_raises_the_expected_error(
+    copied: Path,
+) -> None:
     """Only PackError may be raised, so that a hub that reloads can keep its current pack."""
     chance = random.Random(3)
     refused = 0

@@ -90,7 +90,9 @@ HOSTILE = [
 
 
 @pytest.mark.parametrize(("pattern", "text", "found"), ECMA_TABLE)
-def test_schema_patterns_follow_ecma_262_semantics(pattern: str, text: str, found: bool) -> None:
+def test_schema_patterns_follow_the_semantics_of_javascript_regular_expressions(
+    pattern: str, text: str, found: bool
+) -> None:
     assert bool(matcher(pattern)(text)) is found
 
 

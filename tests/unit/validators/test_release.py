@@ -47,7 +47,7 @@ def only(files: dict[str, Any], *models: str) -> dict[str, Any]:
     return files
 
 
-def test_schema_import_takes_the_namespace_of_a_new_use_case_from_its_xsd() -> None:
+def test_schema_import_takes_the_namespace_of_a_new_message_type_from_its_xsd() -> None:
     declared = xsds(V3) | {
         "other-name.xsd": xsd("resourcesStatusCisu", f"{NEW}:resourcesstatuscisu")
     }
@@ -57,7 +57,7 @@ def test_schema_import_takes_the_namespace_of_a_new_use_case_from_its_xsd() -> N
 
 
 @pytest.mark.parametrize("options", [{}, {"generation": "v3"}, {"base": NEW}])
-def test_schema_import_requires_a_namespace_option_for_a_new_use_case_without_xsd(
+def test_schema_import_requires_a_namespace_option_for_a_new_message_type_without_xsd(
     options: dict[str, str],
 ) -> None:
     assert fault(with_status(), xsds(V3), **options).endswith(
@@ -67,7 +67,7 @@ def test_schema_import_requires_a_namespace_option_for_a_new_use_case_without_xs
     assert namespaces(with_status(), xsds(V3), namespaces=given, **options).items() >= given.items()
 
 
-def test_schema_import_uses_a_shipped_namespace_only_with_the_generation_option() -> None:
+def test_schema_import_uses_a_shipped_namespace_only_if_the_schema_version_is_given() -> None:
     declared = xsds(V3)
     del declared["RS-RI.xsd"]
     assert fault(published(V3), declared).startswith("RS-RI: no XSD declares resourcesInfo")
@@ -75,7 +75,7 @@ def test_schema_import_uses_a_shipped_namespace_only_with_the_generation_option(
     assert "namespaces of RS-RI, from the shipped pack v3: no XSD declares them" in sources
 
 
-def test_schema_import_prefers_the_xsd_named_after_the_use_case_for_its_namespace() -> None:
+def test_schema_import_prefers_the_xsd_named_after_the_message_type_for_its_namespace() -> None:
     declared = xsds(V3) | {
         "RS-RI.xsd": xsd("resourcesInfo", "urn:own"),
         "A.xsd": xsd("resourcesInfo", "urn:stale"),
@@ -117,14 +117,14 @@ def test_schema_import_rejects_an_option_that_contradicts_the_files(
 
 @pytest.mark.parametrize("model", ["RS-EDA", "RC-EDA", "RS-RI", "RS-SR", "GEO-POS", "GEO-RES"])
 @pytest.mark.parametrize("name", ["v1", "v2"])
-def test_schema_import_distinguishes_v1_from_v2_by_any_one_renamed_field(
+def test_schema_import_tells_schema_version_1_from_version_2_by_any_one_renamed_field(
     name: str, model: str
 ) -> None:
     folder = PACK_FOLDER.with_name(name)
     assert manifest(only(published(folder), model), xsds(folder))["generation"] == name
 
 
-def test_each_shipped_pack_has_only_the_old_or_only_the_new_name_of_a_renamed_field() -> None:
+def test_each_shipped_set_of_schemas_has_only_the_old_or_the_new_name_of_a_renamed_field() -> None:
     def has(name: str, field: str) -> bool:
         node: Node | None = Object("", dict(pack(name).classes()[2]))
         for step in field.split("."):
@@ -137,21 +137,21 @@ def test_each_shipped_pack_has_only_the_old_or_only_the_new_name_of_a_renamed_fi
         assert found == [(True, False), (False, True), (False, True)], old
 
 
-def test_schema_import_requires_the_generation_option_when_the_files_are_ambiguous() -> None:
+def test_schema_import_must_be_given_the_schema_version_when_the_files_are_ambiguous() -> None:
     files = only(published(V1), "RC-REF", "RS-ERROR")
     assert fault(files, xsds(V1)) == "the files do not tell the generation: give --generation v1|v2"
     assert manifest(files, xsds(V1), generation="v2")["generation"] == "v2"
     assert "it is v1 or v2 by the namespace" in fault(files, xsds(V1), generation="v3")
 
 
-def test_schema_import_requires_the_generation_option_for_files_of_mixed_versions() -> None:
+def test_schema_import_must_be_given_the_schema_version_for_files_of_mixed_versions() -> None:
     mixed = published(V2) | {"RS-SR.schema.json": published(V1)["RS-SR.schema.json"]}
     assert fault(mixed, xsds(V2)).startswith("the files are of several generations")
     assert fault(published(V1), xsds(V3)).startswith("the files are of several generations")
     assert manifest(mixed, xsds(V2), generation="v2")["generation"] == "v2"
 
 
-def test_schema_import_requires_the_generation_option_for_a_custom_base_namespace() -> None:
+def test_schema_import_must_be_given_the_schema_version_for_a_custom_base_namespace() -> None:
     declared = {name: text.replace(NEW.encode(), b"urn:site") for name, text in xsds(V3).items()}
     assert fault(published(V3), declared).endswith("give --generation v2|v3")
     made = manifest(published(V3), declared, generation="v3")

@@ -43,7 +43,7 @@ def test_a_duplicate_json_key_is_rejected_exactly_in_the_fields_that_routing_dep
     assert judged == 16
 
 
-def test_the_fast_validator_rejects_a_duplicate_message_or_use_case_key() -> None:
+def test_the_fast_validator_rejects_a_duplicate_json_key_for_the_message_or_its_type() -> None:
     """This includes an empty duplicate, which the decoder would accept and overwrite."""
     for whole in (own_message(), *(wrapped(root, body) for root, body in own_bodies().items())):
         content = content_bytes(whole).decode()

@@ -28,7 +28,7 @@ def test_each_documented_json_edge_case_is_accepted_or_rejected_as_documented(
     assert (faults == ()) is (rule == TAKEN)
 
 
-def test_the_published_envelope_schema_accepts_an_invalid_second_use_case() -> None:
+def test_the_published_envelope_schema_accepts_an_invalid_second_message_type() -> None:
     """Without its first `oneOf`, our envelope schema is the published one, which accepts this."""
     schema = json.loads((PACK_FOLDER / "EDXL-DE.schema.json").read_text())
     published = schema["definitions"]["Message"]["allOf"][1]
@@ -38,7 +38,7 @@ def test_the_published_envelope_schema_accepts_an_invalid_second_use_case() -> N
     assert resolver.is_valid(message)
 
 
-def test_documented_cases_that_the_fast_validator_defers_pass_full_validation() -> None:
+def test_documented_edge_cases_that_the_fast_validator_cannot_decide_pass_full_validation() -> None:
     for body in (
         noreq('"integerField": 1.0'),
         noreq('"datetimeField": "2024-02-29T00:00:00+01:00"'),
@@ -51,7 +51,7 @@ def test_documented_cases_that_the_fast_validator_defers_pass_full_validation() 
             raise AssertionError(refused.faults) from None
 
 
-def test_every_documented_accepted_variant_has_a_sample_for_the_example_clients() -> None:
+def test_every_unusual_input_documented_as_accepted_has_a_sample_for_the_example_clients() -> None:
     text = (PACK_FOLDER.parents[1] / "docs/reference/validation.md").read_text("utf-8")
     taken = set(re.findall(r"^\| (\d+) \|[^|]*\| taken", text, re.MULTILINE))
     assert "30" in taken and taken <= {name.split()[0] for name, _ in accepted()}

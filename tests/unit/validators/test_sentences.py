@@ -74,7 +74,7 @@ def test_the_error_for_malformed_bytes_says_what_is_wrong_with_them(
     assert sentence(fault, "fr") != sentence(fault, "en")
 
 
-def test_error_texts_distinguish_a_missing_use_case_from_several_use_cases() -> None:
+def test_error_texts_distinguish_a_missing_message_type_from_several_message_types() -> None:
     none = pack().check_message(dumped(envelope_of({})))
     several = pack().check_message(dumped(envelope_of({"technicalNoreq": {}, "customContent": {}})))
     assert "no known use case" in sentence(none[0], "en") and "createCase" in sentence(
@@ -83,7 +83,7 @@ def test_error_texts_distinguish_a_missing_use_case_from_several_use_cases() -> 
     assert "plusieurs cas d'usage" in sentence(several[0], "fr")
 
 
-def test_error_cause_is_capped_and_counts_what_it_left_out() -> None:
+def test_the_text_of_a_validation_error_is_capped_and_counts_the_errors_that_it_omits() -> None:
     faults = [Fault(f"$.field{i}", "required", "string", "missing") for i in range(50)]
     assert error_cause(faults[:2], "en") == (
         "$.field0: required field missing (expected: a text). $.field1: "

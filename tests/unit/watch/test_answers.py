@@ -9,7 +9,7 @@ from watch.store import Store
 OF_THREE = answer("1", more_references=(Reference("2"), Reference("3", refused=True)))
 
 
-def test_an_envelope_with_several_acknowledgements_ends_the_wait_of_each_message(
+def test_an_envelope_with_several_acknowledgements_marks_each_of_their_messages_as_answered(
     store: Store,
 ) -> None:
     take(store, *map(event, "1234"), OF_THREE)
@@ -17,14 +17,16 @@ def test_an_envelope_with_several_acknowledgements_ends_the_wait_of_each_message
     assert [each[0] for each in store.waiting.failed()] == ["3"]
 
 
-def test_a_trace_shows_each_message_that_one_envelope_answers(store: Store) -> None:
+def test_the_history_of_each_message_shows_its_reply_when_one_envelope_answers_several(
+    store: Store,
+) -> None:
     take(store, *map(event, "123"), OF_THREE)
     for identifier, state in (("2", State.ACKNOWLEDGED), ("3", State.FAILED)):
         found = [each.event for each in store.index.find({identifier}).events]
         assert statuses(found)[0].state is state
 
 
-def test_the_watch_notes_a_refused_acknowledgement_only_if_the_recipient_sent_it(
+def test_an_acknowledgement_refused_by_the_hub_is_recorded_only_if_the_recipient_sent_it(
     store: Store,
 ) -> None:
     refused = {"action": "refused", "status_code": 300}
@@ -42,7 +44,7 @@ def test_the_watch_notes_a_refused_acknowledgement_only_if_the_recipient_sent_it
     }
 
 
-def test_an_envelope_beyond_the_rate_limit_keeps_only_its_answers_to_waiting_messages(
+def test_an_envelope_beyond_the_rate_limit_keeps_only_its_replies_to_unacknowledged_messages(
     store: Store,
 ) -> None:
     take(store, *map(event, "12"))

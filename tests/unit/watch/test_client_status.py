@@ -83,7 +83,7 @@ def of_samu(found: Judgement) -> ClientStatus:
         (NEVER_ACKNOWLEDGES, HUNG, {}, 60, Reason.NOT_READING),
     ),
 )
-def test_a_message_becomes_overdue_exactly_at_its_deadline_with_the_reason_in_its_notice(
+def test_a_message_becomes_overdue_exactly_at_its_deadline_and_the_warning_gives_the_reason(
     client: Client,
     seen: ClientObservation | None,
     fields: dict[str, Any],
@@ -122,13 +122,13 @@ def test_the_overdue_deadline_comes_from_the_directory() -> None:
     )
 
 
-def test_the_watch_assumes_that_an_inbox_still_holds_its_most_recent_messages() -> None:
+def test_the_delivery_monitor_assumes_that_an_inbox_still_holds_its_most_recent_messages() -> None:
     fresh, held, read = message(2), message(20), message(30)
     found = judged(ABSENT, fresh, held, read, client=NEVER_ACKNOWLEDGES)
     assert (found.late, found.gone) == ([held.rowid], [read.rowid])
 
 
-def test_a_stalled_inbox_gives_the_status_not_reading_even_without_deadlines() -> None:
+def test_a_client_whose_inbox_stalls_is_shown_as_not_reading_even_without_ack_deadlines() -> None:
     assert of_samu(judged(HUNG)).reason is Reason.SERVED
     found = of_samu(judged(replace(HUNG, still_seconds=60)))
     assert (found.reason, found.since, found.waiting, found.phone) == (
@@ -139,7 +139,7 @@ def test_a_stalled_inbox_gives_the_status_not_reading_even_without_deadlines() -
     )
 
 
-def test_an_overdue_notice_says_when_the_outage_began_and_if_the_message_is_gone() -> None:
+def test_an_overdue_warning_says_when_the_outage_began_and_whether_the_message_is_gone() -> None:
     (_, held), (_, left) = (
         judged(replace(ABSENT, messages=count), message(70, life_seconds=life)).requests[0]
         for count, life in ((1, 0), (0, 69))
@@ -159,14 +159,14 @@ def test_an_overdue_notice_says_when_the_outage_began_and_if_the_message_is_gone
 
 
 @pytest.mark.parametrize(("sender", "is_told"), ((replace(HUB, notices=False), False), (HUB, True)))
-def test_a_message_counts_as_overdue_even_when_no_notice_is_sent(
+def test_a_message_counts_as_overdue_even_when_no_warning_is_sent_to_its_sender(
     sender: Client, is_told: bool
 ) -> None:
     found = judged(READS, message(70, is_told=is_told), sender=sender)
     assert (found.requests, of_samu(found).overdue) == ([], 1)
 
 
-def test_a_moved_sender_gets_overdue_notices_while_the_original_vhost_exists() -> None:
+def test_a_sender_moved_to_another_vhost_gets_overdue_warnings_while_the_old_vhost_exists() -> None:
     moved = replace(HUB, vhosts=("w",))
     assert len(judged(READS, message(70), sender=moved).requests) == 1
     assert judged(READS, message(70, vhost="removed"), sender=moved).requests == []
@@ -212,7 +212,7 @@ def test_client_status_names_each_vhost_where_messages_wait_with_its_own_cause()
     assert (absent.vhosts, absent.messages) == (("w", "v"), 2)
 
 
-def test_a_lost_message_is_reported_to_a_known_sender_even_with_notices_disabled() -> None:
+def test_a_lost_message_is_reported_to_a_known_sender_even_if_it_has_disabled_warnings() -> None:
     lost = message(5, is_lost=True, reader="", inbox_vhost="")
     found = judged(
         READS, replace(lost, stamp=HUB_NOW - 4), lost, sender=replace(HUB, notices=False)
@@ -258,14 +258,14 @@ def test_a_client_counts_as_connected_by_any_of_its_logins_and_dead_consumers_ar
     }
 
 
-def test_every_client_gets_overdue_notices_in_the_first_batch_despite_a_flood() -> None:
+def test_every_client_gets_overdue_warnings_in_the_first_batch_despite_a_flood() -> None:
     flood = [message(70 + number) for number in range(3 * TURN_MAX_REQUESTS)]
     own = message(61, client=SAMU.id)
     first, *others = in_turns(judged(READS, own, *flood).requests)
     assert first[-1][0] == own and len(others) == 2
 
 
-def test_a_flood_of_overdue_messages_uses_bounded_memory_and_hides_no_other_notice() -> None:
+def test_a_flood_of_overdue_messages_uses_bounded_memory_and_hides_no_other_warning() -> None:
     count = 8 * DUE_MAX
     waiting = (
         message(61 + number, id=f"{number:0250}", client=HUB.id if number else SAMU.id)
@@ -282,7 +282,7 @@ def test_a_flood_of_overdue_messages_uses_bounded_memory_and_hides_no_other_noti
     assert peak_bytes < 300 * count, "a message alone takes 500 bytes"
 
 
-def test_a_message_that_expires_before_its_deadline_gets_its_overdue_notice_at_expiry() -> None:
+def test_a_message_that_expires_before_its_deadline_gets_its_overdue_warning_at_expiry() -> None:
     assert judged(READS, message(19.9, life_seconds=19.5)).requests == []
     for age_seconds, reason in ((20, Reason.SERVED), (60, Reason.NOT_ACKNOWLEDGING)):
         found = judged(READS, message(age_seconds, life_seconds=19.5))
@@ -290,13 +290,13 @@ def test_a_message_that_expires_before_its_deadline_gets_its_overdue_notice_at_e
         assert of_samu(found).reason is reason
 
 
-def test_the_watch_expects_no_acknowledgement_for_a_message_of_a_removed_sender() -> None:
+def test_no_acknowledgement_is_expected_for_a_message_of_a_removed_sender() -> None:
     orphan = message(70, client="fr.health.removed")
     assert of_samu(judged(READS, orphan)).reason is Reason.SERVED
     assert of_samu(judged(ABSENT, orphan)).waiting == 1
 
 
-def test_a_refused_acknowledgement_causes_a_notice_but_leaves_the_recipient_served() -> None:
+def test_if_the_hub_refuses_an_ack_the_sender_is_warned_and_the_recipient_stays_healthy() -> None:
     assert judged(READS, message(59, ack_refusal_code=300)).requests == []
     found = judged(READS, message(60, ack_refusal_code=300))
     ((_, request),) = found.requests
@@ -308,7 +308,7 @@ def test_a_refused_acknowledgement_causes_a_notice_but_leaves_the_recipient_serv
 
 @pytest.mark.parametrize("setting", ("reports", "notices"))
 @pytest.mark.parametrize("is_blocked", (True, False))
-def test_a_notice_for_a_sender_without_notices_is_logged_only_if_no_other_alert_pages(
+def test_a_warning_that_a_sender_disabled_is_logged_only_if_nothing_else_alerts_the_on_call(
     setting: str, is_blocked: bool
 ) -> None:
     found = judged(
@@ -320,6 +320,8 @@ def test_a_notice_for_a_sender_without_notices_is_logged_only_if_no_other_alert_
     assert [request.reason for _, request in found.requests] == [Reason.BLOCKED] * is_blocked
 
 
-def test_a_refused_acknowledgement_is_logged_even_if_the_sender_reads_no_reports() -> None:
+def test_a_refused_acknowledgement_is_logged_even_if_the_sender_has_disabled_error_reports() -> (
+    None
+):
     found = judged(READS, message(60, ack_refusal_code=300), sender=replace(HUB, reports=False))
     assert [request.reason for _, request in found.requests] == [Reason.ACK_REFUSED]

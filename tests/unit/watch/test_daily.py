@@ -19,7 +19,9 @@ def days(store: Store) -> list[ClientDay]:
     return store.daily.clients((SAMU.id, HUB.id))
 
 
-def test_daily_client_statistics_survive_a_restart_of_the_watch(store: Store, file: Path) -> None:
+def test_daily_client_statistics_survive_a_restart_of_the_delivery_monitor(
+    store: Store, file: Path
+) -> None:
     for number in range(1, 101):
         take(store, event(str(number), NOW - 200), answer(str(number), NOW - 200 + number))
     refused = event("r", NOW, "refused", status_code=300)
@@ -68,7 +70,7 @@ def test_daily_statistics_count_messages_in_ascending_latency_buckets(store: Sto
     assert store.daily.latency() == [("0.0005", 1), ("0.005", 2), ("+Inf", 1)]
 
 
-def test_a_quota_refusal_counts_for_the_sender_but_for_the_addressee_of_an_answer(
+def test_a_quota_refusal_is_counted_against_the_sender_or_for_a_reply_against_its_recipient(
     store: Store,
 ) -> None:
     over_quota = {"action": "refused", "status_code": 501, "over_quota": True}

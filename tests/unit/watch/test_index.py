@@ -119,7 +119,7 @@ def test_the_event_index_deletes_old_events_and_counts_those_evicted_early(
     )
 
 
-def test_an_event_reader_sees_a_gap_after_the_watch_database_is_recreated(
+def test_an_event_reader_sees_a_gap_after_the_event_database_is_recreated(
     index: Index, tmp_path: Path
 ) -> None:
     index.add(batch(event(1)), T0)
@@ -129,7 +129,7 @@ def test_an_event_reader_sees_a_gap_after_the_watch_database_is_recreated(
     assert ids(found) == [f"{A}_2"] and found.oldest > index.last + 1
 
 
-def test_a_consumer_of_monitoring_events_still_gets_them_after_switching_to_an_older_database(
+def test_an_event_consumer_still_gets_events_after_the_monitor_switches_to_an_older_database(
     index: Index, tmp_path: Path
 ) -> None:
     index.add(batch(event(1)), T0)
@@ -137,7 +137,7 @@ def test_a_consumer_of_monitoring_events_still_gets_them_after_switching_to_an_o
         assert ids(index.following(newer.index.last, 10)) == [f"{A}_1"]
 
 
-def test_a_long_poll_on_the_watch_returns_when_the_next_event_arrives(
+def test_a_long_poll_on_the_delivery_monitor_returns_when_the_next_event_arrives(
     file: Path, index: Index
 ) -> None:
     findings = Findings()
@@ -155,7 +155,7 @@ def test_a_long_poll_on_the_watch_returns_when_the_next_event_arrives(
         ]
 
 
-def test_the_watch_answers_an_invalid_event_query_with_400(file: Path) -> None:
+def test_an_invalid_event_query_is_answered_with_http_bad_request(file: Path) -> None:
     with served(WatchPages(Findings(), file).routes()) as port:
         for text in ("most=many", "most=0", "after=x", "form=a"):
             assert page(port, f"/events?{text}")[0] == 400, text

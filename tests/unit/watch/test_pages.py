@@ -59,7 +59,7 @@ def client(port: int, tmp_path: Path) -> WatchClient:
     return WatchClient(WatchConfig(port=port, token_file=secret_file(tmp_path, WATCH_TOKEN)))
 
 
-def test_every_metric_of_the_watch_is_exported(port: int) -> None:
+def test_every_metric_of_the_delivery_monitor_is_exported(port: int) -> None:
     status, text = page(port, "/metrics")
     of_clients = page(port, "/metrics/clients", WATCH_TOKEN)[1]
     assert status == 200
@@ -78,7 +78,7 @@ def test_every_metric_of_the_watch_is_exported(port: int) -> None:
     assert HUB.id not in text, "a sender, and served"
 
 
-def test_the_watch_summary_and_event_search_show_the_same_overdue_message(
+def test_the_status_summary_and_the_event_search_show_the_same_overdue_message(
     client: WatchClient,
 ) -> None:
     statuses = [(each.client, each.reason, each.overdue) for each in client.summary().verdicts]
@@ -107,7 +107,7 @@ def test_the_watch_summary_and_event_search_show_the_same_overdue_message(
 
 
 @pytest.mark.parametrize("deafness", ["long ago", "disconnected"])
-def test_a_watch_that_receives_no_events_publishes_no_client_status(
+def test_a_delivery_monitor_that_receives_no_events_publishes_no_client_status(
     port: int, client: WatchClient, findings: Findings, deafness: str
 ) -> None:
     if deafness == "long ago":
@@ -118,7 +118,7 @@ def test_a_watch_that_receives_no_events_publishes_no_client_status(
     assert (client.summary().hears, client.summary().verdicts) == (False, [])
 
 
-def test_a_damaged_watch_database_gives_503_and_a_rebuild_while_metrics_are_still_served(
+def test_a_damaged_database_gives_http_503_and_is_rebuilt_while_metrics_are_still_served(
     port: int, findings: Findings, store: Store
 ) -> None:
     store.database.execute("UPDATE event SET fields = x'c1'")
@@ -127,13 +127,15 @@ def test_a_damaged_watch_database_gives_503_and_a_rebuild_while_metrics_are_stil
     assert "hubex_client_waiting{" in page(port, "/metrics")[1]
 
 
-def test_the_watch_answers_an_unknown_path_with_404_and_its_list_of_paths(port: int) -> None:
+def test_an_unknown_path_is_answered_with_http_not_found_and_the_list_of_valid_paths(
+    port: int,
+) -> None:
     assert page(port, "/livez")[0] == 200
     status, body = page(port, "/")
     assert status == 404 and "/summary" in body
 
 
-def test_every_watch_endpoint_except_metrics_and_probes_requires_the_token(port: int) -> None:
+def test_every_http_endpoint_except_metrics_and_health_probes_requires_the_token(port: int) -> None:
     closed = set(msgspec.json.decode(page(port, "/")[1])["paths"]) - set(OPEN_PATHS)
     assert closed >= {"/summary", "/events", "/metrics/clients"}
     for path in closed:
@@ -142,7 +144,7 @@ def test_every_watch_endpoint_except_metrics_and_probes_requires_the_token(port:
             assert page(port, path, wrong)[0] == 401, (path, wrong)
 
 
-def test_the_watch_is_ready_after_its_first_evaluation_even_without_the_broker(
+def test_the_delivery_monitor_is_ready_after_its_first_evaluation_even_without_the_broker(
     tmp_path: Path,
 ) -> None:
     findings = Findings()
@@ -152,11 +154,11 @@ def test_the_watch_is_ready_after_its_first_evaluation_even_without_the_broker(
         assert not findings.hears and page(port, "/readyz")[0] == 200
 
 
-def test_the_liveness_probe_of_the_watch_reveals_no_broker_state(port: int) -> None:
+def test_the_liveness_probe_of_the_delivery_monitor_reveals_no_broker_state(port: int) -> None:
     assert page(port, "/livez") == (200, '{"alive":true}\n')
 
 
-def test_the_watch_rereads_its_token_file_and_refuses_a_wrong_or_missing_token(
+def test_the_delivery_monitor_rereads_its_token_file_and_refuses_a_wrong_or_missing_token(
     port: int, tmp_path: Path
 ) -> None:
     (tmp_path / "token").write_text(WATCH_TOKEN.upper())

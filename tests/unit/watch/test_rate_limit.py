@@ -26,13 +26,13 @@ def admitted(limiter: RateLimiter, events: Iterable[MessageEvent]) -> int:
     return sum(limiter.admit(each, client_of) for each in events)
 
 
-def test_one_client_and_the_answers_to_it_fill_less_than_half_of_the_index_in_a_day() -> None:
+def test_one_client_and_the_replies_to_it_fill_less_than_half_of_the_event_index_in_a_day() -> None:
     assert (
         24 * (sum(EVENTS_PER_HOUR.values()) + EVENTS_PER_HOUR[RateClass.ANSWERS]) < EVENTS_MAX / 2
     )
 
 
-def test_a_large_samu_and_a_national_partner_hub_keep_every_event_of_their_cases() -> None:
+def test_the_rate_limit_drops_no_case_event_of_a_large_ambulance_service_or_partner_hub() -> None:
     """Each second, the SAMU sends 20 positions and 1 case, the partner 5 cases and 5 statuses."""
     limiter = RateLimiter()
     for second in range(3600):
@@ -76,7 +76,7 @@ def test_inventing_recipients_neither_evades_the_rate_limit_nor_leaks_token_buck
 
 
 @pytest.mark.usefixtures("small_limits")
-def test_the_answers_of_many_clients_to_a_flood_count_against_the_flooder() -> None:
+def test_the_replies_of_many_clients_to_a_flood_count_against_the_flooding_sender() -> None:
     limiter = RateLimiter()
     answers = (
         answer("1", client=f"fr.health.s{number}", recipient=f"fr.fire.{number}")
@@ -87,7 +87,7 @@ def test_the_answers_of_many_clients_to_a_flood_count_against_the_flooder() -> N
 
 
 @pytest.mark.usefixtures("small_limits")
-def test_the_rate_limiter_keeps_the_outcome_of_every_received_event_that_it_keeps(
+def test_the_rate_limiter_keeps_the_outcome_event_of_each_message_whose_arrival_it_kept(
     store: Store,
 ) -> None:
     taken = take(
@@ -114,14 +114,14 @@ def test_a_flood_is_counted_in_full_but_indexed_and_tracked_only_up_to_the_limit
 
 
 @pytest.mark.usefixtures("small_limits")
-def test_a_recipient_that_acknowledges_a_flood_never_looks_late(store: Store) -> None:
+def test_a_recipient_that_acknowledges_a_flood_is_never_shown_as_overdue(store: Store) -> None:
     take(store, *(answer(f"nothing-{number}") for number in range(100)))
     take(store, answer("early"), event("early"), event("in order"), answer("in order"))
     assert waiting_ids(store) == []
     assert len(store.index.find({"in order"}).events) == 2
 
 
-def test_a_party_belongs_to_its_own_client_or_to_the_partner_hub_with_the_longest_prefix() -> None:
+def test_an_id_belongs_to_its_own_client_or_to_the_partner_hub_with_the_longest_prefix() -> None:
     nearer, own = Client("fr.fire.near", speaks_for=("fr.fire.west",)), Client("fr.fire.own")
     client_of = client_finder((HUB, nearer, own))
     parties = SDIS, "fr.fire.west.1", own.id, "fr.firefly", ""

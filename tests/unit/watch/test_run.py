@@ -28,7 +28,7 @@ def started(file: Path) -> closing[Watch]:
     return closing(Watch(Config(watch=WatchConfig(file=file))))
 
 
-def test_a_standby_watch_reports_lost_messages_that_the_active_watch_does_not_know(
+def test_a_standby_monitor_reports_lost_messages_that_the_active_monitor_does_not_know(
     store: Store, file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(run, "publish_requests", publish := AsyncMock())
@@ -48,7 +48,9 @@ def test_a_standby_watch_reports_lost_messages_that_the_active_watch_does_not_kn
     assert (asked_at(10.0), asked_at(90.0)) == ([], ["unknown to the other"])
 
 
-def test_a_recovered_client_is_still_shown_as_healthy_after_a_watch_restart(file: Path) -> None:
+def test_a_recovered_client_is_still_shown_as_healthy_after_a_delivery_monitor_restart(
+    file: Path,
+) -> None:
     later = int(RECOVERED_SECONDS) + 9
     with started(file) as watch:
         watch.take([entry(0, event("never acknowledged")), *map(entry, range(1, later))])
@@ -59,7 +61,7 @@ def test_a_recovered_client_is_still_shown_as_healthy_after_a_watch_restart(file
     assert (status.reason, status.overdue) == (Reason.SERVED, 1)
 
 
-def test_a_standby_watch_logs_its_role_once_after_connecting(
+def test_a_standby_delivery_monitor_logs_its_role_once_after_connecting(
     file: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(run, "ROUND_SECONDS", 0.0)
@@ -69,7 +71,7 @@ def test_a_standby_watch_logs_its_role_once_after_connecting(
     assert capsys.readouterr().err == "hubex watch: stands by\n"
 
 
-def test_the_watch_does_not_process_the_last_stored_stream_entry_again_when_it_resubscribes(
+def test_the_last_stored_stream_entry_is_not_processed_again_after_resubscribing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """That entry needs no write, so a watch with a full disk would report a working file."""
@@ -81,7 +83,7 @@ def test_the_watch_does_not_process_the_last_stored_stream_entry_again_when_it_r
     assert taken == [entry(8)]
 
 
-def test_a_standby_watch_takes_over_from_a_silent_lock_holder_until_an_active_watch_appears(
+def test_a_standby_monitor_takes_over_from_a_silent_lock_holder_until_an_active_one_appears(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The broker does not free the lock while the node of its holder is down."""

@@ -71,7 +71,7 @@ def test_spans_are_counted_as_lost_when_the_collector_is_unreachable(
     assert spans.lost_spans == 1000
 
 
-def test_the_watch_says_what_to_install_when_the_opentelemetry_sdk_is_missing(
+def test_the_error_says_what_to_install_when_the_opentelemetry_sdk_is_missing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(sys.modules, "watch.spans", None)

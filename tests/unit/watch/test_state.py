@@ -109,7 +109,7 @@ STORIES = {
 
 @pytest.mark.parametrize("backwards", [False, True])
 @pytest.mark.parametrize("name", STORIES)
-def test_trace_and_the_web_ui_derive_the_same_message_state_from_events(
+def test_the_trace_command_and_the_web_ui_derive_the_same_message_state_from_events(
     name: str, backwards: bool, tmp_path: Path
 ) -> None:
     events, state = STORIES[name]
@@ -127,7 +127,9 @@ def test_trace_and_the_web_ui_derive_the_same_message_state_from_events(
         assert row is not None and row.state == state
 
 
-def test_resending_a_message_restarts_its_wait_only_after_a_failed_delivery() -> None:
+def test_resending_a_message_restarts_its_acknowledgement_deadline_only_if_delivery_failed() -> (
+    None
+):
     assert statuses(sent(0) + died(1) + sent(2))[0].delivered_at == at(2)
     assert statuses(sent(0) + step("lost", 1) + sent(2))[0].delivered_at == at(2)
     assert statuses(sent(0) + sent(2))[0].delivered_at == at(0)

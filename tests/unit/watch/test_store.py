@@ -14,7 +14,7 @@ from watch.run import Watch
 from watch.store import ASIDE, ASIDE_SECONDS, FILE_ERRORS, Store, is_damage
 
 
-def test_the_watch_store_ignores_repeated_stream_entries_and_batches(store: Store) -> None:
+def test_the_event_database_ignores_repeated_stream_entries_and_batches(store: Store) -> None:
     first = entry(0, event("1"))
     taken = store.take(
         [
@@ -41,7 +41,9 @@ def test_a_gap_in_the_event_stream_marks_earlier_pending_messages_as_uncertain(
     ]
 
 
-def test_the_watch_reads_a_budget_refusal_of_hubex_2_0_as_an_ordinary_refusal(store: Store) -> None:
+def test_a_refusal_that_release_2_0_logged_with_an_obsolete_flag_is_read_as_a_plain_refusal(
+    store: Store,
+) -> None:
     refusal = event("1", action="refused", status_code=501)
     batch = entry(0, refusal)
     body = batch.body.replace(b"}\n", b',"hubex.over_budget":true}\n')
@@ -53,7 +55,7 @@ def test_a_stream_offset_skipped_by_the_broker_is_not_treated_as_lost_events(sto
     assert not store.take([entry(2, event("2"), number=2)]).has_gap
 
 
-def test_a_failed_write_to_the_watch_store_is_rolled_back_completely(store: Store) -> None:
+def test_a_failed_write_to_the_event_database_is_rolled_back_completely(store: Store) -> None:
     store.database.execute(
         "CREATE TEMP TRIGGER full BEFORE UPDATE ON position BEGIN SELECT raise(FAIL, 'full'); END"
     )
@@ -67,7 +69,7 @@ def test_a_failed_write_to_the_watch_store_is_rolled_back_completely(store: Stor
     )
 
 
-def test_after_the_broker_loses_its_data_messages_are_lost_unless_answered_or_resent(
+def test_after_broker_data_loss_messages_count_as_lost_unless_answered_or_resent(
     store: Store,
 ) -> None:
     take(
@@ -102,7 +104,7 @@ def test_a_truncated_event_stream_makes_waiting_messages_uncertain_but_not_lost(
 
 
 @pytest.mark.parametrize("damage", ("header", "version", "foreign"))
-def test_the_watch_replaces_an_unusable_database_and_keeps_the_old_file_for_an_hour(
+def test_an_unusable_event_database_is_replaced_and_the_old_file_is_kept_for_an_hour(
     file: Path, damage: str
 ) -> None:
     with closing(
@@ -125,7 +127,7 @@ def test_the_watch_replaces_an_unusable_database_and_keeps_the_old_file_for_an_h
 
 
 @pytest.mark.parametrize("damage", ("pages", "position", "removed"))
-def test_corruption_of_an_open_watch_database_is_recognised_as_damage(
+def test_corruption_of_an_open_event_database_is_recognised_as_damage(
     file: Path, damage: str
 ) -> None:
     with closing(Store(file, may_create=True)) as store:
@@ -145,7 +147,7 @@ def test_corruption_of_an_open_watch_database_is_recognised_as_damage(
 
 
 @pytest.mark.parametrize("text", (b"RC-EDA", b"CREATE TABLE waiting"))
-def test_invalid_utf8_in_the_watch_database_is_recognised_as_damage(
+def test_invalid_utf8_in_the_event_database_is_recognised_as_damage(
     file: Path, text: bytes
 ) -> None:
     with closing(Store(file, may_create=True)) as store:
@@ -156,13 +158,15 @@ def test_invalid_utf8_in_the_watch_database_is_recognised_as_damage(
     assert is_damage(raised.value)
 
 
-def test_a_corrupt_message_state_in_the_database_does_not_crash_the_watch(store: Store) -> None:
+def test_a_corrupt_message_state_in_the_database_does_not_crash_the_delivery_monitor(
+    store: Store,
+) -> None:
     take(store, event("1"), answer("1"))
     store.database.execute("UPDATE ended SET state = '-cknowledged'")
     take(store, event("1", NOW + 9), answer("1", NOW + 10), answer("1", NOW + 11))
     assert waiting_ids(store) == []
 
 
-def test_the_watch_database_is_readable_only_by_its_owner(store: Store, file: Path) -> None:
+def test_the_event_database_is_readable_only_by_its_owner(store: Store, file: Path) -> None:
     take(store, event("1"))
     assert {path.stat().st_mode & 0o777 for path in file.parent.iterdir()} == {0o600}

@@ -130,7 +130,7 @@ def test_overdue_tracking_follows_one_message_id_separately_for_each_recipient(
 
 @pytest.mark.parametrize("sender", (SDIS, HUB.id))
 @pytest.mark.parametrize("order", (1, -1))
-def test_an_error_report_from_a_partner_hub_replaces_the_overdue_notice(
+def test_an_error_report_from_a_partner_hub_replaces_the_overdue_warning(
     store: Store, sender: str, order: int
 ) -> None:
     report = answer("1", kind="Error", sender=sender, client=HUB.id, recipient=SAMU.id)
@@ -139,7 +139,7 @@ def test_an_error_report_from_a_partner_hub_replaces_the_overdue_notice(
 
 
 @pytest.mark.parametrize("order", (1, -1))
-def test_an_acknowledgement_in_the_name_of_a_partner_hub_does_not_cancel_the_overdue_notice(
+def test_an_acknowledgement_in_the_name_of_a_partner_hub_does_not_cancel_the_overdue_warning(
     store: Store, order: int
 ) -> None:
     take(
@@ -151,7 +151,7 @@ def test_an_acknowledgement_in_the_name_of_a_partner_hub_does_not_cancel_the_ove
     assert [message.is_told for message in store.waiting.all()] == [False]
 
 
-def test_a_sender_that_missed_the_error_reply_of_its_recipient_still_gets_an_overdue_notice(
+def test_a_sender_that_missed_the_error_reply_of_its_recipient_still_gets_an_overdue_warning(
     store: Store,
 ) -> None:
     recorded = answer(
@@ -164,7 +164,7 @@ def test_a_sender_that_missed_the_error_reply_of_its_recipient_still_gets_an_ove
 
 
 @pytest.mark.parametrize("action", ("noticed", "unreported"))
-def test_a_duplicate_of_an_overdue_message_causes_no_second_notice(
+def test_a_duplicate_of_an_overdue_message_causes_no_second_warning_to_its_sender(
     store: Store, action: str
 ) -> None:
     take(store, event("1"), event("1", action=action), event("1", NOW + 5))
@@ -175,7 +175,7 @@ def test_a_duplicate_of_an_overdue_message_causes_no_second_notice(
 @pytest.mark.parametrize(
     ("end", "readers"), (("forwarded", [SAMU.id]), ("refused", []), ("expired", []))
 )
-def test_the_watch_tracks_a_parked_message_without_assigning_it_to_an_inbox(
+def test_a_parked_message_is_tracked_without_being_assigned_to_an_inbox(
     store: Store, recipient: str, end: str, readers: list[str]
 ) -> None:
     take(store, event("1", action="parked", recipient=recipient, sender=SDIS if recipient else ""))
@@ -188,7 +188,7 @@ def test_the_watch_tracks_a_parked_message_without_assigning_it_to_an_inbox(
     ("reason", "status_code", "ids"),
     (("report_refused", 300, []), ("poison", 0, []), ("poison", 500, ["1"])),
 )
-def test_the_watch_does_not_track_an_error_report_parked_without_parsing(
+def test_an_error_report_parked_without_parsing_is_not_tracked_for_acknowledgement(
     store: Store, reason: str, status_code: int, ids: list[str]
 ) -> None:
     take(
@@ -220,7 +220,7 @@ STEPS = st.sampled_from(
 
 @settings(max_examples=150, deadline=None)
 @given(st.lists(STEPS, max_size=7))
-def test_overdue_tracking_and_trace_agree_on_whether_a_message_is_unacknowledged(
+def test_overdue_tracking_and_the_trace_command_agree_on_whether_a_message_is_unacknowledged(
     steps: list[Any],
 ) -> None:
     events = [event("1"), *(step(NOW + 1 + at) for at, step in enumerate(steps))]
@@ -292,7 +292,7 @@ def test_pending_messages_are_evicted_from_the_heaviest_client_first_and_expire_
     assert store.database.execute("SELECT * FROM ended").fetchall() == []
 
 
-def test_a_client_with_too_many_pending_messages_loses_its_positions_before_its_cases(
+def test_an_overfull_tracking_table_drops_vehicle_positions_before_emergency_cases(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(waiting, "CLIENT_ROWS_MAX", 2)
@@ -305,7 +305,7 @@ def test_a_client_with_too_many_pending_messages_loses_its_positions_before_its_
     assert store.waiting.trim(1.0) == 2 and waiting_ids(store) == ["at-2", "case", "own"]
 
 
-def test_a_flood_of_answers_does_not_make_the_watch_forget_an_acknowledged_message(
+def test_a_flood_of_replies_does_not_make_the_monitor_forget_an_acknowledged_message(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(waiting, "ROWS_MAX", 3)
@@ -315,7 +315,9 @@ def test_a_flood_of_answers_does_not_make_the_watch_forget_an_acknowledged_messa
     assert waiting_ids(store) == []
 
 
-def test_an_acknowledgement_that_is_refused_for_quota_still_ends_the_wait(store: Store) -> None:
+def test_an_acknowledgement_refused_for_quota_still_stops_overdue_tracking_of_its_message(
+    store: Store,
+) -> None:
     take(
         store,
         event("1"),
@@ -326,7 +328,7 @@ def test_an_acknowledgement_that_is_refused_for_quota_still_ends_the_wait(store:
     assert waiting_ids(store) == ["2"]
 
 
-def test_the_watch_lists_messages_that_their_recipient_answered_with_a_refusal_or_error(
+def test_messages_that_their_recipient_answered_with_a_refusal_or_an_error_are_listed(
     store: Store,
 ) -> None:
     take(store, event("1"), answer("1", ack_refused=True), answer("2", kind="Error"), event("2"))
@@ -352,7 +354,7 @@ def test_a_resent_message_is_tracked_even_if_its_event_precedes_the_first_dead_l
 
 
 @pytest.mark.parametrize("kind", ("Ack", "Error", "Report", ""))
-def test_the_watch_notes_a_refused_answer_whatever_its_distribution_kind(
+def test_a_reply_refused_by_the_hub_is_recorded_whatever_its_message_kind(
     store: Store, kind: str
 ) -> None:
     take(store, event("1"), answer("1", action="refused", kind=kind, status_code=300))

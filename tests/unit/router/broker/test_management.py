@@ -148,11 +148,11 @@ def test_a_failed_management_login_raises_an_error_that_names_the_user(
     )
 
 
-def test_a_management_api_404_raises_not_found(api: Management, server: Server) -> None:
+def test_a_management_api_http_404_raises_not_found(api: Management, server: Server) -> None:
     assert isinstance(failure(api, server, 404, b'{"reason":"Not Found"}'), NotFound)
 
 
-def test_a_management_api_503_raises_unreachable(api: Management, server: Server) -> None:
+def test_a_management_api_http_503_raises_unreachable(api: Management, server: Server) -> None:
     assert isinstance(failure(api, server, 503, b'{"reason":"x"}'), Unreachable)
 
 

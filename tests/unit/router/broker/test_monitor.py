@@ -31,7 +31,7 @@ class Api(Management):
 @pytest.mark.parametrize(
     "count, deletions", [(0, 0), (PAGE_SIZE, 0), (2 * PAGE_SIZE + 1, 0), (PAGE_SIZE + 9, 1)]
 )
-def test_the_inbox_listing_is_complete_when_a_queue_is_deleted_during_pagination(
+def test_the_list_of_inbox_queues_is_complete_when_a_queue_is_deleted_during_pagination(
     count: int, deletions: int
 ) -> None:
     api = Api(count, deletions)
@@ -40,7 +40,7 @@ def test_the_inbox_listing_is_complete_when_a_queue_is_deleted_during_pagination
     assert all(inbox.messages is None for inbox in inboxes), "not counted is not empty"
 
 
-def test_the_inbox_listing_fails_when_the_queues_change_on_every_attempt() -> None:
+def test_the_list_of_inbox_queues_fails_when_the_queues_change_on_every_attempt() -> None:
     with pytest.raises(ManagementError, match="changed each time"):
         Monitor(Api(PAGE_SIZE + 99, 99)).inboxes("v")
 

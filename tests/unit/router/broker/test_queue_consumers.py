@@ -30,7 +30,7 @@ def consumer(queue: str, tag: str, active: bool = False, channel: Any = None) ->
     }
 
 
-def test_the_consumer_listing_gives_the_subscribed_and_active_workers_of_each_queue() -> None:
+def test_the_list_of_consumers_gives_the_subscribed_and_active_workers_of_each_queue() -> None:
     answer = [
         consumer("dispatch.00", "hubex.a-0.dispatch.00", True),
         consumer("dispatch.00", "hubex.a-1.dispatch.00"),

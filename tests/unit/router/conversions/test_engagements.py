@@ -293,7 +293,7 @@ class Judge:
 
 
 @pytest.mark.parametrize("generation", GENERATIONS)
-def test_the_fire_service_gets_only_vehicle_statuses_that_were_sent_and_omissions_are_reported(
+def test_the_fire_service_gets_only_vehicle_statuses_really_sent_and_omissions_are_reported(
     generation: str, scale: Scale
 ) -> None:
     way, seen = conversion(Side(generation), Side("v3", PERIMETERS[1])), Counter[str]()

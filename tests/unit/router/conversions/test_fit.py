@@ -127,7 +127,7 @@ def test_a_converted_vehicle_gets_the_most_specific_type_in_the_fire_service_sch
 
 
 @pytest.mark.parametrize("generation", ("v1", "v2", "v3"))
-def test_a_health_vehicle_listed_by_the_fire_service_is_converted_for_each_samu_version(
+def test_a_medical_vehicle_listed_by_the_fire_service_converts_to_each_health_schema_version(
     generation: str,
 ) -> None:
     listed = {
@@ -175,7 +175,7 @@ def test_a_vehicle_whose_type_the_target_schema_lacks_is_left_out_and_reported()
     assert alone.messages == () and "not delivered" in alone.left_out
 
 
-def test_a_message_already_valid_in_the_target_schema_pack_is_not_rewritten() -> None:
+def test_a_message_already_valid_in_the_schemas_of_its_recipient_is_not_rewritten() -> None:
     envelope = orjson.loads(whole({"createCase": FIRE_CASE}))
     text = orjson.dumps(envelope | {"content": envelope["content"] * 2}, option=orjson.OPT_INDENT_2)
     side = Side("v3", FIRE)
@@ -210,7 +210,7 @@ def test_conversion_fills_a_missing_field_only_if_the_target_schema_requires_it(
     assert body_of(made)["location"]["locLabel"] == "INCONNU" and "location.locLabel" in made.filled
 
 
-def test_a_cancelled_status_becomes_free_text_when_the_target_schema_has_no_status_field() -> None:
+def test_cancelling_a_request_becomes_free_text_if_the_target_schema_has_no_status_field() -> None:
     request = {"requestId": f"{SAMU_A}.request.1", "datetime": SENT, "purpose": "SMUR"}
     asked = {"resourcesRequest": {"caseId": CASE, "request": request, "status": "ANNULEE"}}
     made = convert(asked, pack("v3"), without("resourcesRequest", "status"))
@@ -218,7 +218,7 @@ def test_a_cancelled_status_becomes_free_text_when_the_target_schema_has_no_stat
 
 
 @pytest.mark.parametrize("said", ({"refused": True}, {"step": "ERREUR"}))
-def test_a_refusal_that_the_target_schema_cannot_express_is_not_converted_to_an_ack(
+def test_a_refusal_that_the_target_schema_cannot_express_does_not_become_an_acceptance(
     said: Body,
 ) -> None:
     answer = {"reference": {"distributionID": f"{SAMU_B}_1", **said}}
@@ -243,7 +243,9 @@ def test_a_field_from_a_newer_schema_release_does_not_leak_to_the_fire_service_a
         assert b"Verdurel" not in made.messages[0] and "location.occupant" in made.lost
 
 
-def test_a_custom_map_missing_from_the_target_schema_is_dropped_instead_of_becoming_text() -> None:
+def test_custom_key_value_pairs_that_the_target_schema_lacks_are_dropped_and_not_made_text() -> (
+    None
+):
     custom = {"additionalInformation": {"customMap": [{"key": "nom", "value": "Verdurel"}]}}
     target = without("createCase", "additionalInformation")
     made = convert({"createCase": FIRE_CASE | custom}, pack("v3"), target, FIRE, FIRE)
@@ -277,7 +279,7 @@ def test_conversion_is_refused_when_the_target_schema_cannot_express_that_a_call
     assert "would change its meaning" in refused.value.cause
 
 
-def test_conversion_never_replaces_the_senders_attention_flag_with_the_default() -> None:
+def test_conversion_never_replaces_the_urgency_flag_of_the_sender_with_the_default() -> None:
     def narrow(holder: Schema) -> None:
         holder["properties"]["reporting"] = {"type": "string", "enum": ["STANDARD"]}
 
@@ -333,7 +335,7 @@ def test_a_medical_note_missing_from_the_target_schema_is_dropped_instead_of_bec
 
 
 @pytest.mark.parametrize("extra", ({"Patient": "Durand"}, {"more": [{"birthName": "Durand"}]}))
-def test_patient_data_in_extra_emsi_fields_does_not_reach_the_fire_service_as_text(
+def test_patient_data_in_extra_fields_of_a_mission_message_does_not_reach_the_fire_service(
     extra: Body,
 ) -> None:
     source = change("emsi", "MAIN_EVENT_ID", lambda holder: holder.pop("additionalProperties"))

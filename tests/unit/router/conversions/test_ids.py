@@ -24,7 +24,7 @@ identifiers = (
 
 @pytest.mark.parametrize("field", V2_PATTERNS)
 @given(identifier=identifiers)
-def test_an_id_rewritten_for_v2_matches_the_v2_pattern_and_can_be_restored(
+def test_an_id_rewritten_for_schema_version_2_matches_its_pattern_and_can_be_restored(
     field: str, identifier: str
 ) -> None:
     fits = matcher(V2_PATTERNS[field])
@@ -34,5 +34,7 @@ def test_an_id_rewritten_for_v2_matches_the_v2_pattern_and_can_be_restored(
 
 
 @pytest.mark.parametrize("rest", ("x_d800_", "x_110000_", "x_41_", "y", "a.b"))
-def test_an_id_that_only_resembles_a_rewritten_id_is_not_changed_on_the_way_back(rest: str) -> None:
+def test_an_id_that_only_resembles_a_rewritten_id_is_not_changed_when_converted_back(
+    rest: str,
+) -> None:
     assert unfold(f"{WRAPPED}{rest}", "caseId", narrow=True) == f"{WRAPPED}{rest}"

@@ -67,7 +67,7 @@ def converted(way: Conversion, root: str, body: dict[str, Any]) -> list[dict[str
 
 
 @pytest.mark.parametrize(("source", "target"), list(permutations(SIDES, 2)), ids=str)
-def test_a_converted_value_still_shows_which_part_of_the_case_it_belongs_to(
+def test_a_converted_value_still_shows_which_part_of_the_emergency_case_it_belongs_to(
     source: Side, target: Side
 ) -> None:
     way, checked, orphans = conversion(source, target), 0, set()
@@ -110,7 +110,7 @@ def test_conversion_keeps_patient_and_decision_data_out_of_the_free_text_of_a_ca
         assert result.get("freetext") == bare_result.get("freetext")
 
 
-def test_the_allergy_in_an_update_becomes_a_medical_note_about_its_patient() -> None:
+def test_an_allergy_in_a_case_update_is_converted_to_a_medical_note_about_its_patient() -> None:
     first, second = (f"{SAMU_A}.patient.D1.{number}" for number in (1, 2))
     patients = [
         {"patientId": first},

@@ -25,7 +25,9 @@ ERROR: dict[str, Any] = {
         ("", "C02.00.00"),
     ),
 )
-def test_an_ambiguous_v1_code_is_converted_according_to_its_label(label: str, becomes: str) -> None:
+def test_an_ambiguous_code_of_schema_version_1_is_converted_according_to_its_label(
+    label: str, becomes: str
+) -> None:
     fact = {"code": "C02.14.01", "label": label}
     (made,) = (
         conversion(V1, V2)

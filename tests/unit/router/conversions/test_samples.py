@@ -58,7 +58,9 @@ def _every_way(use_case: dict[str, Any]) -> Iterator[tuple[str, str]]:
 
 
 @pytest.mark.parametrize("model", SAMPLES)
-def test_each_sample_message_converts_to_a_valid_v2_message(model: str) -> None:
+def test_each_sample_message_converts_to_a_message_that_is_valid_in_schema_version_2(
+    model: str,
+) -> None:
     reached = {way for way, outcome in _every_way(SAMPLES[model]) if outcome == "valid"}
     assert "v3 15-15 -> v2 15-15" in reached or "v3 15-18 -> v2 15-15" in reached
 

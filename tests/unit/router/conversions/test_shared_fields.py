@@ -10,7 +10,7 @@ from web.sandbox.specs.fields import Models
 MODELS = Models(SCHEMAS / "v3")
 
 
-def test_the_table_of_shared_fields_names_only_fields_that_exist_in_the_schemas() -> None:
+def test_the_fields_listed_as_shared_with_the_fire_service_all_exist_in_the_schemas() -> None:
     def find_paths(shape: Shape, before: str) -> Iterator[str]:
         for name, inner in shape.items():
             yield before + name

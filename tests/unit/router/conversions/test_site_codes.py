@@ -93,7 +93,7 @@ def rs_eda(**qualification: Any) -> Body:
     }
 
 
-def test_a_code_map_changes_the_code_in_the_case_and_in_each_call_and_reports_it_as_lost(
+def test_code_translation_changes_a_case_and_its_calls_and_reports_the_old_code_as_lost(
     packs: dict[str, Pack],
 ) -> None:
     case, made = send(
@@ -108,7 +108,7 @@ def test_a_code_map_changes_the_code_in_the_case_and_in_each_call_and_reports_it
 
 @pytest.mark.parametrize("pack", ["v3", "other"])
 @pytest.mark.parametrize(("side", "root"), [(FIRE, "createCase"), (HEALTH, "createCaseHealth")])
-def test_a_mapped_code_is_restored_when_the_case_returns_to_its_vhost(
+def test_a_translated_incident_code_is_restored_when_the_case_returns_to_its_first_vhost(
     packs: dict[str, Pack], side: Side, root: str, pack: str
 ) -> None:
     site, other = (FIRE, packs["site"]), (side, packs[pack])
@@ -126,7 +126,7 @@ def test_a_mapped_code_is_restored_when_the_case_returns_to_its_vhost(
 @pytest.mark.parametrize(
     "label", ["Corps", f"Non : {CORPSE['label']}", "Cadavre (code d'origine C01.00.00 : Accident)"]
 )
-def test_a_mapped_code_is_not_restored_from_a_label_that_the_hub_did_not_write(
+def test_a_translated_code_is_not_restored_from_a_label_that_the_hub_did_not_write(
     packs: dict[str, Pack], label: str
 ) -> None:
     sent = rc_eda(whatsHappen={**CORPSE, "label": label})
@@ -135,7 +135,7 @@ def test_a_mapped_code_is_not_restored_from_a_label_that_the_hub_did_not_write(
     assert case["qualification"]["whatsHappen"] == expected
 
 
-def test_a_code_mapped_only_on_the_return_path_also_survives_a_round_trip(
+def test_a_code_that_is_translated_only_on_the_way_back_also_survives_a_round_trip(
     packs: dict[str, Pack],
 ) -> None:
     sent, site, other = (
@@ -147,7 +147,7 @@ def test_a_code_mapped_only_on_the_return_path_also_survives_a_round_trip(
     assert send("createCase", there, other, site)[0]["qualification"]["whatsHappen"] == sent
 
 
-def test_a_mapped_code_that_the_recipient_changed_is_not_restored_on_return(
+def test_a_translated_code_that_the_recipient_changed_is_not_restored_on_the_way_back(
     packs: dict[str, Pack],
 ) -> None:
     changed = {**CORPSE, "code": "C01.00.00"}
@@ -160,7 +160,7 @@ def test_a_mapped_code_that_the_recipient_changed_is_not_restored_on_return(
 @pytest.mark.parametrize(
     ("target", "code"), [("twin", "C10.02.02"), ("v3", "C04.09.00"), ("v3", "C01.00.00")]
 )
-def test_a_message_keeps_its_bytes_when_no_code_map_changes_its_codes(
+def test_a_message_is_unchanged_when_no_translation_table_applies_to_its_incident_codes(
     packs: dict[str, Pack], target: str, code: str
 ) -> None:
     sent = rc_eda(whatsHappen={"code": code, "label": "Fait"})
@@ -168,7 +168,7 @@ def test_a_message_keeps_its_bytes_when_no_code_map_changes_its_codes(
     assert (made.messages, made.lost) == ((making.whole({"createCase": sent}),), ())
 
 
-def test_a_code_map_keeps_a_dropped_risk_code_as_text_and_may_merge_two_risk_codes(
+def test_code_translation_keeps_a_dropped_risk_code_as_text_and_may_merge_two_risk_codes(
     packs: dict[str, Pack],
 ) -> None:
     risks = [{"code": "R01", "label": "Couteau"}, CROWD, {"code": "R02", "label": "Arme"}]
@@ -181,7 +181,7 @@ def test_a_code_map_keeps_a_dropped_risk_code_as_text_and_may_merge_two_risk_cod
     assert case["freetext"] == ["Risque : Foule (R36)"] and "qualification.riskThreat" in made.lost
 
 
-def test_an_incident_code_dropped_by_a_code_map_becomes_text_and_gets_a_default_code(
+def test_an_incident_code_that_translation_drops_becomes_text_and_a_default_code_is_set(
     packs: dict[str, Pack],
 ) -> None:
     sent = rs_eda(whatsHappen={"code": "C02.16.00", "label": "Atteinte"})
@@ -193,7 +193,7 @@ def test_an_incident_code_dropped_by_a_code_map_becomes_text_and_gets_a_default_
 
 @pytest.mark.parametrize("target", [FIRE, HEALTH, Side("v1")], ids=str)
 @pytest.mark.parametrize(("side", "root"), [(FIRE, "createCase"), (HEALTH, "createCaseHealth")])
-def test_a_code_dropped_by_a_code_map_reaches_each_kind_of_recipient_as_text(
+def test_a_risk_code_that_translation_drops_reaches_each_kind_of_recipient_as_text(
     packs: dict[str, Pack], side: Side, root: str, target: Side
 ) -> None:
     sent = (rc_eda if side.is_fire else rs_eda)(whatsHappen=NATURAL, riskThreat=[CROWD])
@@ -203,7 +203,9 @@ def test_a_code_dropped_by_a_code_map_reaches_each_kind_of_recipient_as_text(
     )
 
 
-def test_code_maps_also_apply_to_case_updates(packs: dict[str, Pack]) -> None:
+def test_translation_tables_for_incident_codes_also_apply_to_updates_of_a_case(
+    packs: dict[str, Pack],
+) -> None:
     sent = {
         "caseId": rs_eda()["caseId"],
         "qualification": {"riskThreat": [{"code": "R02", "label": "Arme"}, CROWD]},
@@ -225,7 +227,7 @@ def patients() -> Body:
 
 
 @pytest.mark.parametrize(("source", "target"), [("old", "v1"), ("v1", "old")])
-def test_a_patient_motive_is_mapped_or_becomes_a_medical_note_with_the_patient_id(
+def test_a_medical_reason_code_is_translated_or_becomes_a_medical_note_with_the_patient_id(
     packs: dict[str, Pack], source: str, target: str
 ) -> None:
     case, made = send(
@@ -243,7 +245,9 @@ def test_a_patient_motive_is_mapped_or_becomes_a_medical_note_with_the_patient_i
     assert "patient.healthMotive" in made.lost
 
 
-def test_code_maps_do_not_leak_a_patient_motive_to_the_fire_service(packs: dict[str, Pack]) -> None:
+def test_code_translation_does_not_leak_the_medical_reason_of_a_patient_to_the_fire_service(
+    packs: dict[str, Pack],
+) -> None:
     sent = {**patients(), "qualification": {"healthMotive": {"code": "M02.01", "label": "Malaise"}}}
     case, _ = send("createCaseHealth", sent, (Side("v1"), packs["old"]), (FIRE, packs["site"]))
     assert "Secret" not in str(case) and "Intime" not in str(case)
@@ -257,7 +261,7 @@ OLDER_LISTS: Mapping[str, Rows] = {
 
 
 @pytest.mark.parametrize("generation", ("v1", "v2"))
-def test_a_samu_with_older_code_lists_gets_known_codes_and_the_originals_are_restored_on_return(
+def test_a_service_with_older_code_lists_gets_codes_it_knows_and_replies_get_the_originals(
     generation: str, tmp_path: Path
 ) -> None:
     fire = FIRE, load_pack(copy_with_maps("v3", tmp_path / "site", OLDER_LISTS))

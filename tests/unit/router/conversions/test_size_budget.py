@@ -126,7 +126,9 @@ def test_conversion_output_is_limited_to_exactly_twice_the_maximum_message_size(
     )
 
 
-def test_a_status_in_a_case_of_450_vehicles_converts_to_far_less_than_the_size_limit() -> None:
+def test_a_vehicle_status_in_a_case_with_450_vehicles_converts_to_far_below_the_size_limit() -> (
+    None
+):
     listed = decided(send(V3, FIRE_XML, growing.rs_ri(growing.vehicles(450))))
     assert isinstance(listed, Relay)
     (first,) = growing.vehicles(1)

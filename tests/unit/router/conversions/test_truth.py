@@ -85,7 +85,7 @@ def notes_of(case: Body) -> str:
 
 @pytest.mark.parametrize("flag", ("STANDARD", "ATTENTION"))
 @pytest.mark.parametrize("target", (V1, V2, V3), ids=str)
-def test_the_fire_service_attention_flag_is_converted_to_a_note_and_not_to_a_priority(
+def test_the_urgency_flag_of_the_fire_service_is_converted_to_a_note_and_not_to_a_priority(
     flag: str, target: Side
 ) -> None:
     case, made = convert(FIRE, target, fire_case(initialAlert=alert(reporting=flag)))
@@ -103,7 +103,7 @@ def test_conversion_does_not_derive_a_victim_count_from_the_number_of_patient_re
 
 
 @pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
-def test_a_fire_case_keeps_its_attention_flag_and_country_in_a_round_trip_through_a_samu(
+def test_a_fire_case_sent_to_an_ambulance_service_and_back_keeps_its_urgency_and_country(
     samu: Side,
 ) -> None:
     what, where = (
@@ -131,7 +131,7 @@ def test_a_fire_case_keeps_its_attention_flag_and_country_in_a_round_trip_throug
         sent = {"createCase": back}
 
 
-def test_a_round_trip_does_not_overwrite_the_first_call_with_the_details_of_the_case() -> None:
+def test_converting_there_and_back_does_not_overwrite_the_first_emergency_call_of_a_case() -> None:
     first = alert(
         location={"locID": "L0", "country": "BE", "name": "Mairie"},
         qualification=ARREST | {"riskThreat": [{"code": "R01", "label": "Risque"}]},
@@ -186,14 +186,16 @@ def test_an_urgent_health_case_is_flagged_for_the_fire_service_with_or_without_a
         ({"step": "INTEGRE"}, None),
     ),
 )
-def test_a_failed_acknowledgement_is_converted_to_a_refusal_when_the_target_has_no_step_field(
+def test_an_acknowledgement_of_failure_becomes_a_refusal_in_schemas_without_a_progress_field(
     target: Side, said: Body, refused: Any
 ) -> None:
     answer, made = convert(V3, target, {"reference": {"distributionID": f"{SAMU_B}_1", **said}})
     assert (answer.get("refused"), set(made.lost), made.filled) == (refused, said.keys(), ())
 
 
-def test_older_schemas_get_the_vehicle_status_assessment_in_place_of_destination_known() -> None:
+def test_the_vehicle_status_destination_known_is_converted_to_assessment_for_older_schemas() -> (
+    None
+):
     state = {"datetime": CREATED, "status": "ORIENTAT"}
     status, made = convert(
         V3, V2, {"resourcesStatus": {"caseId": CASE, "resourceId": VEHICLE, "state": state}}
@@ -237,13 +239,15 @@ def test_a_motorway_address_reaches_the_fire_service_as_free_text() -> None:
     )
 
 
-def test_a_location_label_and_a_foreign_country_reach_the_samu_as_free_text() -> None:
+def test_a_location_label_and_a_foreign_country_reach_the_ambulance_service_as_free_text() -> None:
     place = {"locID": "L1", "locLabel": "Chalet du col", "country": "CH"}
     case, _ = convert(FIRE, V3, fire_case(location=place, initialAlert=alert(location=place)))
     assert case["location"] == {"freetext": "Libellé du lieu : Chalet du col\nPays : CH"}
 
 
-def test_further_calls_reach_the_samu_as_notes_with_coordinates_and_phone_numbers() -> None:
+def test_later_emergency_calls_reach_the_ambulance_service_as_notes_with_position_and_phone() -> (
+    None
+):
     point = {"coord": {"lat": 46.2051, "lon": 5.2255, "precision": "EXACTE"}}
     place = {"locID": "L2", "country": "FR", "geometry": {"datetime": CREATED, "point": point}}
     first = alert(location={"locID": "L0", "country": "FR", "name": "Mairie"})
@@ -274,7 +278,7 @@ def test_a_code_missing_from_the_target_schema_is_replaced_but_keeps_its_label(
     assert "qualification.healthMotive.code" in made.filled
 
 
-def test_conversion_gives_a_default_type_to_an_engaged_vehicle_without_one() -> None:
+def test_conversion_gives_a_default_type_to_a_dispatched_vehicle_that_has_no_type() -> None:
     engaged, made = convert(
         V2, V3, {"resourcesEngagement": {"caseId": CASE, "resource": [{"name": "VL 2"}]}}
     )
@@ -284,7 +288,9 @@ def test_conversion_gives_a_default_type_to_an_engaged_vehicle_without_one() -> 
     )
 
 
-def test_a_v1_smur_resource_without_a_vehicle_type_reaches_the_fire_service_as_smur() -> None:
+def test_a_mobile_intensive_care_team_reaches_the_fire_service_with_that_as_its_vehicle_type() -> (
+    None
+):
     state = {"datetime": CREATED, "status": "DEPART"}
     vehicle = {"datetime": CALLED, "resourceId": VEHICLE, "resourceType": "SMUR", "state": [state]}
     listed, _ = convert(
@@ -319,7 +325,7 @@ def test_long_case_and_request_ids_are_restored_in_the_converted_response(
 
 
 @pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
-def test_requests_emsi_and_positions_convert_both_ways_between_health_and_fire_without_loss(
+def test_requests_missions_and_positions_convert_between_ambulance_and_fire_without_loss(
     samu: Side,
 ) -> None:
     request = {
@@ -379,7 +385,7 @@ def test_an_error_report_to_the_fire_service_keeps_only_its_code_and_referenced_
 
 
 @pytest.mark.parametrize("samu", (V1, V2), ids=str)
-def test_a_patient_id_turned_into_free_text_is_removed_from_a_vehicle_list_for_the_fire_service(
+def test_a_patient_id_in_the_free_text_of_a_vehicle_list_is_removed_for_the_fire_service(
     samu: Side,
 ) -> None:
     state = {"datetime": "2026-01-01T10:00:00+01:00", "status": "DEPART"}
@@ -400,7 +406,7 @@ def test_a_patient_id_turned_into_free_text_is_removed_from_a_vehicle_list_for_t
     assert passed["resource"][0]["freetext"] == ["nuit"] and made.filled == ()
 
 
-def test_conversion_for_the_fire_service_drops_the_custom_map() -> None:
+def test_conversion_for_the_fire_service_drops_the_custom_key_value_pairs_of_a_case() -> None:
     custom = {"additionalInformation": {"customMap": [{"key": "nom", "value": "Verdurel"}]}}
     for use_case in (health_case(**custom), fire_case(**custom)):
         case, made = convert(V3, FIRE, use_case)

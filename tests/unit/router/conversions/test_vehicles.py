@@ -259,7 +259,7 @@ def test_cancelling_a_past_mission_of_a_vehicle_keeps_the_newer_status_of_its_cu
     }
 
 
-def test_a_cancel_dated_after_the_original_still_withdraws_the_vehicle_or_status_it_names() -> None:
+def test_a_cancellation_dated_after_the_original_still_withdraws_its_vehicle_or_status() -> None:
     made = to_fire(TWO, cancelled(listed(vehicle("a", datetime="2026-01-12T08:42:11+00:00"))))
     assert (read(made), made.left_out) == ({"a": read(to_fire(TWO))["a"]}, "")
     made = to_fire(TWO, cancelled(changed("a", "DEPART", 2)), changed("b", "PEC", 3))
@@ -273,7 +273,9 @@ def test_a_cancel_dated_after_the_original_still_withdraws_the_vehicle_or_status
 @pytest.mark.parametrize(
     "end", (listed(vehicle("b")), cancelled(TWO)), ids=("released", "cancelled")
 )
-def test_a_status_of_a_vehicle_that_is_no_longer_engaged_is_refused(end: bytes) -> None:
+def test_the_status_of_a_vehicle_that_is_no_longer_assigned_to_the_case_is_refused(
+    end: bytes,
+) -> None:
     with pytest.raises(NotConvertible) as refused:
         to_fire(TWO, end, changed("a", "RETOUR", 3))
     assert "not delivered: a has no current engagement" in refused.value.cause
@@ -298,7 +300,7 @@ def test_a_vehicle_whose_status_was_cancelled_is_reported_with_each_list_that_la
     )
 
 
-def test_a_late_cancel_clears_the_status_of_a_vehicle_that_a_newer_list_still_includes() -> None:
+def test_a_late_cancellation_clears_the_status_of_a_vehicle_that_a_newer_list_still_has() -> None:
     history = TWO, sent_at("08:51", listed(vehicle("a"))), sent_at("08:50", cancelled(TWO))
     assert "describe a (state)" in to_fire(*history, history[1]).left_out
     assert statuses(to_fire(*history, sent_at("08:52", changed("a", "PEC", 3)))) == {"a": "PEC"}
@@ -324,7 +326,7 @@ def test_a_vehicle_status_from_a_sender_with_a_fast_clock_does_not_hide_the_real
         assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
 
 
-def test_stored_vehicle_state_is_compatible_with_version_1_0_0_in_both_directions() -> None:
+def test_stored_vehicle_state_is_compatible_with_hubex_release_1_0_0_in_both_directions() -> None:
     class Former(msgspec.Struct, array_like=True):
         id: str
         engaged_at: str | None
@@ -349,7 +351,7 @@ def test_stored_vehicle_state_is_compatible_with_version_1_0_0_in_both_direction
 @pytest.mark.parametrize(
     "message", (listed(vehicle("a", LEFT)), changed("a", "DEPART", 1)), ids=("RS-RI", "RS-SR")
 )
-def test_a_converted_cancel_lists_only_its_vehicle_and_later_lists_omit_that_vehicle(
+def test_a_converted_cancellation_lists_only_its_vehicle_and_later_vehicle_lists_omit_it(
     message: bytes,
 ) -> None:
     made = to_fire(TWO, cancelled(message))

@@ -136,7 +136,7 @@ CASES = (
 
 
 @pytest.mark.parametrize(("who", "subscribed", "seen", "active", "expected"), CASES)
-def test_a_worker_chooses_its_subscription_change_from_its_role_and_the_current_consumers(
+def test_a_worker_subscribes_or_unsubscribes_according_to_its_role_and_the_current_consumers(
     who: str, subscribed: bool, seen: str, active: str | None, expected: Move | None
 ) -> None:
     assert move(who, RANK, QueueConsumers(frozenset(seen.split()), active), subscribed) == expected

@@ -170,7 +170,7 @@ def test_no_queue_is_left_to_dead_workers_that_the_broker_still_lists() -> None:
     assert held["a-0"] | held["a-1"] == EVERYTHING
 
 
-def test_an_assignment_is_settled_once_the_worker_is_the_active_consumer_of_all_its_queues() -> (
+def test_queue_assignment_is_complete_once_a_worker_is_the_active_consumer_of_all_its_queues() -> (
     None
 ):
     """Until then a handover may be due, which would cause messages to be redelivered."""
@@ -187,7 +187,7 @@ def test_an_assignment_is_settled_once_the_worker_is_the_active_consumer_of_all_
         assert new.settled is settled
 
 
-def test_an_assignment_is_not_settled_while_a_handover_or_takeover_is_pending() -> None:
+def test_queue_assignment_is_not_complete_while_a_handover_or_takeover_is_pending() -> None:
     old = share("a-0", frozenset(("a-0",)))
     old.moves(
         {queue: QueueConsumers(frozenset(("a-0", "b-0")), "a-0") for queue in EVERYTHING},
@@ -200,7 +200,9 @@ def test_an_assignment_is_not_settled_while_a_handover_or_takeover_is_pending() 
     assert not made.settled
 
 
-def test_an_assignment_is_settled_at_once_for_a_single_worker_or_without_a_consumer_list() -> None:
+def test_queue_assignment_is_complete_at_once_for_a_single_worker_or_without_a_consumer_list() -> (
+    None
+):
     for siblings, seen in ((frozenset(("a-0",)), {}), (PAIR, None)):
         made = share("a-0", siblings)
         made.moves(seen, set(), 100.0)

@@ -24,12 +24,14 @@ def test_a_hub_gets_a_warning_only_when_it_grows_beyond_the_tested_size() -> Non
     assert list(capacity_warnings(hub_of(1001, larger), larger, MIB)) == []
 
 
-def test_a_client_counts_once_for_each_of_its_vhosts() -> None:
+def test_a_client_counts_towards_the_hub_capacity_once_for_each_of_its_vhosts() -> None:
     (warning,) = capacity_warnings(hub_of(501, vhosts="vw"), None, MIB)
     assert "1002 clients" in warning
 
 
-def test_a_vhost_with_more_clients_than_channels_is_refused_but_may_shrink() -> None:
+def test_a_vhost_with_more_clients_than_the_channel_limit_is_refused_unless_it_is_shrinking() -> (
+    None
+):
     assert list(capacity_faults(hub_of(2000), None, MIB)) == []
     too_large = hub_of(2002)
     assert [fault.path for fault in capacity_faults(too_large, None, MIB)] == ["vhost v"]

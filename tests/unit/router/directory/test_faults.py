@@ -44,7 +44,7 @@ def faults(*clients: Client, former: tuple[Former, ...] = (), **others: Any) -> 
         ("v", "w", "receives on 'w', which is not in its vhosts"),
     ],
 )
-def test_a_client_needs_an_unambiguous_receiving_vhost_in_each_of_its_perimeters(
+def test_a_client_needs_an_unambiguous_receiving_vhost_among_its_vhosts_of_the_same_purpose(
     vhosts: str, receives: str, fault: str
 ) -> None:
     client = replace(A, vhosts=tuple(vhosts.split()), receives=tuple(receives.split()))
@@ -86,12 +86,12 @@ def test_a_routing_key_used_now_or_recently_by_another_client_is_refused() -> No
     assert f"lately was the id or key of {A.id}" in str(fault)
 
 
-def test_the_directory_rejects_an_unknown_use_case_in_the_declines_list_of_a_client() -> None:
+def test_the_directory_rejects_an_unknown_message_type_among_those_that_a_client_declines() -> None:
     (fault,) = declined_faults([replace(A, declines=("OURS", "RC-SR", "RS-dr"))], {"OURS"})
     assert "declines the unknown 'RS-dr'" in str(fault)
 
 
-def test_a_directory_must_have_a_vhost_and_may_define_custom_perimeters() -> None:
+def test_a_directory_must_have_a_vhost_and_may_define_its_own_groups_of_message_types() -> None:
     assert faults(vhosts=()) == ["vhost: the directory has none"]
     assert (
         faults(vhosts=(Vhost("y", "v3", "15-X"),), perimeters=(Perimeter("15-X", ("RS-EDA",)),))
@@ -99,7 +99,9 @@ def test_a_directory_must_have_a_vhost_and_may_define_custom_perimeters() -> Non
     )
 
 
-def test_a_link_must_be_unique_and_name_a_known_vhost_and_a_partner_hub_client() -> None:
+def test_a_link_to_another_hub_must_be_unique_and_name_a_known_vhost_and_partner_hub_client() -> (
+    None
+):
     partner, place = replace(FIRE, vhosts=("v",)), "link fr.fire.hub (v)"
     assert faults(partner, links=(LINK,)) == []
     assert faults(partner, links=(LINK, LINK)) == [f"{place}: is listed more than once"]
@@ -124,7 +126,7 @@ def test_a_link_must_be_unique_and_name_a_known_vhost_and_a_partner_hub_client()
         (Naming.FLAT, {"far_key": "k", "way": "fetch"}, "but only fetches"),
     ],
 )
-def test_the_remote_queues_and_key_of_a_link_must_match_its_direction_and_client(
+def test_the_remote_queues_and_routing_key_of_a_hub_link_must_match_its_direction_and_client(
     naming: Naming, keys: dict[str, Any], fault: str
 ) -> None:
     found = faults(replace(FIRE, vhosts=("v",), naming=naming), links=(replace(LINK, **keys),))
@@ -166,6 +168,6 @@ def test_a_client_whose_removal_is_pending_must_keep_the_sharing_rules_that_rest
     assert not list(kept_faults(in_force, Content((client,)), [client])), "it only leaves a vhost"
 
 
-def test_a_partner_whose_removal_is_pending_cannot_share_prefixes_with_its_successor() -> None:
+def test_a_partner_hub_awaiting_removal_cannot_share_id_prefixes_with_its_successor() -> None:
     (fault,) = kept_faults(Content((FIRE,)), Content((replace(FIRE, id="fr.fire.other"),)), [FIRE])
     assert "with the parties of fr.fire.other" in str(fault)

@@ -345,7 +345,7 @@ def test_an_invalid_table_in_the_directory_file_is_rejected_with_its_path(
     assert found.startswith(fault)
 
 
-def test_a_directory_file_of_release_2_0_is_read_and_loses_only_its_removed_keys_when_written(
+def test_a_release_2_0_directory_file_is_read_and_loses_only_obsolete_keys_when_rewritten(
     tmp_path: Path,
 ) -> None:
     expected = read_directory_file(write(tmp_path, TABLES))

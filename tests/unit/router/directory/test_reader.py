@@ -52,7 +52,7 @@ def of_release_2_0(**content: Any) -> bytes:
 
 
 @pytest.mark.parametrize(("content", "queues"), [({}, 8), ({"shards": 12}, 12)])
-def test_a_version_of_release_2_0_is_read_with_the_shared_queues_of_each_vhost(
+def test_a_directory_stored_by_release_2_0_is_read_with_the_shared_queues_of_each_vhost(
     content: dict[str, int], queues: int
 ) -> None:
     version = decode(of_release_2_0(**content))
@@ -63,14 +63,14 @@ def test_a_version_of_release_2_0_is_read_with_the_shared_queues_of_each_vhost(
     assert decode(msgspec.json.encode(version)) == version
 
 
-def test_a_version_of_this_release_is_not_mistaken_for_one_of_release_2_0() -> None:
+def test_a_directory_stored_by_this_release_is_not_mistaken_for_one_of_release_2_0() -> None:
     assert decode(msgspec.json.encode(VERSION)).has_client_queues
 
 
 @pytest.mark.parametrize(
     "content", [{"shards": "4"}, {"vhost": [1]}, {"client": 1}, {"client": [1]}, {"other": 1}]
 )
-def test_a_malformed_version_of_release_2_0_is_reported_as_unreadable(
+def test_a_malformed_directory_stored_by_release_2_0_is_reported_as_unreadable(
     content: dict[str, Any],
 ) -> None:
     failures: list[str] = []

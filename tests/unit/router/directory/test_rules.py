@@ -36,9 +36,7 @@ def test_sharing_rules_use_the_current_groups_of_a_client_that_left_the_vhost(
     assert bool(sharing.refused(SENDER.id, SENDER.id, A.id, A.id, ("RS-EDA",), False)) is bool(are)
 
 
-def test_a_vhost_with_a_missing_schema_pack_gets_no_rules_but_its_clients_keep_their_routes() -> (
-    None
-):
+def test_a_vhost_with_missing_schemas_gets_no_routing_rules_but_its_clients_keep_routes() -> None:
     now = version(replace(A, vhosts=("x",)), vhosts="vwx")
     made = rules_of(Config(), now, {"v": pack("v2"), "w": pack("v3"), "dropped": pack()})
     assert {name: list(each.other_vhosts) for name, each in made.items()} == {
@@ -52,7 +50,9 @@ def test_a_vhost_with_a_missing_schema_pack_gets_no_rules_but_its_clients_keep_t
     )
 
 
-def test_the_rules_of_each_vhost_name_its_own_undrained_shared_queues() -> None:
+def test_the_routing_rules_of_each_vhost_list_its_old_shared_queues_that_are_not_yet_drained() -> (
+    None
+):
     now = replace(
         version(A, vhosts="vw"), has_client_queues=False, shared_queues={"v": ("dispatch.00",)}
     )

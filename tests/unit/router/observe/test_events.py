@@ -62,7 +62,7 @@ def test_a_message_log_line_contains_only_the_fields_that_are_set(tmp_path: Path
 
 
 @pytest.mark.parametrize("action", ACTIONS)
-def test_each_log_line_starts_with_the_required_ecs_fields_in_order(
+def test_each_log_line_starts_with_the_required_elastic_common_schema_fields_in_order(
     action: str, tmp_path: Path
 ) -> None:
     line = msgspec.json.decode(written(tmp_path, message_event(action, at=AT)))
@@ -70,7 +70,9 @@ def test_each_log_line_starts_with_the_required_ecs_fields_in_order(
     assert line["event.action"] == action and line["ecs.version"] == "8.11.0"
 
 
-def test_a_logged_notice_has_its_details_as_ecs_labels(tmp_path: Path) -> None:
+def test_an_operational_log_line_has_its_details_as_elastic_common_schema_labels(
+    tmp_path: Path,
+) -> None:
     notice = Notice(
         at=AT, level="error", action="worker_ended", text="died", facts={"exit_code": 3}
     )

@@ -49,7 +49,7 @@ def forward(queue: str = INBOX, facts: Facts = FACTS, client: Client = A) -> For
     return Forward(queue, None, b"", "", None, (), client, client.id, facts)
 
 
-def test_a_forwarded_message_is_counted_by_sender_and_by_use_case() -> None:
+def test_a_forwarded_message_is_counted_by_sender_and_by_message_type() -> None:
     counted = Counted()
     for _ in range(3):
         counted.tallies.forwarded(forward())
@@ -84,7 +84,7 @@ def test_a_message_that_is_not_forwarded_is_counted_with_its_outcome_label() -> 
     assert use_cases['{outcome="discarded",use_case="other"}'] == 1.0
 
 
-def test_a_refusal_without_a_known_client_is_counted_under_sender_other() -> None:
+def test_a_refusal_without_a_known_client_is_counted_with_the_sender_label_set_to_other() -> None:
     counted = Counted()
     counted.tallies.ended(Refuse(Code.INVALID_MESSAGE, "", "", None, "made.up.key", FACTS))
     assert counted.series("hubex_sender_messages_total") == {
@@ -199,7 +199,7 @@ def test_the_queue_wait_metric_is_computed_from_the_amqp_timestamp_of_the_client
     assert 'hubex_decide_seconds_count{vhost="v"} 5.0' in text
 
 
-def test_the_series_that_alerts_select_keep_their_labels_with_thousands_of_clients() -> None:
+def test_metric_series_used_by_alerts_keep_their_labels_with_thousands_of_clients() -> None:
     vhosts = ("a", "b", "c")
     clients = [Client(f"fr.health.smur{number}", vhosts=vhosts) for number in range(2000)]
     counts = Counts()

@@ -77,7 +77,7 @@ def test_a_message_whose_confirm_is_late_logs_a_separate_received_event(
     ("field", "value"),
     (("attempt", 1), ("redelivered", True), ("replayed", True), ("queue", "dispatch.03")),
 )
-def test_a_retried_redelivered_or_replayed_message_logs_received_at_once(
+def test_a_retried_redelivered_or_replayed_message_is_logged_as_received_at_once(
     logged: Logged, field: str, value: object
 ) -> None:
     taken = delivery(body())
@@ -87,7 +87,9 @@ def test_a_retried_redelivered_or_replayed_message_logs_received_at_once(
     assert (event.action, getattr(event, field)) == ("received", value)
 
 
-def test_a_returned_publish_logs_received_and_then_refused(logged: Logged) -> None:
+def test_a_message_whose_publish_is_returned_is_logged_as_received_and_then_as_refused(
+    logged: Logged,
+) -> None:
     stage = Stage(observer=logged.recorder)
     pipeline = stage.pipeline(SAMU.dispatch_queue)
     stage.deliver(pipeline, message("a"))

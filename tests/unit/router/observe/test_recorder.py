@@ -46,7 +46,7 @@ def test_counters_used_by_alerts_are_exported_as_zero_from_the_start(tmp_path: P
         assert f"\n{series} 0.0\n" in text, series
 
 
-def test_the_refused_flag_and_step_of_an_acknowledgement_are_in_its_log_line_and_event(
+def test_the_refused_flag_and_progress_of_an_acknowledgement_are_in_its_log_line_and_event(
     tmp_path: Path,
 ) -> None:
     told: list[MessageEvent] = []

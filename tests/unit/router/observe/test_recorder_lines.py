@@ -119,7 +119,7 @@ def test_an_undeliverable_error_report_is_logged_with_its_cause_and_counted_as_u
 @pytest.mark.parametrize(
     ("asked", "said"), (("unreported", ("noticed", "not_reading")), ("lost", ("lost", "lost")))
 )
-def test_an_overdue_notice_is_logged_as_an_event_of_the_overdue_message(
+def test_an_overdue_warning_is_logged_as_an_event_of_the_overdue_message(
     tmp_path: Path, asked: str, said: tuple[str, str]
 ) -> None:
     (line,), _ = routes_of(tmp_path, lambda recorder: settle(recorder, asked, None))
@@ -130,7 +130,7 @@ def test_an_overdue_notice_is_logged_as_an_event_of_the_overdue_message(
     assert ids == [FACTS.distribution_id, SAMU.id, SAMU.id, SDIS.id]
 
 
-def test_a_retried_overdue_request_logs_no_message_event() -> None:
+def test_retrying_a_request_for_an_overdue_warning_logs_no_message_event() -> None:
     log, taken = Mock(), delivery(body(), role=Role.OVERDUE)
     taken.decision = Retry("report_failed", SAMU.id, FACTS)
     Recorder(log, Counts(), 0, "v").settled(taken, 0.001)
@@ -292,7 +292,7 @@ def test_only_a_well_formed_trace_context_is_logged(tmp_path: Path) -> None:
     assert [line.get("hubex.traceparent") for line in lines] == [context, None, None]
 
 
-def test_a_logged_sharing_refusal_omits_party_names_written_by_the_sender() -> None:
+def test_a_logged_refusal_by_the_sharing_policy_omits_names_written_by_the_sender() -> None:
     found = cause(
         "sharing", rule="r1", use_case="RC-EDA", sender="M. Dupont", recipient="Mme Dupont"
     )

@@ -19,7 +19,7 @@ from router.observe.sandbox import (
 from tests.unit.router.core.making import NOW, SAMU, EasyPack, body, delivery, rules
 
 
-def test_the_recorder_copies_a_clients_messages_only_while_it_is_a_test_client(
+def test_the_messages_of_a_client_are_copied_for_inspection_only_while_it_is_a_test_client(
     tmp_path: Path,
 ) -> None:
     copies: list[SandboxCopy] = []
@@ -34,7 +34,7 @@ def test_the_recorder_copies_a_clients_messages_only_while_it_is_a_test_client(
     assert copies == [SandboxCopy("v", SAMU.id, NOW, taken.body)]
 
 
-def test_the_copy_buffer_limits_a_flooding_client_for_one_window_and_no_other_client() -> None:
+def test_the_buffer_of_test_message_copies_limits_only_a_flooding_client_and_only_briefly() -> None:
     buffer = CopyBuffer()
     for _ in range(5000):
         buffer.add(SandboxCopy("v", "flooder", NOW, b"{}"))
@@ -45,13 +45,13 @@ def test_the_copy_buffer_limits_a_flooding_client_for_one_window_and_no_other_cl
     assert not buffer.take_all()
 
 
-def test_the_copy_buffer_drops_a_message_too_large_for_the_broker() -> None:
+def test_the_buffer_of_test_message_copies_drops_a_message_too_large_for_the_broker() -> None:
     buffer = CopyBuffer()
     buffer.add(SandboxCopy("v", "client", NOW, bytes(COPY_MAX_BYTES)))
     assert not buffer.take_all()
 
 
-def test_the_copy_buffer_drops_its_oldest_copies_when_it_is_full() -> None:
+def test_the_buffer_of_test_message_copies_drops_its_oldest_copies_when_it_is_full() -> None:
     buffer = CopyBuffer()
     for number in range(100):
         buffer.add(SandboxCopy("v", f"client{number}", NOW, bytes(COPY_MAX_BYTES // 2)))

@@ -80,7 +80,7 @@ def test_a_worker_is_notified_once_when_its_supervisor_exits(
     assert asyncio.run(live()) == ["gone"]
 
 
-def test_a_worker_closing_its_own_link_does_not_treat_the_supervisor_as_dead(
+def test_a_worker_that_closes_its_connection_to_the_supervisor_does_not_treat_it_as_dead(
     ends: tuple[socket.socket, int],
 ) -> None:
     async def live() -> None:
@@ -198,7 +198,7 @@ def test_an_exiting_worker_does_not_wait_long_for_a_stalled_supervisor(
     assert time.monotonic() - began < PATIENCE_SECONDS
 
 
-def test_the_supervisor_link_does_nothing_when_a_worker_runs_unsupervised() -> None:
+def test_reporting_to_the_supervisor_does_nothing_when_a_worker_runs_unsupervised() -> None:
     async def live() -> None:
         link = SupervisorLink.from_environment({})
         link.start(lambda: pytest.fail("on_gone was called"))

@@ -124,7 +124,9 @@ def test_a_second_sigint_stops_the_workers_without_waiting_for_the_drain(tmp_pat
         assert hub.words(0)[-2:] == ["term2", "ends"]
 
 
-def test_the_supervisor_exits_with_1_when_a_worker_fails_during_shutdown(tmp_path: Path) -> None:
+def test_the_supervisor_exits_with_a_failure_status_when_a_worker_fails_during_shutdown(
+    tmp_path: Path,
+) -> None:
     with RunningHub(tmp_path, "bad_end", workers=1) as hub:
         hub.wait_ready()
         hub.signal(signal.SIGTERM)
@@ -132,7 +134,9 @@ def test_the_supervisor_exits_with_1_when_a_worker_fails_during_shutdown(tmp_pat
         assert hub.notices("worker_ended")[0]["facts"]["exit_code"] == 4
 
 
-def test_sigterm_during_startup_makes_the_supervisor_exit_with_0(tmp_path: Path) -> None:
+def test_sigterm_during_startup_makes_the_supervisor_exit_with_a_success_status(
+    tmp_path: Path,
+) -> None:
     with RunningHub(tmp_path, "silent") as hub:
         wait_until("both to be born", lambda: hub.pids(0) and hub.pids(1))
         hub.signal(signal.SIGTERM)
@@ -164,7 +168,9 @@ def test_workers_run_in_a_process_group_apart_from_their_supervisor(tmp_path: Pa
         assert os.getpgid(hub.pids(0)[0]) != os.getpgid(hub.process.pid)
 
 
-def test_readyz_returns_503_with_the_reason_of_an_unready_worker(tmp_path: Path) -> None:
+def test_the_readiness_probe_returns_http_503_with_the_reason_why_a_worker_is_not_ready(
+    tmp_path: Path,
+) -> None:
     with RunningHub(tmp_path, "steady,unready") as hub:
         wait_until("its reason", lambda: hub.ready()["why"] == ["worker 1: vhost v: no connection"])
         code, body = hub.get("/readyz")

@@ -228,14 +228,14 @@ def test_an_unreadable_directory_version_keeps_the_old_rules_and_is_reported_as_
     ]
 
 
-def test_a_worker_without_a_session_drains_without_an_error(stage: Stage) -> None:
+def test_a_worker_without_a_broker_connection_shuts_down_without_an_error(stage: Stage) -> None:
     stage.play(lambda: stage.worker._drained([], []))
 
 
 # ---- model packs ---------------------------------------------------------------------------------
 
 
-def test_a_vhost_uses_the_schema_pack_named_in_the_directory(stage: Stage) -> None:
+def test_a_vhost_uses_the_version_of_the_schemas_that_the_directory_names(stage: Stage) -> None:
     async def play() -> None:
         await stage.comes(version(A))
         await stage.comes(version(A), two="v2")
@@ -244,7 +244,7 @@ def test_a_vhost_uses_the_schema_pack_named_in_the_directory(stage: Stage) -> No
     stage.play(play)
 
 
-def test_changed_schema_pack_files_are_reloaded_on_sighup_or_a_new_directory_version(
+def test_changed_schema_files_are_reloaded_on_sighup_or_a_new_directory_version(
     stage: Stage,
 ) -> None:
     def versions() -> set[str]:
@@ -266,7 +266,9 @@ def test_changed_schema_pack_files_are_reloaded_on_sighup_or_a_new_directory_ver
     )
 
 
-def test_a_vhost_with_a_missing_schema_pack_does_not_start_and_reports_why(stage: Stage) -> None:
+def test_a_vhost_whose_schema_files_are_missing_does_not_start_and_reports_why(
+    stage: Stage,
+) -> None:
     async def play() -> None:
         await stage.comes(version(A), one="gone", two="gone")
         assert not stage.clients() and not stage.told[0] and "'gone'" in stage.told[1]
@@ -282,7 +284,7 @@ def test_a_vhost_with_a_missing_schema_pack_does_not_start_and_reports_why(stage
     stage.play(play)
 
 
-def test_a_broken_schema_pack_is_rejected_while_client_changes_still_apply(stage: Stage) -> None:
+def test_a_broken_set_of_schemas_is_rejected_while_client_changes_still_apply(stage: Stage) -> None:
     manifest = json.loads((stage.folder / "packs" / "next" / "manifest.json").read_text("utf-8"))
 
     async def play() -> None:
@@ -321,7 +323,7 @@ def test_an_internal_error_in_a_directory_update_is_logged_and_the_old_rules_sta
     assert stage.notices("directory_refused") == ["internal error: ZeroDivisionError"]
 
 
-def test_a_worker_frees_the_connections_of_failed_attempts_without_waiting_for_a_collection(
+def test_a_worker_frees_failed_broker_connections_without_waiting_for_garbage_collection(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     patched_away = "router.process.worker.collect_closed_connections"

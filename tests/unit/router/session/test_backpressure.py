@@ -119,7 +119,7 @@ def test_a_flood_is_slowed_while_the_acknowledgements_of_its_recipient_pile_up()
     assert flood.rate(30, offered=3000, read=3000) == pytest.approx(FLOOR_MESSAGES, rel=0.1)
 
 
-def test_a_flooder_cannot_slow_the_client_that_acknowledges_its_flood() -> None:
+def test_a_flooding_sender_cannot_slow_the_client_that_acknowledges_its_messages() -> None:
     answers = Flood(inbox=SDIS.inbox(names.ACK))
     answers.stage.inbox(SDIS.dispatch_queue).lose_reader()
     answers.stage.inbox(SDIS.dispatch_queue).store(1000, messages=100_000)

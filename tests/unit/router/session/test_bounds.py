@@ -126,7 +126,7 @@ def test_routing_pauses_while_unconfirmed_bytes_exceed_their_limit() -> None:
     assert stage.acked_tags()[-1] == 20
 
 
-def test_each_message_and_report_counts_once_in_unsettled_bytes_until_it_is_settled(
+def test_each_message_and_report_counts_once_towards_the_memory_limit_until_it_is_acked(
     stage: Stage,
 ) -> None:
     """Inputs count whatever their decision; reports count too, as they have their own bodies."""

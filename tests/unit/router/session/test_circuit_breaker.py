@@ -77,7 +77,7 @@ def test_a_parking_report_for_an_inbox_with_an_open_breaker_avoids_the_shared_pu
     assert INFO not in [publish.key for publish in stage.published]
 
 
-def test_an_info_inbox_with_an_open_breaker_gets_one_report_as_a_probe_and_others_are_retried(
+def test_with_its_breaker_open_an_inbox_gets_one_report_as_a_probe_and_others_are_retried(
     stage: Stage,
 ) -> None:
     stage.breaker.open.add(INFO)
@@ -114,7 +114,9 @@ def test_a_report_returned_during_a_half_open_probe_is_logged_as_undeliverable(
     assert stage.unreported == [(SAMU.id, UndeliverableReason.NO_INBOX)]
 
 
-def test_a_501_report_for_an_inbox_with_an_open_breaker_is_sent_as_a_probe(stage: Stage) -> None:
+def test_the_report_of_an_unroutable_message_is_sent_as_a_probe_if_its_inbox_breaker_is_open(
+    stage: Stage,
+) -> None:
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", recipient="fr.health.nowhere"))
     stage.give_back(stage.last)

@@ -129,7 +129,9 @@ def test_a_refused_message_is_acked_only_after_its_error_report_is_confirmed(sta
     assert stage.acked == [(1, 1, True)]
 
 
-def test_a_returned_message_is_acked_only_after_its_501_report_is_confirmed(stage: Stage) -> None:
+def test_a_returned_message_is_acked_only_after_its_unroutable_error_report_is_confirmed(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], message("a", recipient="fr.health.nowhere"))
     stage.give_back(stage.last)
     assert stage.kinds == ["forward", "report"] and stage.acked == []
@@ -521,7 +523,7 @@ def test_a_message_with_an_unknown_routing_key_is_parked(stage: Stage) -> None:
     assert stage.kinds == ["park"] and stage.last.headers["x-hub-reason"] == "unknown_key"
 
 
-def test_the_log_recorder_is_notified_when_each_delivery_is_received_and_settled(
+def test_the_log_recorder_is_notified_when_each_delivery_is_received_and_when_it_is_finished(
     stage: Stage,
 ) -> None:
     stage.deliver(

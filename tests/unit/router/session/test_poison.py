@@ -106,7 +106,9 @@ def test_a_suspected_poison_message_does_not_delay_another_queue(stage: Stage) -
     assert stage.isolated == [poison] and identifiers(stage.published) == ["calm"]
 
 
-def test_poison_isolation_ends_at_the_next_message_that_is_not_a_redelivery() -> None:
+def test_the_prefetch_of_one_for_a_suspected_poison_message_ends_at_the_next_first_delivery() -> (
+    None
+):
     stage = Stage()
     pipeline = stage.pipeline(alone=True)
     stage.deliver(pipeline, message("poison"), redelivered=True, headers={"x-delivery-count": 5})
@@ -142,7 +144,7 @@ def dead_letter(stage: Stage, pipeline: Pipeline, count: int, name: str = "a") -
 
 
 @pytest.mark.parametrize("inherited", (1, 3, 8, 21))
-def test_redeliveries_by_an_inbox_do_not_count_against_its_dead_letter_in_the_hub(
+def test_redeliveries_from_an_inbox_do_not_count_towards_treating_its_dead_letter_as_poison(
     inherited: int,
 ) -> None:
     stage = Stage()

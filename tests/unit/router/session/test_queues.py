@@ -176,7 +176,7 @@ def test_a_worker_that_joins_a_stable_hub_gets_its_share_of_queues_within_second
     assert calm.loads == [3, 3, 3, 3]
 
 
-def test_a_worker_that_replaces_another_within_a_second_is_noticed_by_the_next_delivery(
+def test_replacing_a_worker_within_a_second_rebalances_the_queues_after_the_next_delivery(
     calm: Hub,
 ) -> None:
     """The count of workers does not change."""
@@ -190,7 +190,9 @@ def test_a_worker_that_replaces_another_within_a_second_is_noticed_by_the_next_d
     assert calm.loads == [4, 4, 4]
 
 
-def test_one_failed_consumer_listing_in_a_stable_hub_changes_no_subscription(calm: Hub) -> None:
+def test_one_failed_query_of_the_consumers_in_a_stable_hub_changes_no_subscription(
+    calm: Hub,
+) -> None:
     before = {queue: list(who) for queue, who in calm.subscribers.items()}
     calm.answers, calm.listings = False, 0
     while not calm.listings:
@@ -201,7 +203,7 @@ def test_one_failed_consumer_listing_in_a_stable_hub_changes_no_subscription(cal
     assert all(worker.queues.assignment.is_calm for worker in calm.workers)
 
 
-def test_workers_subscribe_to_all_queues_while_consumer_listings_fail_and_rebalance_later(
+def test_workers_subscribe_to_all_queues_while_consumer_queries_fail_and_rebalance_later(
     calm: Hub,
 ) -> None:
     calm.answers = False
@@ -212,7 +214,7 @@ def test_workers_subscribe_to_all_queues_while_consumer_listings_fail_and_rebala
     assert {len(who) for who in calm.subscribers.values()} == {2} and calm.loads == [4, 4, 4]
 
 
-def test_a_new_clients_queue_is_consumed_within_a_second_and_duplicate_windows_are_kept(
+def test_a_new_clients_queue_is_consumed_within_a_second_and_duplicate_detection_is_kept(
     calm: Hub,
 ) -> None:
     new, windows = Client("fr.health.new"), dict(calm.workers[0].queues.windows)
@@ -239,7 +241,7 @@ def test_the_queue_of_a_removed_client_is_read_until_the_directory_forgets_that_
     assert removed.dispatch_queue not in calm.workers[0].queues.windows
 
 
-def test_a_new_directory_version_with_the_same_clients_causes_no_consumer_listing(
+def test_a_new_directory_version_with_the_same_clients_causes_no_query_of_the_consumers(
     calm: Hub,
 ) -> None:
     calm.listings = 0
@@ -272,7 +274,9 @@ def old(hub: Hub) -> Hub:
     return hub
 
 
-def test_the_clients_own_queues_are_read_only_after_the_shared_ones_are_drained(old: Hub) -> None:
+def test_after_an_upgrade_per_client_queues_are_read_only_once_the_shared_ones_are_drained(
+    old: Hub,
+) -> None:
     old.change(has_client_queues=True)
     old.is_drained = False
     old.run(120)

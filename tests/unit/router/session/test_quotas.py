@@ -73,7 +73,7 @@ def spent() -> Stage:
 
 
 @ORDERINGS
-def test_messages_beyond_the_quota_in_an_unread_inbox_are_refused_with_501_and_acknowledged(
+def test_messages_beyond_the_quota_of_an_unread_inbox_are_refused_as_unroutable_and_acked(
     sender: Client,
 ) -> None:
     stage = stage_of(sender)
@@ -119,7 +119,7 @@ def test_messages_that_an_inbox_has_nacked_use_none_of_the_quota_there() -> None
 
 
 @pytest.mark.parametrize("fault", ["no answer", "late answer", "empty answer"])
-def test_the_quota_is_not_enforced_after_a_failed_inbox_measurement_until_one_succeeds(
+def test_the_quota_is_not_enforced_after_a_failed_inbox_depth_query_until_one_succeeds(
     spent: Stage, fault: str
 ) -> None:
     if fault == "late answer":
@@ -151,7 +151,7 @@ def test_the_quota_also_applies_in_the_queue_of_unknown_routing_keys(spent: Stag
     assert (spent.last.kind, spent.last.code) == ("report", 501)
 
 
-def test_converted_messages_use_the_target_inbox_quota_and_statuses_leave_space_for_cases() -> None:
+def test_converted_vehicle_lists_use_the_target_inbox_quota_but_leave_space_for_cases() -> None:
     stage = Stage(replace(rules_between(HERE, THERE), limits=QueueLimits(inbox_bytes=8 * 20_000)))
     pipeline, inbox = stage.pipeline(), stage.inbox(FIRE.inboxes[0], "there")
     inbox.lose_reader()
@@ -178,7 +178,7 @@ def test_converted_messages_use_the_target_inbox_quota_and_statuses_leave_space_
 # ---- what the operator sees ----------------------------------------------------------------------
 
 
-def test_one_quota_warning_is_logged_before_the_first_refusal_even_between_measurements() -> None:
+def test_one_quota_warning_is_logged_before_the_first_refusal_even_between_depth_queries() -> None:
     stage = stage_of()
     stage.inbox(INBOX).lose_reader()
     assert set(send(stage, QUOTA_MESSAGES // 2 + 1)) == {"forward"}
@@ -204,7 +204,7 @@ def test_the_quota_gauge_clears_when_the_recipient_reads_again_without_new_messa
     assert len(spent.warnings) == 2
 
 
-def test_the_quota_gauge_recovers_after_a_failed_measurement_without_new_messages(
+def test_the_quota_gauge_recovers_after_a_failed_inbox_depth_query_without_new_messages(
     spent: Stage,
 ) -> None:
     spent.broker.distort = lambda _: None
@@ -230,7 +230,7 @@ def paused(sender: Client = SAMU) -> Stage:
 
 
 @ORDERINGS
-def test_pausing_to_measure_an_inbox_changes_neither_the_order_nor_the_duplicate_flags(
+def test_pausing_to_query_an_inbox_depth_changes_neither_the_order_nor_the_duplicate_flags(
     sender: Client,
 ) -> None:
     stage = paused(sender)
@@ -248,13 +248,13 @@ def test_pausing_to_measure_an_inbox_changes_neither_the_order_nor_the_duplicate
     assert stage.acked_tags()[-1] == 8 and not any(stage.shared.sizes.by_state)
 
 
-def test_a_duplicate_that_triggers_an_inbox_measurement_keeps_its_duplicate_flag() -> None:
+def test_a_duplicate_that_triggers_an_inbox_depth_query_keeps_its_duplicate_flag() -> None:
     stage = stage_of()
     stage.deliver(stage.pipelines[0], *map(sized, "abcda"))
     assert len(stage.measures) == 1 and stage.last.possible_duplicate
 
 
-def test_an_inbox_is_measured_only_after_its_outstanding_publishes_are_confirmed() -> None:
+def test_the_depth_of_an_inbox_is_queried_only_after_its_pending_publishes_are_confirmed() -> None:
     """The confirms and the depth come on different connections."""
     stage = stage_of()
     stage.awaits_confirms = True
@@ -274,7 +274,7 @@ def test_an_inbox_that_does_not_confirm_pauses_its_sender_for_a_second_only() ->
     assert identifiers(stage.published) == list("abcdef")
 
 
-def test_pausing_to_measure_an_inbox_delays_no_other_client() -> None:
+def test_pausing_to_query_the_depth_of_an_inbox_delays_no_other_client() -> None:
     stage = paused()
     stage.deliver(
         stage.pipeline(SAMU2.dispatch_queue), body(SAMU2, SDIS), key=SAMU2.publish_keys[0]
@@ -282,7 +282,7 @@ def test_pausing_to_measure_an_inbox_delays_no_other_client() -> None:
     assert stage.last.about == f"{SAMU2.id}_1"
 
 
-def test_switching_to_relaxed_order_during_an_inbox_measurement_keeps_the_order() -> None:
+def test_turning_off_strict_order_during_an_inbox_depth_query_keeps_the_message_order() -> None:
     stage = paused(STRICT)
     stage.replace_rules(rules(EasyPack(), (SAMU, SAMU2, SDIS), limits=LIMITS))
     stage.advance(1.0)
@@ -291,7 +291,7 @@ def test_switching_to_relaxed_order_during_an_inbox_measurement_keeps_the_order(
 
 @ORDERINGS
 @pytest.mark.parametrize("how", ["stop", "hand-over"])
-def test_a_drain_during_an_inbox_measurement_ends_at_once_and_leaves_messages_unacked(
+def test_a_drain_during_an_inbox_depth_query_ends_at_once_and_leaves_messages_unacked(
     sender: Client, how: str
 ) -> None:
     stage = paused(sender)
@@ -307,7 +307,7 @@ def test_a_drain_during_an_inbox_measurement_ends_at_once_and_leaves_messages_un
 
 
 @ORDERINGS
-def test_messages_stay_in_order_when_a_channel_is_lost_during_an_inbox_measurement(
+def test_messages_stay_in_order_when_a_channel_is_lost_during_an_inbox_depth_query(
     sender: Client,
 ) -> None:
     stage = paused(sender)
@@ -322,7 +322,7 @@ def test_messages_stay_in_order_when_a_channel_is_lost_during_an_inbox_measureme
     assert stage.acked_tags()[-1] == 3 and not any(stage.shared.sizes.by_state)
 
 
-def test_a_held_strict_order_message_stays_first_when_its_retries_trigger_measurements() -> None:
+def test_a_held_strict_order_message_stays_first_when_its_retries_query_the_inbox_depth() -> None:
     stage = stage_of(STRICT)
     stage.deliver(stage.pipelines[0], sized("a"), sized("b"))
     for _ in range(20):

@@ -87,7 +87,7 @@ def test_the_possible_duplicate_header_is_relayed_across_vhosts_only_for_a_partn
 
 
 @pytest.mark.parametrize("there, recipient", ((THERE, FIRE), (HERE, FLAT)))
-def test_client_headers_and_properties_are_not_relayed_to_another_perimeter(
+def test_client_headers_and_properties_are_not_relayed_to_another_emergency_service(
     there: Side, recipient: Client
 ) -> None:
     stage = Stage(rules_between(HERE, there))
@@ -97,7 +97,7 @@ def test_client_headers_and_properties_are_not_relayed_to_another_perimeter(
 
 
 @pytest.mark.parametrize("use_case", ("RS-EDA", "RC-EDA"))
-def test_the_sharing_policy_checks_the_use_case_both_before_and_after_conversion(
+def test_the_sharing_policy_checks_the_message_type_both_before_and_after_conversion(
     use_case: str,
 ) -> None:
     no = Policy(rule=(SharingRule("no", False, use_cases=(use_case,)),))
@@ -240,7 +240,7 @@ def test_a_repeated_vehicle_list_is_relayed_each_time() -> None:
 @pytest.mark.parametrize(
     "said, other", ((b".C1", b".C2"), (b'"Actual"', b'"Exercise"')), ids=("case", "exercise")
 )
-def test_the_vehicle_state_is_separate_for_each_case_and_for_exercises(
+def test_vehicle_state_is_stored_separately_for_each_case_and_for_training_exercises(
     stage: Stage, said: bytes, other: bytes
 ) -> None:
     first = vehicle("a", "DEPART")
@@ -279,7 +279,9 @@ def test_a_nacked_report_about_omitted_vehicles_does_not_block_later_statuses_of
 
 
 @pytest.mark.parametrize("last", (Outcome.CONFIRMED, Outcome.NACKED))
-def test_converted_copies_count_as_unsettled_bytes_until_all_have_an_outcome(last: Outcome) -> None:
+def test_converted_copies_count_towards_the_memory_limit_until_the_broker_answers_for_all(
+    last: Outcome,
+) -> None:
     stage = Stage(rules_between(THERE, HERE))
     stage.deliver(stage.pipeline(), payload := engine_leaves("1"))
     first, second = stage.relayed
@@ -355,7 +357,7 @@ def test_vehicle_messages_held_for_a_full_inbox_use_at_most_half_the_prefetch() 
     assert stage.kinds == ["retry"] * 36 and not stage.bugs
 
 
-def test_a_new_vehicle_status_under_a_reused_distribution_id_is_still_relayed(stage: Stage) -> None:
+def test_a_new_vehicle_status_under_a_reused_message_id_is_still_relayed(stage: Stage) -> None:
     first = vehicle("a", "DEPART")
     for body in (
         listed("1", first),
@@ -380,7 +382,7 @@ def test_a_vehicle_list_whose_vehicle_state_would_exceed_the_max_message_size_is
     assert "too many vehicles" in stage.last.error["errorCause"]
 
 
-def test_vehicle_messages_from_the_unknown_key_queue_are_relayed_one_at_a_time(
+def test_vehicle_messages_with_an_unknown_routing_key_are_relayed_one_at_a_time(
     stage: Stage,
 ) -> None:
     """Messages arrive in that queue while their client's dispatch queue is missing."""
@@ -441,7 +443,7 @@ def test_a_message_converted_into_several_is_acked_only_after_all_are_confirmed(
     )
 
 
-def test_settled_cross_vhost_messages_are_freed_without_the_garbage_collector() -> None:
+def test_finished_cross_vhost_messages_are_freed_without_the_garbage_collector() -> None:
     """Collections are so rare that a worker would keep 100 MB of settled messages."""
     gc.collect()
     gc.disable()
@@ -554,7 +556,7 @@ def test_a_refused_vehicle_status_whose_report_is_nacked_is_retried_instead_of_h
 
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.fire",)))
-def test_the_overdue_notice_header_crosses_vhosts_only_if_a_partner_hub_set_it(
+def test_the_overdue_warning_header_crosses_vhosts_only_if_a_partner_hub_set_it(
     speaks_for: tuple[str, ...],
 ) -> None:
     stage = Stage(rules_between(HERE, THERE, replace(SAMU, speaks_for=speaks_for), SAMU2))

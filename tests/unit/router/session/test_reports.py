@@ -135,7 +135,7 @@ def test_a_message_whose_report_keeps_failing_stays_on_the_longest_retry_delay(
 
 
 @pytest.mark.parametrize("begin", NOTICES)
-def test_a_notice_nacked_by_a_broker_fault_is_resent_each_second_without_a_retry_queue(
+def test_a_warning_to_a_sender_nacked_by_a_broker_fault_is_resent_each_second_from_memory(
     begin: Begin,
 ) -> None:
     begin(stage := Stage())
@@ -154,7 +154,9 @@ def test_a_notice_nacked_by_a_broker_fault_is_resent_each_second_without_a_retry
     assert stage.acked_tags() == [1] and stage.unreported == []
 
 
-def test_a_failing_notice_is_logged_as_undeliverable_before_the_consumer_timeout() -> None:
+def test_a_warning_that_keeps_failing_is_logged_as_undeliverable_before_the_consumer_timeout() -> (
+    None
+):
     parked(stage := Stage())
     stage.not_running.add(INFO)
     nack_last(stage)
@@ -166,7 +168,7 @@ def test_a_failing_notice_is_logged_as_undeliverable_before_the_consumer_timeout
     ] and stage.acked_tags() == [1]
 
 
-def test_undeliverable_parking_notices_hold_at_most_half_the_prefetch() -> None:
+def test_undeliverable_warnings_about_parked_messages_hold_at_most_half_the_prefetch() -> None:
     stage = Stage()
     pipeline = stage.pipeline(prefetch=8)
     stage.breaker.open.add(INFO)
@@ -180,7 +182,7 @@ def test_undeliverable_parking_notices_hold_at_most_half_the_prefetch() -> None:
     )
 
 
-def test_a_failing_parking_notice_does_not_block_the_next_message_in_strict_order() -> None:
+def test_a_failing_warning_about_a_parked_message_does_not_block_the_next_in_strict_order() -> None:
     pipeline = parked(
         stage := Stage(rules(EasyPack(), (replace(SAMU, ordering=Ordering.STRICT), SDIS)))
     )
@@ -213,7 +215,7 @@ def test_a_report_whose_probe_is_nacked_by_a_full_inbox_is_logged_as_undeliverab
     ] and stage.acked_tags() == [1]
 
 
-def test_an_unknown_key_message_that_can_be_neither_parked_nor_reported_is_logged_and_acked(
+def test_an_unknown_senders_message_that_cannot_be_parked_or_reported_is_logged_and_acked(
     stage: Stage,
 ) -> None:
     pipeline = stage.pipeline(names.UNKNOWN_QUEUE, Role.UNKNOWN)
@@ -225,7 +227,7 @@ def test_an_unknown_key_message_that_can_be_neither_parked_nor_reported_is_logge
     ) == [1]
 
 
-def test_an_overdue_request_without_a_valid_client_is_logged_and_not_parked() -> None:
+def test_a_request_for_an_overdue_warning_without_a_valid_client_is_logged_and_not_parked() -> None:
     pipeline = (stage := Stage()).pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
     request = msgspec.json.encode(Overdue("a", "", "", Reason.LOST))
     stage.deliver(
@@ -242,7 +244,7 @@ def test_an_overdue_request_without_a_valid_client_is_logged_and_not_parked() ->
     )
 
 
-def test_an_unreadable_overdue_request_is_logged_and_not_parked() -> None:
+def test_an_unreadable_request_for_an_overdue_warning_is_logged_and_not_parked() -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
     stage.deliver(pipeline, b"{}", key="", exchange=names.OVERDUE, headers=HEADERS)

@@ -78,7 +78,9 @@ def test_the_parking_report_is_sent_only_after_the_parking_queue_confirms(stage:
     assert stage.acked == [(1, 1, True)]
 
 
-def test_a_message_for_a_vhost_without_its_schema_pack_goes_to_a_retry_queue(stage: Stage) -> None:
+def test_a_message_for_a_vhost_whose_schema_files_are_missing_goes_to_a_retry_queue(
+    stage: Stage,
+) -> None:
     """This worker lacks the pack of the recipient's vhost."""
     stage.replace_rules(
         replace(rules_between(Side("v3"), Side("v3"), (SAMU,), (SAMU2,)), other_vhosts={})

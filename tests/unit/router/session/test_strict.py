@@ -179,7 +179,7 @@ def test_in_strict_order_later_messages_wait_until_a_failed_error_report_is_conf
     assert identifiers(stage.published) == ["a", "a", "b"]
 
 
-def test_a_strict_order_message_that_expires_while_held_is_refused_with_400(stage: Stage) -> None:
+def test_a_strict_order_message_that_expires_while_held_is_refused_as_expired(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(10)))
     nack(stage)
     wait(stage, 20.0)
@@ -297,7 +297,7 @@ def story(stage: Stage) -> list[str]:
     ]
 
 
-def test_switching_to_relaxed_order_publishes_waiting_messages_before_new_ones(
+def test_turning_off_strict_order_publishes_waiting_messages_before_new_ones(
     stage: Stage,
 ) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
@@ -311,7 +311,7 @@ def test_switching_to_relaxed_order_publishes_waiting_messages_before_new_ones(
     assert stage.acked_tags() == [4] and stage.shared.sizes.unsettled_bytes == 0
 
 
-def test_switching_to_relaxed_order_republishes_a_nacked_message_first(stage: Stage) -> None:
+def test_turning_off_strict_order_republishes_a_nacked_message_first(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     nack(stage)
     relax(stage)
@@ -323,7 +323,7 @@ def test_switching_to_relaxed_order_republishes_a_nacked_message_first(stage: St
     assert stage.acked_tags() == [4] and stage.pipelines[0].inputs.held == 0
 
 
-def test_switching_to_relaxed_order_during_a_broker_alarm_keeps_waiting_messages_in_order(
+def test_turning_off_strict_order_during_a_broker_alarm_keeps_waiting_messages_in_order(
     stage: Stage,
 ) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
@@ -335,7 +335,7 @@ def test_switching_to_relaxed_order_during_a_broker_alarm_keeps_waiting_messages
     assert story(stage) == ["forward a", "forward a+", "forward b", "forward c", "forward d"]
 
 
-def test_switching_to_relaxed_order_forwards_the_messages_behind_a_parked_one_in_order(
+def test_turning_off_strict_order_forwards_the_messages_behind_a_parked_one_in_order(
     stage: Stage,
 ) -> None:
     """The overtaken message is parked, and gets the duplicate flag when it is replayed."""

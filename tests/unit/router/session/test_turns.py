@@ -20,7 +20,7 @@ def test_a_flooded_queue_delays_another_queue_by_at_most_one_batch(stage: Stage)
     assert [name for name in order if name != "calm"] == [str(at) for at in range(200)]
 
 
-def test_busy_queues_are_served_round_robin_in_batches_of_16(stage: Stage) -> None:
+def test_busy_queues_are_served_round_robin_in_batches_of_16_messages(stage: Stage) -> None:
     flood, other = stage.pipelines[0], stage.pipeline(SDIS.dispatch_queue)
     stage.block()
     stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
@@ -205,9 +205,7 @@ def test_an_idle_queue_does_not_accumulate_scheduling_credit() -> None:
     assert 9 <= stage.decided(SDIS.dispatch_queue) <= 11
 
 
-def test_a_queue_is_paused_for_as_long_as_its_costly_decision_took_while_others_are_served() -> (
-    None
-):
+def test_a_queue_is_paused_for_as_long_as_its_slow_message_took_while_others_are_served() -> None:
     stage = Priced({QUEUE: 0.5, SDIS.dispatch_queue: 0.0})
     stage.deliver(stage.pipeline(), message("a"), message("b"))
     stage.resume()
@@ -223,7 +221,7 @@ def test_a_queue_is_paused_for_as_long_as_its_costly_decision_took_while_others_
     assert identifiers(stage.published) == ["a", "calm", "b"]
 
 
-def test_a_queue_paused_after_a_costly_decision_still_sends_acks_and_can_be_drained() -> None:
+def test_a_queue_paused_after_a_slow_message_still_sends_acks_and_can_be_drained() -> None:
     stage = Priced({QUEUE: 0.5})
     stage.deliver(stage.pipeline(), message("a"), message("b"))
     stage.resume()

@@ -295,7 +295,9 @@ def test_a_worker_subscribes_to_the_dead_letter_queue_only_after_its_dispatch_qu
     run(play)
 
 
-def test_a_pipeline_restart_reopens_both_channels_and_clears_its_unconfirmed_state() -> None:
+def test_restarting_a_consumer_reopens_both_its_channels_and_forgets_unconfirmed_publishes() -> (
+    None
+):
     async def play(scope: ConnectionScope) -> None:
         stage, consuming = Stage(), Slow(1)
         pipeline = stage.pipeline()
@@ -308,7 +310,9 @@ def test_a_pipeline_restart_reopens_both_channels_and_clears_its_unconfirmed_sta
     run(play)
 
 
-def test_a_configured_prefetch_of_one_is_not_mistaken_for_poison_isolation() -> None:
+def test_a_configured_prefetch_of_one_is_not_mistaken_for_the_isolation_of_a_poison_message() -> (
+    None
+):
     """Otherwise each settled message would make the pipeline subscribe again."""
     stage = Stage()
     stage.deliver(stage.pipeline(prefetch=1))

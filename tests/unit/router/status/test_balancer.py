@@ -169,7 +169,7 @@ def test_health_is_degraded_when_the_tls_files_break_while_the_loaded_ones_still
     assert health is Health.DEGRADED and why.startswith("broker.certificate_file: cannot be used")
 
 
-def test_a_handshake_refused_because_of_a_crl_does_not_mark_the_load_balancer_down(
+def test_a_handshake_refused_over_a_revocation_list_does_not_mark_the_load_balancer_down(
     authority: Authority, stranger: Authority
 ) -> None:
     def health(serve: Serve, tls: TlsFiles) -> Health:

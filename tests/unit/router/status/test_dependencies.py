@@ -75,7 +75,9 @@ def test_health_is_degraded_by_an_invalid_directory_file_but_not_by_a_missing_on
     assert directory.why.startswith("topology apply would not take it: ")
 
 
-def test_health_lists_the_schema_pack_of_each_vhost_and_flags_a_missing_one(tmp_path: Path) -> None:
+def test_health_lists_the_schema_version_of_each_vhost_and_flags_missing_schemas(
+    tmp_path: Path,
+) -> None:
     config = load_config(None, {"HUBEX_DIRECTORY__FILE": str(tmp_path / "none")})
     shipped, gone = file_parts(config, None, Layout(1, (*LAYOUT.vhosts, Vhost("b", "gone"))))
     assert (shipped.name, shipped.health) == ("v3", Health.UP) and shipped.why.startswith(

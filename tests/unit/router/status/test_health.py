@@ -99,7 +99,7 @@ def test_directory_health_is_degraded_while_any_worker_cannot_apply_all_of_it() 
     )
 
 
-def test_health_names_the_streams_and_their_ports_when_they_confirm_nothing() -> None:
+def test_health_names_the_rabbitmq_streams_and_their_ports_when_no_publish_is_confirmed() -> None:
     worker = WorkerStatus(0, 1, True, True, "", 0.0, {}, Layout(7), (STREAMS_SILENT,))
     found = report(hub_parts(HubStatus(0.0, Phase.RUNNING, (worker,)), 0.0))
     (why,) = found.why

@@ -53,7 +53,7 @@ def ask(path: str, now: HubStatus) -> tuple[int, Any]:
     return code, json.loads(body)
 
 
-def test_readyz_returns_200_only_when_every_worker_is_ready() -> None:
+def test_the_readiness_probe_returns_http_200_only_when_every_worker_is_ready() -> None:
     assert ask("/readyz", status(worker(), worker(1)))[0] == 200
     code, body = ask(
         "/readyz", status(worker(), worker(1, ready=False, why="vhost a: no connection"))
@@ -66,12 +66,12 @@ def test_readyz_returns_200_only_when_every_worker_is_ready() -> None:
     ]
 
 
-def test_livez_returns_200_as_long_as_the_supervisor_loop_is_running() -> None:
+def test_the_liveness_probe_returns_http_200_as_long_as_the_supervisor_loop_is_running() -> None:
     assert ask("/livez", status(worker(ready=False))) == (200, {"alive": True, "phase": "running"})
     assert ask("/livez", status(worker(), age_seconds=6.0))[0] == 503
 
 
-def test_the_status_server_returns_404_for_unknown_paths() -> None:
+def test_the_status_server_returns_http_404_for_unknown_paths() -> None:
     assert ask("/", status(worker()))[0] == 404
     assert ask("/readyz?verbose", status(worker()))[0] == 200
 
@@ -81,7 +81,7 @@ class Failing(Collector):
         raise RuntimeError("secret")
 
 
-def test_a_failing_metrics_scrape_returns_500_without_exception_details(
+def test_a_failing_metrics_scrape_returns_http_500_without_exception_details(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     registry = CollectorRegistry()

@@ -15,7 +15,7 @@ def said(**by_node: Revocations) -> list[tuple[str, Health, str]]:
     return [(part.name, part.health, part.why) for part in revocation_parts(by_node, "Own")]
 
 
-def test_health_shows_the_expiry_of_a_valid_crl_and_the_last_fetch_error() -> None:
+def test_health_shows_the_expiry_of_a_valid_revocation_list_and_the_last_fetch_error() -> None:
     assert said(a=WELL, b=WELL) == [("CA (1.r0)", Health.UP, UNTIL)]
     assert said(a=Revocations((VALID,), "404"))[0][1:] == (
         Health.UP,
@@ -23,14 +23,14 @@ def test_health_shows_the_expiry_of_a_valid_crl_and_the_last_fetch_error() -> No
     )
 
 
-def test_health_names_the_node_that_locks_clients_out_for_lack_of_a_valid_crl() -> None:
+def test_health_names_the_node_that_locks_clients_out_for_lack_of_a_valid_revocation_list() -> None:
     assert said(a=WELL, b=Revocations((), "", locked_out=("CA",), turned_away=("ca",))) == [
         ("CA (1.r0)", Health.UP, f"on a: {UNTIL}"),
         ("CA", Health.DOWN, f"on b: {LOCKED_OUT}"),
     ]
 
 
-def test_the_reported_crl_expiry_is_the_earliest_among_the_valid_crls() -> None:
+def test_the_reported_expiry_of_revocation_lists_is_the_earliest_among_the_valid_ones() -> None:
     lists = (
         RevocationList("1.r0", "CA", 900),
         RevocationList("1.r0", "CA", 5, refusal="it has ended"),
@@ -38,7 +38,7 @@ def test_the_reported_crl_expiry_is_the_earliest_among_the_valid_crls() -> None:
     assert list_ends({"a": WELL, "b": Revocations(lists, "")}) == {"CA (1.r0)": 900}
 
 
-def test_a_missing_crl_turns_health_down_for_the_router_ca_and_degraded_for_other_cas() -> None:
+def test_a_missing_revocation_list_turns_health_down_for_the_routers_ca_and_else_degraded() -> None:
     found = said(a=Revocations((), "", turned_away=("own", "other")))
     assert [health for _, health, _ in found] == [Health.DOWN, Health.DEGRADED]
 

@@ -34,7 +34,7 @@ def test_a_json_error_path_is_translated_to_an_xml_element_path(path: str, told:
     assert element_path(path, "edxlDistribution") == told
 
 
-def test_xml_error_paths_of_a_use_case_without_envelope_start_at_its_own_root() -> None:
+def test_xml_error_paths_of_a_message_type_without_envelope_start_at_its_own_root() -> None:
     assert element_path("$.createCase.freetext[0]") == "/createCase/freetext[1]"
     body = (
         pack()

@@ -194,7 +194,7 @@ def test_the_xml_writer_refuses_an_extra_field_next_to_the_message() -> None:
     assert refusal(value).path == WAY.removesuffix(".message") + ".beside"
 
 
-def test_the_xml_writer_refuses_header_fields_on_a_use_case_without_header() -> None:
+def test_the_xml_writer_refuses_header_fields_on_a_message_type_without_header() -> None:
     value = envelope_of({"technicalNoreq": {}, "messageId": "x"})
     assert refusal(value) == Fault(f"{WAY}.messageId", "open", "", "string")
 

@@ -164,7 +164,7 @@ def test_xml_custom_content_without_a_json_equivalent_is_dropped_with_a_warning(
 
 # 29
 @pytest.mark.parametrize(("place", "side", "part"), PARTS, ids=[part[:20] for _, _, part in PARTS])
-def test_edxl_elements_without_a_json_equivalent_are_dropped_with_a_warning(
+def test_xml_envelope_elements_without_a_json_equivalent_are_dropped_with_a_warning(
     place: str, side: str, part: str
 ) -> None:
     text = own().decode()
@@ -210,7 +210,7 @@ def test_an_xml_error_report_with_the_short_namespace_of_the_national_libraries_
     assert reading.json == pack(name).xml.read_message(body).json
 
 
-def test_the_short_error_report_namespace_is_rejected_for_other_use_cases() -> None:
+def test_the_short_xml_namespace_of_error_reports_is_rejected_for_other_message_types() -> None:
     other = own().replace(b"urn:emergency:eda:1.9:createCase", b"urn:emergency:")
     assert rules(other) == [(".createCase", "namespace")]
 
@@ -249,7 +249,7 @@ def test_xml_text_split_by_a_comment_is_rejected(text: str) -> None:
 
 
 @pytest.mark.parametrize(("text", "told"), forms.SECTIONS)
-def test_cdata_sections_are_accepted_in_the_text_of_a_use_case(text: str, told: str) -> None:
+def test_cdata_sections_are_accepted_in_the_text_of_a_message_type(text: str, told: str) -> None:
     assert read(bare(f"<optionalStringField>{text}</optionalStringField>")) == {
         "optionalStringField": told
     }
@@ -369,7 +369,7 @@ def test_xml_list_items_separated_by_another_element_are_rejected() -> None:
     assert rules(bare(first + other + first))[0] == ("$.technicalNoreq.arrayField[1]", "order")
 
 
-def test_an_xml_message_with_two_use_cases_is_rejected() -> None:
+def test_an_xml_message_with_two_message_types_is_rejected() -> None:
     case = f'<technicalNoreq xmlns="{NOREQ}"/>'
     body = in_message(case + '<customContent xmlns="urn:emergency:eda:1.9"/>')
     assert "use_case" in [rule for _, rule in rules(body)]

@@ -10,7 +10,9 @@ WITH_BUDGET = {"id": "fr.health.a", "budget_bytes": 1}
 CONTENT = {"shards": 2, "vhost": [{"name": "v"}], "client": [WITH_BUDGET]}
 
 
-def test_a_version_of_release_2_0_names_its_shared_queues_and_loses_the_removed_keys() -> None:
+def test_upgrading_a_release_2_0_directory_lists_its_shared_queues_and_drops_obsolete_keys() -> (
+    None
+):
     assert upgraded_version({"content": CONTENT, "former": [{"client": WITH_BUDGET}]}) == {
         "content": {"vhost": [{"name": "v"}], "client": [{"id": "fr.health.a"}]},
         "former": [{"client": {"id": "fr.health.a"}}],
@@ -19,7 +21,9 @@ def test_a_version_of_release_2_0_names_its_shared_queues_and_loses_the_removed_
     }
 
 
-def test_a_version_of_release_2_0_without_the_key_shards_has_eight_shared_queues() -> None:
+def test_a_release_2_0_directory_without_a_queue_count_is_read_as_having_eight_shared_queues() -> (
+    None
+):
     upgraded = upgraded_version({"content": {"vhost": [{"name": "v"}]}})
     assert upgraded["shared_queues"]["v"] == [f"dispatch.0{number}" for number in range(8)]
 
@@ -27,7 +31,7 @@ def test_a_version_of_release_2_0_without_the_key_shards_has_eight_shared_queues
 @pytest.mark.parametrize(
     "version", ({"has_client_queues": True, "content": CONTENT}, {}, {"content": 1})
 )
-def test_a_version_of_this_release_and_a_malformed_one_stay_as_they_are(
+def test_the_upgrade_leaves_a_client_directory_unchanged_if_it_is_current_or_malformed(
     version: dict[str, Any],
 ) -> None:
     assert upgraded_version(version) is version

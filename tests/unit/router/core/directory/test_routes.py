@@ -71,7 +71,7 @@ def sent(rules: Rules, sender: str, recipient: str, model: str = "") -> Decision
     return decide(delivery(payload, f"{sender}.out.message"), rules, NOW)
 
 
-def test_routes_cross_perimeters_only_between_health_and_fire() -> None:
+def test_routes_join_different_kinds_of_vhost_only_between_ambulance_and_fire_services() -> None:
     now = version(on(A, "v2", "gps"), on(B, "gps"), on(F, "fire"))
     assert routes_to(A, now) == {"v2": "v2", "v3": "v2", "fire": "v2", "gps": "gps"}
     assert routes_to(B, now) == {"v2": None, "v3": None, "fire": None, "gps": "gps"}
@@ -93,7 +93,7 @@ def test_replacing_one_vhost_of_a_client_moves_only_the_routes_to_that_vhost(
 
 
 @pytest.mark.parametrize("receives", (("v2", "v3"), ("v3", "v2")))
-def test_a_client_on_several_vhosts_receives_on_the_senders_vhost_or_else_on_its_last(
+def test_a_client_on_several_vhosts_receives_on_that_of_the_sender_or_else_on_its_last_one(
     receives: tuple[str, ...],
 ) -> None:
     vhosts = (Vhost("v1", "v1", "15-15"), *VHOSTS)
@@ -107,7 +107,7 @@ def test_a_client_on_several_vhosts_receives_on_the_senders_vhost_or_else_on_its
         )
 
 
-def test_a_vhost_with_its_own_list_of_use_cases_refuses_the_others() -> None:
+def test_a_vhost_with_its_own_list_of_message_types_refuses_all_other_types() -> None:
     vhosts = (VHOSTS[0], replace(VHOSTS[1], use_cases=("RS-EDA",)))
     now = version(on(A, "v2", "v3", receives=("v2", "v3")), on(B, "v3"), vhosts=vhosts)
     assert isinstance(sent(rules_in("v3", now), A, B, "RS-EDA"), Forward)
@@ -123,7 +123,7 @@ def test_a_vhost_with_its_own_list_of_use_cases_refuses_the_others() -> None:
 @pytest.mark.parametrize(
     ("declines", "passes"), (("RC-EDA", False), ("RS-EDA", False), ("RS-RI", True))
 )
-def test_a_use_case_that_the_recipient_declines_is_refused_before_and_after_conversion(
+def test_a_message_type_that_the_recipient_declines_is_refused_before_and_after_conversion(
     declines: str, passes: bool
 ) -> None:
     rules = rules_in("fire", version(replace(on(A, "v3"), declines=(declines,)), on(F, "fire")))
@@ -139,12 +139,12 @@ def test_adding_a_vhost_does_not_move_a_client_that_lists_no_vhosts() -> None:
     assert version(Client(A), after=before).content.clients == (Client(A, vhosts=("v2",)),)
 
 
-def test_a_message_is_routed_out_of_a_vhost_where_its_recipient_only_sends() -> None:
+def test_a_message_is_routed_to_another_vhost_if_its_recipient_only_sends_on_this_vhost() -> None:
     decision = sent(rules_in("v3", version(on(A, "v2", "v3", receives=("v2",)), on(B, "v3"))), B, A)
     assert isinstance(decision, Convert) and decision.other.name == "v2"
 
 
-def test_a_message_to_a_client_outside_the_perimeter_is_refused_with_501() -> None:
+def test_a_message_to_a_client_that_receives_only_on_an_unrelated_vhost_is_unroutable() -> None:
     decision = sent(rules_in("v3", version(on(A, "gps"), on(B, "v3"))), B, A)
     assert (
         isinstance(decision, Refuse)
@@ -153,7 +153,9 @@ def test_a_message_to_a_client_outside_the_perimeter_is_refused_with_501() -> No
     )
 
 
-def test_a_perimeter_accepts_only_its_own_use_cases_and_acknowledgements() -> None:
+def test_a_vhost_accepts_only_acknowledgements_and_the_message_types_meant_for_its_purpose() -> (
+    None
+):
     rules = rules_in("gps", version(on(A, "gps"), on(B, "gps")))
     refused = sent(rules, A, B, "RS-EDA")
     assert isinstance(refused, Refuse) and "15-GPS does not carry RS-EDA" in refused.cause
@@ -199,7 +201,7 @@ def test_the_report_about_an_omitted_vehicle_uses_a_code_from_the_senders_schema
     assert isinstance(relay, Relay) and relay.left_out is not None and relay.left_out.code == code
 
 
-def test_only_the_partner_hub_that_routes_to_a_party_may_send_on_its_behalf() -> None:
+def test_only_the_partner_hub_through_which_a_service_is_reached_may_send_on_its_behalf() -> None:
     wide = replace(on("fr.fire.hub", "v3"), speaks_for=("fr.fire",))
     narrow = replace(on("fr.fire.paris", "fire"), speaks_for=("fr.fire.idf",))
     routes = version(wide, narrow, on(F, "fire")).content.routes(names.DEFAULT_HUB_ID)
@@ -210,7 +212,7 @@ def test_only_the_partner_hub_that_routes_to_a_party_may_send_on_its_behalf() ->
     ]
 
 
-def test_a_message_for_a_vhost_whose_schema_pack_is_missing_is_retried() -> None:
+def test_a_message_for_a_vhost_whose_schema_files_are_missing_is_retried() -> None:
     decision = sent(rules_in("v3", version(on(A, "v2"), on(B, "v3")), without="v2"), B, A)
     assert isinstance(decision, Retry) and decision.reason == "pack_missing"
 
@@ -262,7 +264,7 @@ def test_a_retried_error_report_has_the_same_cause_as_the_first_attempt(
         )
 
 
-def test_a_lost_field_with_a_name_invented_by_the_sender_is_listed_as_a_question_mark() -> None:
+def test_a_field_lost_in_conversion_is_listed_as_a_question_mark_if_the_sender_made_it_up() -> None:
     rules = rules_in("v3", version(on(A, "v3"), on(F, "fire")))
     payload = whole(SAMPLES["RS-EDA"], A, F).replace(
         b'"messageId"', b'"Dupont_Jean":"x","messageId"', 1

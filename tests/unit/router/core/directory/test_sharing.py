@@ -81,7 +81,7 @@ def test_an_empty_sharing_policy_allows_all_messages() -> None:
         (None, [A, B, FIRE, "fr.fire.behind"], []),
     ],
 )
-def test_a_party_pattern_in_a_sharing_rule_matches_senders_and_recipients_alike(
+def test_an_id_pattern_in_a_sharing_rule_matches_senders_and_recipients_alike(
     party: str | None, fits: list[str], fits_not: list[str]
 ) -> None:
     parties = None if party is None else (party,)
@@ -90,7 +90,7 @@ def test_a_party_pattern_in_a_sharing_rule_matches_senders_and_recipients_alike(
         assert may(sharing(rule(recipients=parties)), "fr.x", who) is (who in fits_not)
 
 
-def test_a_sharing_rule_applies_only_when_sender_recipient_and_use_case_all_match() -> None:
+def test_a_sharing_rule_applies_only_when_sender_recipient_and_message_type_all_match() -> None:
     policy = sharing(rule(senders=(A,), recipients=(B,), cases=("RC-EDA", "EMSI")))
     assert policy.refused(A, A, B, B, ("EMSI",), False) == Refused("r", "EMSI")
     assert (
@@ -128,7 +128,7 @@ def test_sharing_rules_match_a_remote_sender_by_its_own_id_or_by_its_partner_hub
     assert may(sharing(rule(senders=(behind,))), "fr.fire.sdis-51", A, through=FIRE)
 
 
-def test_exercise_messages_pass_only_between_the_listed_parties() -> None:
+def test_training_exercise_messages_pass_only_between_the_listed_participants() -> None:
     policy = sharing(exercise=("group:north", "fr.fire.*"))
     assert may(policy, A, FIRE, exercise=True) and may(policy, FIRE, A, exercise=True)
     for sender, recipient in ((A, B), (B, A), (B, FIRE)):
@@ -188,7 +188,7 @@ def test_a_sharing_rule_may_name_a_remote_party_that_is_not_in_the_directory() -
     )
 
 
-def test_a_sharing_rule_with_an_unknown_use_case_is_rejected() -> None:
+def test_a_sharing_rule_with_an_unknown_message_type_is_rejected() -> None:
     policy = Policy(rule=(rule(cases=("RC-EDA",)), rule(cases=("EMSI", "RC-EDDA"))))
     (fault,) = use_case_faults(policy, {"RC-EDA", "EMSI"})
     assert fault.path == "sharing.rule[1].use_cases" and "'RC-EDDA'" in fault.detail
@@ -204,7 +204,9 @@ def decided(sharing: Sharing, *told: object, **changes: object) -> object:
     return decide(delivery(payload), rules(EasyPack(), sharing=sharing), NOW)
 
 
-def test_a_sharing_refusal_names_rule_use_case_sender_and_recipient_in_both_languages() -> None:
+def test_a_policy_refusal_names_the_rule_message_type_and_both_parties_in_french_and_english() -> (
+    None
+):
     refused = decided(SHUT)
     assert (
         isinstance(refused, Refuse)
@@ -218,7 +220,7 @@ def test_a_sharing_refusal_names_rule_use_case_sender_and_recipient_in_both_lang
     assert refused.client == SAMU and refused.reference == f"{SAMU.id}_1"
 
 
-def test_an_exercise_message_to_a_party_outside_the_exercise_is_refused() -> None:
+def test_a_training_exercise_message_to_a_recipient_outside_the_exercise_is_refused() -> None:
     confined = Sharing(Policy(exercise=(SAMU.id, SAMU2.id)), CLIENTS)
     refused = decided(confined, distributionStatus="Exercise")
     assert isinstance(refused, Refuse) and (refused.code, refused.rule) == (
@@ -249,7 +251,7 @@ def test_the_sharing_policy_is_checked_after_the_checks_on_the_sender(
     assert (refused.code, refused.rule) == (code, "")
 
 
-def test_a_sharing_refusal_does_not_reveal_whether_the_recipient_exists() -> None:
+def test_a_refusal_by_the_sharing_policy_does_not_reveal_whether_the_recipient_exists() -> None:
     for recipient in (SDIS, "fr.nobody", "x" * 300):
         refused = decided(SHUT, SAMU, recipient)
         assert isinstance(refused, Refuse) and refused.rule == "shut"

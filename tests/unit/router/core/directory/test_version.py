@@ -90,7 +90,7 @@ def test_reordering_clients_in_the_input_keeps_their_order_in_the_directory() ->
     ],
     ids=["removed", "renamed", "off a vhost", "changed"],
 )
-def test_a_client_that_leaves_queues_behind_is_kept_as_a_former_client_for_a_day(
+def test_the_directory_remembers_a_client_for_a_day_after_a_change_leaves_its_queues_unused(
     after: tuple[Client, ...], leaves: bool
 ) -> None:
     former = version(*after, after=version(A), hours=1).former
@@ -102,7 +102,7 @@ def test_a_client_that_leaves_queues_behind_is_kept_as_a_former_client_for_a_day
         )
 
 
-def test_adding_a_vhost_to_a_client_creates_no_former_client_entry() -> None:
+def test_adding_a_vhost_to_a_client_does_not_mark_any_of_its_queues_for_clean_up() -> None:
     for receives in (("v",), ("w",)):
         assert (
             version(replace(A, vhosts=("v", "w"), receives=receives), after=version(A)).former == ()
@@ -119,7 +119,7 @@ def test_a_client_entry_without_vhosts_keeps_its_routes_when_a_vhost_is_added() 
     assert next_client(Client(B.id)).vhosts == (), "a new client must choose between two"
 
 
-def test_a_cleaned_up_former_client_is_dropped_from_the_next_directory_version() -> None:
+def test_a_removed_client_is_forgotten_by_the_next_directory_version_after_its_clean_up() -> None:
     first = version(after=version(A, B))
     (gone, stays) = first.former
     assert next_version(first, content(), by="x@y", at=AT, gone=[gone]).former == (stays,)

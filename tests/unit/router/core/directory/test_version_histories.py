@@ -89,7 +89,7 @@ def test_a_directory_version_with_any_history_survives_a_json_round_trip(
 
 
 @given(histories)
-def test_the_directory_remembers_every_former_client_of_a_vhost_and_its_queues(
+def test_the_directory_remembers_every_client_removed_from_a_vhost_and_its_queues(
     history: list[Content],
 ) -> None:
     """A former client is kept until the caller passes it to `next_version` as `gone`."""

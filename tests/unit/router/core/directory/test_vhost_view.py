@@ -28,7 +28,7 @@ def rules(*clients: Client, extra_ids: tuple[str, ...] = (), hub_id: str = HUB) 
     return [fault.rule for fault in faults_of(clients, IdRules(hub_id, extra_ids))]
 
 
-def test_the_directory_maps_routing_keys_of_both_naming_schemes_to_their_client() -> None:
+def test_the_directory_maps_routing_keys_with_or_without_a_kind_suffix_to_their_client() -> None:
     directory = Directory((SAMU, SDIS), "v")
     assert directory.owners.get("fr.health.hub.samu050.out.ack") == KeyOwner(
         SAMU, "ack", is_own=True
@@ -43,7 +43,7 @@ def test_the_directory_maps_routing_keys_of_both_naming_schemes_to_their_client(
         assert directory.owners.get(stranger) is None
 
 
-def test_the_directory_also_maps_the_routing_keys_of_the_other_naming_scheme_to_a_client() -> None:
+def test_a_routing_key_in_the_format_that_a_client_does_not_use_still_maps_to_that_client() -> None:
     directory = Directory((SAMU, SDIS), "v")
     assert directory.owners.get("fr.health.hub.samu050") == KeyOwner(SAMU, "", is_own=True)
     assert directory.owners.get("fr.fire.nexsis.sdis-50.out.ack") == KeyOwner(
@@ -74,7 +74,7 @@ def test_a_client_added_again_has_its_new_settings_and_not_its_former_ones() -> 
         assert found is not None and found.client is SAMU
 
 
-def test_inbox_names_follow_the_naming_scheme_of_the_recipient() -> None:
+def test_inbox_names_follow_the_queue_name_format_configured_for_the_recipient() -> None:
     directory = Directory((SAMU, SDIS), "v")
     to_samu, to_sdis = directory.route(SAMU.id), directory.route(SDIS.id)
     assert to_samu is not None and to_samu.inboxes["message"] == "fr.health.hub.samu050.in.message"
@@ -183,7 +183,7 @@ def test_a_client_id_longer_than_243_characters_is_rejected() -> None:
 
 
 @pytest.mark.parametrize("namings", [*itertools.product(Naming, Naming)])
-def test_an_inbox_name_collision_in_either_naming_scheme_is_reported_with_both_clients(
+def test_an_inbox_name_collision_in_either_queue_name_format_is_reported_with_both_clients(
     namings: tuple[Naming, Naming],
 ) -> None:
     """After a change of naming, a client's old queues remain, and no other client may read them."""

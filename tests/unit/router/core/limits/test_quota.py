@@ -93,7 +93,7 @@ def test_a_sender_is_refused_only_beyond_its_quota_in_an_unread_inbox(traffic: T
     assert inbox.account().used_ratio >= 1
 
 
-def test_small_messages_cause_one_measurement_for_each_batch() -> None:
+def test_small_messages_cause_one_query_of_the_inbox_depth_per_batch() -> None:
     account = Inbox().account()
     admissions = [
         account.admit(Traffic.CASE, 100, 100.0, was_measured=False)
@@ -112,21 +112,21 @@ def test_nothing_is_refused_while_the_recipient_reads_behind_a_backlog_larger_th
     assert spent.account().used_ratio == 0
 
 
-def test_a_used_quota_affects_neither_another_sender_nor_another_inbox(spent: Inbox) -> None:
+def test_an_exhausted_quota_affects_neither_another_sender_nor_another_inbox(spent: Inbox) -> None:
     assert spent.flood(sender="b") >= QUOTA_MIB
     for vhost, name in (("v", "y.message"), ("w", "x.message")):
         other = spent.quotas.account("a", vhost, name, LIMITS, spent.now)
         assert other.admit(Traffic.CASE, MIB, spent.now, was_measured=False) is Admission.PASS
 
 
-def test_positions_and_statuses_of_a_sender_leave_it_the_whole_quota_for_cases() -> None:
+def test_vehicle_positions_and_statuses_do_not_use_the_senders_quota_for_emergency_cases() -> None:
     inbox = Inbox()
     inbox.flood(Traffic.POSITION)
     inbox.flood(Traffic.STATUS)
     assert inbox.flood(Traffic.CASE) >= QUOTA_MIB
 
 
-def test_positions_and_statuses_of_twenty_senders_leave_space_for_the_cases_of_each() -> None:
+def test_vehicle_updates_from_twenty_senders_leave_inbox_space_for_their_emergency_cases() -> None:
     inbox, senders = Inbox(), [f"samu{number}" for number in range(20)]
     for sender in senders:
         inbox.flood(Traffic.POSITION, sender)
@@ -148,7 +148,9 @@ def test_a_flood_to_a_very_slow_reader_is_retried_and_leaves_space_for_other_sen
     assert {inbox.send(8 * KIB, sender="b") for _ in range(300)} == {Admission.PASS}
 
 
-def test_no_message_is_refused_because_of_a_stale_inbox_measurement(spent: Inbox) -> None:
+def test_no_message_is_refused_because_of_an_outdated_reading_of_the_inbox_depth(
+    spent: Inbox,
+) -> None:
     spent.read(1000)
     later = spent.now + 1.01 * FRESH_SECONDS
     assert spent.account().admit(Traffic.CASE, 1, later, was_measured=False) is Admission.MEASURE
@@ -156,7 +158,9 @@ def test_no_message_is_refused_because_of_a_stale_inbox_measurement(spent: Inbox
     assert spent.send() is Admission.PASS
 
 
-def test_refusals_begin_again_once_the_recipient_has_stopped_reading(spent: Inbox) -> None:
+def test_quota_refusals_begin_again_once_the_recipient_has_stopped_reading_its_inbox(
+    spent: Inbox,
+) -> None:
     spent.read(1)
     spent.now += 1
     assert {spent.send() for _ in range(20)} == {Admission.PASS}
@@ -167,7 +171,7 @@ def test_refusals_begin_again_once_the_recipient_has_stopped_reading(spent: Inbo
 @pytest.mark.parametrize(
     "answer", [None, QueueMeasurement(0, 0)], ids=("no answer", "a queue that timed out")
 )
-def test_after_a_failed_inbox_measurement_messages_pass_and_the_unread_count_is_kept(
+def test_after_a_failed_inbox_depth_query_messages_pass_and_the_unread_count_is_kept(
     spent: Inbox, answer: QueueMeasurement | None
 ) -> None:
     account, unread_bytes = spent.account(), spent.account().unread_bytes
@@ -192,7 +196,9 @@ def test_an_inbox_that_stays_empty_without_consumers_is_eventually_trusted_to_be
     assert spent.flood() >= QUOTA_MIB
 
 
-def test_messages_confirmed_during_a_measurement_are_not_mistaken_for_reading(spent: Inbox) -> None:
+def test_publishes_confirmed_during_an_inbox_depth_query_are_not_mistaken_for_consumption(
+    spent: Inbox,
+) -> None:
     account = spent.account()
     asked = account.snapshot()
     spent.sizes.append(MIB)
@@ -218,7 +224,7 @@ bursts = st.tuples(
     ),
     st.integers(0, 20),
 )
-def test_no_sender_is_turned_away_while_the_recipient_keeps_up(
+def test_no_sender_is_refused_for_its_quota_while_the_recipient_keeps_up_with_its_inbox(
     rounds: list[tuple[list[tuple[str, Traffic, int, int]], float]], lag_messages: int
 ) -> None:
     """After each burst, which is smaller than a quota, the recipient reads all but a few
@@ -235,7 +241,7 @@ def test_no_sender_is_turned_away_while_the_recipient_keeps_up(
 
 @settings(max_examples=25)
 @given(st.lists(bursts, min_size=30, max_size=120))
-def test_in_an_unread_inbox_the_estimate_is_exact_for_every_sender(
+def test_the_estimate_of_each_senders_unread_bytes_is_exact_when_nobody_reads_the_inbox(
     sent: list[tuple[str, Traffic, int, int]],
 ) -> None:
     inbox, stored_bytes = Inbox(SMALL_LIMITS), dict.fromkeys("abcd", 0)
@@ -250,7 +256,9 @@ def test_in_an_unread_inbox_the_estimate_is_exact_for_every_sender(
     assert sum(inbox.sizes) < SMALL_LIMITS.inbox_bytes
 
 
-def test_an_idle_account_is_closed_only_if_it_has_nothing_unread(spent: Inbox) -> None:
+def test_the_quota_record_of_an_idle_sender_is_deleted_only_if_it_has_no_unread_messages(
+    spent: Inbox,
+) -> None:
     unread, idle = spent.account("a"), spent.account("b")
     spent.quotas.forget_idle(spent.now + 3 * 86_400)
     assert spent.account("a") is unread and spent.account("b") is not idle
@@ -276,7 +284,7 @@ def fill(
 
 
 @pytest.mark.parametrize(("queue", "quota_mib"), [(RETRY_QUEUE.name, 16), (names.PARKED, 32)])
-def test_each_pair_of_sender_and_recipient_has_an_eighth_of_a_shared_queue(
+def test_each_pair_of_sender_and_recipient_may_fill_an_eighth_of_a_shared_queue(
     queue: str, quota_mib: int
 ) -> None:
     quotas = Quotas()
@@ -286,7 +294,7 @@ def test_each_pair_of_sender_and_recipient_has_an_eighth_of_a_shared_queue(
     assert quotas.used_ratios() == {("a", queue): 1.0, ("b", queue): 1.0}
 
 
-def test_positions_and_statuses_of_all_senders_together_get_a_sixteenth_of_a_shared_queue() -> None:
+def test_vehicle_updates_of_all_senders_together_may_fill_a_sixteenth_of_a_shared_queue() -> None:
     quotas, updates = Quotas(), (Traffic.POSITION, Traffic.STATUS)
     assert (
         sum(
@@ -299,7 +307,7 @@ def test_positions_and_statuses_of_all_senders_together_get_a_sixteenth_of_a_sha
     assert fill(quotas, names.PARKED, "s0") == 32
 
 
-def test_tiny_messages_count_with_a_least_size_so_that_memory_stays_bounded() -> None:
+def test_tiny_messages_count_against_the_quota_with_a_minimum_size_to_bound_memory() -> None:
     assert fill(Quotas(), RETRY_QUEUE.name, size_bytes=1) == 16 * MIB // SHARED_MIN_BYTES
 
 
@@ -312,7 +320,7 @@ def test_the_quota_in_a_retry_queue_is_free_again_after_its_delay() -> None:
     assert quotas.used_ratios() == {}
 
 
-def test_the_quota_in_parking_is_free_again_once_two_measurements_show_that_it_was_emptied() -> (
+def test_the_quota_in_the_parking_queue_is_freed_once_two_depth_queries_show_it_was_emptied() -> (
     None
 ):
     quotas = Quotas()

@@ -76,7 +76,7 @@ ANSWERS = (
 
 @pytest.mark.parametrize("to", (SAMU2, XML), ids=("json", "xml"))
 @pytest.mark.parametrize(("kind", "key", "content"), ANSWERS, ids=("acknowledgement", "report"))
-def test_an_answer_against_a_one_way_rule_arrives_valid_and_without_any_free_text(
+def test_a_reply_in_a_direction_that_the_policy_forbids_arrives_valid_but_without_free_text(
     to: Client, kind: str, key: str, content: dict[str, Any]
 ) -> None:
     given = delivery(
@@ -91,7 +91,7 @@ def test_an_answer_against_a_one_way_rule_arrives_valid_and_without_any_free_tex
     assert (WITHHELD_CAUSE if kind == "Error" else '"refused":true') in text.decode()
 
 
-def test_an_answer_against_a_one_way_rule_loses_its_free_text_in_another_vhost_too() -> None:
+def test_a_reply_in_a_forbidden_direction_also_loses_its_free_text_between_two_vhosts() -> None:
     between = rules_between(Side("v3", "15-15"), Side("v3", "15-15"), [SAMU], [SAMU2])
     in_force = replace(between, sharing=Sharing(Policy(rule=(ONE_WAY,)), (SAMU, SAMU2)))
     given = delivery(answer(SAMU2, smuggling(reference())), f"{SAMU.id}.out.ack", **PROPERTIES)
@@ -103,7 +103,7 @@ def test_an_answer_against_a_one_way_rule_loses_its_free_text_in_another_vhost_t
     assert SECRET.encode() not in output.first + output.last + output.body
 
 
-def test_free_text_in_the_ids_of_an_answer_does_not_pass_a_one_way_rule() -> None:
+def test_free_text_hidden_in_the_ids_of_a_reply_does_not_pass_in_a_forbidden_direction() -> None:
     content = reference(distributionID=SECRET), error(referencedDistributionID=SECRET)
     decision = decided(
         answer(SAMU2, *content, distributionID=f"{SAMU.id}_{SECRET}"), ruled(ONE_WAY)
@@ -112,7 +112,7 @@ def test_free_text_in_the_ids_of_an_answer_does_not_pass_a_one_way_rule() -> Non
     assert decision.body.count(redact(SECRET).encode()) == 2
 
 
-def test_an_answer_that_the_policy_allows_arrives_unchanged() -> None:
+def test_a_reply_that_the_sharing_policy_allows_arrives_unchanged() -> None:
     payload = answer(SAMU2, smuggling(reference()))
     decision = decided(payload, ruled(SharingRule("acks", True, use_cases=("RC-REF",)), ONE_WAY))
     assert (
@@ -120,14 +120,14 @@ def test_an_answer_that_the_policy_allows_arrives_unchanged() -> None:
     )
 
 
-def test_a_rule_that_allows_one_use_case_and_forbids_the_rest_allows_its_answer() -> None:
+def test_a_policy_that_allows_only_one_message_type_also_allows_replies_to_such_messages() -> None:
     cases = SharingRule("cases", True, senders=(SAMU2.id,), use_cases=("RS-EDA",))
     assert isinstance(
         decided(answer(SAMU2, reference()), ruled(cases, SharingRule("rest", False))), Forward
     )
 
 
-def test_an_answer_bundled_with_other_content_does_not_pass_a_one_way_rule() -> None:
+def test_a_reply_bundled_with_other_content_does_not_pass_in_a_forbidden_direction() -> None:
     other = {"jsonContent": {"embeddedJsonContent": {"message": {"customContent": {"a": SECRET}}}}}
     for payload, key in (
         (answer(SAMU2, reference(), other), "ack"),
@@ -145,7 +145,7 @@ def test_an_answer_bundled_with_other_content_does_not_pass_a_one_way_rule() -> 
     ),
     ids=("nothing may come the other way", "its recipient is blocked"),
 )
-def test_an_answer_is_refused_if_no_message_may_go_in_the_opposite_direction(
+def test_a_reply_is_refused_if_the_policy_allows_no_message_in_the_opposite_direction(
     in_force: Rules,
 ) -> None:
     decision = decided(answer(SAMU2, reference()), in_force)
@@ -153,7 +153,7 @@ def test_an_answer_is_refused_if_no_message_may_go_in_the_opposite_direction(
 
 
 @pytest.mark.parametrize(("to", "are_kept"), ((SDIS, False), (SAMU2, True)))
-def test_the_properties_of_a_health_actor_stay_in_the_health_force_on_a_shared_vhost(
+def test_amqp_ids_and_headers_of_a_health_sender_reach_only_health_recipients_in_its_vhost(
     to: Client, are_kept: bool
 ) -> None:
     given = delivery(body(SAMU, to), **PROPERTIES)
@@ -168,14 +168,14 @@ def test_the_properties_of_a_health_actor_stay_in_the_health_force_on_a_shared_v
 # ---- references ----------------------------------------------------------------------------------
 
 
-def test_every_reference_of_an_envelope_is_read_with_its_own_refused_flag() -> None:
+def test_each_acknowledgement_in_one_envelope_is_read_with_its_own_refused_flag() -> None:
     content = reference(distributionID="a_1"), reference(distributionID="a_2:hub-2", refused=True)
     facts = decided(answer(SAMU2, *content), ruled()).facts
     assert referenced(facts) == ["a_1", "a_2"]
     assert (facts.ack_refused, facts.more_references[0].refused) == (False, True)
 
 
-def test_the_references_of_the_largest_envelope_fit_into_a_batch_of_events() -> None:
+def test_all_ids_acknowledged_by_the_largest_envelope_fit_into_one_batch_of_log_events() -> None:
     content = (reference(distributionID=f"{number:0256}") for number in range(1700))
     facts = decided(answer(SAMU2, *content), rules(max_message_bytes=2**20)).facts
     assert 1000 < len(facts.more_references) < 1700
@@ -185,7 +185,7 @@ def test_the_references_of_the_largest_envelope_fit_into_a_batch_of_events() -> 
 @pytest.mark.parametrize(
     ("sent", "answered"), (("a_1", "\n  a_1\n"), ("a_1 ", "a_1"), (" a_é 1\n", "a_é 1"))
 )
-def test_an_id_is_compared_without_the_blanks_that_xml_adds_or_takes(
+def test_an_id_is_compared_without_the_whitespace_that_xml_adds_or_removes(
     sent: str, answered: str
 ) -> None:
     assert decided(
@@ -225,14 +225,14 @@ def test_a_refused_acknowledgement_names_the_messages_that_it_answers(
         (error(referencedDistributionID="a/1"), b"Actual", b"Bogus"),
     ),
 )
-def test_a_refused_answer_names_its_message_whatever_its_kind_and_its_escapes(
+def test_the_id_that_a_refused_reply_refers_to_is_read_whatever_its_kind_and_json_escapes(
     content: dict[str, Any], right: bytes, wrong: bytes
 ) -> None:
     decision = decided(answer(SAMU2, content).replace(right, wrong), ruled())
     assert isinstance(decision, Refuse) and referenced(decision.facts) == ["a/1"]
 
 
-def test_the_descriptor_and_the_status_code_of_an_answer_carry_nothing_past_a_one_way_rule() -> (
+def test_the_address_fields_and_status_code_of_a_reply_leak_nothing_in_a_forbidden_direction() -> (
     None
 ):
     content = error(errorCode={"statusCode": 150017512, "statusString": "X"})

@@ -51,7 +51,7 @@ def test_the_envelope_parser_reads_the_fields_and_leaves_the_content_bytes_uncha
 
 @pytest.mark.parametrize("kind", sorted(KIND_OF_DISTRIBUTION))
 @pytest.mark.parametrize("status", ("Actual", "Exercise"))
-def test_the_envelope_parser_accepts_every_distribution_kind_and_status_of_the_schema(
+def test_the_envelope_parser_accepts_every_message_kind_and_status_that_the_schema_allows(
     kind: str, status: str
 ) -> None:
     raw = body(distributionKind=kind, distributionStatus=status)
@@ -248,13 +248,13 @@ def test_the_slow_and_fast_envelope_parsers_give_the_same_result() -> None:
         (b"[]", NO_REFERENCE),
     ),
 )
-def test_the_distribution_id_comes_from_the_envelope_or_else_from_a_scan_of_the_bytes(
+def test_the_message_id_is_read_from_the_envelope_or_else_found_by_scanning_the_bytes(
     raw: bytes, found: str
 ) -> None:
     assert reference_id(raw) == found
 
 
-def test_an_overlong_distribution_id_is_truncated_in_json_xml_and_broken_bodies() -> None:
+def test_an_overlong_message_id_is_truncated_in_json_xml_and_broken_bodies() -> None:
     long = "x" * 1000
     for raw in (
         orjson.dumps({"distributionID": long}),
@@ -271,7 +271,7 @@ def test_an_overlong_distribution_id_is_truncated_in_json_xml_and_broken_bodies(
         min_size=1,
     )
 )
-def test_the_distribution_id_is_found_in_a_truncated_body(identifier: str) -> None:
+def test_the_message_id_is_found_in_a_truncated_body(identifier: str) -> None:
     found = scan_reference(f'{{"distributionID": "{identifier}", '.encode())
     assert found == identifier[:MAX_ID_CHARACTERS] or len(identifier.encode()) > 1024
 
@@ -301,7 +301,7 @@ HOSTILE = {
 
 
 @pytest.mark.parametrize("name", HOSTILE)
-def test_scanning_hostile_bytes_for_the_distribution_id_does_not_stall(name: str) -> None:
+def test_scanning_hostile_bytes_for_the_message_id_does_not_stall(name: str) -> None:
     """The scan runs on every poison or unreadable body, so quadratic time would stall a worker."""
     with no_stall():
         assert scan_reference(HOSTILE[name]) == NO_REFERENCE

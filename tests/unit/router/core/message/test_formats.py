@@ -158,7 +158,9 @@ def test_an_older_xml_namespace_is_accepted_with_a_warning() -> None:
 @pytest.mark.parametrize(
     "payload", (b"", b"<", b"<a/>", b"\xff", body(XML, SAMU), b"<!DOCTYPE a><a/>")
 )
-def test_a_body_declared_as_xml_that_is_no_xml_message_is_refused_with_300(payload: bytes) -> None:
+def test_a_body_declared_as_xml_that_is_not_an_xml_message_is_refused_as_invalid(
+    payload: bytes,
+) -> None:
     refused = decided(payload, XML, "application/xml")
     assert isinstance(refused, Refuse) and refused.code is Code.INVALID_MESSAGE
     assert refused.reference == (ID if payload.startswith(b"{") else names.NO_REFERENCE)
@@ -188,7 +190,7 @@ def test_a_character_that_xml_cannot_carry_is_replaced_and_reported_as_lost() ->
     assert "a\nb\ufffdc" in forward.body.decode()
 
 
-def test_a_field_without_an_xml_equivalent_is_refused_with_600_and_its_path() -> None:
+def test_a_field_without_an_xml_equivalent_is_refused_as_a_conversion_error_with_its_path() -> None:
     content = reference()
     content["jsonContent"]["embeddedJsonContent"]["message"]["beside"] = "bell"
     text = orjson.dumps(envelope(SAMU, XML, content=[content]))
@@ -209,7 +211,7 @@ def test_the_conversion_error_code_is_one_that_the_schema_version_defines(
 
 
 @pytest.mark.parametrize("written_in, sign", ((Format.JSON, "&"), (Format.XML, "\n")))
-def test_a_message_that_conversion_grows_beyond_the_size_limit_is_refused_with_600(
+def test_a_message_that_conversion_makes_too_large_is_refused_as_a_conversion_error(
     written_in: Format, sign: str
 ) -> None:
     """Publishing it would make the broker close the channel, which other messages also use."""

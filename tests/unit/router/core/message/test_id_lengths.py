@@ -33,7 +33,7 @@ def long_field(text: bytes) -> str | None:
 
 @pytest.mark.parametrize("content_type", ["application/json", "application/xml"])
 @pytest.mark.parametrize("is_in_content", [False, True])
-def test_an_id_passes_at_its_limit_and_is_refused_with_300_above_it(
+def test_an_id_at_the_length_limit_is_accepted_and_a_longer_one_is_refused_as_invalid(
     content_type: str, is_in_content: bool
 ) -> None:
     limit = CONTENT_ID_MAX_CHARACTERS if is_in_content else ENVELOPE_ID_MAX_CHARACTERS
@@ -63,7 +63,7 @@ def test_an_overlong_sender_or_recipient_in_the_envelope_is_refused(field: str) 
 
 
 @pytest.mark.parametrize("field", ["messageId", "caseId", "name", "URI", "explicitAddressScheme"])
-def test_every_id_that_an_answer_may_repeat_is_bounded(field: str) -> None:
+def test_every_id_that_a_reply_may_repeat_has_a_length_limit(field: str) -> None:
     value = own_message()
     holders: dict[str, Any] = {
         "messageId": message_of(value),
@@ -94,14 +94,14 @@ def test_a_long_id_is_found_despite_json_escapes_and_at_any_offset(piece: str, i
     ],
     ids=("escaped key", "repeated key"),
 )
-def test_a_long_id_cannot_be_hidden_by_the_spelling_of_its_key(written: str) -> None:
+def test_an_overlong_id_is_detected_however_its_json_key_is_spelled(written: str) -> None:
     text = body(content=[reference(distributionID="LONG")]).replace(
         b'"distributionID":"LONG"', written.encode()
     )
     assert isinstance(decided(text.replace(b"LONG", TOO_LONG.encode())), Refuse)
 
 
-def test_the_acknowledgement_of_the_longest_id_passes() -> None:
+def test_the_acknowledgement_of_a_message_with_the_longest_allowed_id_is_accepted() -> None:
     forwarded(body(SAMU, SAMU2, distributionID=LONGEST_ID))
     answer = body(
         SAMU2, SAMU, distributionKind="Ack", content=[reference(distributionID=LONGEST_ID)]
@@ -115,7 +115,7 @@ def test_an_error_report_may_quote_a_message_with_a_long_id_and_have_a_long_caus
 
 
 @pytest.mark.parametrize("value", [b"1e999", b"1" * 400, b'"\\ud800"', b"[" * 200 + b"]" * 200])
-def test_an_odd_value_beside_a_long_text_does_not_break_the_search_for_long_ids(
+def test_an_unusual_json_value_beside_a_long_text_does_not_crash_the_check_of_id_lengths(
     value: bytes,
 ) -> None:
     content = error(errorCause=TOO_LONG, sourceMessage={"odd": "VALUE"})

@@ -78,7 +78,7 @@ def refused(decision: Decision, name: str = "v3") -> str:
 
 
 @pytest.mark.parametrize(("name", "model", "root"), HEALTH_ONLY, ids=lambda value: str(value))
-def test_a_health_only_use_case_is_delivered_only_to_health_recipients(
+def test_a_message_type_reserved_for_health_services_is_delivered_only_to_health_recipients(
     name: str, model: str, root: str
 ) -> None:
     case = full(pack(name)._use_cases[root].node, Random(1))
@@ -105,7 +105,7 @@ def test_a_health_only_use_case_is_delivered_only_to_health_recipients(
 
 @pytest.mark.parametrize("hub_id", ("fr.health.hub", "fr.fire.hub"))
 @pytest.mark.parametrize(("name", "model", "root"), HEALTH_ONLY, ids=lambda value: str(value))
-def test_a_health_only_use_case_is_not_routed_through_a_non_health_partner_hub(
+def test_a_health_only_message_type_is_not_routed_via_the_hub_of_another_emergency_service(
     name: str, model: str, root: str, hub_id: str
 ) -> None:
     """This holds for every such hub, whichever parties it claims to speak for."""
@@ -140,7 +140,9 @@ def reduced(decision: Decision) -> None:
     )
 
 
-def test_an_error_report_to_a_non_health_recipient_loses_its_texts_even_within_one_vhost() -> None:
+def test_an_error_report_to_another_emergency_service_loses_its_texts_even_within_one_vhost() -> (
+    None
+):
     report = error(
         errorCause=f"Patient(nom={CANARY})", errorCode={"statusCode": 300, "statusString": CANARY}
     )
@@ -162,7 +164,7 @@ CUSTOM = {"customMap": [{"key": "nom", "value": "Verdurel"}]}
 
 @pytest.mark.parametrize("sender", (SAMU, XML), ids=("from JSON", "from XML"))
 @pytest.mark.parametrize("recipient", (SDIS, XML_SDIS), ids=("to JSON", "to XML"))
-def test_a_case_sent_by_a_samu_to_a_fire_service_loses_its_custom_map(
+def test_a_case_from_an_ambulance_service_to_a_fire_service_loses_its_custom_key_value_pairs(
     sender: Client, recipient: Client
 ) -> None:
     made = decided(case_with(additionalInformation=CUSTOM), recipient, sender=sender)
@@ -175,7 +177,7 @@ def test_a_case_sent_by_a_samu_to_a_fire_service_loses_its_custom_map(
     assert orjson.loads(text)["content"] == case_with()
 
 
-def test_unknown_fields_around_a_case_do_not_reach_a_fire_service() -> None:
+def test_unknown_fields_next_to_an_emergency_case_do_not_reach_a_fire_service() -> None:
     content = case_with()
     embedded = content[0]["jsonContent"]["embeddedJsonContent"]
     embedded["victime"] = embedded["message"]["nomPatient"] = "Dupont"
@@ -187,7 +189,9 @@ def test_unknown_fields_around_a_case_do_not_reach_a_fire_service() -> None:
     )
 
 
-def test_a_custom_map_is_removed_for_a_fire_service_however_its_json_is_written() -> None:
+def test_custom_key_value_pairs_are_removed_for_a_fire_service_however_the_json_is_written() -> (
+    None
+):
     custom = case_with(additionalInformation=CUSTOM)
     plain = body(SAMU, SDIS, content=custom)
     for text in (
@@ -213,7 +217,7 @@ def test_a_duplicate_json_key_cannot_smuggle_patient_data_to_a_fire_service() ->
         refused(decide(delivery(text), rules(), NOW))
 
 
-def test_a_custom_map_is_also_removed_between_two_vhosts_of_the_fire_perimeter() -> None:
+def test_custom_key_value_pairs_are_also_removed_between_two_vhosts_for_fire_services() -> None:
     side = Side("v3", FIRE_PERIMETER)
     between = rules_between(side, side, (SAMU,), (SDIS,))
     convert = decide(
@@ -228,7 +232,9 @@ def test_a_custom_map_is_also_removed_between_two_vhosts_of_the_fire_perimeter()
     )
 
 
-def test_a_case_is_forwarded_byte_for_byte_unless_its_custom_map_must_be_removed() -> None:
+def test_a_case_is_forwarded_byte_for_byte_unless_its_custom_key_value_pairs_must_be_removed() -> (
+    None
+):
     custom = case_with(additionalInformation=CUSTOM)
     for sender, recipient, parts in (
         (SAMU, SAMU2, custom),
@@ -300,7 +306,7 @@ def test_messages_without_patient_fields_are_forwarded_to_a_fire_service() -> No
     assert isinstance(decided([reference()], SDIS, kind="Ack"), Forward)
 
 
-def test_a_fire_service_may_send_a_health_only_use_case_to_a_health_recipient() -> None:
+def test_a_fire_service_may_send_a_health_only_message_type_to_a_health_recipient() -> None:
     (name, _, root) = HEALTH_ONLY[0]
     case = full(pack(name)._use_cases[root].node, Random(1))
     assert isinstance(decided(content({**header(), root: case}), SAMU, name, sender=SDIS), Forward)
@@ -335,7 +341,7 @@ def _names(node: Node, inside: bool, seen: set[tuple[int, bool]], found: set[str
     return found
 
 
-def test_the_lists_of_patient_fields_and_health_only_use_cases_match_the_schemas() -> None:
+def test_the_lists_of_patient_fields_and_health_only_message_types_match_the_schemas() -> None:
     may, private, roots = set[str](), set[str](), set[str]()
     for name in PACKS:
         envelope, head, cases = pack(name).classes()

@@ -112,5 +112,5 @@ def test_an_error_report_id_can_be_made_for_a_non_utf8_routing_key() -> None:
     assert report_id(DEFAULT_HUB_ID, b"body", key, NOW).startswith(DEFAULT_HUB_ID)
 
 
-def test_the_error_reports_of_the_hub_are_valid_against_the_shipped_pack() -> None:
+def test_the_error_reports_of_the_hub_are_valid_against_the_shipped_schemas() -> None:
     assert report_faults(pack()) == ()

@@ -28,7 +28,9 @@ def test_the_referenced_id_is_read_from_acknowledgements_and_error_reports() -> 
     ]
 
 
-def test_the_refused_flag_of_an_acknowledgement_is_read_and_an_unknown_step_is_dropped() -> None:
+def test_an_acknowledgements_refused_flag_is_read_and_an_unknown_progress_value_is_dropped() -> (
+    None
+):
     refused = content({"reference": {"distributionID": "a_1", "refused": True, "step": "ERREUR"}})
     assert read_references(refused) == [Reference("a_1", True, "ERREUR")]
     assert (
@@ -49,11 +51,11 @@ def test_the_refused_flag_of_an_acknowledgement_is_read_and_an_unknown_step_is_d
         Raw(b"["),
     ],
 )
-def test_content_that_references_no_message_gives_no_reference(found: Raw) -> None:
+def test_content_that_refers_to_no_other_message_yields_no_referenced_id(found: Raw) -> None:
     assert not any(each.about for each in read_references(found))
 
 
-def test_the_routing_decision_carries_the_reference_and_step_of_an_acknowledgement() -> None:
+def test_the_routing_decision_carries_the_id_and_progress_that_an_acknowledgement_reports() -> None:
     ack = body(distributionKind="Ack", content=[reference(refused=True, step="ERREUR")])
     decision = decide(delivery(ack, SAMU.publish_keys[1]), rules(EasyPack()), NOW)
     assert isinstance(decision, Forward), decision

@@ -55,7 +55,7 @@ def test_the_same_message_id_from_another_client_is_not_a_duplicate() -> None:
     assert not repeated(window, "b", "id-1", 0.0)
 
 
-def test_the_duplicate_window_forgets_an_id_ten_minutes_after_its_last_arrival() -> None:
+def test_duplicate_detection_forgets_an_id_ten_minutes_after_its_last_arrival() -> None:
     window = DuplicateWindow()
     repeated(window, "a", "id-1", 0.0)
     assert repeated(window, "a", "id-1", WINDOW_SECONDS - 1)  # seen again: remembered from here on
@@ -63,7 +63,7 @@ def test_the_duplicate_window_forgets_an_id_ten_minutes_after_its_last_arrival()
     assert not repeated(window, "a", "id-1", 4 * WINDOW_SECONDS)
 
 
-def test_the_duplicate_window_forgets_an_id_after_ten_thousand_newer_ones() -> None:
+def test_duplicate_detection_forgets_an_id_after_ten_thousand_newer_ones() -> None:
     """The message that is being checked counts as one of the ten thousand."""
     window = DuplicateWindow()
     repeated(window, "a", "first", 0.0)
@@ -75,7 +75,7 @@ def test_the_duplicate_window_forgets_an_id_after_ten_thousand_newer_ones() -> N
     assert not repeated(window, "a", "first", 0.0)
 
 
-def test_the_duplicate_window_stores_a_bounded_number_of_ids_per_client() -> None:
+def test_duplicate_detection_stores_a_bounded_number_of_ids_per_client() -> None:
     window = DuplicateWindow()
     for number in range(3 * WINDOW_IDS):
         repeated(window, "flood", f"id-{number}", 0.0)
@@ -84,7 +84,7 @@ def test_the_duplicate_window_stores_a_bounded_number_of_ids_per_client() -> Non
     assert [len(seen) for seen, _ in window._ids.values()] == [WINDOW_IDS, 1]
 
 
-def test_the_duplicate_window_drops_the_ids_of_idle_clients_only() -> None:
+def test_duplicate_detection_drops_the_ids_of_idle_clients_only() -> None:
     window = DuplicateWindow()
     repeated(window, "idle", "id", 0.0)
     repeated(window, "busy", "id", WINDOW_SECONDS)
@@ -103,7 +103,7 @@ arrivals = st.lists(
 
 
 @given(arrivals)
-def test_the_duplicate_window_agrees_with_a_naive_reference_implementation(
+def test_duplicate_detection_agrees_with_a_naive_reference_implementation(
     sent: list[tuple[str, int, float]],
 ) -> None:
     with pytest.MonkeyPatch.context() as patch:
@@ -139,7 +139,7 @@ def test_a_message_out_of_order_by_less_than_a_second_is_not_flagged_as_a_duplic
     assert [late(window, sent, 2) for sent in (1.9, 1.0, 0.5)] == [False, False, True]
 
 
-def test_duplicate_and_late_messages_both_update_the_duplicate_window() -> None:
+def test_duplicate_and_late_messages_both_update_the_ids_kept_for_duplicate_detection() -> None:
     window = DuplicateWindow()
     assert not repeated(window, "a", "id", 0)
     assert repeated(window, "a", "id", 40)
@@ -192,7 +192,7 @@ def test_order_tracking_keeps_the_last_send_date_of_an_idle_client_for_a_day() -
     assert not window._newest
 
 
-def test_after_a_takeover_a_worker_flags_old_messages_as_possible_duplicates() -> None:
+def test_a_worker_that_takes_over_a_queue_flags_old_messages_as_possible_duplicates() -> None:
     window = DuplicateWindow(started_at=NOW)
     assert [late(window, sent, 50) for sent in (10, 11, 12, 50 - LATE_SECONDS, 50)] == [
         True,
@@ -203,7 +203,7 @@ def test_after_a_takeover_a_worker_flags_old_messages_as_possible_duplicates() -
     ]
 
 
-def test_after_a_new_channel_a_worker_flags_old_messages_as_possible_duplicates() -> None:
+def test_a_worker_that_opens_a_new_channel_flags_old_messages_as_possible_duplicates() -> None:
     window = DuplicateWindow(started_at=NOW)
     assert not late(window, 1, 1)
     assert not late(window, 2, 30), "a backlog of which it has seen all"

@@ -44,7 +44,7 @@ def test_an_error_report_whose_publish_fails_is_retried_or_held() -> None:
     assert [TABLE[kind, Outcome.FAILED] for kind in REPORTS] == [Step.RETRY, Step.HOLD]
 
 
-def test_a_returned_message_is_refused_with_501_and_a_nacked_one_is_retried() -> None:
+def test_a_returned_message_is_refused_as_unroutable_and_a_nacked_one_is_retried() -> None:
     for kind in (OutputKind.FORWARD, OutputKind.RELAY):
         assert TABLE[kind, Outcome.RETURNED] is Step.REFUSE
         assert TABLE[kind, Outcome.NACKED] is Step.RETRY
@@ -68,11 +68,11 @@ def test_a_full_retry_queue_leads_to_parking_and_a_full_parking_queue_to_an_erro
     assert TABLE[OutputKind.PARK, Outcome.NACKED] is Step.RETURN_TO_SENDER
 
 
-def test_every_kind_of_broker_failure_has_a_recovery_scope() -> None:
+def test_every_kind_of_broker_failure_defines_what_must_be_restarted() -> None:
     assert set(SCOPES) == set(Failure)
 
 
-def test_a_broker_alarm_restarts_nothing_and_a_channel_failure_restarts_only_its_pipeline() -> None:
+def test_a_broker_alarm_restarts_nothing_and_a_channel_failure_restarts_only_one_consumer() -> None:
     assert SCOPES[Failure.BLOCKED] is Scope.NOTHING
     for failure in (Failure.CONSUMER_CANCELLED, Failure.CHANNEL_CLOSED, Failure.UNDELIVERABLE):
         assert SCOPES[failure] is Scope.PIPELINE

@@ -142,7 +142,7 @@ def test_the_first_seen_header_is_kept_from_a_retry_and_otherwise_set_to_now() -
 # ---- refusal -------------------------------------------------------------------------------------
 
 
-def test_a_refusal_publishes_a_report_to_the_info_inbox_of_the_routing_key_owner() -> None:
+def test_a_refusal_is_reported_to_the_error_inbox_of_the_client_that_owns_the_routing_key() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", FLAT, FLAT.id, Facts())
     output = report_for(
         delivery(b"x", FLAT.id, headers=FORGED, message_id="m"), decision, RULES, NOW
@@ -259,7 +259,9 @@ def test_a_parked_message_without_an_identifiable_sender_gets_no_report() -> Non
     assert headers(copy)["x-hub-client"] == "w" * 255
 
 
-def test_the_parking_report_for_an_unknown_client_goes_to_the_inbox_derived_from_its_key() -> None:
+def test_the_report_of_parking_for_an_unknown_client_goes_to_the_inbox_its_routing_key_names() -> (
+    None
+):
     for key, inbox in (("who.knows", "who.knows.info"), ("who.knows.out.ack", "who.knows.in.info")):
         copy, report = parked(delivery(b"x", key))
         assert headers(copy)["x-hub-client"] == "who.knows" and report.queue == inbox

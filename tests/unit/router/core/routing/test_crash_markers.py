@@ -55,7 +55,7 @@ def test_crashes_on_the_same_body_are_counted_separately_per_queue_and_vhost(
     assert [crash(memory, b"{}", seed) for seed in seeds] == [0, 0, 0]
 
 
-def test_a_message_that_shares_a_hash_slot_with_poison_neither_gets_nor_clears_its_crash_marker(
+def test_a_message_with_the_same_hash_slot_as_a_poison_message_leaves_its_crash_count_alone(
     memory: memoryview,
 ) -> None:
     slot = crc32(b"poison", SEED) % SLOTS

@@ -75,7 +75,7 @@ def test_each_message_kind_is_routed_to_the_matching_inbox(
     assert forwarded(payload, f"{SAMU.id}.out.{inbox_kind}").queue == f"{inbox}.{inbox_kind}"
 
 
-def test_a_client_with_flat_naming_sends_every_message_kind_with_one_routing_key() -> None:
+def test_a_client_configured_with_a_single_routing_key_sends_every_message_kind_with_it() -> None:
     for kind, inbox_kind in names.KIND_OF_DISTRIBUTION.items():
         payload = body(FLAT, SDIS, distributionKind=kind, content=content_of(kind))
         assert forwarded(payload, FLAT.id).queue == f"{SDIS.id}.in.{inbox_kind}"
@@ -131,7 +131,7 @@ def test_a_transient_message_from_a_partner_hub_is_forwarded() -> None:
         assert forwarded(body(SDIS, SAMU), SDIS.publish_keys[0], delivery_mode=mode)
 
 
-def test_a_partner_hub_may_use_any_distribution_id() -> None:
+def test_a_partner_hub_may_use_any_message_id() -> None:
     assert forwarded(body(SDIS, SAMU, distributionID="anything"), SDIS.publish_keys[0])
 
 
@@ -204,7 +204,7 @@ def test_a_partner_hub_cannot_send_as_another_registered_client_even_within_its_
     ),
     ids=("in-out", "flat", "no kind", "an inbox", "empty", "too long for an inbox"),
 )
-def test_the_message_of_a_client_that_the_directory_does_not_know_yet_waits(
+def test_a_message_waits_if_its_client_is_not_yet_in_the_directory(
     key: str, client_id: str
 ) -> None:
     for payload in (body(), b"not json"):
@@ -213,7 +213,7 @@ def test_the_message_of_a_client_that_the_directory_does_not_know_yet_waits(
             assert decide(from_hub(payload, key), RULES, NOW) == Wait(client_id)
 
 
-def test_a_message_from_a_client_of_another_vhost_waits_as_from_an_unknown_client() -> None:
+def test_a_message_from_a_client_of_another_vhost_waits_like_one_from_an_unknown_client() -> None:
     elsewhere = Client("fr.health.elsewhere", vhosts=("other",))
     decision = decide(
         delivery(body(elsewhere), elsewhere.publish_keys[0]),
@@ -223,7 +223,7 @@ def test_a_message_from_a_client_of_another_vhost_waits_as_from_an_unknown_clien
     assert decision == Wait(elsewhere.id)
 
 
-def test_a_message_with_the_routing_key_of_a_former_naming_is_attributed_to_its_client() -> None:
+def test_a_message_with_a_routing_key_in_its_clients_previous_format_is_attributed_to_it() -> None:
     for client, key in ((SAMU, SAMU.id), (FLAT, f"{FLAT.id}.out.message")):
         assert forwarded(body(client), key).client is client
         assert refused(body(client, dateTimeExpires=when(-1)), key).client is client
@@ -243,7 +243,7 @@ def test_queued_messages_of_a_removed_client_are_still_delivered_or_reported(gon
 
 
 @pytest.mark.parametrize("sender", (SAMU, FLAT))
-def test_a_new_message_to_a_removed_client_is_refused_with_501(sender: Client) -> None:
+def test_a_new_message_to_a_removed_client_is_refused_as_unroutable(sender: Client) -> None:
     """A removed client's queues still exist, but nobody reads them."""
     decision = decide(delivery(body(sender, SAMU2), sender.publish_keys[0]), without(SAMU2), NOW)
     assert isinstance(decision, Refuse) and (decision.code, decision.client) == (
@@ -348,7 +348,7 @@ class BrokenPack(EasyPack):
         raise ZeroDivisionError
 
 
-def test_a_schema_valid_message_with_an_unreadable_envelope_is_refused_with_102() -> None:
+def test_a_schema_valid_message_with_an_unreadable_envelope_is_refused_as_unknown_format() -> None:
     for payload in (b'{"distributionID":"the-id"}', b"7", body(extra="field")):
         decision = decide(delivery(payload), rules(OpenPack()), NOW)
         assert isinstance(decision, Refuse)
@@ -364,7 +364,7 @@ def test_a_bug_in_validation_raises_instead_of_giving_a_routing_decision() -> No
         decide(delivery(body()), rules(BrokenPack()), NOW)
 
 
-def test_invalid_content_in_a_valid_envelope_is_refused_with_300_and_its_distribution_id() -> None:
+def test_invalid_content_in_a_valid_envelope_is_refused_as_invalid_with_its_message_id() -> None:
     # Of which `check_message` would find nothing.
     decision = decide(delivery(body()), rules(PickyPack()), NOW)
     assert (

@@ -53,7 +53,7 @@ def test_a_client_that_floods_the_vehicle_store_evicts_only_its_own_oldest_cases
         assert fleets.get("quiet", "k", 0.0) == FIRST
 
 
-def test_a_flood_does_not_push_states_of_other_clients_out_of_the_vehicle_stream() -> None:
+def test_a_flood_does_not_push_the_vehicle_states_of_other_clients_out_of_their_stream() -> None:
     writer, large = Fleets(), Fleet((Vehicle("x" * 60_000, "", None, "SMUR", None, True),))
     stream = [writer.put("quiet", f"{number}", FIRST, 0.0, MIB) for number in range(300)]
     stream += [writer.put("flood", f"{number}", large, number, MIB) for number in range(100)]

@@ -46,13 +46,15 @@ def decided(payload: bytes, client: Client = SAMU, kind: int = 0, **changes: Any
     )
 
 
-def test_a_client_with_a_health_id_may_send_for_others_only_if_configured_as_non_health() -> None:
+def test_a_client_with_a_health_id_may_relay_only_if_configured_as_another_emergency_service() -> (
+    None
+):
     assert faults_of(CLIENTS) == ()
     assert {fault.rule for fault in faults_of((replace(NEXSIS, force=""),))} == {Rule.SPEAKS_FOR}
 
 
 @pytest.mark.parametrize("recipient", (SDIS, NEXSIS.id))
-def test_a_case_loses_its_custom_map_for_a_fire_service_client_that_has_a_health_id(
+def test_a_case_loses_its_custom_key_value_pairs_for_a_fire_service_that_has_a_health_id(
     recipient: str,
 ) -> None:
     case = SAMPLES["RC-EDA"]["createCase"] | {
@@ -140,7 +142,9 @@ def test_a_former_custom_routing_key_still_maps_to_its_client() -> None:
     assert directory.strict_ids == {"fr.fire.sga", "fr.fire.new", NEXSIS.id}
 
 
-def test_a_health_case_for_an_unknown_fire_service_is_refused_as_unknown_recipient() -> None:
+def test_a_health_services_case_for_an_unknown_fire_service_is_refused_as_unknown_recipient() -> (
+    None
+):
     payload = whole(SAMPLES["RS-EDA"], SAMU.id, SDIS, f"{SAMU.id}_1")
     decision = decide(delivery(payload), rules(clients=(SAMU,)), NOW)
     assert isinstance(decision, Refuse) and f"{SDIS} is unknown" in decision.cause

@@ -19,7 +19,7 @@ def refusal(payload: bytes) -> Refuse:
     return decision
 
 
-def test_a_message_that_expired_by_a_wrong_offset_is_refused_with_the_current_time() -> None:
+def test_a_message_expired_through_a_wrong_time_zone_is_refused_with_the_current_time() -> None:
     # Guadeloupe's clock, half an hour ahead.
     cause = refusal(body(dateTimeExpires="2025-06-15T11:36:40+00:00")).cause
     assert "2025-06-15 15:06:40 UTC" in cause and "offset" in cause and "décalage horaire" in cause
@@ -38,7 +38,7 @@ def test_a_message_that_expired_by_a_wrong_offset_is_refused_with_the_current_ti
         (True, b"\xf0\x9f\x9a"),
     ),
 )
-def test_a_lone_surrogate_is_refused_with_a_text_about_half_of_a_character(
+def test_a_lone_utf16_surrogate_is_refused_with_an_explanation_of_the_half_character(
     is_xml: bool, half: bytes
 ) -> None:
     whole = body(content=[reference(errorDistributionID="Chute HALF")])
@@ -54,7 +54,7 @@ def test_a_syntax_error_next_to_a_valid_emoji_is_not_blamed_on_a_lone_surrogate(
 
 
 @pytest.mark.parametrize("code", ("2A004", "2B033"))
-def test_a_commune_of_corsica_is_refused_with_the_advice_to_leave_its_code_out(code: str) -> None:
+def test_a_town_code_of_corsica_is_refused_with_the_advice_to_omit_that_code(code: str) -> None:
     case = deepcopy(SAMPLES["RC-EDA"])
     case["createCase"]["location"]["city"] = {"name": "Ajaccio", "inseeCode": code}
     content = reference()

@@ -86,7 +86,7 @@ def dead(
 
 @pytest.mark.parametrize("reason", ("expired", "rejected", "delivery_limit", "maxlen"))
 @pytest.mark.parametrize("queue", (SDIS.inboxes[0], FLAT.inboxes[2]))
-def test_a_dead_letter_is_reported_to_its_sender_with_500_the_reason_and_the_queue(
+def test_a_dead_letter_is_reported_to_its_sender_with_its_error_code_reason_and_queue(
     reason: str, queue: str
 ) -> None:
     decision = decide(dead(body(), reason, queue), RULES, NOW)
@@ -101,7 +101,9 @@ def test_a_dead_letter_is_reported_to_its_sender_with_500_the_reason_and_the_que
         assert reason in half and queue in half
 
 
-def test_an_expired_dead_letter_is_reported_with_500_and_not_400() -> None:
+def test_an_expired_dead_letter_is_reported_as_dead_letter_and_not_as_expired_before_routing() -> (
+    None
+):
     decision = decide(dead(body(dateTimeExpires="2020-01-01T00:00:00+00:00")), RULES, NOW)
     assert isinstance(decision, Refuse) and decision.code == 500
 
@@ -160,12 +162,14 @@ def test_a_dead_lettered_error_report_is_discarded() -> None:
         )
 
 
-def test_a_dead_letter_of_a_client_not_yet_in_the_directory_waits() -> None:
+def test_a_dead_letter_waits_if_its_client_is_not_yet_in_the_directory() -> None:
     """A forwarded message does not carry its client's naming, so the inbox cannot be guessed."""
     assert decide(dead(body(), headers={"x-hub-client": "fr.new"}), RULES, NOW) == Wait("fr.new")
 
 
-def test_a_dead_letter_of_an_unknown_client_is_reported_to_the_inbox_derived_from_its_key() -> None:
+def test_a_dead_letter_of_an_unknown_client_is_reported_to_the_inbox_its_routing_key_names() -> (
+    None
+):
     given = dead(body(), headers={"x-hub-client": "fr.gone", "x-hub-published": "message"})
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Refuse) and decision.client_id == "fr.gone"
@@ -219,7 +223,7 @@ def test_a_message_with_an_unknown_routing_key_is_parked_and_reported_to_the_der
         assert (notice and notice.queue) == (client and client.inbox("info"))
 
 
-def test_a_message_of_a_known_client_in_the_unknown_key_queue_is_routed_normally() -> None:
+def test_a_known_clients_message_in_the_queue_for_unknown_routing_keys_is_routed_normally() -> None:
     """This happens if the client's bindings were missing when the message was published."""
     for payload in (body(), body(dateTimeExpires="2020-01-01T00:00:00+00:00"), b"x"):
         for key in (KEY, SAMU.id):
@@ -319,7 +323,7 @@ OVERDUE_REQUEST = msgspec.json.encode(
     ),
     ids=("expired while parked", "parked", "a parked dead letter", "overdue"),
 )
-def test_a_report_that_version_1_0_was_retrying_is_sent_after_the_upgrade(
+def test_an_error_report_that_hubex_release_1_0_was_retrying_is_sent_after_the_upgrade(
     payload: bytes, headers: dict[str, str], words: str, is_final: bool, role: Role
 ) -> None:
     death = {"reason": "expired", "queue": "hub.retry.60s"}
@@ -359,7 +363,7 @@ def test_an_expired_parked_message_is_never_parked_again() -> None:
 
 
 @pytest.mark.parametrize("queue", ("dispatch.02", names.DEAD_SHARD))
-def test_a_message_that_expired_in_a_dispatch_queue_is_refused_with_400(
+def test_a_message_that_expired_in_a_dispatch_queue_is_refused_as_expired_before_routing(
     queue: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An AMQP expiration is not a sign of poison. After a retry, a hub header has the reason."""

@@ -117,7 +117,7 @@ def test_a_message_that_fails_all_checks_is_refused_by_the_first() -> None:
 
 
 @pytest.mark.parametrize("seconds", (0, -1, -DAY_SECONDS))
-def test_an_expired_message_is_refused_with_400(seconds: float) -> None:
+def test_an_expired_message_is_refused_as_expired_before_routing(seconds: float) -> None:
     decision = refused(body(dateTimeExpires=when(seconds)))
     assert (decision.code, decision.reference) == (Code.EXPIRED_MESSAGE_BEFORE_ROUTING, REFERENCE)
 
@@ -133,7 +133,7 @@ def test_an_expired_message_is_refused_with_400(seconds: float) -> None:
         ";application/json",
     ),
 )
-def test_a_missing_or_unsupported_content_type_is_refused_with_101(
+def test_a_missing_or_unsupported_content_type_is_refused_as_content_type_not_allowed(
     content_type: str | None,
 ) -> None:
     decision = refused(body(), content_type=content_type)
@@ -143,7 +143,7 @@ def test_a_missing_or_unsupported_content_type_is_refused_with_101(
 @pytest.mark.parametrize(
     "content_type", (None, "text/xml", "text/plain", "application/octet-stream")
 )
-def test_a_body_from_a_non_health_client_is_read_as_xml_unless_its_content_type_is_json(
+def test_a_body_from_another_emergency_service_is_read_as_xml_unless_declared_as_json(
     content_type: str | None,
 ) -> None:
     sent = body(SDIS, SAMU)
@@ -196,7 +196,7 @@ def test_a_body_that_does_not_match_its_content_type_is_refused_with_its_id(
         (b'{"\\u0063ontent":1e999,' + body()[1:], REFERENCE),
     ),
 )
-def test_invalid_json_is_refused_with_102_and_any_id_found_in_it(
+def test_invalid_json_is_refused_as_unrecognised_format_with_any_id_found_in_it(
     payload: bytes, found: str
 ) -> None:
     decision = refused(payload)
@@ -217,7 +217,7 @@ def test_invalid_json_is_refused_with_102_and_any_id_found_in_it(
         (b"[" * 100_000, names.NO_REFERENCE),  # too many values: it is not parsed at all
     ),
 )
-def test_json_that_is_not_a_message_is_refused_with_300_and_any_id_found_in_it(
+def test_json_that_is_not_a_message_is_refused_as_invalid_with_any_id_found_in_it(
     payload: bytes, found: str
 ) -> None:
     decision = refused(payload)
@@ -286,7 +286,7 @@ def test_a_refusal_lists_all_schema_errors_of_the_content() -> None:
     assert "$.content[1]" in text and "$.content[2]" in text and "$.content[0]" not in text
 
 
-def test_content_without_exactly_one_use_case_is_refused_with_300() -> None:
+def test_content_without_exactly_one_message_type_is_refused_as_invalid() -> None:
     none, two = reference(), reference()
     del none["jsonContent"]["embeddedJsonContent"]["message"]["reference"]
     two["jsonContent"]["embeddedJsonContent"]["message"]["error"] = {}
@@ -296,7 +296,7 @@ def test_content_without_exactly_one_use_case_is_refused_with_300() -> None:
         assert decision.cause.count(" / ") >= 1
 
 
-def test_a_forged_sender_id_is_refused_with_200_to_the_routing_key_owner() -> None:
+def test_a_forged_sender_id_is_refused_as_sender_mismatch_to_the_owner_of_the_routing_key() -> None:
     decision = refused(body(SAMU2, SDIS))
     assert (decision.code, decision.client, decision.client_id) == (
         Code.SENDER_INCONSISTENCY,
@@ -308,7 +308,9 @@ def test_a_forged_sender_id_is_refused_with_200_to_the_routing_key_owner() -> No
 
 @pytest.mark.parametrize("first", (False, True))
 @pytest.mark.parametrize("escaped", (False, True))
-def test_a_duplicate_json_key_is_refused_with_300_and_named(escaped: bool, first: bool) -> None:
+def test_a_duplicate_json_key_is_refused_as_invalid_and_named_in_the_report(
+    escaped: bool, first: bool
+) -> None:
     """A recipient that used the other value could see another sender, or a forbidden use case."""
     address: Place = ("descriptor", "explicitAddress", "explicitAddressValue")
     message: Place = ("content", 0, "jsonContent", "embeddedJsonContent", "message")
@@ -346,7 +348,7 @@ def test_a_health_message_whose_id_does_not_start_with_the_sender_id_is_refused(
     assert decision.code == Code.INVALID_MESSAGE and f"{SAMU.id}_" in decision.cause
 
 
-def test_a_message_returned_as_unroutable_is_refused_with_501() -> None:
+def test_a_message_returned_as_unroutable_is_refused_as_unroutable() -> None:
     decision = forwarded(body(SAMU, SDIS))
     back = unroutable(decision)
     assert (back.code, back.client, back.reference) == (Code.UNROUTABLE_MESSAGE, SAMU, REFERENCE)
@@ -367,14 +369,14 @@ def test_a_message_returned_as_unroutable_is_refused_with_501() -> None:
         "fr.health." + "é" * 300,
     ),
 )
-def test_a_message_to_an_unknown_recipient_is_refused_with_501(recipient: str) -> None:
+def test_a_message_to_an_unknown_recipient_is_refused_as_unroutable(recipient: str) -> None:
     decision = refused(body(SAMU, recipient))
     assert decision.code == Code.UNROUTABLE_MESSAGE and len(decision.facts.recipient) <= 256
     assert decision.cause == cause("unknown_recipient", recipient=recipient[:256])
 
 
 @pytest.mark.parametrize("recipient", ("fr.fire.y", "fr.healthy.y", "fr.health", "xfr.health.y"))
-def test_a_message_with_neither_a_health_sender_nor_a_health_recipient_is_refused_with_501(
+def test_a_message_with_neither_a_health_sender_nor_a_health_recipient_is_unroutable(
     recipient: str,
 ) -> None:
     decision = refused(body(POLICE, recipient), POLICE.publish_keys[0])
@@ -388,7 +390,7 @@ def test_a_message_with_neither_a_health_sender_nor_a_health_recipient_is_refuse
 @pytest.mark.parametrize(
     "kind, key_kind", (("Report", "ack"), ("Ack", "message"), ("Error", "ack"), ("Cancel", "info"))
 )
-def test_a_routing_key_that_does_not_match_the_message_kind_is_refused_with_300(
+def test_a_routing_key_that_does_not_match_the_message_kind_is_refused_as_invalid(
     kind: str, key_kind: str
 ) -> None:
     decision = refused(body(distributionKind=kind), f"{SAMU.id}.out.{key_kind}")
@@ -396,7 +398,7 @@ def test_a_routing_key_that_does_not_match_the_message_kind_is_refused_with_300(
     assert kind in decision.cause and f".{key_kind}" in decision.cause
 
 
-def test_a_message_with_a_cc_header_is_refused_with_200_before_any_other_check() -> None:
+def test_a_message_with_a_cc_header_is_refused_as_sender_mismatch_before_any_other_check() -> None:
     for copies in (["fr.health.samu76.out.message"], [], "x"):
         for payload, content_type in ((body(), "application/json"), (b"not json", "text/plain")):
             decision = refused(payload, headers={"CC": copies}, content_type=content_type)
@@ -422,7 +424,9 @@ def test_a_high_priority_message_is_refused_only_from_a_strict_order_client(
 @pytest.mark.parametrize(
     "recipient", (SDIS.id, "fr.police.cic50"), ids=("a client", "behind a partner hub")
 )
-def test_a_body_above_the_size_limit_of_its_recipient_is_refused_with_501(recipient: str) -> None:
+def test_a_body_above_the_size_limit_of_its_recipient_is_refused_as_unroutable(
+    recipient: str,
+) -> None:
     payload = body(SAMU, recipient)
     reader = (
         SDIS
@@ -443,7 +447,7 @@ def test_a_body_above_the_size_limit_of_its_recipient_is_refused_with_501(recipi
     assert f"{reader.id} accepts at most {len(payload) - 1} bytes" in decision.cause
 
 
-def test_a_body_above_the_size_limit_of_the_hub_is_refused_with_300() -> None:
+def test_a_body_above_the_size_limit_of_the_hub_is_refused_as_invalid() -> None:
     at_most = body().ljust(MAX_MESSAGE_BYTES)
     assert len(at_most) == MAX_MESSAGE_BYTES and forwarded(at_most)
     decision = refused(at_most + b" ")
@@ -451,7 +455,7 @@ def test_a_body_above_the_size_limit_of_the_hub_is_refused_with_300() -> None:
     assert decision.reference.startswith(REFERENCE) and len(decision.reference) <= 256
 
 
-def test_a_message_with_unreadable_properties_is_refused_with_300() -> None:
+def test_a_message_with_unreadable_properties_is_refused_as_invalid() -> None:
     decision = refused(body(), raw=b"\xff\xff")
     assert (decision.code, decision.cause, decision.reference) == (
         300,

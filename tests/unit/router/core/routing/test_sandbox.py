@@ -89,9 +89,7 @@ def test_removing_a_client_also_removes_the_permissions_of_test_clients_to_reach
     )
 
 
-def test_a_refusal_between_a_test_and_a_real_client_names_both_in_the_log_and_in_hubex_route() -> (
-    None
-):
+def test_a_refusal_between_a_test_and_a_real_client_names_both_in_the_log_and_in_the_cli() -> None:
     decision = sent((GUEST, SAMU2), GUEST, body(GUEST, SAMU2))
     assert isinstance(decision, Refuse) and isinstance(decision.cause, Cause)
     assert decision.cause.logged == decision.cause
