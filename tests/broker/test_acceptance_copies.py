@@ -19,7 +19,7 @@ from tests.support.party import MARK, is_marked
 pytest_plugins = ("tests.support.acceptance",)
 
 
-def test_a_message_with_a_cc_header_is_refused_with_one_report_scenario_29(hub: Hub) -> None:
+def test_a_message_with_an_amqp_cc_header_is_refused_with_a_single_error_report(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     a.send(body, headers={"CC": [a.key("ack")]})
@@ -27,7 +27,7 @@ def test_a_message_with_a_cc_header_is_refused_with_one_report_scenario_29(hub: 
     hub.quiet(a, b)
 
 
-def test_a_message_with_a_bcc_header_arrives_once_scenario_29(hub: Hub) -> None:
+def test_a_message_with_an_amqp_bcc_header_is_delivered_only_once(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     assert "BCC" not in b.receives(a.send(a.message(b), headers={"BCC": [a.key("ack")]})).headers
     hub.quiet(a, b)
@@ -35,7 +35,7 @@ def test_a_message_with_a_bcc_header_arrives_once_scenario_29(hub: Hub) -> None:
 
 @pytest.mark.needs(RABBITMQ_4)
 @pytest.mark.parametrize("header", ["CC", "BCC"])
-def test_the_broker_refuses_cc_or_bcc_with_the_routing_key_of_another_client_scenario_29(
+def test_the_broker_refuses_cc_or_bcc_with_the_routing_key_of_another_client(
     hub: Hub, header: str
 ) -> None:
     a, b = hub.party(A), hub.party(A2)
@@ -86,7 +86,7 @@ def forged_left(headers: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in left.items() if name != "x-delivery-count" or value}
 
 
-def test_forged_hub_headers_never_reach_the_recipient_scenario_29(hub: Hub) -> None:
+def test_forged_hub_headers_never_reach_the_recipient(hub: Hub) -> None:
     a, b, s = hub.party(A), hub.party(A2), hub.party(S)
     before = time.time()
     sent = a.send(a.message(b), headers=FORGED | {"tracestate": "kept"}, user_id=A)
@@ -101,7 +101,7 @@ def test_forged_hub_headers_never_reach_the_recipient_scenario_29(hub: Hub) -> N
     hub.quiet(a, b, s)
 
 
-def test_forged_hub_headers_do_not_alter_or_redirect_an_error_report_scenario_29(hub: Hub) -> None:
+def test_forged_hub_headers_do_not_alter_or_redirect_an_error_report(hub: Hub) -> None:
     """Neither to whom it goes nor what it says is taken from them."""
     a, s = hub.party(A), hub.party(S)
     body = a.message("fr.health.nobody")
@@ -110,7 +110,7 @@ def test_forged_hub_headers_do_not_alter_or_redirect_an_error_report_scenario_29
     hub.quiet(a, s)
 
 
-def test_forged_hub_headers_do_not_alter_or_redirect_a_dead_letter_report_scenario_29(
+def test_forged_hub_headers_do_not_alter_or_redirect_a_dead_letter_report(
     hub: Hub,
 ) -> None:
     """The 500 goes to the true sender and names the true death."""
@@ -139,7 +139,7 @@ def test_a_message_that_hits_the_inbox_delivery_limit_is_reported_and_not_parked
     hub.quiet(a, b)
 
 
-def test_a_message_sent_twice_is_forwarded_again_as_a_possible_duplicate_scenario_29(
+def test_a_message_sent_twice_is_forwarded_again_as_a_possible_duplicate(
     hub: Hub,
 ) -> None:
     """The hub marks, it does not drop: it cannot know whether the first copy was read."""
@@ -151,7 +151,7 @@ def test_a_message_sent_twice_is_forwarded_again_as_a_possible_duplicate_scenari
     hub.quiet(a, b)
 
 
-def test_an_expired_message_is_reported_only_after_the_unread_one_before_it_scenario_29b(
+def test_an_expired_message_is_reported_only_after_the_unread_one_before_it(
     hub: Hub,
 ) -> None:
     a, b = hub.party(A), hub.party(A2)
@@ -178,7 +178,7 @@ KEYS_OF_NOBODY = ("fr.health.gone.out.message", "", "fr.health.hub.samu050.out",
 
 
 @pytest.mark.parametrize("key", KEYS_OF_NOBODY, ids=["gone", "empty", "cut", "long"])
-def test_a_message_with_an_unknown_routing_key_is_parked_scenario_30(hub: Hub, key: str) -> None:
+def test_a_message_with_an_unknown_routing_key_is_parked(hub: Hub, key: str) -> None:
     a = hub.party(A)
     before = hub.metric("hubex_messages_parked_total", reason="unknown_key")
     body = message(
@@ -215,7 +215,7 @@ def test_a_message_with_an_unknown_routing_key_is_parked_scenario_30(hub: Hub, k
     hub.quiet(a)
 
 
-def test_arbitrary_bytes_with_an_unknown_routing_key_are_parked_unchanged_scenario_30(
+def test_arbitrary_bytes_with_an_unknown_routing_key_are_parked_unchanged(
     hub: Hub,
 ) -> None:
     for payload in (b"", b"\xff", b"null", b"x" * 500_000):
@@ -228,7 +228,7 @@ def test_arbitrary_bytes_with_an_unknown_routing_key_are_parked_unchanged_scenar
     hub.nothing_waits()
 
 
-def test_a_message_expiring_in_a_thousand_years_is_parked_for_a_day_at_most_scenario_30(
+def test_a_message_expiring_in_a_thousand_years_is_parked_for_a_day_at_most(
     hub: Hub,
 ) -> None:
     """An expiration that the broker would not take costs neither the message nor the channel."""

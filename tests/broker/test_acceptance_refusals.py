@@ -25,7 +25,7 @@ XML = (
 )
 
 
-def test_an_expired_message_is_refused_with_400_scenario_08(hub: Hub) -> None:
+def test_an_already_expired_message_is_refused_as_expired_before_routing(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     for seconds in (-0.5, -3600.0, -40 * 86_400.0):
         late = a.message(b, expires_in_seconds=seconds)
@@ -40,7 +40,7 @@ def test_an_expired_message_is_refused_with_400_scenario_08(hub: Hub) -> None:
 @pytest.mark.parametrize(
     "content_type", [None, "", "application/octet-stream", "text/plain", "application/jsonx"]
 )
-def test_an_unsupported_content_type_is_refused_with_101_scenario_11(
+def test_a_message_with_an_unsupported_content_type_is_refused_as_content_type_not_allowed(
     hub: Hub, content_type: str | None
 ) -> None:
     a, b = hub.party(A), hub.party(A2)
@@ -50,7 +50,7 @@ def test_an_unsupported_content_type_is_refused_with_101_scenario_11(
     hub.quiet(a, b)
 
 
-def test_json_from_a_partner_hub_without_a_content_type_is_refused_as_bad_xml_scenario_11(
+def test_json_from_a_partner_hub_without_a_content_type_is_refused_as_bad_xml(
     hub: Hub,
 ) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
@@ -60,7 +60,7 @@ def test_json_from_a_partner_hub_without_a_content_type_is_refused_as_bad_xml_sc
     hub.quiet(partner, a)
 
 
-def test_a_json_body_with_the_xml_content_type_is_refused_with_300_scenario_12(hub: Hub) -> None:
+def test_a_json_body_with_the_xml_content_type_is_refused_as_an_invalid_message(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     sent = a.message(b)
     a.send(sent, content_type="application/xml")
@@ -68,7 +68,9 @@ def test_a_json_body_with_the_xml_content_type_is_refused_with_300_scenario_12(h
     hub.quiet(a, b)
 
 
-def test_an_xml_body_with_the_json_content_type_is_refused_with_102_scenario_12(hub: Hub) -> None:
+def test_an_xml_body_with_the_json_content_type_is_refused_as_an_unrecognized_format(
+    hub: Hub,
+) -> None:
     a = hub.party(A)
     identifier = f"{A}_xml-1"
     a.send(XML.format(identifier=identifier, sender=A).encode())
@@ -89,7 +91,7 @@ def _surrogate(body: Body) -> bytes:
 
 
 @pytest.mark.parametrize("spoil", [_latin_1, _truncated, _surrogate])
-def test_invalid_json_is_refused_with_102_and_the_id_found_in_it_scenario_13(
+def test_malformed_json_is_refused_as_an_unrecognized_format_with_the_id_found_in_it(
     hub: Hub, spoil: Callable[[Body], bytes]
 ) -> None:
     a, b = hub.party(A), hub.party(A2)
@@ -121,7 +123,7 @@ def test_invalid_json_is_refused_with_102_and_the_id_found_in_it_scenario_13(
         "deep-object",
     ],
 )
-def test_a_body_without_an_id_is_refused_with_a_placeholder_id_scenario_13(
+def test_a_body_without_an_id_is_refused_with_a_placeholder_id(
     hub: Hub, payload: bytes, code: int
 ) -> None:
     a = hub.party(A)
@@ -145,7 +147,7 @@ ENVELOPE = (
 
 
 @pytest.mark.parametrize("name", ENVELOPE)
-def test_a_missing_envelope_field_is_refused_with_300_and_its_path_scenario_14(
+def test_a_message_lacking_an_envelope_field_is_refused_as_invalid_with_the_field_path(
     hub: Hub, name: str
 ) -> None:
     a, b = hub.party(A), hub.party(A2)
@@ -157,7 +159,7 @@ def test_a_missing_envelope_field_is_refused_with_300_and_its_path_scenario_14(
     hub.quiet(a, b)
 
 
-def test_a_refusal_names_every_missing_envelope_field_scenario_14(hub: Hub) -> None:
+def test_a_refusal_names_every_missing_envelope_field(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     for name in ENVELOPE[1:6]:
@@ -206,7 +208,7 @@ SPOILT = (_unknown_field, _wrong_type, _bad_code, _bad_pattern, _missing, _bad_d
 
 
 @pytest.mark.parametrize("spoil", SPOILT)
-def test_a_refusal_gives_the_path_of_an_invalid_field_but_not_its_value_scenario_15(
+def test_a_refusal_gives_the_path_of_an_invalid_field_but_not_its_value(
     hub: Hub, spoil: Callable[[Body], str]
 ) -> None:
     a, b = hub.party(A), hub.party(A2)
@@ -220,7 +222,7 @@ def test_a_refusal_gives_the_path_of_an_invalid_field_but_not_its_value_scenario
     hub.quiet(a, b)
 
 
-def test_a_refusal_lists_all_schema_errors_of_the_content_scenario_15(hub: Hub) -> None:
+def test_a_refusal_lists_all_schema_errors_of_the_content(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     paths = [
@@ -251,7 +253,7 @@ def _a_second_element_without(body: Body) -> None:
 @pytest.mark.parametrize(
     "spoil", [_no_use_case, _an_unknown_use_case, _two_use_cases, _a_second_element_without]
 )
-def test_content_without_exactly_one_known_use_case_is_refused_with_300_scenario_16(
+def test_content_without_exactly_one_known_message_type_is_refused_as_invalid(
     hub: Hub, spoil: Callable[[Body], None]
 ) -> None:
     a, b = hub.party(A), hub.party(A2)
@@ -266,7 +268,7 @@ def test_content_without_exactly_one_known_use_case_is_refused_with_300_scenario
 
 
 @pytest.mark.parametrize("sender", [A2, S, "fr.health.hub.samu0500", "fr.health.hub"])
-def test_a_sender_id_that_does_not_match_the_routing_key_is_refused_with_200_scenario_17(
+def test_a_sender_id_that_differs_from_the_routing_key_is_refused_as_an_inconsistent_sender(
     hub: Hub, sender: str
 ) -> None:
     a, b, others = hub.party(A), hub.party("fr.health.samu001"), (hub.party(A2), hub.party(S))
@@ -277,7 +279,7 @@ def test_a_sender_id_that_does_not_match_the_routing_key_is_refused_with_200_sce
 
 
 @pytest.mark.parametrize("mode", [1, None])
-def test_a_transient_message_from_a_health_client_is_refused_with_100_scenario_20(
+def test_a_transient_message_from_a_health_service_is_refused_for_its_delivery_mode(
     hub: Hub, mode: int | None
 ) -> None:
     a, b = hub.party(A), hub.party(S)
@@ -287,7 +289,7 @@ def test_a_transient_message_from_a_health_client_is_refused_with_100_scenario_2
     hub.quiet(a, b)
 
 
-def test_a_transient_message_from_a_partner_hub_is_forwarded_and_logged_scenario_20(
+def test_a_transient_message_from_a_partner_hub_is_forwarded_and_logged(
     hub: Hub,
 ) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
@@ -303,7 +305,7 @@ def test_a_transient_message_from_a_partner_hub_is_forwarded_and_logged_scenario
     ["{other}_1", "{id}-1", "{id}", "1", "", "{upper}_1", " {id}_1", "x{id}_1"],
     ids=str,
 )
-def test_a_distribution_id_without_the_sender_prefix_is_refused_with_300_scenario_21(
+def test_a_message_whose_id_does_not_start_with_the_sender_id_is_refused_as_invalid(
     hub: Hub, identifier: str
 ) -> None:
     a, b = hub.party(A), hub.party(S)
@@ -314,9 +316,7 @@ def test_a_distribution_id_without_the_sender_prefix_is_refused_with_300_scenari
 
 
 @pytest.mark.parametrize("kind", ["Report", "Ack"])
-def test_a_message_to_an_unknown_recipient_is_refused_with_501_scenario_22(
-    hub: Hub, kind: str
-) -> None:
+def test_a_message_to_an_unknown_recipient_is_refused_as_unroutable(hub: Hub, kind: str) -> None:
     a = hub.party(A)
     for recipient in ("fr.health.nobody", "fr.health.hub", "fr.fire.nexsis.sdis-51"):
         body = a.message(recipient, kind)
@@ -329,7 +329,7 @@ def test_a_message_to_an_unknown_recipient_is_refused_with_501_scenario_22(
     "recipient",
     ["", " ", "a" * 300, "é" * 200, "fr.health.\0", "#", "*", f"dispatch.{A}", "hub.parked"],
 )
-def test_a_message_with_a_malformed_recipient_id_is_refused_with_501_scenario_22(
+def test_a_message_with_a_malformed_recipient_id_is_refused_as_unroutable(
     hub: Hub, recipient: str
 ) -> None:
     a = hub.party(A)
@@ -342,7 +342,7 @@ def test_a_message_with_a_malformed_recipient_id_is_refused_with_501_scenario_22
 @pytest.mark.parametrize(
     "recipient", [S, "fr.fire.nobody", "fr.health", "fr.healthy.x", "xfr.health.y"]
 )
-def test_a_message_without_a_health_sender_or_recipient_is_refused_with_501_scenario_23(
+def test_a_message_neither_from_nor_to_a_health_service_is_refused_as_unroutable(
     hub: Hub, recipient: str
 ) -> None:
     police, fire = hub.party(POLICE), hub.party(S)
@@ -352,7 +352,7 @@ def test_a_message_without_a_health_sender_or_recipient_is_refused_with_501_scen
     hub.quiet(police, fire)
 
 
-def test_an_unroutable_partner_message_without_an_id_is_reported_with_a_placeholder_scenario_22(
+def test_an_unroutable_partner_message_without_an_id_is_reported_with_a_placeholder(
     hub: Hub,
 ) -> None:
     partner = hub.party(PARTNER)
@@ -362,9 +362,7 @@ def test_an_unroutable_partner_message_without_an_id_is_reported_with_a_placehol
 
 
 @pytest.mark.parametrize("sender", [PARTNER, *BEHIND_PARTNER])
-def test_a_partner_hub_may_send_on_behalf_of_its_listed_senders_scenario_24(
-    hub: Hub, sender: str
-) -> None:
+def test_a_partner_hub_may_send_on_behalf_of_its_listed_senders(hub: Hub, sender: str) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     a.receives(partner.send(message(sender, A)))
     # Its own ids are its own matter.
@@ -376,7 +374,7 @@ def test_a_partner_hub_may_send_on_behalf_of_its_listed_senders_scenario_24(
     "sender",
     ["fr.police.pn76", A, "fr.firefly.x", "fr.fire", "fr.fire.sdis34", "fr.health.hub", ""],
 )
-def test_a_partner_hub_sending_for_an_unlisted_sender_is_refused_with_200_scenario_24(
+def test_a_partner_hub_message_for_an_unlisted_sender_is_refused_as_an_inconsistent_sender(
     hub: Hub, sender: str
 ) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
@@ -386,7 +384,9 @@ def test_a_partner_hub_sending_for_an_unlisted_sender_is_refused_with_200_scenar
     hub.quiet(partner, a)
 
 
-def test_a_partner_hub_sending_as_another_client_is_refused_with_200_scenario_24(hub: Hub) -> None:
+def test_a_partner_hub_posing_as_another_client_is_refused_as_an_inconsistent_sender(
+    hub: Hub,
+) -> None:
     partner, a, police = hub.party(PARTNER), hub.party(A), hub.party(POLICE)
     body = message(POLICE, A)
     partner.send(body)
@@ -398,7 +398,7 @@ def test_a_partner_hub_sending_as_another_client_is_refused_with_200_scenario_24
     ("kind", "used", "right"),
     [("Report", "ack", "message"), ("Ack", "info", "ack"), ("Cancel", "info", "message")],
 )
-def test_a_routing_key_that_does_not_match_the_message_kind_is_refused_with_300_scenario_28(
+def test_a_message_whose_routing_key_does_not_match_its_kind_is_refused_as_invalid(
     hub: Hub, kind: str, used: str, right: str
 ) -> None:
     a, b = hub.party(A), hub.party(S)
@@ -520,7 +520,9 @@ def test_a_message_just_under_the_one_mib_limit_is_delivered(hub: Hub) -> None:
     hub.quiet(a, b)
 
 
-def test_a_health_case_sent_to_the_fire_service_is_refused_with_501(hub: Hub) -> None:
+def test_a_case_in_the_medical_format_sent_to_the_fire_service_is_refused_as_unroutable(
+    hub: Hub,
+) -> None:
     a, sdis = hub.party(A), hub.party(S)
     body = a.message(sdis)
     header = {name: value for name, value in inner(body).items() if name != "createCase"}
@@ -534,7 +536,9 @@ def test_a_health_case_sent_to_the_fire_service_is_refused_with_501(hub: Hub) ->
     hub.quiet(a, sdis)
 
 
-def test_a_case_is_delivered_to_the_fire_service_without_its_custom_map(hub: Hub) -> None:
+def test_an_emergency_case_reaches_the_fire_service_without_its_custom_key_value_fields(
+    hub: Hub,
+) -> None:
     a, sdis = hub.party(A), hub.party(S)
     body = a.message(sdis)
     expected = encoded(body)

@@ -32,9 +32,7 @@ def test_the_sample_messages_of_the_routing_tests_are_schema_valid(hub: Hub) -> 
 
 # 3, in both namings
 @pytest.mark.parametrize(("sender", "recipient"), [(A, A2), (A2, A)])
-def test_a_json_body_is_delivered_byte_for_byte_scenario_03(
-    hub: Hub, sender: str, recipient: str
-) -> None:
+def test_a_json_body_is_delivered_byte_for_byte(hub: Hub, sender: str, recipient: str) -> None:
     a, b = hub.party(sender), hub.party(recipient)
     body = odd_bytes(a.message(b))
     a.send(
@@ -55,7 +53,7 @@ def test_a_json_body_is_delivered_byte_for_byte_scenario_03(
     hub.quiet(a, b)
 
 
-def test_a_fire_service_and_a_samu_exchange_a_case_and_its_acknowledgement_scenario_04(
+def test_a_fire_service_and_an_ambulance_service_exchange_a_case_and_its_acknowledgement(
     hub: Hub,
 ) -> None:
     sdis, samu = hub.party(S), hub.party(A)
@@ -82,7 +80,7 @@ def test_a_fire_service_and_a_samu_exchange_a_case_and_its_acknowledgement_scena
         ("Cancel", "message"),
     ],
 )
-def test_each_message_kind_is_delivered_to_the_matching_inbox_scenario_05(
+def test_each_message_kind_is_delivered_to_the_matching_inbox(
     hub: Hub, kind: str, inbox: str, recipient: str
 ) -> None:
     a, b = hub.party(A), hub.party(recipient)
@@ -91,7 +89,7 @@ def test_each_message_kind_is_delivered_to_the_matching_inbox_scenario_05(
     hub.quiet(a, b)
 
 
-def test_a_message_expires_in_the_inbox_at_its_expiry_date_and_is_reported_with_500_scenario_06(
+def test_a_message_expires_in_the_inbox_at_its_expiry_date_and_is_reported_as_a_dead_letter(
     hub: Hub,
 ) -> None:
     a, b = hub.party(A), hub.party(A2)
@@ -109,9 +107,7 @@ def test_a_message_expires_in_the_inbox_at_its_expiry_date_and_is_reported_with_
 
 
 @pytest.mark.parametrize("days", [1.01, 3])
-def test_an_expiry_date_beyond_the_inbox_ttl_sets_no_amqp_expiration_scenario_07(
-    hub: Hub, days: float
-) -> None:
+def test_an_expiry_date_beyond_the_inbox_ttl_sets_no_amqp_expiration(hub: Hub, days: float) -> None:
     a, b = hub.party(A), hub.party(A2)
     arrived = b.receives(a.send(a.message(b, expires_in_seconds=days * DAY_SECONDS)))
     assert arrived.properties.expiration is None
@@ -122,7 +118,7 @@ def test_an_expiry_date_beyond_the_inbox_ttl_sets_no_amqp_expiration_scenario_07
     hub.quiet(a, b)
 
 
-def test_an_amqp_expiration_set_by_the_client_is_not_forwarded_scenario_07(hub: Hub) -> None:
+def test_an_amqp_expiration_set_by_the_client_is_not_forwarded(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     arrived = b.receives(
         a.send(a.message(b, expires_in_seconds=3 * DAY_SECONDS), expiration="86400000")
@@ -132,7 +128,7 @@ def test_an_amqp_expiration_set_by_the_client_is_not_forwarded_scenario_07(hub: 
 
 
 @pytest.mark.parametrize("kind", ["Report", "Ack"])
-def test_a_message_rejected_by_its_recipient_is_reported_with_500_scenario_09(
+def test_a_message_rejected_by_its_recipient_is_reported_to_its_sender_as_a_dead_letter(
     hub: Hub, kind: str
 ) -> None:
     a, b = hub.party(A), hub.party(S)
@@ -144,7 +140,7 @@ def test_a_message_rejected_by_its_recipient_is_reported_with_500_scenario_09(
     hub.quiet(a, b)
 
 
-def test_a_requeued_message_is_redelivered_without_an_error_report_scenario_09(hub: Hub) -> None:
+def test_a_requeued_message_is_redelivered_without_an_error_report(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(S)
     sent = a.send(a.message(b))
     b.take("message", settle="requeue")
@@ -163,14 +159,14 @@ def _dead_report(hub: Hub, party: Party) -> None:
     hub.quiet(party)
 
 
-def test_a_dead_lettered_hub_error_report_is_discarded_scenario_10(hub: Hub) -> None:
+def test_a_dead_lettered_hub_error_report_is_discarded(hub: Hub) -> None:
     before = hub.metric("hubex_messages_discarded_total", reason="dead_report")
     for client in (A, S, A2):
         _dead_report(hub, hub.party(client))
     hub.wait_metric("hubex_messages_discarded_total", before + 3, reason="dead_report")
 
 
-def test_a_rejected_client_error_report_is_discarded_without_a_further_report_scenario_10(
+def test_a_rejected_client_error_report_is_discarded_without_a_further_report(
     hub: Hub,
 ) -> None:
     a, b = hub.party(A), hub.party(S)
@@ -181,7 +177,7 @@ def test_a_rejected_client_error_report_is_discarded_without_a_further_report_sc
     hub.quiet(a, b)
 
 
-def test_a_rejected_dead_letter_report_is_discarded_without_a_further_report_scenario_10(
+def test_a_rejected_dead_letter_report_is_discarded_without_a_further_report(
     hub: Hub,
 ) -> None:
     a, b = hub.party(A), hub.party(S)
@@ -210,7 +206,7 @@ def unbound(hub: Hub) -> Iterator[Party]:
     hub.admin.call("queue_bind", **binding)
 
 
-def test_two_in_flight_messages_with_one_amqp_message_id_are_not_confused_scenario_27(
+def test_two_in_flight_messages_with_one_amqp_message_id_are_not_confused(
     hub: Hub, unbound: Party
 ) -> None:
     a, b = hub.party(A), hub.party(A2)
@@ -313,7 +309,7 @@ def _reports(party: Party, amount: int) -> Counter[tuple[int, str]]:
     return found
 
 
-def test_a_thousand_messages_with_ten_percent_invalid_are_each_delivered_or_reported_scenario_26(
+def test_a_thousand_messages_with_ten_percent_invalid_are_each_delivered_or_reported(
     hub: Hub,
 ) -> None:
     # More than half of the hub's clients, so that neither worker has them all.

@@ -65,7 +65,7 @@ def in_xml(hub: Hub, body: Body) -> bytes:
 
 
 @pytest.mark.parametrize("kind", ["Report", "Ack", "Error"])
-def test_a_json_message_is_converted_for_an_xml_recipient_scenario_01(hub: Hub, kind: str) -> None:
+def test_a_json_message_is_converted_for_an_xml_recipient(hub: Hub, kind: str) -> None:
     a, b = hub.party(A), hub.party(B)
     body = a.message(b, kind)
     a.send(
@@ -85,7 +85,7 @@ def test_a_json_message_is_converted_for_an_xml_recipient_scenario_01(hub: Hub, 
 
 
 @pytest.mark.parametrize("kind", ["Report", "Ack", "Error"])
-def test_an_xml_message_is_converted_for_a_json_recipient_scenario_02(hub: Hub, kind: str) -> None:
+def test_an_xml_message_is_converted_for_a_json_recipient(hub: Hub, kind: str) -> None:
     a, b = hub.party(A), hub.party(B)
     body = b.message(a, kind)
     b.send(in_xml(hub, body), content_type=XML_TYPE, key=b.key(KIND_OF[kind]))
@@ -98,7 +98,7 @@ def test_an_xml_message_is_converted_for_a_json_recipient_scenario_02(hub: Hub, 
     hub.quiet(a, b)
 
 
-def test_an_xml_message_reaches_an_xml_recipient_byte_for_byte_scenario_03(hub: Hub) -> None:
+def test_an_xml_message_reaches_an_xml_recipient_byte_for_byte(hub: Hub) -> None:
     b = hub.party(B)
     odd = (
         in_xml(hub, b.message(b))
@@ -112,7 +112,7 @@ def test_an_xml_message_reaches_an_xml_recipient_byte_for_byte_scenario_03(hub: 
     hub.quiet(b)
 
 
-def test_a_partner_hub_message_without_a_content_type_is_read_as_xml_scenario_11(hub: Hub) -> None:
+def test_a_partner_hub_message_without_a_content_type_is_read_as_xml(hub: Hub) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     body = partner.message(a)
     partner.send(in_xml(hub, body), content_type=None)
@@ -123,7 +123,7 @@ def test_a_partner_hub_message_without_a_content_type_is_read_as_xml_scenario_11
 # ---- refusals ------------------------------------------------------------------------------------
 
 
-def test_a_body_that_does_not_match_its_content_type_is_refused_scenario_12(hub: Hub) -> None:
+def test_a_body_that_does_not_match_its_content_type_is_refused(hub: Hub) -> None:
     b = hub.party(B)
     body = b.message(A)
     b.send(body, content_type=XML_TYPE)
@@ -133,7 +133,7 @@ def test_a_body_that_does_not_match_its_content_type_is_refused_scenario_12(hub:
     hub.quiet(b, hub.party(A))
 
 
-def test_a_refusal_lists_every_error_of_an_xml_message_with_its_path_scenario_15(hub: Hub) -> None:
+def test_a_refusal_lists_every_error_of_an_xml_message_with_its_path(hub: Hub) -> None:
     b = hub.party(B)
     body = b.message(A)
     root = etree.fromstring(in_xml(hub, body))
@@ -159,9 +159,7 @@ BOMB = "".join(f'<!ENTITY e{n} "{f"&e{n - 1};" * 10 if n else "x"}">' for n in r
         f"<!DOCTYPE edxlDistribution [{BOMB}]>",
     ],
 )
-def test_an_xml_message_with_a_doctype_or_entities_is_refused_scenario_25(
-    hub: Hub, doctype: str
-) -> None:
+def test_an_xml_message_with_a_doctype_or_entities_is_refused(hub: Hub, doctype: str) -> None:
     b = hub.party(B)
     body = b.message(A)
     text = in_xml(hub, body).decode()
@@ -208,7 +206,9 @@ def test_an_xml_client_receives_its_error_reports_in_xml(hub: Hub) -> None:
 # ---- dead letters --------------------------------------------------------------------------------
 
 
-def test_a_message_rejected_by_an_xml_recipient_is_reported_with_500_scenario_09(hub: Hub) -> None:
+def test_a_message_rejected_by_an_xml_recipient_is_reported_to_its_sender_as_a_dead_letter(
+    hub: Hub,
+) -> None:
     a, b = hub.party(A), hub.party(B)
     body = a.message(b)
     a.send(body)
@@ -217,7 +217,7 @@ def test_a_message_rejected_by_an_xml_recipient_is_reported_with_500_scenario_09
     hub.quiet(a, b)
 
 
-def test_a_rejected_xml_error_report_causes_no_further_report_scenario_10(hub: Hub) -> None:
+def test_a_rejected_xml_error_report_causes_no_further_report(hub: Hub) -> None:
     b, a = hub.party(B), hub.party(A)
     b.send(b"<no/>", content_type=XML_TYPE)
     b.take("info", settle="reject")
@@ -227,7 +227,7 @@ def test_a_rejected_xml_error_report_causes_no_further_report_scenario_10(hub: H
     hub.quiet(a, b)
 
 
-def test_a_json_client_and_an_xml_client_exchange_a_case_and_its_acknowledgement_scenario_04(
+def test_a_json_client_and_an_xml_client_exchange_an_emergency_case_and_its_acknowledgement(
     hub: Hub,
 ) -> None:
     """S is in JSON in this hub's directory; here it is B that answers in its own format."""

@@ -296,7 +296,9 @@ def test_clients_block_refuses_the_broker_users_of_the_hub_itself(site: Site) ->
     assert site.api.get("permissions") == before
 
 
-def test_pki_revoke_blocks_the_client_even_without_a_local_ca_or_directory_file(site: Site) -> None:
+def test_revoking_a_certificate_blocks_its_client_even_with_no_local_authority_or_directory(
+    site: Site,
+) -> None:
     """In production it is the national PKI's, and there is no authority here."""
     site.done("topology", "apply")
     site.directory.unlink()
@@ -311,7 +313,9 @@ def test_pki_revoke_blocks_the_client_even_without_a_local_ca_or_directory_file(
     assert [client.blocked for client in site.version().content.clients] == [True, True]
 
 
-def test_clients_remove_refuses_a_client_named_in_the_sharing_policy(site: Site) -> None:
+def test_removing_a_client_is_refused_while_the_rules_on_who_may_send_what_name_it(
+    site: Site,
+) -> None:
     site.directory.write_text(site.directory.read_text() + f'\n[sharing]\nexercise = ["{A}"]\n')
     site.done("topology", "apply")
     before = site.directory.read_bytes(), site.version()
@@ -401,7 +405,7 @@ def test_a_queue_of_the_wrong_type_stops_topology_plan_and_apply_before_any_chan
     assert site.version() == version and "new.in.ack" not in site.queues()
 
 
-def test_topology_apply_prints_and_audits_each_manual_edit_of_the_directory_file(
+def test_topology_apply_prints_and_audits_each_manual_edit_of_the_client_directory_file(
     site: Site,
 ) -> None:
     site.done("topology", "apply")

@@ -47,7 +47,9 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
         yield made
 
 
-def test_a_use_case_denied_by_a_sharing_rule_is_refused_with_501_and_counted(hub: Hub) -> None:
+def test_a_message_type_denied_by_a_sharing_rule_is_refused_as_unroutable_and_counted(
+    hub: Hub,
+) -> None:
     a2, s, a = hub.party(A2), hub.party(S), hub.party(A)
     case = a2.message(s)
     a2.send(case)
@@ -76,7 +78,9 @@ def exercise(sender: Party, recipient: Party) -> dict[str, object]:
     return body
 
 
-def test_exercise_messages_pass_only_between_the_listed_clients(hub: Hub) -> None:
+def test_messages_marked_as_a_drill_pass_only_between_the_clients_listed_for_drills(
+    hub: Hub,
+) -> None:
     a, a2, b = hub.party(A), hub.party(A2), hub.party(B)
     for sender, recipient in ((a, a2), (a2, a)):
         sent = exercise(sender, recipient)

@@ -121,7 +121,7 @@ def test_a_command_that_has_lost_the_directory_lock_changes_nothing(
     assert (site.rights("a"), site.version()) == (rights, version)
 
 
-def test_an_outdated_directory_file_is_refused_unless_merged_or_forced(
+def test_an_outdated_client_directory_file_is_refused_unless_merged_or_forced(
     site: Site, sites: Sites
 ) -> None:
     other, first = sites.another(), site.version().number
@@ -153,7 +153,7 @@ def test_an_outdated_directory_file_is_refused_unless_merged_or_forced(
     assert site.clients() == ["a", "b"] and site.version().content.clients[0].blocked
 
 
-def test_an_edit_made_to_the_directory_file_during_apply_is_kept_for_the_next_apply(
+def test_an_edit_made_to_the_client_directory_file_during_apply_is_kept_for_the_next_apply(
     site: Site,
 ) -> None:
     """For the next apply."""

@@ -80,7 +80,7 @@ def lose_directory(site: Site) -> None:
         site.api.delete("queues", site.own_vhost, queue)
 
 
-def test_topology_apply_with_the_take_option_merges_concurrent_edits_and_refuses_conflicts(
+def test_topology_apply_can_merge_concurrent_edits_into_the_file_and_refuses_conflicts(
     site: Site, other: Site
 ) -> None:
     append(other, RULE.format("theirs", "false"))

@@ -18,7 +18,7 @@ PARTNER = Client("fr.fire.hub", speaks_for=("fr.fire",))
 @pytest.mark.parametrize(
     "tls_name, connects", (("*.fire.example.org", True), ("*.police.example.org", False))
 )
-def test_the_link_checks_the_partners_certificate_against_its_tls_name(
+def test_a_shovel_to_a_partner_hub_checks_its_certificate_against_the_configured_tls_name(
     make_hub: Callable[..., Hub], tls_cluster: LocalCluster, tls_name: str, connects: bool
 ) -> None:
     certificates = tls_cluster.certificates

@@ -69,7 +69,7 @@ def make_world(
         world.close()
 
 
-def test_a_fixed_seed_scenario_using_every_model_rule_keeps_the_delivery_invariants(
+def test_a_fixed_simulation_that_uses_every_kind_of_action_keeps_the_delivery_invariants(
     make_world: MakeWorld,
 ) -> None:
     world = make_world()
@@ -162,7 +162,9 @@ def play(world: World, attack: str) -> None:
 
 
 @pytest.mark.covers("router", "tests/support/model")
-def test_the_other_clients_are_served_under_each_attack(make_world: MakeWorld) -> None:
+def test_well_behaved_clients_are_still_served_during_each_attack_by_a_hostile_client(
+    make_world: MakeWorld,
+) -> None:
     world = make_world()
     for attack in ATTACKS:
         play(world, attack)
@@ -215,7 +217,7 @@ def play_silences(world: World) -> None:
 @pytest.mark.covers(
     "watch", "admin/trace", "router/core/protocol/overdue.py", "tests/support/model"
 )
-def test_notices_and_traces_about_unresponsive_clients_agree_with_the_model(
+def test_warnings_and_traces_about_unresponsive_clients_agree_with_the_reference_model(
     make_world: MakeWorld,
 ) -> None:
     play_silences(world := make_world())
@@ -270,7 +272,7 @@ def test_one_way_rules_and_multi_message_acknowledgements_still_work_after_a_pow
         ("silent_about_loss", {LOSS_TOLD}),
     ],
 )
-def test_model_checker_detects_a_wrong_notice_or_trace(
+def test_the_model_checker_detects_a_false_statement_in_a_sender_warning_or_message_trace(
     make_world: MakeWorld, monkeypatch: pytest.MonkeyPatch, sabotage: str, invariants: set[str]
 ) -> None:
     if sabotage == "trace_says_delivered":  # the commands run in this process

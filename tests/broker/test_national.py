@@ -164,7 +164,9 @@ def fire_vehicles(case_id: str) -> Body:
     return {"resourcesInfoCisu": {"caseId": case_id, "resource": [engine]}}
 
 
-def test_samus_of_three_versions_exchange_cases_and_acknowledgements(connect: Connect) -> None:
+def test_ambulance_services_on_three_schema_versions_exchange_cases_and_acknowledgements(
+    connect: Connect,
+) -> None:
     samus = [connect(each) for each in (OLD, MIDDLE, NEW)]
     cases = {each: samus[-1].passes(SAMPLES["RS-EDA"], each, "createCaseHealth") for each in samus}
     for sender, recipient in permutations(samus, 2):
@@ -172,7 +174,7 @@ def test_samus_of_three_versions_exchange_cases_and_acknowledgements(connect: Co
 
 
 @pytest.mark.parametrize("client_id", HOMES, ids=HOMES.values())
-def test_the_fire_service_hub_and_a_samu_exchange_cases_and_vehicles_both_ways(
+def test_the_fire_service_hub_and_an_ambulance_service_exchange_cases_and_vehicles_both_ways(
     connect: Connect, client_id: str
 ) -> None:
     nexsis, samu, is_direct = connect(NEXSIS), connect(client_id), client_id == DIRECT
@@ -267,7 +269,7 @@ def test_a_refusal_for_the_fire_service_hub_is_logged_instead_of_queued(
     assert nexsis.party.amqp.get(f"{NEXSIS}.info") is None
 
 
-def test_a_client_on_several_vhosts_receives_on_the_senders_vhost_or_else_on_its_last_listed(
+def test_a_multi_vhost_client_receives_on_the_vhost_of_the_sender_or_else_on_its_last_listed(
     connect: Connect,
 ) -> None:
     on_v1, on_v3, new = connect(SEVERAL, V1), connect(SEVERAL, V3), connect(NEW)
@@ -282,7 +284,9 @@ def test_a_client_on_several_vhosts_receives_on_the_senders_vhost_or_else_on_its
         software.party.reported(501, refused)
 
 
-def test_a_platform_login_can_act_only_for_the_clients_assigned_to_it(connect: Connect) -> None:
+def test_the_login_of_a_hosting_platform_can_act_only_for_the_clients_assigned_to_it(
+    connect: Connect,
+) -> None:
     platform, sender = connect(NEW, login=PLATFORM), connect(DIRECT, V3)
     sender.passes(SAMPLES["RS-EDA"], platform, "createCaseHealth")
     for client_id, login in ((NEW, NEW), (DIRECT, PLATFORM)):
@@ -290,7 +294,7 @@ def test_a_platform_login_can_act_only_for_the_clients_assigned_to_it(connect: C
             connect(client_id, V3, login).party.amqp.get(f"{client_id}.message")
 
 
-def test_an_imported_fire_service_can_send_and_an_inhibited_use_case_is_refused(
+def test_an_imported_fire_service_can_send_except_message_types_that_the_recipient_declines(
     connect: Connect,
 ) -> None:
     sdis, wary = connect(LISTED_SDIS, RC), connect(WARY, RC)
@@ -306,7 +310,7 @@ def test_an_imported_vhost_accepts_only_its_supported_message_types(connect: Con
     samu.party.reported(501, samu.send(SEVERAL, request), "GEO-REQ")
 
 
-def test_vehicles_declined_by_a_samu_are_counted_but_raise_no_undeliverable_report_alert(
+def test_vehicle_lists_that_an_ambulance_service_declines_are_counted_but_raise_no_alert(
     hub: Hub, connect: Connect
 ) -> None:
     nexsis, before = connect(NEXSIS), hub.metric("hubex_unreported_total")

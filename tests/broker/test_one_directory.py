@@ -270,7 +270,7 @@ def test_a_client_that_left_a_vhost_gets_its_reports_in_the_new_one(operator: Op
         operator.party(LEAVES, V2).amqp.look()
 
 
-def test_a_moved_client_keeps_its_old_inboxes_until_empty_and_its_new_groups_apply(
+def test_a_moved_client_keeps_its_old_inboxes_until_empty_and_obeys_its_new_sharing_rules(
     operator: Operator,
 ) -> None:
     peer, ruled = operator.party(PEER, V3), operator.party(RULED, V3)
@@ -294,13 +294,17 @@ def test_a_moved_client_keeps_its_old_inboxes_until_empty_and_its_new_groups_app
     assert f"{SDIS}.in.message in {FIRE}" in said and "lost        patient" in said
 
 
-def test_a_case_is_never_routed_to_the_gps_vhost(operator: Operator) -> None:
+def test_an_emergency_case_is_never_routed_to_the_vhost_reserved_for_vehicle_positions(
+    operator: Operator,
+) -> None:
     peer, on_gps = operator.party(PEER, V3), operator.party(BOTH, GPS)
     assert send(peer, case(peer, on_gps)) == next_id(operator.party(BOTH, V2))
     on_gps.reported(501, send(on_gps, case(on_gps, on_gps)), "15-GPS does not carry RS-EDA")
 
 
-def test_a_fire_service_cannot_send_as_a_party_behind_a_partner_hub(operator: Operator) -> None:
+def test_a_fire_service_cannot_pose_as_a_sender_that_is_reached_through_a_partner_hub(
+    operator: Operator,
+) -> None:
     sdis, partner, peer = (
         operator.party(SDIS, FIRE),
         operator.party(PARTNER, FIRE),
@@ -380,7 +384,7 @@ def test_a_client_cannot_connect_to_the_internal_vhost_of_the_hub(operator: Oper
         operator.party(PEER, operator.hub.bench.config.hub.vhost).amqp.look()
 
 
-def test_a_command_run_with_an_outdated_directory_file_keeps_the_hub_links(
+def test_a_command_run_with_an_outdated_client_directory_file_keeps_the_hub_links(
     operator: Operator,
 ) -> None:
     older = operator.file.read_text()
@@ -400,7 +404,7 @@ def test_a_command_run_with_an_outdated_directory_file_keeps_the_hub_links(
     operator.run("topology", "apply", "--replace")
 
 
-def test_a_new_vhost_is_served_without_a_restart_and_health_names_a_missing_pack(
+def test_a_new_vhost_is_served_without_a_restart_and_the_health_check_names_missing_schemas(
     operator: Operator,
 ) -> None:
     hub, peer = operator.hub, operator.party(PEER, V3)
@@ -427,7 +431,7 @@ def test_a_new_vhost_is_served_without_a_restart_and_health_names_a_missing_pack
     assert hub.metric("hubex_worker_restarts_total") == 0
 
 
-def test_health_reports_a_deleted_directory_stream_and_topology_apply_restores_it(
+def test_the_health_check_reports_a_deleted_directory_stream_and_topology_apply_restores_it(
     operator: Operator,
 ) -> None:
     hub, peer = operator.hub, operator.party(PEER, V3)

@@ -135,7 +135,7 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
     api.delete("users", FAR_USER)
 
 
-def test_a_one_way_link_fetches_all_message_kinds_from_one_remote_queue_with_read_rights_only(
+def test_a_one_way_link_fetches_all_message_kinds_from_one_remote_queue_with_read_rights(
     site: Site,
 ) -> None:
     samu = site.hub.party(SAMU.id)

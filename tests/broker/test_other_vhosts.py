@@ -97,7 +97,9 @@ def acknowledges(recipient: Party, whole: Body, sender: Party) -> str:
     return str(taken(sender, "ack")[1]["reference"]["distributionID"])
 
 
-def test_each_recipient_gets_a_case_converted_to_the_schema_of_its_vhost(hub: Hub) -> None:
+def test_each_recipient_gets_an_emergency_case_converted_to_the_schema_of_its_vhost(
+    hub: Hub,
+) -> None:
     old, new, sdis = (hub.party(client.id) for client in (SAMU_OLD, SAMU_NEW, SDIS))
     for recipient, root, way in (
         (old, "createCaseHealth", "v3 15-15 > v1 15-15"),
@@ -118,7 +120,9 @@ def test_each_recipient_gets_a_case_converted_to_the_schema_of_its_vhost(hub: Hu
         assert list(taken(recipient)[1]) == ["createCaseHealth"]
 
 
-def test_a_v1_client_can_send_cases_to_other_vhosts_and_gets_acknowledgements(hub: Hub) -> None:
+def test_a_client_on_the_oldest_schemas_sends_to_other_vhosts_and_gets_acknowledgements(
+    hub: Hub,
+) -> None:
     old, new, sdis = (hub.party(client.id) for client in (SAMU_OLD, SAMU_NEW, SDIS))
     new.send(holding(new, old, SAMPLES["RS-EDA"]))
     in_its_words = taken(old)[1]
@@ -134,7 +138,9 @@ def test_a_v1_client_can_send_cases_to_other_vhosts_and_gets_acknowledgements(hu
     old.reported(501, unannounced["distributionID"], "RS-RI")
 
 
-def test_the_code_maps_of_a_vhost_apply_in_both_directions_within_a_perimeter(hub: Hub) -> None:
+def test_codes_are_translated_both_ways_between_two_fire_service_vhosts_with_different_codes(
+    hub: Hub,
+) -> None:
     sdis, mapped = hub.party(SDIS.id), hub.party(SAMU_MAPPED.id)
     for sender, recipient, code, new in (
         (sdis, mapped, "C02.17.00", "C10.02.01"),
@@ -153,7 +159,7 @@ def test_the_code_maps_of_a_vhost_apply_in_both_directions_within_a_perimeter(hu
         assert acknowledges(recipient, whole, sender) == whole["distributionID"]
 
 
-def test_a_vehicle_invalid_in_the_target_schema_is_reported_within_one_perimeter_too(
+def test_a_vehicle_invalid_in_the_target_schema_is_reported_between_fire_service_vhosts_too(
     hub: Hub,
 ) -> None:
     sdis, mapped = hub.party(SDIS.id), hub.party(SAMU_MAPPED.id)
@@ -276,7 +282,7 @@ def test_the_fire_service_gets_no_vehicle_status_from_a_past_or_cancelled_missio
     }
 
 
-def test_a_vehicle_list_that_would_expand_to_100_mb_is_refused_and_a_normal_one_passes(
+def test_a_vehicle_list_that_would_expand_to_a_huge_size_is_refused_and_a_normal_one_passes(
     hub: Hub,
 ) -> None:
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)

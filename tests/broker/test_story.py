@@ -72,7 +72,7 @@ def check_facts(arrived: list[bytes], opened_by: Role, generation: str) -> None:
     assert [PATIENT_NAME.encode() in each for each in arrived] == [False] * 9 + [True]
 
 
-def test_the_samu_and_fire_service_scenario_works_in_each_direction_version_and_format(
+def test_ambulance_and_fire_services_handle_a_whole_incident_in_each_direction_and_format(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     clients = (*SAMUS, SECOND, *FIRES, PARTNER)

@@ -155,7 +155,7 @@ def cause_one_fault_for_each_alert(hub: Hub) -> None:
         flooder.send(encoded(case))
 
 
-def test_each_critical_client_alert_pages_the_operator_after_its_default_delay(
+def test_each_critical_alert_about_a_client_reaches_the_on_call_after_its_default_delay(
     hub: Hub, crowd: Crowd, tmp_path: Path
 ) -> None:
     if hub.process is None:

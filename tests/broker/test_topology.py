@@ -554,7 +554,7 @@ def test_a_client_removed_while_it_publishes_loses_no_confirmed_message(hub: Pla
     }
 
 
-def test_a_client_that_changes_naming_scheme_keeps_its_old_inboxes_until_they_are_empty(
+def test_a_client_whose_queue_names_change_keeps_its_old_inboxes_until_they_are_empty(
     hub: Planner,
 ) -> None:
     hub.apply(A, FIRE)
@@ -590,7 +590,7 @@ def test_a_client_that_changes_naming_scheme_keeps_its_old_inboxes_until_they_ar
     asyncio.run(refused())
 
 
-def test_an_unsupported_rabbitmq_version_allows_only_urgent_changes_unless_the_broker_is_local(
+def test_an_unsupported_rabbitmq_version_allows_only_urgent_changes_except_on_a_local_broker(
     hub: Planner, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(broker_version, "OLDEST", (99,))

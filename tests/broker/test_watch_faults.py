@@ -103,7 +103,7 @@ long = pytest.mark.covers("watch", "router/observe", "router/status/watches.py")
         ),
     ],
 )
-def test_a_clock_jump_neither_causes_nor_suppresses_an_overdue_notice(
+def test_a_clock_jump_neither_causes_nor_suppresses_an_overdue_warning(
     site: Site, router: int, watch: int
 ) -> None:
     """The clocks were set back after the start. Now they step to so many hours ahead, and back.
@@ -158,7 +158,7 @@ DAMAGES: dict[str, Callable[[Path], None]] = {
 @pytest.mark.parametrize(
     "damage", [each if "later" in each else pytest.param(each, marks=long) for each in DAMAGES]
 )
-def test_a_watch_with_a_damaged_database_sends_due_notices_and_repeats_none(
+def test_a_delivery_watcher_with_a_damaged_database_sends_due_warnings_and_repeats_none(
     site: Site, damage: str
 ) -> None:
     watch = site.watch
@@ -175,7 +175,9 @@ def test_a_watch_with_a_damaged_database_sends_due_notices_and_repeats_none(
 
 
 @long
-def test_a_running_watch_rebuilds_its_database_after_the_file_is_deleted(site: Site) -> None:
+def test_a_running_delivery_watcher_rebuilds_its_database_after_the_file_is_deleted(
+    site: Site,
+) -> None:
     site.watch.wait_stored(told := site.expect_notice(), "noticed")
     site.watch.remove_file()
     site.expect_notice()
@@ -186,7 +188,7 @@ def test_a_running_watch_rebuilds_its_database_after_the_file_is_deleted(site: S
 # ---- the broker's data ---------------------------------------------------------------------------
 
 
-def test_a_case_purged_from_its_inbox_is_never_reported_as_received(site: Site) -> None:
+def test_an_emergency_case_purged_from_its_inbox_is_never_reported_as_received(site: Site) -> None:
     hub, reads = site.hub, site.hub.party(READS)
     assert reads.amqp.depth(reads.inbox("message")) == 0  # it is connected, and does not read
     site.watch.kill()
@@ -241,7 +243,9 @@ def lose_and_check(site: Site, lose: Callable[[], None]) -> None:
     assert hub.admin.depth(hub.party(DECLINES).inbox("info")) == 0
 
 
-def test_after_the_loss_of_all_vhosts_each_unacknowledged_case_is_reported(site: Site) -> None:
+def test_after_the_loss_of_all_vhosts_each_unacknowledged_emergency_case_is_reported(
+    site: Site,
+) -> None:
     def delete_vhosts() -> None:
         for vhost in (site.hub.bench.config.hub.vhost, site.hub.vhost):
             site.hub.management.delete("vhosts", vhost)
@@ -251,7 +255,7 @@ def test_after_the_loss_of_all_vhosts_each_unacknowledged_case_is_reported(site:
 
 @long
 @pytest.mark.needs(RABBITMQ)
-def test_after_the_loss_of_the_brokers_disk_each_unacknowledged_case_is_reported(
+def test_after_the_loss_of_the_brokers_disk_each_unacknowledged_emergency_case_is_reported(
     own_site: Site,
 ) -> None:
     def replace_disk() -> None:

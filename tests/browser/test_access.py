@@ -41,7 +41,7 @@ def test_a_web_ui_invitation_and_its_cookies_expire_after_seven_days(
 
 
 @pytest.mark.parametrize("how", ["expired", "revoked"])
-def test_an_old_cookie_is_not_valid_for_a_new_guest_of_the_same_name(
+def test_an_old_cookie_is_not_valid_for_a_new_web_ui_user_of_the_same_name(
     tmp_path: Path, how: str
 ) -> None:
     with closing(Access(tmp_path / "access")) as access:
@@ -104,7 +104,7 @@ def test_open_event_streams_of_the_web_ui_close_when_the_invitation_ends(
 
 
 @pytest.mark.parametrize("framing", ["announced", "chunked", "chunked with a false length"])
-def test_the_web_ui_answers_413_before_an_oversized_request_body_ends(
+def test_the_web_ui_refuses_an_oversized_request_as_too_large_before_its_body_ends(
     site: Site, framing: str
 ) -> None:
     largest = load_config(site.hub.config, {}).delivery.max_message_bytes
@@ -187,7 +187,7 @@ def test_reusing_the_message_id_of_another_client_gives_no_access_to_that_messag
 
 
 @pytest.mark.parametrize("path", ["robot", "facts"], ids=["on the loop", "asks the broker"])
-def test_a_guest_is_answered_before_the_many_earlier_requests_of_another(
+def test_one_web_ui_user_is_answered_before_the_many_earlier_requests_of_another_user(
     site: Site, path: str
 ) -> None:
     cookies = {each: Guest(site.invite(each)).cookie.partition(";")[0] for each in (S, A)}

@@ -72,7 +72,7 @@ def row(page: Page, identifier: str) -> Locator:
     return page.locator(f'.rows a[title="{identifier}"]')
 
 
-def test_the_pages_and_the_search_name_a_samu_by_the_directory_or_by_its_departement(
+def test_the_web_ui_names_an_ambulance_service_by_its_configured_name_or_by_its_district(
     site: Site, page: Page
 ) -> None:
     guest = Guest(site.invite(OWN, operator=True))
@@ -97,7 +97,7 @@ def test_the_pages_and_the_search_name_a_samu_by_the_directory_or_by_its_departe
     assert (found("SAMU 01"), found("SAMU 10")) == ({PEER}, {ABSENT})
 
 
-def test_the_exchanges_page_shows_a_case_as_one_row_with_its_state_and_timeline(
+def test_the_message_list_shows_an_emergency_case_as_one_row_with_its_state_and_timeline(
     site: Site, page: Page
 ) -> None:
     opening = draft(site, page, "chest-case")
@@ -134,7 +134,7 @@ def test_the_exchanges_page_shows_a_case_as_one_row_with_its_state_and_timeline(
     expect(page.locator(".reading pre")).to_be_in_viewport()
 
 
-def test_a_case_is_shown_as_overdue_until_acknowledged_while_the_headline_stays_green(
+def test_a_case_is_shown_as_overdue_until_acknowledged_while_the_overall_status_stays_green(
     site: Site, page: Page
 ) -> None:
     request = draft(site, page, "chest-request", to=ABSENT)
@@ -181,7 +181,7 @@ def test_a_refused_message_without_readable_fields_shows_its_body(
 @pytest.mark.parametrize(
     "body", [b'{"Durand": ', b'{"distributionID": "fr.health.samu140_own", "Durand": 1}']
 )
-def test_a_refused_message_of_the_clients_own_software_shows_its_body(
+def test_the_web_ui_shows_the_body_of_a_refused_message_that_client_software_sent(
     site: Site, page: Page, body: bytes
 ) -> None:
     site.hub.party(OWN).send(body, key=f"{OWN}.out.message")
@@ -192,7 +192,7 @@ def test_a_refused_message_of_the_clients_own_software_shows_its_body(
     expect(page.locator(".reading pre")).to_have_text(body.decode())
 
 
-def test_a_converted_message_of_the_clients_own_software_shows_what_was_sent_to_its_sender_only(
+def test_only_the_sender_sees_the_original_of_a_converted_message_sent_by_client_software(
     site: Site, page: Page
 ) -> None:
     message = draft(site, page, "chest-case", to=S)
@@ -208,7 +208,7 @@ def test_a_converted_message_of_the_clients_own_software_shows_what_was_sent_to_
     assert seen["conversion"]["sent"] == []
 
 
-def test_a_converted_message_shows_both_sides_to_a_guest_of_both_clients_only(
+def test_a_message_is_shown_before_and_after_conversion_only_to_a_user_of_both_its_clients(
     site: Site, page: Page
 ) -> None:
     sent = say(page, OWN, S, "chest-case")
@@ -234,7 +234,7 @@ def test_a_converted_message_shows_both_sides_to_a_guest_of_both_clients_only(
     assert (stranger["messages"], stranger["state"]["id"]) == ([], "")
 
 
-def test_the_form_links_each_note_to_the_victim_on_whose_card_it_is_written(
+def test_the_web_form_links_each_note_to_the_patient_in_whose_section_it_is_written(
     site: Site, page: Page
 ) -> None:
     def fill(card: int, label: str, words: str) -> None:

@@ -44,7 +44,7 @@ def test_the_search_of_the_documentation_site_finds_a_french_page(
         expect(page.locator(f'#search-results a[href^="fr/{found}.html"]').first).to_be_visible()
 
 
-def test_each_french_page_is_declared_french_accessible_and_fits_a_telephone(
+def test_each_french_page_is_declared_french_is_accessible_and_fits_a_phone_screen(
     built: Path, browser: Browser
 ) -> None:
     # axe-core tries to fetch the style sheets, which a browser forbids for a file.

@@ -145,7 +145,9 @@ def signed_with(**changes: Any) -> Forgery:
     return lambda claims: jwt.encode(HEADER, claims | changes, KEY)
 
 
-def test_an_operator_logs_in_and_out_through_an_oidc_provider(page: Page, pages: Site) -> None:
+def test_an_operator_logs_in_and_out_through_an_openid_connect_provider(
+    page: Page, pages: Site
+) -> None:
     page.goto(f"{pages.url}/exploitation")
     page.get_by_role("button", name="Se connecter").click()
     page.wait_for_url(re.compile("//localhost:"))
@@ -249,7 +251,7 @@ FORGERIES: Final[list[tuple[Forgery, str, str, str]]] = [
 ]
 
 
-def test_a_forged_oidc_token_is_refused_and_audited(page: Page, pages: Site) -> None:
+def test_a_forged_openid_connect_token_is_refused_and_audited(page: Page, pages: Site) -> None:
     log_in(page, pages, "paul")  # from now on the provider asks nothing
     expect(page.get_by_role("alert")).to_be_visible()
     for forgery, reason, french, english in FORGERIES:
@@ -273,7 +275,7 @@ def test_login_accepts_the_operator_group_from_the_id_token(
     expect(page.get_by_role("button", name="Se déconnecter (paul)")).to_be_visible()
 
 
-def test_login_refuses_a_wrong_state_a_late_callback_and_a_replayed_code(
+def test_single_sign_on_refuses_a_wrong_state_parameter_a_late_callback_and_a_replayed_code(
     page: Page, pages: Site
 ) -> None:
     page.goto(f"{pages.url}/login")
@@ -318,7 +320,7 @@ def test_login_fails_when_the_provider_refuses_or_the_audit_log_is_unwritable(
         pages.audit.rmdir()
 
 
-def test_with_oidc_configured_an_invitation_grants_guest_access_but_not_operator_access(
+def test_with_single_sign_on_an_invitation_grants_guest_access_but_not_operator_access(
     page: Page, pages: Site
 ) -> None:
     with closing(Access(pages.config.ihm.file)) as access:

@@ -135,7 +135,7 @@ def test_the_web_ui_sends_and_shows_xml_for_an_xml_client(site: Site, browser: B
         expect(page.locator(".verdict")).to_contain_text("Valide")
 
 
-def test_the_message_form_opens_for_a_blank_model_and_for_pasted_xml(
+def test_the_message_form_opens_for_a_blank_message_of_a_chosen_type_and_for_pasted_xml(
     site: Site, browser: Browser
 ) -> None:
     """The form opens both for an empty use case and for pasted XML."""
@@ -177,7 +177,7 @@ def test_the_web_ui_refuses_to_send_a_body_over_the_size_limit(
         assert site.hub.log.read_text().count("\n") == before
 
 
-def test_the_web_ui_shows_message_states_as_unknown_while_the_watch_is_down(
+def test_the_web_ui_shows_message_states_as_unknown_while_the_delivery_watcher_is_down(
     site: Site, browser: Browser
 ) -> None:
     with window(browser) as context:
@@ -270,7 +270,7 @@ def test_the_message_list_can_be_filtered_by_case_searched_and_switched_to_anoth
         expect(page.get_by_role("link", name="Exchanges")).to_be_visible()
 
 
-def test_downloading_the_client_kit_stops_the_web_ui_from_consuming_until_switched_back(
+def test_downloading_the_starter_kit_stops_the_web_ui_from_reading_the_inbox_until_told_to(
     site: Site, browser: Browser
 ) -> None:
     software = site.hub.party(A)
@@ -348,7 +348,9 @@ def test_the_web_ui_keeps_updating_with_eight_tabs_open(site: Site, browser: Bro
             hide(page, True)
 
 
-def test_a_guest_gets_404_for_the_messages_of_other_clients(site: Site, browser: Browser) -> None:
+def test_a_web_ui_user_gets_not_found_for_the_messages_of_other_clients(
+    site: Site, browser: Browser
+) -> None:
     with window(browser, "404") as context:
         page = enter(context, site.invite(S))
         identifier = send_story(page)
@@ -369,7 +371,7 @@ def test_a_guest_gets_404_for_the_messages_of_other_clients(site: Site, browser:
     assert "Intoxication" not in site.written() and identifier in site.written()
 
 
-def test_the_web_ui_shows_a_real_client_only_message_states_and_cannot_send_for_it(
+def test_for_a_production_client_the_web_ui_shows_only_message_states_and_cannot_send(
     site: Site, browser: Browser
 ) -> None:
     with window(browser) as context:
@@ -475,7 +477,7 @@ SEARCH = """() => {
 
 
 @pytest.mark.parametrize("how", ["revoked", "revoked while idle", "of another site"])
-def test_the_web_ui_refuses_revoked_guests_and_cross_origin_requests(
+def test_the_web_ui_refuses_revoked_users_and_cross_origin_requests(
     site: Site, browser: Browser, how: str
 ) -> None:
     with window(browser, "401", "403") as context:

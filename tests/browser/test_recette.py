@@ -86,7 +86,7 @@ def ended(running: subprocess.Popen[str], folder: Path) -> tuple[int, str, dict[
     return running.returncode, said, report
 
 
-def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurrently(
+def test_three_clients_run_the_shipped_and_an_imported_acceptance_test_suite_concurrently(
     site: Site, tmp_path: Path
 ) -> None:
     book = write_public_book(tmp_path / "book")
@@ -243,7 +243,7 @@ def upload(guest: Guest, name: str, sides: list[str], categories: int = 1, cases
     )
 
 
-def test_the_acceptance_report_discloses_an_uploaded_book_and_steps_done_in_the_web_ui(
+def test_the_acceptance_report_discloses_an_uploaded_test_suite_and_steps_done_in_the_web_ui(
     site: Site,
 ) -> None:
     guest, api = Guest(site.invite(BY_PAGE, name="Ève")), f"/api/c/{BY_PAGE}"
@@ -278,7 +278,9 @@ def test_the_acceptance_report_discloses_an_uploaded_book_and_steps_done_in_the_
         )
 
 
-def test_a_guest_listing_huge_acceptance_books_does_not_delay_another_guest(site: Site) -> None:
+def test_a_user_who_lists_huge_acceptance_test_suites_does_not_delay_another_user(
+    site: Site,
+) -> None:
     greedy, other = Guest(site.invite(BY_PAGE)), Guest(site.invite(OWN))
     for name in "ab":
         upload(greedy, name, ["send"], categories=20, cases=200)
@@ -414,7 +416,7 @@ def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(
     assert printed.count("≈ approché") == 2
 
 
-def test_contradictory_messages_fail_an_acceptance_run_and_the_hub_confirms_its_report(
+def test_contradictory_messages_fail_an_acceptance_run_and_the_hub_authenticates_the_report(
     site: Site, browser: Browser
 ) -> None:
     software, guest = site.hub.party(BY_HAND), Guest(site.invite(BY_HAND))
@@ -487,7 +489,7 @@ def test_contradictory_messages_fail_an_acceptance_run_and_the_hub_confirms_its_
         assert page.request.get(f"{site.url}/rapport/0000-{report_id[5:]}").status == 404
 
 
-def test_the_printed_report_of_an_unattended_book_has_its_own_verdict_and_few_pages(
+def test_the_printed_report_of_an_unattended_acceptance_run_is_short_and_has_its_own_verdict(
     site: Site, browser: Browser, tmp_path: Path
 ) -> None:
     need(PDF_READER)
@@ -504,7 +506,7 @@ def test_the_printed_report_of_an_unattended_book_has_its_own_verdict_and_few_pa
     assert UNSEEN in pages[0] and len(pages) <= 3
 
 
-def test_the_check_page_warns_about_a_note_for_a_patient_who_is_not_in_the_case(
+def test_the_validation_page_warns_about_a_note_for_a_patient_who_is_not_in_the_case(
     site: Site, browser: Browser
 ) -> None:
     content = stories.content("chest-case", BY_HAND)

@@ -89,7 +89,7 @@ def test_the_web_ui_hides_a_refused_message_from_its_recipient(site: Site, page:
     )
 
 
-def test_a_web_ui_guest_can_neither_select_nor_send_to_a_real_client(
+def test_a_web_ui_user_can_neither_select_nor_send_to_a_production_client(
     site: Site, page: Page
 ) -> None:
     peers = page.request.get(f"{site.url}/api/c/{A}/peers").json()

@@ -61,7 +61,7 @@ def tell(site: Site, party: Party, story: str, to: str) -> dict[str, Any]:
     return body
 
 
-def test_the_test_robot_acknowledges_a_request_accepts_it_and_sends_vehicle_statuses(
+def test_the_simulated_peer_acknowledges_a_request_accepts_it_and_sends_vehicle_statuses(
     site: Site,
 ) -> None:
     wanted = {
@@ -87,7 +87,9 @@ def test_the_test_robot_acknowledges_a_request_accepts_it_and_sends_vehicle_stat
         assert vehicles[0][1]["resource"][0]["requestId"] == answer["requestId"]
 
 
-def test_the_test_robot_misbehaves_only_towards_the_client_that_asked_for_it(site: Site) -> None:
+def test_the_simulated_peer_misbehaves_only_towards_the_client_that_asked_for_it(
+    site: Site,
+) -> None:
     guest, mine, other = Guest(site.invite(A)), site.hub.party(A), site.hub.party(S)
     address = f"/api/c/{A}/robot"
     guest.ask(address, b'{"behaviour": "silent"}')
@@ -124,7 +126,7 @@ def test_the_test_robot_misbehaves_only_towards_the_client_that_asked_for_it(sit
             assert (error.code, json.load(error)["error"].keys()) == (status, {"fr", "en"})
 
 
-def test_successive_messages_requested_from_the_test_robot_belong_to_the_same_case(
+def test_successive_messages_requested_from_the_simulated_peer_belong_to_the_same_case(
     site: Site, browser: Browser
 ) -> None:
     with window(browser, bypass_csp=True) as context:
@@ -165,7 +167,7 @@ def exchange(site: Site, guest: Guest, client: str, robot: str) -> list[str]:
 @pytest.mark.parametrize(
     ("client", "robot"), [(A, FIRE_ROBOT), (B, HEALTH_ROBOT)], ids=["json", "xml"]
 )
-def test_only_the_guest_of_a_client_sees_its_message_contents_exchanged_with_the_test_robot(
+def test_only_the_user_of_a_client_sees_the_contents_it_exchanged_with_the_simulated_peer(
     site: Site, client: str, robot: str
 ) -> None:
     guest, stranger = Guest(site.invite(client)), Guest(site.invite(S, robot, operator=True))
@@ -178,7 +180,7 @@ def test_only_the_guest_of_a_client_sees_its_message_contents_exchanged_with_the
         assert (as_robot["content"], as_robot["message"]["title"]) == (None, "")
 
 
-def test_the_test_robot_stores_no_message_of_a_real_client(site: Site) -> None:
+def test_the_simulated_peer_stores_no_message_of_a_production_client(site: Site) -> None:
     tell(site, site.hub.party(REAL), "technical", HEALTH_ROBOT)
     site.hub.party(REAL).take("ack")
     with closing(sqlite3.connect(load_config(site.hub.config, {}).ihm.file)) as database:
@@ -187,7 +189,7 @@ def test_the_test_robot_stores_no_message_of_a_real_client(site: Site) -> None:
         )
 
 
-def test_the_compose_page_defaults_to_a_test_robot_and_lists_robots_by_name(
+def test_the_compose_page_defaults_to_a_simulated_recipient_and_lists_those_by_name(
     site: Site, browser: Browser
 ) -> None:
     with window(browser) as context:

@@ -99,7 +99,9 @@ def test_the_form_writes_a_simple_case_without_menus_and_drops_emptied_fields(pa
     expect(page.locator(".verdict")).to_contain_text("Valide")
 
 
-def test_changing_the_town_in_the_form_removes_the_old_insee_code(page: Page) -> None:
+def test_changing_the_town_in_the_form_removes_the_official_code_of_the_previous_town(
+    page: Page,
+) -> None:
     page.get_by_role("button", name="L'alerte").first.click()
     usual(page, "Commune").fill("Nantes")
     assert "inseeCode" in written(page, "createCase")["location"]["city"]
@@ -107,7 +109,7 @@ def test_changing_the_town_in_the_form_removes_the_old_insee_code(page: Page) ->
     assert "inseeCode" not in written(page, "createCase")["location"]["city"]
 
 
-def test_pressing_enter_does_not_pick_a_code_whose_label_negates_the_search_unless_selected(
+def test_enter_picks_a_code_whose_label_negates_the_search_text_only_if_it_is_selected(
     page: Page,
 ) -> None:
     page.get_by_role("button", name="RS-EDA", exact=True).click()
@@ -123,7 +125,9 @@ def test_pressing_enter_does_not_pick_a_code_whose_label_negates_the_search_unle
         assert written(page, "createCaseHealth")["qualification"]["healthMotive"]["code"] == code
 
 
-def test_a_case_written_from_a_blank_form_is_sent_and_acknowledged(site: Site, page: Page) -> None:
+def test_an_emergency_case_written_from_a_blank_form_is_sent_and_acknowledged(
+    site: Site, page: Page
+) -> None:
     page.get_by_role("button", name="RS-EDA", exact=True).click()
     expect(page.get_by_label("Responsable du dossier", exact=True)).to_have_value(A)
     page.locator("select.more").first.select_option("whatsHappen")
@@ -190,7 +194,9 @@ def test_the_form_matches_the_message_after_a_list_item_is_removed(page: Page) -
 
 
 @pytest.mark.parametrize("form", ["json", "xml"])
-def test_an_uploaded_use_case_without_an_envelope_is_wrapped_in_one(page: Page, form: str) -> None:
+def test_uploaded_message_content_without_an_envelope_is_wrapped_in_an_envelope(
+    page: Page, form: str
+) -> None:
     case = inner(message(A, A2))["createCase"]
     body = json.dumps({"createCase": case}).encode()
     content = pack().xml.write_case(body) if form == "xml" else body

@@ -45,7 +45,9 @@ def apply_links(hub: Hub, *links: PartnerLink) -> None:
     hub.apply()
 
 
-def test_a_case_its_acknowledgement_and_an_error_report_cross_two_linked_hubs(mesh: Mesh) -> None:
+def test_an_emergency_case_its_acknowledgement_and_an_error_report_cross_two_linked_hubs(
+    mesh: Mesh,
+) -> None:
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     case = sdis.message(samu)
     arrived = samu.receives(sdis.send(case))
@@ -94,7 +96,7 @@ def test_the_possible_duplicate_header_is_trusted_only_from_a_partner_hub(mesh: 
 
 
 @pytest.mark.covers("admin/topology", "router/core", "router/status")
-def test_a_message_above_the_size_limit_of_a_partner_hub_is_refused_without_blocking_the_link(
+def test_a_message_above_the_size_limit_of_a_partner_hub_is_refused_and_blocks_no_link(
     mesh: Mesh,
 ) -> None:
     samu, sdis = mesh.health.party(SAMU), mesh.fire.party(SDIS)
@@ -105,7 +107,9 @@ def test_a_message_above_the_size_limit_of_a_partner_hub_is_refused_without_bloc
     sdis.receives(small)
 
 
-def test_health_explains_that_the_partner_hub_refuses_the_link_certificate(mesh: Mesh) -> None:
+def test_the_health_check_explains_that_the_partner_hub_refuses_the_link_certificate(
+    mesh: Mesh,
+) -> None:
     """That of another hub, and one that was revoked."""
     wait_until("the link runs", lambda: link(mesh)["health"] == "UP")
     certificates, (own,) = mesh.fire.cluster.certificates, mesh.health.links

@@ -83,7 +83,7 @@ def follow_runbook(hub: Hub, alert: Alert, started: str = "nothing) false") -> N
     assert done.returncode == 0, (command[1], done.stdout, done.stderr)
 
 
-def test_an_expiring_crl_fires_an_alert_that_its_runbook_command_resolves(
+def test_an_expiring_revocation_list_fires_an_alert_that_its_runbook_command_resolves(
     hub: Hub, receivers: Receivers
 ) -> None:
     assert hub.cluster.certificates is not None

@@ -231,7 +231,7 @@ def health_of_balancer(hub: Hub) -> tuple[str, str]:
     return part["health"], part["why"]
 
 
-def test_health_reports_a_killed_or_frozen_load_balancer_and_the_hub_recovers(
+def test_the_health_check_reports_a_killed_or_frozen_load_balancer_and_the_hub_recovers(
     hub: Hub, balancer: Balancer
 ) -> None:
     wait_until(

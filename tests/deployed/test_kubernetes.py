@@ -97,7 +97,7 @@ def test_the_web_ui_pod_works_without_the_administrator_or_router_secrets(site: 
     eventually("the overview has verdicts", lambda: has_verdicts(site))
 
 
-def test_prometheus_scrapes_both_watch_pods(site: Site) -> None:
+def test_prometheus_scrapes_both_delivery_watcher_pods(site: Site) -> None:
     query = (
         "on prometheus promtool query instant http://127.0.0.1:9090 "
         """'sum(up{job="hubex-watch"})'"""
@@ -105,7 +105,9 @@ def test_prometheus_scrapes_both_watch_pods(site: Site) -> None:
     eventually("both are read", lambda: "=> 2 @" in site.run(query))
 
 
-def test_watch_web_ui_and_admin_pods_are_rescheduled_when_their_machine_dies(site: Site) -> None:
+def test_delivery_watcher_web_ui_and_admin_pods_are_rescheduled_when_their_machine_dies(
+    site: Site,
+) -> None:
     replicas = {"watch": 2, "pages": 1, "administration": 1}
     machine = site.machines("watch")[eventually("a watch is active", lambda: active_watch(site))]
     number = machine.removeprefix("node-")
@@ -171,7 +173,9 @@ def test_an_upgrade_and_a_rollback_on_kubernetes_keep_messages_flowing(site: Sit
             passes()
 
 
-def test_the_crl_cron_job_makes_the_broker_refuse_a_revoked_certificate(site: Site) -> None:
+def test_the_revocation_list_cron_job_makes_the_broker_refuse_a_revoked_certificate(
+    site: Site,
+) -> None:
     made = "../components/pilot/made"
     site.edit(
         "kustomization.yaml", "components/pilot", "components/pilot, ../components/revocation-lists"

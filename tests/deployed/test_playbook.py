@@ -248,7 +248,7 @@ class TestPilot:
         assert len(pages(hub, "HubTestPage")) == 1
         assert "HubTestPage" in (hub.folder / "mail.log").read_text()
 
-    def test_pki_commands_on_other_machines_change_nothing_and_name_the_machine_with_the_ca(
+    def test_certificate_commands_on_other_machines_change_nothing_and_name_the_one_to_use(
         self, hub: Machines
     ) -> None:
         kit = f"clients add fr.health.hub.samu610 --vhost {VHOST} --kit /tmp/kit"
@@ -272,7 +272,7 @@ class TestPilot:
         hub.run(commands("hubex ihm revoke NAME").replace("NAME", "Bob"))
         assert [web_page(hub, name, "/api/me", token) for name in NAMES] == ["null"] * 3
 
-    def test_the_sandbox_runs_as_its_own_process_and_other_machines_say_where_it_is(
+    def test_the_testing_web_ui_runs_as_its_own_process_and_other_machines_say_where_it_is(
         self, hub: Machines
     ) -> None:
         invite = f"hubex ihm invite {SENDER} --for Marie"
@@ -280,7 +280,7 @@ class TestPilot:
         assert "the machine mq1 serves" in hub.on("mq3", f"! {invite} 2>&1")
         assert web_page(hub, "mq1", "/livez", port=9450) == "ok"
 
-    def test_health_says_when_the_backup_is_old_until_the_next_one_succeeds(
+    def test_the_health_check_says_when_the_backup_is_old_until_the_next_one_succeeds(
         self, hub: Machines
     ) -> None:
         hub.on("mq2", "touch -d '30 hours ago' /etc/hubex/last-backup")
@@ -292,7 +292,7 @@ class TestPilot:
         hub.on("mq2", ". /usr/local/share/hubex/commands.sh systemd; start backup; metrics router")
         wait_until("the hub is UP", lambda: health(hub, "mq2").startswith("UP"))
 
-    def test_stopped_routers_page_the_on_call_once(self, hub: Machines) -> None:
+    def test_stopping_the_routers_alerts_the_on_call_once(self, hub: Machines) -> None:
         with ledger(hub):
             pass
         hub.on_each("systemctl stop hubex")
@@ -384,7 +384,9 @@ class TestPilot:
             "mq1", f"{settings}; ! NOTIFY_SOCKET=/run/none {start} 2>&1"
         )
 
-    def test_the_watch_and_the_web_ui_can_read_only_their_own_secrets(self, hub: Machines) -> None:
+    def test_the_delivery_watcher_and_the_web_ui_can_read_only_their_own_secrets(
+        self, hub: Machines
+    ) -> None:
         files = (
             "$(find /etc/hubex /etc/rabbitmq/tls /var/lib/rabbitmq/.erlang.cookie -type f ! "
             "-name audit.log)"
@@ -499,7 +501,9 @@ class TestFilesOfASite:
             for each in hub.on_each("rabbitmqctl status | grep 'RabbitMQ version'")
         )
 
-    def test_a_sites_own_prometheus_gets_rules_and_targets_that_answer(self, hub: Machines) -> None:
+    def test_the_prometheus_that_a_site_already_runs_gets_rules_and_scrape_targets_that_answer(
+        self, hub: Machines
+    ) -> None:
         folder = hub.site / "prometheus"
         assert (folder / "alerts" / "router.yml").exists() and (folder / "recording.yml").exists()
         jobs = yaml.safe_load((folder / "scrape.yml").read_text())["scrape_configs"]
@@ -521,7 +525,9 @@ class TestFilesOfASite:
             hub.run(f"ip -n mq2 rule delete {rule}")
         assert "cannot be reached on TCP 6400 to 6500" in run.output and run.changed == NOTHING
 
-    def test_each_node_fetches_crls_on_a_timer_and_holds_no_local_ca(self, hub: Machines) -> None:
+    def test_each_node_fetches_revocation_lists_on_a_timer_and_holds_no_certificate_authority(
+        self, hub: Machines
+    ) -> None:
         hub.on_each(
             "systemctl is-active hubex-revocation-lists.timer; test ! -e /etc/hubex/tls/books.json"
         )

@@ -80,7 +80,9 @@ def test_the_test_oracle_rejects_forbidden_deliveries_and_unjustified_refusals()
         ledger.reported(send(ledger, A, SDIS), INFO_OF_A, 501, "")
 
 
-def test_the_test_oracle_fails_when_patient_data_reaches_a_fire_partner_with_a_health_id() -> None:
+def test_the_test_oracle_fails_when_patient_data_reaches_a_fire_service_hub_with_a_health_id() -> (
+    None
+):
     ledger = Ledger(FIRST)
     with pytest.raises(Violation, match="patient"):
         ledger.read(
@@ -107,7 +109,9 @@ def test_the_test_oracle_expects_delivery_on_the_senders_vhost_if_the_recipient_
         ]
 
 
-def test_the_test_oracle_expects_a_declined_use_case_to_be_refused_after_conversion_too() -> None:
+def test_the_test_oracle_expects_a_declined_message_type_to_be_refused_after_conversion_too() -> (
+    None
+):
     for message in (Message(A, "v2", E, "RS-SR"), Message(SDIS, "fire", E, "RC-RI")):
         assert FIRST.verdict(message, None) == (None, (), {501})
 
@@ -131,7 +135,7 @@ def test_the_test_oracle_requires_the_log_line_of_a_report_even_after_a_worker_k
     assert len(ledger.due([LOG])) == 1
 
 
-def test_the_test_oracle_fails_when_a_hub_report_is_only_logged_although_the_inbox_had_room() -> (
+def test_the_test_oracle_fails_when_a_hub_report_is_only_logged_although_the_inbox_had_space() -> (
     None
 ):
     ledger = Ledger(FIRST)
@@ -241,7 +245,7 @@ def test_the_test_oracle_fails_when_a_full_inbox_delays_an_unrelated_message() -
         ledger.reported(sent[1], INFO_OF_A, 500, "it is parked")
 
 
-def test_the_test_oracle_expects_exactly_one_overdue_notice_for_an_unacknowledged_case() -> None:
+def test_the_test_oracle_expects_exactly_one_overdue_warning_for_an_unacknowledged_case() -> None:
     ledger = Ledger(FIRST)
     case, untimed, declined = (
         send(ledger),
@@ -371,7 +375,9 @@ def test_the_test_oracle_rejects_a_hub_statement_that_is_long_out_of_date(
         say(changed)
 
 
-def test_the_test_oracle_rejects_a_notice_with_a_wrong_time_or_an_unknown_sentence() -> None:
+def test_the_test_oracle_rejects_a_warning_to_a_sender_with_a_wrong_time_or_unknown_sentence() -> (
+    None
+):
     scene = Scene()
     scene.hang_up()
     scene.now += 2

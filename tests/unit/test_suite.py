@@ -29,7 +29,7 @@ def test_no_file_imports_a_test_file_or_a_conftest() -> None:
     assert found == [], "move what they share to tests/support"
 
 
-def test_every_path_in_a_covers_marker_exists() -> None:
+def test_every_path_that_a_test_declares_to_cover_exists() -> None:
     marks = [
         (file.name, ast.literal_eval(path))
         for file in TESTS.rglob("test_*.py")

@@ -94,7 +94,7 @@ def test_a_french_passage_and_its_source_have_not_changed_since_they_were_compar
 
 
 @each_passage
-def test_a_french_passage_has_the_numbers_the_code_and_the_items_of_its_source(
+def test_a_french_passage_has_the_same_numbers_code_and_list_items_as_its_english_source(
     passage: Passage,
 ) -> None:
     if passage.relation == "translates":
@@ -105,21 +105,25 @@ def test_a_french_passage_has_the_numbers_the_code_and_the_items_of_its_source(
 
 
 @pytest.mark.parametrize("source", WHOLLY_TRANSLATED)
-def test_each_section_of_an_editors_page_has_a_translation(source: str) -> None:
+def test_each_section_of_the_documentation_for_client_vendors_has_a_french_translation(
+    source: str,
+) -> None:
     translated = {
         each.anchor for each in PASSAGES if each.source == source and each.relation == "translates"
     }
     assert translated == set(sections(source))
 
 
-def test_the_digest_changes_with_a_word_of_either_language_and_not_with_a_line_break() -> None:
+def test_the_translation_checksum_changes_with_a_word_of_either_language_but_not_a_newline() -> (
+    None
+):
     digest = digest_of("Declare nothing.", "Ne déclarez rien.")
     assert digest_of("Declare\nnothing.", "Ne déclarez rien.") == digest
     assert digest_of("Declare queues.", "Ne déclarez rien.") != digest
     assert digest_of("Declare nothing.", "Déclarez tout.") != digest
 
 
-def test_the_messages_of_the_french_walk_through_are_valid() -> None:
+def test_the_sample_messages_in_the_french_tutorial_are_valid() -> None:
     blocks = FENCE.findall((DOCS / "fr/echange.md").read_text("utf-8"))
     case, acknowledgement = (
         block.removeprefix("```json").removesuffix("```").encode() for block in blocks

@@ -122,12 +122,12 @@ def interrupt_and_check(folder: Path, test: str, interrupt: Callable[[Run], None
 @pytest.mark.parametrize(
     "interrupt", [press_ctrl_c, press_ctrl_c_twice, terminate, close_terminal, crash_pytest]
 )
-def test_an_interrupted_run_leaves_no_detached_process(
+def test_an_interrupted_test_run_leaves_no_detached_process_running(
     tmp_path: Path, interrupt: Callable[[Run], None]
 ) -> None:
     assert "sleep" in interrupt_and_check(tmp_path, WITH_DAEMON, interrupt)
 
 
 @pytest.mark.needs(RABBITMQ)
-def test_ctrl_c_pressed_twice_leaves_no_broker(tmp_path: Path) -> None:
+def test_pressing_ctrl_c_twice_during_a_test_run_leaves_no_broker_running(tmp_path: Path) -> None:
     assert {"beam.smp", "epmd"} <= interrupt_and_check(tmp_path, WITH_BROKER, press_ctrl_c_twice)

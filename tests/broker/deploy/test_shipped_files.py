@@ -51,7 +51,7 @@ def test_a_node_started_from_the_shipped_files_has_the_hub_administrator_and_no_
     assert [user["name"] for user in site.nodes[0].api("users")] == ["hubex-admin"]
 
 
-def test_health_names_incompatible_erlang_modules_while_the_node_keeps_serving(
+def test_the_health_check_names_incompatible_erlang_modules_while_the_node_keeps_serving(
     site: LocalCluster, make_hub: Callable[..., Hub]
 ) -> None:
     hub = make_hub([Client(A)], on=site)

@@ -93,7 +93,9 @@ def sent_id(done: subprocess.CompletedProcess[str]) -> str:
 
 
 @pytest.mark.parametrize("recipient", [A, A2])
-def test_send_and_recv_exchange_a_message_and_its_acknowledgement(hub: Hub, recipient: str) -> None:
+def test_the_send_and_recv_commands_exchange_a_message_and_its_acknowledgement(
+    hub: Hub, recipient: str
+) -> None:
     done = send(hub, "--as", S, "--to", recipient, "--fresh")
     identifier = sent_id(done)
     assert (
@@ -115,13 +117,13 @@ def test_send_and_recv_exchange_a_message_and_its_acknowledgement(hub: Hub, reci
     assert hub.pack.check_message(body.encode()) == ()
 
 
-def test_recv_prints_no_payload_without_the_body_option(hub: Hub) -> None:
+def test_the_recv_command_prints_no_payload_without_the_body_option(hub: Hub) -> None:
     send(hub, "--as", S, "--to", A, "--fresh")
     text = recv(hub, A, "--count", "1").stdout
     assert "Saint-Lô" not in text and "exercice" not in text.lower()
 
 
-def test_send_publishes_standard_input_unchanged(hub: Hub) -> None:
+def test_the_send_command_publishes_standard_input_unchanged(hub: Hub) -> None:
     body = encoded(message(A2, A, "Ack"))
     done = subprocess.run(
         [*HUBEX, "send", "-", "--as", A2, "--config", str(hub.config)],
@@ -133,7 +135,9 @@ def test_send_publishes_standard_input_unchanged(hub: Hub) -> None:
     assert hub.party(A).take("ack").body == body
 
 
-def test_recv_prints_an_error_report_without_sending_an_acknowledgement_for_it(hub: Hub) -> None:
+def test_the_recv_command_prints_an_error_report_without_sending_an_acknowledgement_for_it(
+    hub: Hub,
+) -> None:
     done = send(hub, "--as", S, "--fresh", "--kind", "message", file="/dev/null")
     one_line(done, "no envelope")
     done = send(hub, "--as", S, "--kind", "message", file="/dev/null")
@@ -144,7 +148,9 @@ def test_recv_prints_an_error_report_without_sending_an_acknowledgement_for_it(h
     assert "acknowledged" not in got.stdout
 
 
-def test_recv_flags_possible_duplicates_and_overdue_notices(hub: Hub) -> None:
+def test_the_recv_command_flags_possible_duplicates_and_warnings_about_overdue_messages(
+    hub: Hub,
+) -> None:
     inbox = hub.party(A).inbox("message")
     properties = Properties(
         delivery_mode=2, headers={"x-hub-possible-duplicate": True, "x-hub-not-final": True}
@@ -157,7 +163,7 @@ def test_recv_flags_possible_duplicates_and_overdue_notices(hub: Hub) -> None:
     )
 
 
-def test_send_and_recv_wait_out_a_broker_alarm_without_duplicating_messages(
+def test_the_send_and_recv_commands_wait_out_a_broker_alarm_without_duplicating_messages(
     hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(sending, "CONFIRM_TIMEOUT_SECONDS", 2.0)
@@ -180,7 +186,9 @@ def test_send_and_recv_wait_out_a_broker_alarm_without_duplicating_messages(
 
 
 @pytest.mark.parametrize("timestamp", ODD_TIMES.values(), ids=ODD_TIMES)
-def test_recv_reads_a_message_with_an_out_of_range_timestamp(hub: Hub, timestamp: bytes) -> None:
+def test_the_recv_command_reads_a_message_with_an_out_of_range_timestamp(
+    hub: Hub, timestamp: bytes
+) -> None:
     """The hub lets none through; an older release did."""
     properties = Properties(
         content_type="application/json", delivery_mode=2, timestamp=int.from_bytes(timestamp)
@@ -192,7 +200,7 @@ def test_recv_reads_a_message_with_an_out_of_range_timestamp(hub: Hub, timestamp
     assert recv(hub, A, "--count", "1").returncode == 0
 
 
-def test_send_fails_with_one_line_for_an_unknown_kind_or_an_unreadable_file(
+def test_the_send_command_fails_with_one_line_for_an_unknown_kind_or_an_unreadable_file(
     hub: Hub, tmp_path: Path
 ) -> None:
     (tmp_path / "odd").write_text('{"distributionKind": "Odd"}')
@@ -204,14 +212,16 @@ def test_send_fails_with_one_line_for_an_unknown_kind_or_an_unreadable_file(
 # ---- who may -------------------------------------------------------------------------------------
 
 
-def test_recv_refuses_real_clients_and_both_commands_refuse_unknown_ones(hub: Hub) -> None:
+def test_recv_refuses_production_clients_and_both_send_and_recv_refuse_unknown_clients(
+    hub: Hub,
+) -> None:
     one_line(recv(hub, REAL), REAL, "test = true")
     one_line(recv(hub, "fr.health.nobody"), "fr.health.nobody")
     one_line(send(hub, "--as", "fr.health.nobody"), "fr.health.nobody")
     one_line(send(hub, "--as", S, "--vhost", "other"), "'other' is not in the directory")
 
 
-def test_recv_refuses_to_start_when_an_inbox_has_another_consumer(hub: Hub) -> None:
+def test_the_recv_command_refuses_to_start_when_an_inbox_has_another_consumer(hub: Hub) -> None:
     send(hub, "--as", S, "--to", A, "--fresh")
     with hub.party(A).another_connection() as other:
         other.consume(hub.party(A).inbox("info"))
@@ -219,7 +229,7 @@ def test_recv_refuses_to_start_when_an_inbox_has_another_consumer(hub: Hub) -> N
     assert recv(hub, A, "--count", "1").returncode == 0
 
 
-def test_recv_exits_with_an_error_when_another_consumer_subscribes(hub: Hub) -> None:
+def test_the_recv_command_exits_with_an_error_when_another_consumer_subscribes(hub: Hub) -> None:
     with started("recv", "--as", A, "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
         with hub.party(A).another_connection() as other:
@@ -244,7 +254,7 @@ def consumers(hub: Hub, client: str, count: int) -> None:
 # ---- how it ends ---------------------------------------------------------------------------------
 
 
-def test_recv_exits_cleanly_on_ctrl_c(hub: Hub) -> None:
+def test_the_recv_command_exits_cleanly_on_ctrl_c(hub: Hub) -> None:
     with started("recv", "--as", A, "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
         process.send_signal(signal.SIGINT)
@@ -253,7 +263,7 @@ def test_recv_exits_cleanly_on_ctrl_c(hub: Hub) -> None:
     consumers(hub, A, 0)
 
 
-def test_recv_exits_on_ctrl_c_even_when_the_broker_hangs(hub: Hub) -> None:
+def test_the_recv_command_exits_on_ctrl_c_even_when_the_broker_hangs(hub: Hub) -> None:
     with started("recv", "--as", A, "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
         hub.cluster.nodes[0].sigstop()
@@ -266,7 +276,7 @@ def test_recv_exits_on_ctrl_c_even_when_the_broker_hangs(hub: Hub) -> None:
     consumers(hub, A, 0)
 
 
-def test_recv_reports_a_lost_connection_and_reconnects(hub: Hub) -> None:
+def test_the_recv_command_reports_a_lost_connection_and_reconnects(hub: Hub) -> None:
     with started("recv", "--as", A, "--count", "1", "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
         hub.cluster.ctl("close_all_user_connections", A, "test")
@@ -278,7 +288,9 @@ def test_recv_reports_a_lost_connection_and_reconnects(hub: Hub) -> None:
     assert process.returncode == 0 and identifier in out
 
 
-def test_recv_does_not_reconnect_once_its_client_is_no_longer_a_test_client(hub: Hub) -> None:
+def test_the_recv_command_does_not_reconnect_once_its_client_is_no_longer_a_test_client(
+    hub: Hub,
+) -> None:
     with Writer(load_config(hub.config, {}), print) as writer:
         writer.lock()
         now = writer.read()
@@ -299,7 +311,7 @@ def test_recv_does_not_reconnect_once_its_client_is_no_longer_a_test_client(hub:
     assert process.returncode == 2 and "is not marked `test = true`" in said
 
 
-def test_recv_exits_with_1_when_too_few_messages_arrive_before_the_timeout(hub: Hub) -> None:
+def test_the_recv_command_fails_when_too_few_messages_arrive_before_the_timeout(hub: Hub) -> None:
     done = hub.hubex(
         "recv", "--as", A, "--count", "1", "--timeout", "0.5", "--config", str(hub.config)
     )
@@ -307,7 +319,7 @@ def test_recv_exits_with_1_when_too_few_messages_arrive_before_the_timeout(hub: 
     assert done.stderr == "hubex: 0 of 1 messages came in time\n"
 
 
-def test_recv_does_not_ack_a_message_that_it_failed_to_print(hub: Hub) -> None:
+def test_the_recv_command_does_not_ack_a_message_that_it_failed_to_print(hub: Hub) -> None:
     identifiers = [sent_id(send(hub, "--as", S, "--to", A, "--fresh")) for _ in range(3)]
 
     def broken(_: str) -> None:
@@ -325,7 +337,7 @@ def test_recv_does_not_ack_a_message_that_it_failed_to_print(hub: Hub) -> None:
 
 
 @pytest.mark.parametrize("command", [("send",), ("recv",)])
-def test_send_and_recv_report_login_and_vhost_errors_in_one_line(
+def test_the_send_and_recv_commands_report_login_and_vhost_errors_in_one_line(
     hub: Hub, tmp_path: Path, command: tuple[str]
 ) -> None:
     arguments = [
@@ -347,7 +359,7 @@ def test_send_and_recv_report_login_and_vhost_errors_in_one_line(
     one_line(hub.hubex(*arguments, HUBEX_BROKER__PORT="0"), "broker.port")
 
 
-def test_send_reports_a_routing_key_that_the_broker_refuses(hub: Hub) -> None:
+def test_the_send_command_reports_a_routing_key_that_the_broker_refuses(hub: Hub) -> None:
     """Its right was taken on the broker, whatever the directory says."""
     (right,) = hub.management.get("users", A2, "topic-permissions")
     given = {name: right[name] for name in ("exchange", "write", "read")}
@@ -380,7 +392,7 @@ main()
     )
 
 
-def test_send_and_recv_report_a_broker_that_is_down_or_hangs(hub: Hub) -> None:
+def test_the_send_and_recv_commands_report_a_broker_that_is_down_or_hangs(hub: Hub) -> None:
     config = ["--as", S, "--config", str(hub.config)]
     with socket.create_server(("127.0.0.1", 0)) as deaf:
         for command in (["send", str(hub.folder / "message.json")], ["recv"]):
@@ -388,7 +400,9 @@ def test_send_and_recv_report_a_broker_that_is_down_or_hangs(hub: Hub) -> None:
             one_line(impatient(*command, *config, port=deaf.getsockname()[1]), "does not answer")
 
 
-def test_recv_retries_an_unreachable_broker_until_its_timeout_and_then_fails(hub: Hub) -> None:
+def test_the_recv_command_retries_an_unreachable_broker_until_its_timeout_and_then_fails(
+    hub: Hub,
+) -> None:
     """In the time that was given for it; then it is an error, not an empty inbox."""
     arguments = ["--as", S, "--timeout", "1", "--config", str(hub.config)]
     done = hub.hubex("recv", *arguments, HUBEX_BROKER__PORT="1")

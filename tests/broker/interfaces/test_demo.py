@@ -106,7 +106,7 @@ def test_a_single_demo_run_works_beside_another_hub_and_leaves_no_process_behind
 
 
 @pytest.mark.covers("demo", "cli/demo.py", "deploy/local")
-def test_the_mesh_demo_exchanges_messages_between_two_hubs_and_leaves_no_process_behind(
+def test_the_two_hub_demo_exchanges_messages_between_the_hubs_and_leaves_no_process_behind(
     tmp_path: Path,
 ) -> None:
     done = demo(tmp_path, "--mesh", "--once")

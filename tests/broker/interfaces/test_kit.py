@@ -124,7 +124,9 @@ def wait_acknowledged(party: Party, identifiers: Iterable[str]) -> None:
             left.discard(inner(json.loads(ack.body))["reference"]["distributionID"])
 
 
-def test_an_example_client_gets_each_sample_of_the_kit_delivered_and_acknowledged(kit: Kit) -> None:
+def test_each_sample_message_that_an_example_client_sends_is_delivered_and_acknowledged(
+    kit: Kit,
+) -> None:
     samples = [str(path) for path in (kit.folder / "exemples").iterdir()]
     with kit.run(*samples) as program:
         updates = sum(b">Update<" in Path(sample).read_bytes() for sample in samples)
@@ -137,7 +139,7 @@ def test_an_example_client_gets_each_sample_of_the_kit_delivered_and_acknowledge
 
 
 @LONG
-def test_the_java_client_tries_the_next_address_within_5_s_when_the_first_is_silent(
+def test_the_java_client_tries_the_next_address_within_five_seconds_when_the_first_is_silent(
     hub: Hub,
 ) -> None:
     folder = written(hub, "fr.health.two-addresses", "--test")
@@ -341,7 +343,7 @@ def test_each_example_client_processes_200_messages_once_across_a_broker_restart
             assert program.wait("sans acquittement")[0].startswith(f"{name}_")
 
 
-def test_the_client_kit_has_only_valid_samples_that_the_client_may_send(
+def test_the_client_starter_kit_has_only_valid_sample_messages_that_the_client_may_send(
     hub: Hub, folder: Path
 ) -> None:
     own = sorted((folder / "exemples").iterdir())
@@ -363,7 +365,7 @@ def test_the_client_kit_has_only_valid_samples_that_the_client_may_send(
         assert told in steps
 
 
-def test_the_web_ui_serves_the_specifications_to_all_and_the_client_kit_only_to_invited_guests(
+def test_the_web_ui_serves_specifications_to_all_but_the_starter_kit_only_to_invited_users(
     hub: Hub,
 ) -> None:
     assert hub.cluster.certificates is not None

@@ -96,7 +96,7 @@ def kit(hub: Hub, original: Kit, tmp_path: Path) -> Kit:
     )
 
 
-def test_an_example_client_reads_both_its_vhosts_and_acknowledges_in_the_models_of_each(
+def test_an_example_client_reads_both_its_vhosts_and_acknowledges_in_the_schema_of_each(
     hub: Hub, kit: Kit
 ) -> None:
     assert f"`{FIRE_VHOST}`" in (kit.folder / "LISEZMOI.md").read_text()
@@ -120,7 +120,7 @@ def test_an_example_client_reads_both_its_vhosts_and_acknowledges_in_the_models_
         assert len(program.wait("reçu message", 2)) == 2 and not program.said("non remis")
 
 
-def test_an_example_client_fails_over_about_20_s_after_its_hub_address_goes_silent(
+def test_an_example_client_fails_over_about_twenty_seconds_after_its_hub_address_goes_silent(
     hub: Hub, kit: Kit
 ) -> None:
     """The silent machine keeps its connections open and accepts new ones. The name has two
@@ -157,7 +157,9 @@ def test_an_example_client_fails_over_about_20_s_after_its_hub_address_goes_sile
     assert seconds < FAILOVER_SECONDS + SLACK_SECONDS
 
 
-def test_the_kits_python_command_installs_and_runs_with_the_systems_python(hub: Hub) -> None:
+def test_the_python_example_of_the_starter_kit_installs_and_runs_with_the_system_python(
+    hub: Hub,
+) -> None:
     """Debian's Python refuses `pip install` outside of a virtual environment."""
     folder = written(hub, "fr.health.system-python", "--test")
     installed(["/usr/bin/python3", "-c", "import ensurepip"], "a virtual environment")
@@ -221,7 +223,7 @@ SECTION_OF_MISTAKE: Final = {
 
 
 @pytest.mark.parametrize("mistake", SECTION_OF_MISTAKE)
-def test_the_first_day_guide_quotes_the_real_error_output_of_an_example_client(
+def test_the_getting_started_guide_quotes_the_real_error_output_of_an_example_client(
     hub: Hub, kit: Kit, mistake: str
 ) -> None:
     if mistake == "frame_max" and (kit.command[0] != "node" or find_broker().version() < "4.1"):

@@ -373,7 +373,7 @@ def test_a_parking_queue_reader_holds_its_messages_until_a_new_delivery_limit_is
     assert len(told) == 1 and "operator policy 'poison'" in told[0]
 
 
-def test_reading_the_parking_queue_is_refused_without_the_hub_policy_or_with_a_limit_argument(
+def test_the_parking_queue_is_not_read_without_the_hub_policy_or_with_a_limit_argument(
     hub: Hub,
 ) -> None:
     try:

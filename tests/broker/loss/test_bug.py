@@ -39,7 +39,7 @@ def of_victim(load: LoadRun, kind: RecordKind, copies: int) -> list[Record]:
     return found()
 
 
-def test_messages_parked_by_a_bug_are_delivered_once_when_replayed_after_the_fix(
+def test_messages_parked_because_of_a_bug_are_delivered_once_when_replayed_after_the_fix(
     make_hub: Callable[[int], Hub],
 ) -> None:
     hub = make_hub(CLIENTS)

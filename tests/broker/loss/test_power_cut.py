@@ -52,7 +52,7 @@ def new_status(number: int, status: str, minute: int) -> Body:
     }
 
 
-def test_rules_and_vehicle_statuses_survive_a_power_cut_and_no_message_is_reported_lost(
+def test_routing_rules_and_vehicle_statuses_survive_a_power_cut_and_no_loss_is_reported(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     options = {

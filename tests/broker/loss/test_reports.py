@@ -41,7 +41,7 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
 @pytest.mark.parametrize(
     "client, vhost", ((HERE, HOME), (THERE, AWAY)), ids=("its own vhost", "another vhost")
 )
-def test_a_report_is_retried_while_its_inbox_is_down_and_only_logged_when_the_inbox_is_full(
+def test_an_error_report_is_retried_while_its_inbox_is_down_and_just_logged_if_it_is_full(
     hub: Hub, client: Client, vhost: str
 ) -> None:
     cluster, sender, info = hub.cluster, hub.party(client.id), client.inbox("info")

@@ -231,7 +231,7 @@ def import_national_files(hub: Hub) -> None:
     hub.clients = read_directory(directory)
 
 
-def test_the_switch_from_the_national_hub_and_the_way_back_lose_no_message(
+def test_migrating_clients_from_the_existing_national_hub_and_back_loses_no_message(
     tls_cluster: LocalCluster, tmp_path: Path
 ) -> None:
     assert tls_cluster.certificates is not None

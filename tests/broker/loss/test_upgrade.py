@@ -107,7 +107,7 @@ def test_an_upgrade_under_traffic_delivers_every_message_once_and_in_order(
     assert upgrade(hub) == ["nothing to change"]
 
 
-def test_an_upgrade_keeps_shared_queues_with_messages_although_the_management_api_counts_none(
+def test_an_upgrade_keeps_shared_queues_with_messages_though_the_management_api_counts_none(
     make_hub: Callable[..., Hub], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("admin.topology.apply.undrained_queues", lambda *_: {})
@@ -121,7 +121,7 @@ def test_an_upgrade_keeps_shared_queues_with_messages_although_the_management_ap
     assert [each.body for each in recipient.take_many("message", 1)] == [body]
 
 
-def test_an_upgrade_without_routers_delivers_older_and_retried_messages_when_they_start(
+def test_messages_queued_during_an_upgrade_without_routers_are_delivered_once_routers_start(
     make_hub: Callable[..., Hub], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("admin.topology.apply.DRAIN_WAIT_SECONDS", 0.0)

@@ -119,7 +119,9 @@ def test_client_consumers_with_forged_worker_tags_are_not_listed_as_router_repli
         assert "ghost" not in replica.name
 
 
-def test_health_shows_the_state_that_a_watch_reports_until_its_connection_closes(hub: Hub) -> None:
+def test_the_health_check_shows_the_state_of_a_delivery_watcher_until_it_disconnects(
+    hub: Hub,
+) -> None:
     def said() -> dict[str, tuple[str, str]]:
         parts = (part for part in report(hub)["parts"] if part["name"] in ("hubex watch", "far"))
         return {part["kind"]: (part["health"], part["why"]) for part in parts}
@@ -139,7 +141,7 @@ def test_health_shows_the_state_that_a_watch_reports_until_its_connection_closes
     wait_until("it is gone", lambda: not said())
 
 
-def test_the_monitor_reads_the_brokers_clock_and_every_message_inbox(
+def test_the_broker_monitor_reads_the_clock_of_the_broker_and_the_counts_of_message_inboxes(
     hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monitor, now = monitor_of(load_config(hub.config, {})), time.time
@@ -168,7 +170,9 @@ def test_the_monitor_reads_the_brokers_clock_and_every_message_inbox(
     hub.disconnect()
 
 
-def test_health_names_a_consumer_that_never_acks_until_its_connection_is_closed(hub: Hub) -> None:
+def test_the_health_check_names_a_consumer_that_never_acks_until_its_connection_is_closed(
+    hub: Hub,
+) -> None:
     """As in docs/alerts.md#queues. The alert's own story is in the tests of the rules."""
     queue, a, s = dispatch_queue(S), hub.party(A), hub.party(S)
     hub.stop()
@@ -198,7 +202,7 @@ def test_health_names_a_consumer_that_never_acks_until_its_connection_is_closed(
     hub.disconnect()
 
 
-def test_health_is_degraded_while_the_unreadable_queue_holds_messages(hub: Hub) -> None:
+def test_health_is_degraded_while_the_queue_for_unreadable_messages_is_not_empty(hub: Hub) -> None:
     hub.admin.publish(UNREADABLE, "", b"", Properties(delivery_mode=2))
     wait_until(
         "it is said",
@@ -208,7 +212,9 @@ def test_health_is_degraded_while_the_unreadable_queue_holds_messages(hub: Hub) 
     wait_up(hub)
 
 
-def test_health_reports_up_on_a_broker_with_tls(tls_cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_health_check_reports_up_on_a_broker_with_tls(
+    tls_cluster: LocalCluster, tmp_path: Path
+) -> None:
     with Hub(tls_cluster, tmp_path, CLIENTS, vhost="health-tls") as hub:
         hub.apply()
         hub.start()
@@ -245,7 +251,7 @@ def test_health_and_commands_name_an_operator_policy_that_would_lose_messages(hu
     wait_up(hub)
 
 
-def test_health_still_names_a_policy_after_it_has_deleted_an_inbox(
+def test_the_health_check_still_names_a_harmful_policy_after_the_policy_has_deleted_an_inbox(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     with Hub(cluster, tmp_path, CLIENTS, vhost="health-gone") as hub:
@@ -269,7 +275,7 @@ def test_health_still_names_a_policy_after_it_has_deleted_an_inbox(
         hub.bench.remove()  # not `hub.remove`: its clients are users of the other tests
 
 
-def test_health_lists_a_second_router_replica_and_is_degraded_when_it_stops(
+def test_the_health_check_lists_a_second_router_replica_and_is_degraded_when_it_stops(
     hub: Hub, tmp_path: Path
 ) -> None:
     """Elsewhere is another supervisor here: what it is called by is its machine."""

@@ -109,7 +109,9 @@ def wait_health(site: Site, is_right: Callable[[dict[str, str]], bool]) -> dict[
     return found
 
 
-def test_the_public_client_directory_returns_503_until_a_directory_is_applied(site: Site) -> None:
+def test_the_public_client_list_is_unavailable_until_a_client_directory_is_applied(
+    site: Site,
+) -> None:
     assert [ask(site, path)[0] for path in ("/annuaire/api/clients", "/annuaire/health")] == [
         503,
         503,
@@ -162,7 +164,7 @@ def test_anonymous_access_covers_the_public_api_but_no_operator_or_internal_path
     ]
 
 
-def test_public_health_follows_the_fire_service_consumers_while_the_overall_status_stays_up(
+def test_public_health_shows_if_the_fire_service_consumes_while_the_overall_status_stays_up(
     running: Site,
 ) -> None:
     def wait_ways(*expected: str) -> None:
@@ -182,7 +184,7 @@ def test_public_health_follows_the_fire_service_consumers_while_the_overall_stat
     wait_ways("DOWN", "DOWN")
 
 
-def test_public_health_goes_down_without_router_or_broker_while_the_client_list_is_still_served(
+def test_public_health_is_down_without_router_or_broker_but_the_client_list_is_still_served(
     running: Site,
 ) -> None:
     before = read(running, "/annuaire/api/clients")

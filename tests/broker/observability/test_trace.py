@@ -55,7 +55,7 @@ def traced(hub: Hub, identifier: str, *options: str) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("number", [1, MESSAGES // 2, MESSAGES])
-def test_trace_finds_any_message_together_with_its_acknowledgement(
+def test_the_trace_command_finds_any_message_together_with_its_acknowledgement(
     hub: Hub, sent: None, number: int
 ) -> None:
     identifier = f"{S}_{number}"
@@ -77,7 +77,7 @@ def test_trace_finds_any_message_together_with_its_acknowledgement(
     assert message in by_case and answer in by_case
 
 
-def test_trace_shows_the_cause_of_a_refusal_and_explains_an_unknown_id(
+def test_the_trace_command_shows_the_cause_of_a_refusal_and_explains_an_unknown_id(
     hub: Hub, sent: None
 ) -> None:
     (message,) = traced(hub, f"{S}_{MESSAGES + 1}")
@@ -90,7 +90,7 @@ def test_trace_shows_the_cause_of_a_refusal_and_explains_an_unknown_id(
     assert alone.startswith("hubex: this machine only: `hubex watch` does not answer at ")
 
 
-def test_trace_shows_that_a_message_expired_in_its_inbox(hub: Hub, sent: None) -> None:
+def test_the_trace_command_shows_that_a_message_expired_in_its_inbox(hub: Hub, sent: None) -> None:
     a, s = hub.party(A), hub.party(S)
     late = s.message(a, expires_in_seconds=5.0)
     s.send(late)
@@ -109,7 +109,7 @@ def test_trace_shows_that_a_message_expired_in_its_inbox(hub: Hub, sent: None) -
     ]
 
 
-def test_trace_follow_fails_when_the_watch_is_not_running(hub: Hub, sent: None) -> None:
+def test_trace_follow_fails_when_the_delivery_watcher_is_not_running(hub: Hub, sent: None) -> None:
     done = hub.hubex("trace", f"{S}_1", "--follow", "--config", str(hub.config))
     assert (
         done.returncode == 2
@@ -131,7 +131,9 @@ def test_the_hub_log_contains_no_payload_values(hub: Hub, sent: None) -> None:
         assert value.encode() not in text and json.dumps(value)[1:-1].encode() not in text
 
 
-def test_trace_does_not_infer_delivery_from_an_empty_inbox(hub: Hub, sent: None) -> None:
+def test_the_trace_command_does_not_infer_delivery_from_an_empty_inbox(
+    hub: Hub, sent: None
+) -> None:
     """An acknowledgement, say: S has taken them all."""
     assert hub.admin.depth(hub.party(S).inbox("ack")) == 0
     assert traced(hub, f"{A}_1")[-1]["state"] == "put into its inbox"

@@ -159,7 +159,7 @@ def traced(hub: Hub, config: Any, identifier: str) -> list[dict[str, Any]]:
     return [json.loads(line) for line in done.stdout.splitlines()]
 
 
-def test_the_watch_stores_each_event_of_two_router_replicas_exactly_once(
+def test_the_delivery_watcher_stores_each_event_of_two_router_replicas_exactly_once(
     hub: Hub, second: Replica, sent: list[str]
 ) -> None:
     found = same_as_the_logs(hub, second)
@@ -172,7 +172,7 @@ def test_the_watch_stores_each_event_of_two_router_replicas_exactly_once(
         )
 
 
-def test_trace_gives_the_same_result_on_both_router_machines(
+def test_the_trace_command_gives_the_same_result_on_both_router_machines(
     hub: Hub, second: Replica, sent: list[str]
 ) -> None:
     states = []
@@ -185,7 +185,7 @@ def test_trace_gives_the_same_result_on_both_router_machines(
     assert states[1].startswith("delivered and acknowledged")
 
 
-def test_trace_finds_messages_by_sender_and_recipient_without_an_id(
+def test_the_trace_command_finds_messages_by_sender_and_recipient_without_an_id(
     hub: Hub, sent: list[str]
 ) -> None:
     search = (
@@ -244,7 +244,7 @@ def test_the_overview_page_counts_the_messages_of_both_router_replicas(
     assert sum(count for _, count in figures["latency"]) == MESSAGES + 1
 
 
-def test_a_killed_and_restarted_watch_neither_loses_nor_duplicates_events(
+def test_a_killed_and_restarted_delivery_watcher_neither_loses_nor_duplicates_events(
     hub: Hub, second: Replica, watch: Watch, sent: list[str]
 ) -> None:
     s, parties = hub.party(S), [hub.party(sender) for sender in SENDERS]
@@ -260,7 +260,7 @@ def test_a_killed_and_restarted_watch_neither_loses_nor_duplicates_events(
     assert hub.metric("hubex_events_dropped_total") == 0
 
 
-def test_without_the_watch_trace_uses_only_the_local_log_and_says_so(
+def test_without_the_delivery_watcher_the_trace_command_uses_only_the_local_log_and_says_so(
     hub: Hub, second: Replica, watch: Watch, operator: Guest, sent: list[str]
 ) -> None:
     watch.kill()

@@ -38,9 +38,7 @@ OTHERS_KEYS = (
 
 
 @pytest.mark.parametrize("key", OTHERS_KEYS)
-def test_the_broker_refuses_a_publish_with_another_clients_routing_key_scenario_18(
-    hub: Hub, key: str
-) -> None:
+def test_the_broker_refuses_a_publish_with_another_clients_routing_key(hub: Hub, key: str) -> None:
     a, a2, s = hub.party(A), hub.party(A2), hub.party(S)
     a.publish(a.message(a2), key=key)
     with pytest.raises(Closed) as refused:
@@ -50,7 +48,7 @@ def test_the_broker_refuses_a_publish_with_another_clients_routing_key_scenario_
     assert hub.admin.depth("hub.parked") == 0
 
 
-def test_the_broker_allows_a_flat_naming_client_only_its_single_routing_key_scenario_18(
+def test_the_broker_lets_a_client_configured_with_a_single_routing_key_use_no_other_key(
     hub: Hub,
 ) -> None:
     a, a2 = hub.party(A), hub.party(A2)
@@ -75,7 +73,7 @@ EXCHANGES = (
 
 
 @pytest.mark.parametrize("exchange", EXCHANGES)
-def test_the_broker_refuses_a_client_publish_to_any_but_the_entry_exchange_scenario_18(
+def test_the_broker_refuses_a_client_publish_to_any_but_the_entry_exchange(
     hub: Hub, exchange: str
 ) -> None:
     a, a2 = hub.party(A), hub.party(A2)
@@ -86,7 +84,7 @@ def test_the_broker_refuses_a_client_publish_to_any_but_the_entry_exchange_scena
     hub.quiet(a, a2)
 
 
-def test_the_broker_refuses_a_publish_with_another_clients_user_id_scenario_18(hub: Hub) -> None:
+def test_the_broker_refuses_a_publish_with_another_clients_user_id(hub: Hub) -> None:
     a, a2 = hub.party(A), hub.party(A2)
     a.publish(a.message(a2), user_id=A2)
     with pytest.raises(Closed):
@@ -126,7 +124,7 @@ def _unbind(amqp: Amqp, queue: str) -> None:
 @pytest.mark.parametrize(
     "action", [_get, _consume, _purge, _delete, _declare_again, _bind, _unbind]
 )
-def test_a_client_cannot_access_the_inbox_of_another_client_scenario_19(
+def test_a_client_cannot_access_the_inbox_of_another_client(
     hub: Hub, action: Callable[[Amqp, str], None]
 ) -> None:
     a, sender, victims = (
@@ -147,7 +145,7 @@ def test_a_client_cannot_access_the_inbox_of_another_client_scenario_19(
 
 # To purge one's own inbox is to read it, for the broker.
 @pytest.mark.parametrize("action", [_delete, _declare_again, _bind, _unbind])
-def test_a_client_cannot_reconfigure_its_own_inboxes_scenario_19(
+def test_a_client_cannot_reconfigure_its_own_inboxes(
     hub: Hub, action: Callable[[Amqp, str], None]
 ) -> None:
     a, a2 = hub.party(A), hub.party(A2)
@@ -162,9 +160,7 @@ def test_a_client_cannot_reconfigure_its_own_inboxes_scenario_19(
 @pytest.mark.parametrize(
     "queue", [f"dispatch.{A}", f"dispatch.{A2}", *SHARED_INPUT_QUEUES, "hub.parked", "hub.probe"]
 )
-def test_a_client_cannot_access_the_internal_queues_of_the_hub_scenario_19(
-    hub: Hub, queue: str
-) -> None:
+def test_a_client_cannot_access_the_internal_queues_of_the_hub(hub: Hub, queue: str) -> None:
     a = hub.party(A)
     for action in (_get, _consume, _purge, _delete, _declare_again, _bind, _unbind):
         with pytest.raises(Closed) as refused:
@@ -172,7 +168,7 @@ def test_a_client_cannot_access_the_internal_queues_of_the_hub_scenario_19(
         assert refused.value.code == ACCESS_REFUSED, action
 
 
-def test_a_client_cannot_declare_or_bind_anything_on_the_broker_scenario_19(hub: Hub) -> None:
+def test_a_client_cannot_declare_or_bind_anything_on_the_broker(hub: Hub) -> None:
     a = hub.party(A)
     attempts = (
         ("queue_declare", dict(queue="mine")),
@@ -202,7 +198,7 @@ def test_a_client_cannot_declare_or_bind_anything_on_the_broker_scenario_19(hub:
     hub.quiet(a)
 
 
-def test_the_broker_refuses_unknown_users_and_password_logins_scenario_19(hub: Hub) -> None:
+def test_the_broker_refuses_unknown_users_and_password_logins(hub: Hub) -> None:
     place = (hub.cluster.address, hub.cluster.amqp_port, hub.vhost)
     # A certificate of the right authority, and no such user.
     for stranger in ("fr.health.stranger", "guest"):

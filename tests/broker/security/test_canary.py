@@ -131,7 +131,9 @@ def searched(hub: Hub, **more: str) -> int:
     return len(places)
 
 
-def test_the_payload_leak_check_finds_planted_canary_values(tmp_path: Path) -> None:
+def test_the_payload_leak_check_finds_marker_values_that_were_planted_on_purpose(
+    tmp_path: Path,
+) -> None:
     body = spoiled({"a": [{"b": "x", "c": 1}], "senderID": "s"})
     assert len(CANARY.findall(encoded(body))) == 2 and body["senderID"] == "s"
 

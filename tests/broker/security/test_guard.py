@@ -40,7 +40,7 @@ def facts(hub: Hub) -> str:
     return "\n".join(part["why"] for part in json.loads(hub.get("/health")[1])["parts"])
 
 
-def test_the_broker_disconnects_a_client_with_large_open_transactions_but_not_one_that_commits(
+def test_a_client_with_large_open_transactions_is_disconnected_but_not_one_that_commits(
     hub: Hub,
 ) -> None:
     with closing(hub.another_party(B)) as honest, closing(hub.another_party(A)) as hog:
@@ -152,7 +152,7 @@ def test_a_client_with_a_burst_on_one_channel_and_a_shovel_on_another_stays_conn
     assert honest not in disconnected(hub)
 
 
-def test_health_flags_a_node_that_accepts_amqp_1_0(hub: Hub) -> None:
+def test_the_health_check_flags_a_node_that_accepts_amqp_1_0(hub: Hub) -> None:
     assert ACCEPTS_AMQP10 not in faults(hub)
     hub.cluster.ctl("eval", "application:set_env(rabbit, session_max_per_connection, 64).")
     try:
@@ -162,7 +162,9 @@ def test_health_flags_a_node_that_accepts_amqp_1_0(hub: Hub) -> None:
     wait_until("it is over", lambda: ACCEPTS_AMQP10 not in faults(hub))
 
 
-def test_health_names_foreign_administrators_until_they_are_deleted_or_approved(hub: Hub) -> None:
+def test_the_health_check_names_unknown_broker_administrators_until_deleted_or_approved(
+    hub: Hub,
+) -> None:
     def tag(user: str, tags: str) -> None:
         hub.management.put("users", user, body={"password": user, "tags": tags})
 
@@ -181,7 +183,9 @@ def test_health_names_foreign_administrators_until_they_are_deleted_or_approved(
     wait_until("it is over", lambda: not faults(hub))
 
 
-def test_health_flags_a_node_whose_guard_module_is_stopped(hub: Hub) -> None:
+def test_the_health_check_flags_a_node_whose_module_against_abusive_clients_is_stopped(
+    hub: Hub,
+) -> None:
     assert NO_GUARD not in faults(hub)
     hub.cluster.ctl("eval", "application:stop(hubex_guard).")
     try:

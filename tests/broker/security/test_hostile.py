@@ -205,7 +205,7 @@ def test_hub_headers_set_by_a_client_are_all_stripped_or_overwritten(hub: Hub, f
     hub.quiet(sender, recipient)
 
 
-def test_a_message_with_oversized_forged_hub_headers_is_refused_with_300(hub: Hub) -> None:
+def test_a_message_with_oversized_forged_hub_headers_is_refused_as_invalid(hub: Hub) -> None:
     """Properties that the hub cannot read are refused, however much is forged in them."""
     sender, recipient = hub.party(A), hub.party(A2)
     headers = dict.fromkeys(HUB_HEADERS, "x" * 2000)

@@ -108,7 +108,7 @@ def _is_closed(amqp: Amqp) -> bool:
     return False
 
 
-def test_a_login_has_rights_only_for_its_clients_and_a_client_id_cannot_log_in_instead(
+def test_a_broker_login_has_rights_only_for_its_clients_whose_ids_cannot_log_in_instead(
     hub: Hub,
 ) -> None:
     assert _rights(hub, OWN) == _of(ALONE)
@@ -167,7 +167,7 @@ def test_a_login_is_disconnected_and_loses_its_rights_when_a_client_is_taken_fro
     assert _apply(hub, ALONE, FIRST, *now) == ["nothing to change"]
 
 
-def test_the_client_kit_contains_the_certificate_of_the_login_and_warns_when_it_is_shared(
+def test_the_starter_kit_has_the_certificate_of_the_login_and_warns_if_the_login_is_shared(
     hub: Hub, tmp_path: Path
 ) -> None:
     said = _run(hub, "clients", "add", SECOND.id, "--vhost", VHOST, "--kit", str(tmp_path / "real"))
@@ -190,7 +190,9 @@ def test_the_client_kit_contains_the_certificate_of_the_login_and_warns_when_it_
     assert _rights(hub, PLATFORM) == _of(*CLIENTS)
 
 
-def test_the_kit_of_a_guest_never_contains_the_private_key_of_a_shared_login(hub: Hub) -> None:
+def test_the_starter_kit_of_an_invited_user_never_has_the_private_key_of_a_shared_login(
+    hub: Hub,
+) -> None:
     for login in (OWN, PLATFORM):
         secret_of(hub.cluster, login)
     invited = _run(hub, "ihm", "invite", ALONE.id, FIRST.id, "--for", "guest")

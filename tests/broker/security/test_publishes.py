@@ -38,7 +38,7 @@ def test_low_priorities_do_not_reorder_the_messages_of_a_client(
 
 
 @pytest.mark.parametrize(("body_bytes", "expiring"), ((10, SMALL_EXPIRING_MAX), (1_000_000, 5)))
-def test_expirations_beyond_the_allowance_of_a_client_are_ignored(
+def test_the_broker_ignores_message_expirations_beyond_the_number_allowed_for_one_client(
     make_hub: Callable[..., Hub], body_bytes: int, expiring: int
 ) -> None:
     sender, beyond = new_client_id(), 10
@@ -66,7 +66,7 @@ def test_expirations_beyond_the_allowance_of_a_client_are_ignored(
 
 
 @pytest.mark.parametrize("expiration", ("soon", "-1", ""))
-def test_an_invalid_expiration_is_refused_beyond_the_allowance_too(
+def test_the_broker_refuses_an_invalid_expiration_even_when_it_would_ignore_a_valid_one(
     make_hub: Callable[..., Hub], expiration: str
 ) -> None:
     sender = new_client_id()
@@ -80,7 +80,7 @@ def test_an_invalid_expiration_is_refused_beyond_the_allowance_too(
     assert refusal.value.code == PRECONDITION_FAILED
 
 
-def test_a_burst_is_slowed_to_32_mib_a_second_and_all_of_it_is_stored(
+def test_the_broker_throttles_a_burst_of_publishes_to_its_byte_rate_limit_and_stores_it_all(
     make_hub: Callable[..., Hub],
 ) -> None:
     sender = new_client_id()

@@ -106,7 +106,9 @@ def test_a_sender_beyond_its_quota_is_warned_then_refused_for_that_recipient_onl
     )
 
 
-def test_position_messages_over_their_quota_are_refused_while_cases_still_pass(hub: Hub) -> None:
+def test_vehicle_position_messages_over_their_quota_are_refused_while_emergency_cases_pass(
+    hub: Hub,
+) -> None:
     samu = hub.party(SAMU)
     send_all(hub, samu, [positions(samu, ABSENT) for _ in range(2 * QUOTA_MESSAGES)])
     refused_positions = refusals(hub, samu)
@@ -134,7 +136,9 @@ def test_a_very_long_id_is_refused_so_that_no_acknowledgement_becomes_large(hub:
     samu.receives(reader.send(reader.message(SAMU, "Ack", about=longest_id)), "ack")
 
 
-def test_an_expiring_flood_fills_only_its_own_queue_and_no_neighbour_is_nacked(hub: Hub) -> None:
+def test_a_flood_of_expiring_messages_fills_only_its_own_queue_and_no_other_client_is_nacked(
+    hub: Hub,
+) -> None:
     assert hub.stop() == 0
     flooder, samu = hub.party(OTHER_SAMU), hub.party(SAMU)
     body = case(flooder, "fr.health.nobody")

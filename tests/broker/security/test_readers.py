@@ -52,7 +52,7 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
 # ---- consumers -----------------------------------------------------------------------------------
 
 
-def test_a_client_that_leaks_consumers_is_refused_while_others_still_get_overdue_notices(
+def test_a_client_leaking_consumers_is_refused_while_others_are_still_told_of_late_messages(
     hub: Hub,
 ) -> None:
     leaks, sender, watch = hub.party(LEAKS), hub.party(A), Watch(hub)
@@ -139,7 +139,7 @@ def test_an_inbox_raft_log_is_compacted_although_each_segment_has_an_unacked_mes
 
 
 @pins_logs
-def test_health_flags_a_client_that_never_acks_one_message_but_not_a_slow_consumer(
+def test_the_health_check_flags_a_client_that_never_acks_one_message_but_not_a_slow_consumer(
     hub: Hub,
 ) -> None:
     holds, slow = hub.party(HOLDS), hub.party(SLOW)
@@ -170,7 +170,7 @@ def test_health_flags_a_client_that_never_acks_one_message_but_not_a_slow_consum
 
 @is_long
 @pins_logs
-def test_a_consumer_that_pins_too_much_disk_is_disconnected_until_the_message_is_dead_lettered(
+def test_a_consumer_pinning_too_much_disk_is_disconnected_until_the_message_is_dead_lettered(
     hub: Hub,
 ) -> None:
     sender, skips = hub.party(A), hub.party(SKIPS)
@@ -203,7 +203,9 @@ def test_a_consumer_that_pins_too_much_disk_is_disconnected_until_the_message_is
 
 @is_long
 @pins_logs
-def test_health_does_not_blame_a_consumer_for_disk_pinned_by_a_stuck_dead_letter(hub: Hub) -> None:
+def test_the_health_check_does_not_blame_a_consumer_for_disk_pinned_by_a_stuck_dead_letter(
+    hub: Hub,
+) -> None:
     sender, rejects = hub.party(A), hub.party(REJECTS)
     hub.admin.call("queue_unbind", queue=DEAD_INBOX, exchange=DEAD_INBOX, routing_key="")
     try:

@@ -140,7 +140,7 @@ def scope(
     )
 
 
-def test_a_fetched_crl_that_would_lock_out_all_clients_does_not_replace_the_last_good_one(
+def test_a_fetched_revocation_list_that_would_lock_out_all_clients_is_not_installed(
     site: Site,
 ) -> None:
     key: Any = rsa.generate_private_key(65537, 2048)
@@ -181,7 +181,7 @@ def test_a_fetched_crl_that_would_lock_out_all_clients_does_not_replace_the_last
     assert not site.gets_in(good), "a list that revokes its own source is in force all the same"
 
 
-def test_a_partitioned_crl_covers_only_certificates_that_name_its_distribution_point(
+def test_a_partial_revocation_list_covers_only_certificates_naming_its_distribution_point(
     site: Site,
 ) -> None:
     site.trust(root := signed(None, "CN=root"))
@@ -216,7 +216,7 @@ def test_a_partitioned_crl_covers_only_certificates_that_name_its_distribution_p
 @pytest.mark.parametrize(
     "extensions", ((), (scope(authorities=True),)), ids=("whole", "authorities only")
 )
-def test_clients_of_a_revoked_intermediate_ca_are_refused(
+def test_clients_of_a_revoked_intermediate_certificate_authority_are_refused(
     site: Site, extensions: tuple[x509.ExtensionType, ...]
 ) -> None:
     root = signed(None, f"CN=root {len(extensions)}")
@@ -238,7 +238,7 @@ def test_clients_of_a_revoked_intermediate_ca_are_refused(
     site.wait_health("DEGRADED", REVOKED)
 
 
-def test_a_partitioned_crl_installed_by_hand_covers_only_its_own_distribution_point(
+def test_a_partial_revocation_list_installed_by_hand_covers_only_its_own_distribution_point(
     site: Site,
 ) -> None:
     site.trust(authority := signed(None, "CN=no source"))
@@ -247,7 +247,7 @@ def test_a_partitioned_crl_installed_by_hand_covers_only_its_own_distribution_po
     assert not site.gets_in(site.client(authority, "/1"))
 
 
-def test_two_ca_keys_with_one_name_have_separate_crls_and_a_retired_one_is_deleted(
+def test_two_authority_keys_with_one_name_get_separate_revocation_lists_until_one_is_retired(
     site: Site,
 ) -> None:
     site.trust(*(keys := [signed(None, "CN=rekeyed") for _ in range(2)]))
@@ -267,7 +267,7 @@ def test_two_ca_keys_with_one_name_have_separate_crls_and_a_retired_one_is_delet
     assert not list(site.authority.crl_folder.glob("*.r1"))
 
 
-def test_certificate_expiry_of_the_node_and_hub_users_is_the_earliest_in_each_chain(
+def test_the_expiry_shown_for_node_and_hub_user_certificates_is_the_earliest_in_each_chain(
     site: Site, make_hub: Callable[..., Hub]
 ) -> None:
     site.trust(root := signed(None, "CN=soon", hours=30))
@@ -300,7 +300,7 @@ def test_certificate_expiry_of_the_node_and_hub_users_is_the_earliest_in_each_ch
 
 
 @long
-def test_the_crl_with_the_newest_date_applies_and_survives_file_damage_and_a_restart(
+def test_the_newest_revocation_list_applies_and_survives_file_damage_and_a_restart(
     site: Site,
 ) -> None:
     authority = signed(None, "CN=by hand")
@@ -316,7 +316,9 @@ def test_the_crl_with_the_newest_date_applies_and_survives_file_damage_and_a_res
     assert site.gets_in(good) and not site.gets_in(stolen)
 
 
-def test_an_older_crl_copied_over_a_newer_one_does_not_let_a_revoked_client_in(site: Site) -> None:
+def test_an_older_revocation_list_copied_over_a_newer_one_does_not_let_a_revoked_client_in(
+    site: Site,
+) -> None:
     authority = signed(None, "CN=restored")
     site.trust(authority)
     good, stolen = (signed(authority, "CN=client") for _ in range(2))
@@ -328,7 +330,7 @@ def test_an_older_crl_copied_over_a_newer_one_does_not_let_a_revoked_client_in(s
 
 
 @long
-def test_an_expired_crl_turns_health_down_until_a_fresh_one_is_fetched(
+def test_the_health_check_fails_on_an_expired_revocation_list_until_a_fresh_one_is_fetched(
     site: Site, make_hub: Callable[..., Hub]
 ) -> None:
     signer, node = signer_of(site.authority), site.cluster.nodes[0].name

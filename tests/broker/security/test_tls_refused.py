@@ -120,7 +120,7 @@ def test_the_broker_refuses_an_expired_client_certificate(place: Hub, authority:
     _refused(place, authority.bundle, authority.file(late), "CERTIFICATE_EXPIRED")
 
 
-def test_the_broker_refuses_a_certificate_from_another_ca_with_the_same_names(
+def test_the_broker_refuses_a_certificate_from_another_authority_that_uses_the_same_names(
     place: Hub, authority: Authority, tmp_path: Path
 ) -> None:
     other = Authority(tmp_path / "pki")

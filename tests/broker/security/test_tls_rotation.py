@@ -24,7 +24,7 @@ SESSIONS = {
 }
 
 
-def test_rotating_the_ca_and_all_certificates_under_load_loses_no_message(
+def test_rotating_the_certificate_authority_and_all_certificates_under_load_loses_no_message(
     tls_cluster: LocalCluster, tmp_path: Path
 ) -> None:
     certificates = tls_cluster.certificates

@@ -51,7 +51,9 @@ def test_the_load_generator_makes_at_least_five_thousand_distinct_bodies(headlin
     assert len(bodies) == BODIES_MIN >= 5_000
 
 
-def test_the_default_bench_message_is_a_case_of_about_3300_bytes(headline: Bodies) -> None:
+def test_the_default_benchmark_message_is_an_emergency_case_of_about_three_kilobytes(
+    headline: Bodies,
+) -> None:
     bodies = [headline.message(0, A, B, n).body for n in range(1000)]
     assert 3200 < mean(map(len, bodies)) < 3400
     assert all("createCase" in content(body) for body in bodies[:50])
@@ -176,7 +178,7 @@ def test_bench_value_generators_return_values_of_the_named_form() -> None:
 
 
 @pytest.mark.parametrize("name", sorted(load_samples()))
-def test_every_generated_bench_message_is_valid_against_the_v3_schemas(name: str) -> None:
+def test_every_generated_benchmark_message_is_valid_against_schema_version_three(name: str) -> None:
     pack = load_pack(PACK)
     bodies = Bodies(7, STARTED, {name: 1}, count=60)
     for number in range(60):

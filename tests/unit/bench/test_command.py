@@ -49,7 +49,7 @@ HUBEX = (sys.executable, "-c", "from cli.app import main; main()", "bench")
         (["compare", "--nodes", "2"], "hubex: bench compare: --nodes is 1 or 3"),
     ],
 )
-def test_hubex_bench_reports_invalid_arguments_in_one_line_and_exits_with_2(
+def test_hubex_bench_reports_invalid_arguments_in_one_line_and_exits_with_a_usage_error(
     arguments: list[str], expected: str
 ) -> None:
     done = subprocess.run([*HUBEX, *arguments], capture_output=True, text=True, timeout=60)

@@ -41,7 +41,7 @@ def test_the_comparison_table_merges_latencies_and_sums_lost_messages_over_all_r
     assert shovel == "| 1 | plain | shovel | 1 000 | - | 1.0 / 1 | 0 | 0 |"
 
 
-def test_the_realistic_mix_gives_each_kind_of_conversion_its_own_tenth_of_the_senders() -> None:
+def test_the_realistic_message_mix_gives_each_kind_of_conversion_a_tenth_of_the_senders() -> None:
     options = realistic.with_realistic_mix(Options())
     clients = make_clients(options.clients, options.xml_share)
     pairs = with_older_recipients(ring(clients), options.converted_share)

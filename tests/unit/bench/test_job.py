@@ -26,7 +26,7 @@ def test_a_bench_route_has_the_routing_keys_of_its_sender_and_the_inboxes_of_its
     )
 
 
-def test_the_bench_ring_gives_each_client_one_recipient_and_one_sender() -> None:
+def test_benchmark_clients_form_a_ring_in_which_each_has_one_recipient_and_one_sender() -> None:
     clients = make_clients(7)
     pairs = ring(clients)
     assert (

@@ -82,7 +82,7 @@ def test_bench_warm_up_messages_are_split_equally_between_senders() -> None:
     assert made([0.0])._run_up == 10
 
 
-def test_markers_for_key_based_forwarders_reach_the_dispatch_queue_with_their_own_key() -> None:
+def test_timing_markers_for_forwarders_that_route_by_key_use_their_own_routing_key() -> None:
     markers, route = made([0.0]), with_own_key(ROUTES[0])
     assert set(route.keys.values()) == {f"dispatch.{route.sender}"}
     assert set(route.inboxes.values()) == {f"{MARKER_INBOX}.in.message"}

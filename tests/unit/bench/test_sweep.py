@@ -39,7 +39,7 @@ def test_a_parameter_sweep_is_written_to_one_json_file_and_read_back_unchanged(
     assert msgspec.json.decode(path.read_bytes(), type=ResultSet) == FOUND
 
 
-def test_the_sweep_table_shows_each_workers_share_by_router_even_an_idle_one() -> None:
+def test_the_parameter_sweep_table_shows_the_share_of_each_worker_even_an_idle_one() -> None:
     each = replace(a_round(1, ROUTER, 1.0), forwarded_by_worker=((500, 300), (200, 0)))
     _, _, row = markdown(replace(FOUND, results=(a_result(each),)))
     assert "| 50 30 / 20 0 |" in row

@@ -181,7 +181,9 @@ def test_clients_import_puts_clients_of_a_csv_without_versions_on_the_given_vhos
     assert "--vhost is for" in run(shell, WIDE, vhost="v")[2]
 
 
-def test_clients_import_reads_clients_and_the_public_listing_from_helm_values(shell: Shell) -> None:
+def test_clients_import_reads_clients_and_public_directory_entries_from_helm_values(
+    shell: Shell,
+) -> None:
     said = imports(shell, HELM)
     assert content(shell).listings == (
         Listing(A, "SAMU 76 A", "SAMU", ("15-15", "15-cap")),
@@ -194,7 +196,7 @@ def test_clients_import_reads_clients_and_the_public_listing_from_helm_values(sh
     )
 
 
-def test_clients_import_restricts_vhosts_to_their_supported_messages_and_warns_about_vehicles(
+def test_clients_import_limits_vhosts_to_their_message_types_and_warns_about_vehicle_lists(
     shell: Shell,
 ) -> None:
     text = "vhost;supported_messages\n" + SUPPORTED.replace(
@@ -232,7 +234,7 @@ def test_clients_import_gives_the_same_directory_for_files_imported_in_any_order
 # ---- vhosts --------------------------------------------------------------------------------------
 
 
-def test_clients_import_keeps_a_custom_schema_pack_of_the_matching_major_version(
+def test_clients_import_keeps_a_custom_schema_set_of_the_matching_major_version(
     shell: Shell,
 ) -> None:
     (folder := shell.folder / "packs" / "3.4.1").mkdir(parents=True)
@@ -270,7 +272,7 @@ def test_clients_import_leaves_existing_clients_on_their_only_vhost(shell: Shell
     ],
     ids=["named", "not listed there", "not listed", "last listed", "active"],
 )
-def test_clients_import_makes_nexsis_the_partner_hub_of_the_fire_services(
+def test_clients_import_makes_the_national_fire_service_system_a_partner_hub(
     shell: Shell, text: str, vhosts: tuple[str, ...], said: str
 ) -> None:
     assert said in imports(shell, text)
@@ -288,7 +290,7 @@ def test_clients_import_makes_nexsis_the_partner_hub_of_the_fire_services(
     assert imports(shell, text).endswith("nothing changed")
 
 
-def test_clients_import_turns_the_entry_for_the_nexsis_routing_key_into_a_nexsis_login(
+def test_clients_import_turns_the_routing_key_entry_of_the_fire_service_hub_into_its_login(
     shell: Shell,
 ) -> None:
     text = file_of(entry("fr.fire.sga", RC, common_name="sga"), entry(NEXSIS, ACTIVE))
@@ -299,7 +301,7 @@ def test_clients_import_turns_the_entry_for_the_nexsis_routing_key_into_a_nexsis
     assert imports(shell, text).endswith("nothing changed")
 
 
-def test_a_fire_service_linked_to_nexsis_is_reached_through_it_even_if_it_has_a_login(
+def test_a_fire_service_linked_to_the_fire_service_hub_is_reached_there_even_with_a_login(
     shell: Shell,
 ) -> None:
     linked = {
@@ -545,7 +547,7 @@ def imports_again(shell: Shell, *options: str) -> str:
     return "\n".join(out)
 
 
-def test_clients_import_refuses_to_leave_a_linked_fire_service_as_a_client_of_its_own(
+def test_clients_import_refuses_to_keep_a_fire_service_as_a_client_once_it_is_behind_a_hub(
     shell: Shell,
 ) -> None:
     sdis = "fr.fire.sdis76"
@@ -567,7 +569,9 @@ def test_clients_import_warns_that_it_ignores_the_authorized_key_and_says_how_to
     assert [each.blocked for each in content(shell).clients] == [False] * 3
 
 
-def test_clients_import_offers_to_let_vehicles_pass_and_keeps_that_correction(shell: Shell) -> None:
+def test_clients_import_offers_to_allow_vehicle_lists_and_keeps_that_choice_in_later_imports(
+    shell: Shell,
+) -> None:
     assert "--add-vehicles" in imports(shell, file_of(entry(A, V3), **TO_ACTIVE), SUPPORTED)
     for options in (("--add-vehicles",), ()):
         assert "will be refused" not in imports_again(shell, *options)
@@ -577,7 +581,7 @@ def test_clients_import_offers_to_let_vehicles_pass_and_keeps_that_correction(sh
         }
 
 
-def test_the_summary_of_an_import_says_that_notices_are_off_and_names_the_option_for_them(
+def test_the_import_summary_says_that_overdue_warnings_are_off_and_how_to_turn_them_on(
     shell: Shell,
 ) -> None:
     summary = imports(shell, file_of(entry(A, V3), **TO_ACTIVE)).partition("Summary to sign off:")[
@@ -592,7 +596,7 @@ def test_the_summary_of_an_import_says_that_notices_are_off_and_names_the_option
     assert (client(shell, A).notices, client(shell, NEXSIS).notices) == (True, False)
 
 
-def test_clients_import_warns_about_the_model_release_of_nexsis_until_a_pack_is_chosen(
+def test_clients_import_warns_of_the_schema_release_of_the_fire_hub_until_schemas_are_chosen(
     shell: Shell,
 ) -> None:
     assert "release 3.4.0" in imports(shell, file_of(entry(A, V3), **TO_ACTIVE))
@@ -609,7 +613,7 @@ def test_clients_import_warns_about_the_model_release_of_nexsis_until_a_pack_is_
 @pytest.mark.parametrize(
     ("home", "warning"), ((ACTIVE, "such as VECTEUR_SANTE, is left out"), (RC, "must use the"))
 )
-def test_clients_import_names_the_samus_that_a_pack_for_nexsis_affects(
+def test_clients_import_names_the_ambulance_services_affected_by_schemas_for_the_fire_hub(
     shell: Shell, home: str, warning: str
 ) -> None:
     shutil.copytree(shipped_packs() / "v3", shell.folder / "packs" / "nexsis")

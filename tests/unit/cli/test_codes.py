@@ -43,7 +43,7 @@ def rc_eda(**qualification: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("given", ["maps", "maps/Export 2026.CSV"])
-def test_schemas_codes_imports_the_national_csv_and_reports_each_skipped_line(
+def test_importing_the_national_code_translation_table_reports_each_skipped_line(
     shell: Shell, given: str
 ) -> None:
     Path("maps").mkdir()
@@ -66,7 +66,9 @@ def test_schemas_codes_imports_the_national_csv_and_reports_each_skipped_line(
     ]
 
 
-def test_hubex_convert_applies_the_code_maps_of_the_target_schema_pack(shell: Shell) -> None:
+def test_hubex_convert_applies_the_code_translation_tables_of_the_target_schemas(
+    shell: Shell,
+) -> None:
     Path("from_rs_to_cisu_whats_happen.csv").write_text(
         '"from","to","to_label"\n"C02.10.01","C02.10.00","Noyade"\n'
     )
@@ -82,7 +84,7 @@ def test_hubex_convert_applies_the_code_maps_of_the_target_schema_pack(shell: Sh
 
 
 @pytest.mark.parametrize("to", ["v3", "15-15"])
-def test_hubex_convert_applies_the_code_maps_of_the_source_schema_pack(
+def test_hubex_convert_applies_the_code_translation_tables_of_the_source_schemas(
     shell: Shell, to: str
 ) -> None:
     Path("from_cisu_to_rs_whats_happen.csv").write_text(
@@ -125,7 +127,7 @@ def test_hubex_convert_applies_the_code_maps_of_the_source_schema_pack(
         ({"all": NATIONAL.replace("$.qualification.", "x")}, "v3", "no line has a code"),
     ],
 )
-def test_schemas_codes_creates_no_pack_from_invalid_code_maps(
+def test_importing_invalid_code_translation_tables_creates_no_schema_set(
     shell: Shell, files: dict[str, str], pack: str, fault: str
 ) -> None:
     for name, text in files.items():

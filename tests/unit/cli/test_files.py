@@ -58,7 +58,7 @@ def objects(out: str) -> list[dict[str, Any]]:
 # ---- validate ------------------------------------------------------------------------------------
 
 
-def test_hubex_validate_accepts_a_full_message_and_a_use_case_without_envelope(
+def test_hubex_validate_accepts_a_full_message_and_message_content_without_an_envelope(
     shell: Shell, tmp_path: Path
 ) -> None:
     body = put(tmp_path / "body", {"reference": own_bodies()["reference"]})
@@ -133,7 +133,7 @@ def test_hubex_validate_warns_about_a_note_for_a_patient_who_is_not_in_the_case(
     ]
 
 
-def test_hubex_validate_needs_the_model_option_for_a_body_without_a_root_key(
+def test_hubex_validate_must_be_told_the_message_type_of_a_body_without_a_root_key(
     shell: Shell, tmp_path: Path
 ) -> None:
     good = put(tmp_path / "good", own_bodies()["reference"])
@@ -232,7 +232,7 @@ def test_closed_or_full_standard_streams_give_a_one_line_error(
         assert (ended.returncode, ended.stderr.splitlines()) == (2, [told]), command
 
 
-def test_hubex_validate_uses_the_schemas_of_the_chosen_pack(shell: Shell) -> None:
+def test_hubex_validate_uses_the_chosen_schema_set(shell: Shell) -> None:
     codes = [
         shell("validate", "--pack", name, str(OWN / "rc-eda.json"))[0] for name in ("v1", "v3")
     ]
@@ -304,7 +304,7 @@ def test_hubex_convert_fails_when_it_cannot_write_an_output_file(
     assert code == 2 and "good.xml" in err
 
 
-def test_hubex_convert_lists_the_fields_lost_in_another_version_or_perimeter(
+def test_hubex_convert_lists_the_fields_lost_for_another_version_or_emergency_service(
     shell: Shell, tmp_path: Path
 ) -> None:
     case = {"createCaseHealth": {**BODIES["RS-EDA"]["createCaseHealth"], "interventionType": "T4"}}
@@ -353,7 +353,7 @@ def test_hubex_convert_needs_the_vehicle_list_before_a_vehicle_status(
     ]
 
 
-def test_hubex_convert_reports_a_use_case_that_has_no_conversion(
+def test_hubex_convert_reports_a_message_type_that_has_no_conversion(
     shell: Shell, tmp_path: Path
 ) -> None:
     engaged = put(tmp_path / "engaged.json", BODIES["RS-ER"])
@@ -364,7 +364,7 @@ def test_hubex_convert_reports_a_use_case_that_has_no_conversion(
     assert shell("convert", "--to", "v1", "--to", "v2", engaged)[0] == 2
 
 
-def test_hubex_convert_adds_no_envelope_to_a_use_case_without_one(
+def test_hubex_convert_adds_no_envelope_to_message_content_that_has_none(
     shell: Shell, tmp_path: Path
 ) -> None:
     code, out, err = shell(

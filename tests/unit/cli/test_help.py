@@ -35,11 +35,13 @@ def shown(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixt
     return capsys.readouterr().out
 
 
-def test_help_shows_no_python_type(shown: str) -> None:
+def test_the_command_line_help_shows_no_python_type_name(shown: str) -> None:
     assert not re.search(r"<(bool|str|int|float|path|list)|<\w+(\|\w+)+>|x[<>]=", shown)
 
 
-def test_help_fits_80_columns_and_breaks_a_line_only_when_it_is_full(shown: str) -> None:
+def test_the_command_line_help_fits_80_columns_and_breaks_a_line_only_when_it_is_full(
+    shown: str,
+) -> None:
     lines = shown.splitlines()
     assert max(map(len, lines)) < 80
     for line, following in zip(lines, lines[1:], strict=False):
@@ -49,7 +51,9 @@ def test_help_fits_80_columns_and_breaks_a_line_only_when_it_is_full(shown: str)
             assert len(f"{line} {following.split()[0]}") >= 80, line
 
 
-def test_help_ends_with_one_example_that_the_command_accepts(name: str, shown: str) -> None:
+def test_the_help_of_each_command_ends_with_one_example_that_the_command_accepts(
+    name: str, shown: str
+) -> None:
     _, example = shown.split("\nExample:\n")
     assert example.strip().startswith(f"{name} ")
 
@@ -63,5 +67,5 @@ def test_help_ends_with_one_example_that_the_command_accepts(name: str, shown: s
     assert all(values.get(parameter.name) for parameter in command.params if parameter.required)
 
 
-def test_every_example_belongs_to_a_command() -> None:
+def test_every_example_in_the_command_line_help_belongs_to_a_command() -> None:
     assert EXAMPLES.keys() == COMMANDS.keys()

@@ -10,7 +10,7 @@ from web.sandbox.connection.downloads import note_download
 A, B = "fr.health.a", "fr.fire.b"
 
 
-def test_revoking_a_guest_lists_the_certificates_it_downloaded_even_without_an_invitation(
+def test_revoking_a_web_ui_user_lists_the_certificates_it_downloaded_even_with_no_invitation(
     shell: Shell,
 ) -> None:
     audit, authority = Audit(shell.folder / "audit.log"), Authority(shell.folder / "pki")
@@ -35,7 +35,7 @@ def test_revoking_a_guest_lists_the_certificates_it_downloaded_even_without_an_i
     assert shell("ihm", "revoke", "marie")[1][-1] == f"    serial {serial} (revoked or expired)"
 
 
-def test_revoking_a_guest_advises_blocking_a_client_whose_certificate_has_an_external_ca(
+def test_revoking_a_web_ui_user_advises_blocking_a_client_with_an_external_certificate(
     shell: Shell,
 ) -> None:
     Audit(shell.folder / "audit.log").note("ihm kit", guest="marie", client=A, serial="1f")
@@ -44,7 +44,7 @@ def test_revoking_a_guest_advises_blocking_a_client_whose_certificate_has_an_ext
     assert max(map(len, lines)) <= 80
 
 
-def test_revoking_a_guest_says_when_it_downloaded_no_private_key(shell: Shell) -> None:
+def test_revoking_a_web_ui_user_says_when_it_downloaded_no_private_key(shell: Shell) -> None:
     shell("ihm", "invite", A, "--for", "marie")
     assert shell("ihm", "revoke", "marie")[:2] == (
         0,

@@ -37,7 +37,9 @@ def run(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.
     return run
 
 
-def test_pki_commands_create_a_ca_then_issue_list_and_check_certificates(run: Run) -> None:
+def test_certificate_commands_create_an_authority_then_issue_list_and_check_certificates(
+    run: Run,
+) -> None:
     told = (
         "hubex: there is no authority in pki: `hubex pki init` makes one, "
         "`--folder` names another\n"
@@ -65,7 +67,9 @@ def test_pki_commands_create_a_ca_then_issue_list_and_check_certificates(run: Ru
     ]
 
 
-def test_pki_check_lists_every_problem_and_exits_with_1(run: Run, tmp_path: Path) -> None:
+def test_the_certificate_check_command_lists_every_problem_and_fails(
+    run: Run, tmp_path: Path
+) -> None:
     run("init")
     authority = Authority(tmp_path / "pki")
     authority.issue("fr.health.stranger", lifetime=timedelta(days=-1))
@@ -96,7 +100,9 @@ def test_pki_check_lists_every_problem_and_exits_with_1(run: Run, tmp_path: Path
     assert "PRIVATE" not in "".join(lines)
 
 
-def test_pki_check_accepts_every_certificate_of_a_local_cluster(run: Run, tmp_path: Path) -> None:
+def test_the_certificate_check_command_accepts_every_certificate_of_a_local_cluster(
+    run: Run, tmp_path: Path
+) -> None:
     """Its own users' too, who are no clients."""
     cluster = LocalCluster(tmp_path, base_port=LOWEST, layout=Layout(tls=True), name="own")
     assert cluster.certificates
@@ -110,7 +116,7 @@ def test_pki_check_accepts_every_certificate_of_a_local_cluster(run: Run, tmp_pa
     assert (code, len(lines), err) == (0, len(files), ""), lines
 
 
-def test_pki_commands_default_to_the_local_ca_that_the_broker_trusts(
+def test_certificate_commands_default_to_the_local_authority_that_the_broker_trusts(
     run: Run, tmp_path: Path
 ) -> None:
     trusted = Authority(tmp_path / "own" / "pki")
@@ -133,12 +139,14 @@ def test_pki_commands_default_to_the_local_ca_that_the_broker_trusts(
     )
 
 
-def test_pki_check_fails_without_a_ca_file(run: Run) -> None:
+def test_the_certificate_check_command_fails_without_a_certificate_authority_file(run: Run) -> None:
     code, _, err = run("check", "x.pem")
     assert code == 2 and "--ca FILE, or set broker.ca_file" in err
 
 
-def test_the_help_of_pki_renew_matches_the_pem_cache_interval_of_the_broker(run: Run) -> None:
+def test_the_help_on_renewing_certificates_gives_the_certificate_cache_time_of_the_broker(
+    run: Run,
+) -> None:
     told = " ".join(" ".join(run("renew", "--help")[1]).split())
     assert "the broker within five seconds" in told
     assert (
@@ -146,7 +154,9 @@ def test_the_help_of_pki_renew_matches_the_pem_cache_interval_of_the_broker(run:
     )
 
 
-def test_pki_commands_retire_the_old_ca_only_after_all_certificates_are_renewed(run: Run) -> None:
+def test_the_old_certificate_authority_is_retired_only_after_all_certificates_are_renewed(
+    run: Run,
+) -> None:
     run("init")
     run("issue", A)
     assert run("renew", A) == (0, [f"pki/clients/{A}.pem"], "")
@@ -169,7 +179,9 @@ def audited(folder: Path) -> list[dict[str, object]]:
     ]
 
 
-def test_pki_commands_audit_every_change_and_no_refused_command(run: Run, tmp_path: Path) -> None:
+def test_certificate_commands_audit_every_change_and_no_refused_command(
+    run: Run, tmp_path: Path
+) -> None:
     refused = [run(verb, "fr.health.stranger")[0] for verb in ("issue", "renew", "revoke")]
     assert refused == [2, 2, 2] and not (tmp_path / "audit.log").exists()
     for arguments in (
@@ -212,7 +224,7 @@ def test_pki_commands_audit_every_change_and_no_refused_command(run: Run, tmp_pa
     ]
 
 
-def test_pki_commands_write_the_audit_log_next_to_the_given_configuration(
+def test_certificate_commands_write_the_audit_log_next_to_the_given_configuration(
     run: Run, tmp_path: Path
 ) -> None:
     (tmp_path / "site").mkdir()
@@ -221,7 +233,7 @@ def test_pki_commands_write_the_audit_log_next_to_the_given_configuration(
     assert audited(tmp_path / "site") == [{"action": "pki init", "authority": "hubex CA 1"}]
 
 
-def test_pki_commands_change_nothing_when_the_audit_log_is_unwritable(
+def test_certificate_commands_change_nothing_when_the_audit_log_is_unwritable(
     run: Run, tmp_path: Path
 ) -> None:
     run("init")
@@ -247,7 +259,9 @@ def test_pki_commands_change_nothing_when_the_audit_log_is_unwritable(
     assert code == 2 and "audit file" in err and not (tmp_path / "second" / "books.json").exists()
 
 
-def test_pki_revoke_updates_the_crl_even_when_the_broker_is_unreachable(run: Run) -> None:
+def test_revoking_a_certificate_updates_the_revocation_list_even_if_the_broker_is_down(
+    run: Run,
+) -> None:
     """And the command says that it is not done."""
     run("init")
     run("issue", A)
@@ -261,7 +275,7 @@ def test_pki_revoke_updates_the_crl_even_when_the_broker_is_unreachable(run: Run
     assert run("revoke", A)[1][0] == f"{A}: no certificate was left to revoke, pki/crl is new"
 
 
-def test_pki_check_detects_a_revoked_certificate_a_mismatched_key_and_a_missing_crl(
+def test_the_check_detects_a_revoked_certificate_a_wrong_key_and_a_missing_revocation_list(
     run: Run, tmp_path: Path
 ) -> None:
     """A revoked certificate, a key that is another's, and an authority whose list is not there."""
@@ -297,7 +311,7 @@ def test_pki_check_detects_a_revoked_certificate_a_mismatched_key_and_a_missing_
     ("keeper", "said"), (("mq1", "the machine mq1 keeps"), ("", "on the machine that does"))
 )
 @pytest.mark.parametrize("command", (("renew", A), ("issue", A), ("init",), ("list",)))
-def test_pki_commands_on_a_machine_without_the_ca_name_the_machine_that_has_it(
+def test_certificate_commands_on_a_machine_without_the_authority_name_the_one_that_has_it(
     run: Run, tmp_path: Path, command: tuple[str, ...], keeper: str, said: str
 ) -> None:
     first = Authority(tmp_path / "first")
@@ -316,7 +330,7 @@ def test_pki_commands_on_a_machine_without_the_ca_name_the_machine_that_has_it(
     assert not (tmp_path / "pki").exists()
 
 
-def test_pki_renew_fails_when_the_learn_from_folder_has_no_revocation_lists(
+def test_renewing_revocation_lists_fails_when_the_folder_to_learn_them_from_contains_none(
     run: Run, tmp_path: Path
 ) -> None:
     run("init")

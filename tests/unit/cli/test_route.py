@@ -74,7 +74,7 @@ def test_hubex_route_says_that_a_refused_error_report_would_be_parked(shell: She
 
 
 @pytest.mark.parametrize("file", ("whole.json", "bare.json"))
-def test_hubex_route_shows_the_conversion_of_a_case_from_behind_a_partner_hub(
+def test_hubex_route_shows_the_conversion_of_an_emergency_case_sent_through_a_partner_hub(
     shell: Shell, file: str
 ) -> None:
     code, lines = route(shell, "fr.fire.sdis-50", A, file)

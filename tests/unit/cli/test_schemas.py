@@ -61,7 +61,9 @@ def change(path: Path, how: Callable[[Any], object]) -> None:
     path.write_text(json.dumps(value))
 
 
-def test_schemas_list_shows_every_pack_with_its_version_and_use_cases(shell: Shell) -> None:
+def test_schemas_list_shows_every_schema_set_with_its_version_and_message_types(
+    shell: Shell,
+) -> None:
     code, out, err = shell("list")
     assert (code, err) == (0, [])
     assert [line.split() for line in out if not line.startswith(" ")] == [
@@ -72,7 +74,7 @@ def test_schemas_list_shows_every_pack_with_its_version_and_use_cases(shell: She
     assert "    RC-EDA  createCase" in out and "    RS-ERROR  error  (no header)" in out
 
 
-def test_schemas_check_validates_all_packs_or_only_the_named_ones(shell: Shell) -> None:
+def test_schemas_check_validates_all_schema_sets_or_only_the_named_ones(shell: Shell) -> None:
     assert shell("check") == (
         0,
         [f"v{n}: whole, {cases} use cases" for n, cases in ((1, 16), (2, 21), (3, 23))],
@@ -84,7 +86,9 @@ def test_schemas_check_validates_all_packs_or_only_the_named_ones(shell: Shell) 
     )
 
 
-def test_schemas_check_lists_every_error_of_a_broken_pack(shell: Shell, tmp_path: Path) -> None:
+def test_schemas_check_lists_every_error_of_a_broken_schema_set(
+    shell: Shell, tmp_path: Path
+) -> None:
     folder = Path(shutil.copytree(shipped_packs() / "v3", tmp_path / "packs" / "broken"))
     (folder / "RC-REF.schema.json").unlink()
     change(
@@ -104,7 +108,9 @@ def test_schemas_check_lists_every_error_of_a_broken_pack(shell: Shell, tmp_path
     )
 
 
-def test_schemas_import_creates_a_usable_pack(shell: Shell, models: Path, tmp_path: Path) -> None:
+def test_schemas_import_creates_a_usable_schema_set(
+    shell: Shell, models: Path, tmp_path: Path
+) -> None:
     code, out, err = shell("import", str(models))
     target = tmp_path / "packs" / "models-26.1"
     assert (code, err) == (0, [])
@@ -123,7 +129,7 @@ def test_schemas_import_creates_a_usable_pack(shell: Shell, models: Path, tmp_pa
     assert shell("check", "models-26.1")[:2] == (0, ["models-26.1: whole, 23 use cases"])
 
 
-def test_schemas_import_creates_no_pack_unless_it_can_be_audited(
+def test_schemas_import_creates_no_schema_set_unless_it_can_be_audited(
     shell: Shell, models: Path, tmp_path: Path
 ) -> None:
     audit = tmp_path / "audit.log"
@@ -158,7 +164,7 @@ def test_schemas_import_uses_the_configured_folder_and_the_given_name(
     ("like", "inside"),
     [("v1", "."), ("v2", "src/main/resources"), ("v1", "src/main/resources/json-schema")],
 )
-def test_schemas_import_finds_the_xsds_from_any_folder_of_a_release(
+def test_schemas_import_finds_the_xml_schemas_from_any_folder_of_a_release(
     shell: Shell, tmp_path: Path, like: str, inside: str
 ) -> None:
     folder = release(tmp_path / "V3-3.0.0", like)  # a name that misleads
@@ -174,7 +180,7 @@ def test_schemas_import_finds_the_xsds_from_any_folder_of_a_release(
     )
 
 
-def test_schemas_import_of_old_schemas_without_xsds_requires_the_generation_option(
+def test_importing_old_schemas_without_xml_schemas_requires_their_major_version_to_be_named(
     shell: Shell, tmp_path: Path
 ) -> None:
     folder = written(published(shipped_packs() / "v1"), tmp_path / "published")
@@ -197,7 +203,7 @@ def test_schemas_import_takes_a_missing_xml_namespace_from_an_option(
     )
 
 
-def test_schemas_import_warns_about_a_pack_without_an_error_report_schema(
+def test_schemas_import_warns_about_a_schema_set_without_an_error_report_schema(
     shell: Shell, models: Path
 ) -> None:
     change(
@@ -210,7 +216,7 @@ def test_schemas_import_warns_about_a_pack_without_an_error_report_schema(
     )
 
 
-def test_an_imported_schema_release_converts_like_the_shipped_pack_of_its_major_version(
+def test_an_imported_schema_release_converts_like_the_shipped_schemas_of_its_major_version(
     shell: Shell, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert shell("import", str(release(tmp_path / "old", "v1")))[0] == 0
@@ -267,14 +273,14 @@ def test_schemas_import_lists_all_errors_and_writes_nothing(
         (["list", "--config", "nowhere.toml"], "nowhere.toml"),
     ],
 )
-def test_schemas_commands_report_usage_errors_in_one_line_and_exit_with_2(
+def test_schemas_commands_report_usage_errors_in_one_line_and_exit_with_the_usage_status(
     shell: Shell, models: Path, arguments: list[str], told: str
 ) -> None:
     code, out, err = shell(*arguments)
     assert (code, out, len(err)) == (2, [], 1) and err[0].startswith("hubex: ") and told in err[0]
 
 
-def test_schemas_import_does_not_overwrite_an_existing_pack(
+def test_schemas_import_does_not_overwrite_an_existing_schema_set(
     shell: Shell, models: Path, tmp_path: Path
 ) -> None:
     assert shell("import", str(models))[0] == 0
@@ -283,12 +289,12 @@ def test_schemas_import_does_not_overwrite_an_existing_pack(
     assert (tmp_path / "packs" / "models-26.1" / "manifest.json").stat().st_ino == before
 
 
-def test_loading_a_missing_schema_pack_raises_an_error_that_names_it(tmp_path: Path) -> None:
+def test_loading_a_missing_schema_set_raises_an_error_that_names_it(tmp_path: Path) -> None:
     with pytest.raises(PacksError, match="'v9': manifest.json: No such file or directory"):
         Packs(tmp_path).load("v9")
 
 
-def test_a_local_folder_cannot_shadow_a_shipped_schema_pack(tmp_path: Path) -> None:
+def test_a_local_folder_cannot_shadow_a_shipped_schema_set(tmp_path: Path) -> None:
     (tmp_path / "v3").mkdir()
     (tmp_path / "v3" / "manifest.json").touch()
     assert pack_folder("v3", tmp_path) == shipped_packs() / "v3"

@@ -14,7 +14,7 @@ from tests.support.shell import Shell
 pytestmark = pytest.mark.slow
 
 
-def test_schemas_show_prints_the_fields_of_a_model_with_their_labels(shell: Shell) -> None:
+def test_schemas_show_prints_the_fields_of_a_message_type_with_their_labels(shell: Shell) -> None:
     code, out, _ = shell("schemas", "show", "RC-REF")
     assert code == 0
     assert [re.split(" {2,}", line.strip()) for line in out[1:3]] == [
@@ -62,11 +62,13 @@ def _count(changes: list[dict[str, Any]], senders: bool, recipients: bool) -> in
     )
 
 
-def test_schemas_diff_of_a_pack_with_itself_shows_no_change(shell: Shell) -> None:
+def test_schemas_diff_of_a_schema_set_with_itself_shows_no_change(shell: Shell) -> None:
     assert shell("schemas", "diff", "v3", "v3")[:2] == (0, ["v3 → v3 : rien ne change"])
 
 
-def test_schemas_show_suggests_similar_names_for_an_unknown_model_or_field(shell: Shell) -> None:
+def test_schemas_show_suggests_similar_names_for_an_unknown_message_type_or_field(
+    shell: Shell,
+) -> None:
     code, _, err = shell("schemas", "show", "RC-EDB")
     assert code == 2 and err.startswith("hubex: pack 'v3' has no model 'RC-EDB': RC-EDA, ")
     code, _, err = shell("schemas", "show", "RC-EDA", "qualification.victim")
@@ -77,7 +79,7 @@ def test_schemas_show_suggests_similar_names_for_an_unknown_model_or_field(shell
     assert code == 2 and err.endswith("there are: v1, v2, v3\n")
 
 
-def test_schemas_show_falls_back_to_field_names_when_a_pack_has_no_labels(
+def test_schemas_show_falls_back_to_field_names_when_a_schema_set_has_no_labels(
     shell: Shell, tmp_path: Path
 ) -> None:
     def bare(value: Any) -> Any:
@@ -106,6 +108,8 @@ def test_hubex_asyncapi_prints_one_json_document(shell: Shell) -> None:
     assert (code, out) == (2, []) and "127.0.0.1:1" in err
 
 
-def test_specs_build_refuses_a_folder_that_is_not_empty(shell: Shell) -> None:
+def test_building_the_specification_site_refuses_an_output_folder_that_is_not_empty(
+    shell: Shell,
+) -> None:
     code, _, err = shell("specs", "build", ".")
     assert (code, err) == (2, "hubex: .: is not empty: name a new or empty folder\n")

@@ -18,7 +18,7 @@ COMMANDS = ("plan", "apply")
         ("clients.toml", "version = 'x'", "clients.toml: version: is text"),
     ],
 )
-def test_topology_commands_report_an_invalid_file_in_one_line_and_exit_with_2(
+def test_topology_commands_report_an_invalid_file_in_one_line_and_exit_with_the_usage_status(
     shell: Shell, name: str, text: str, told: str
 ) -> None:
     (shell.folder / name).write_text(text)
@@ -32,7 +32,7 @@ def test_topology_commands_report_an_invalid_file_in_one_line_and_exit_with_2(
         )
 
 
-def test_topology_commands_suggest_the_take_option_when_the_directory_file_is_missing(
+def test_topology_commands_suggest_fetching_the_directory_file_from_the_broker_if_missing(
     shell: Shell,
 ) -> None:
     shell.directory.unlink()
@@ -53,7 +53,9 @@ def test_topology_commands_report_an_unreachable_broker_in_one_line(shell: Shell
     assert shell.directory.read_bytes() == before
 
 
-def test_the_take_and_replace_options_are_mutually_exclusive(shell: Shell) -> None:
+def test_the_options_to_merge_and_to_replace_the_client_directory_are_mutually_exclusive(
+    shell: Shell,
+) -> None:
     for command in COMMANDS:
         assert shell("topology", command, "--take", "--replace")[::2] == (
             2,

@@ -22,7 +22,7 @@ def test_an_acknowledgement_is_addressed_to_the_sender_and_references_its_messag
     assert answer.about == f"RECU {received.distribution_id}"
 
 
-def test_an_acknowledgement_has_exercise_status_only_for_an_exercise_message() -> None:
+def test_an_acknowledgement_is_marked_as_a_drill_only_when_its_message_is_a_drill() -> None:
     def status(of: str) -> tuple[str, str]:
         envelope = orjson.loads(
             acknowledgement(Summary("", "x_1", "x", status=of), ME, "u", NOW)[1]
@@ -48,11 +48,11 @@ def test_an_acknowledgement_is_valid_in_each_schema_version(pack: str, step: str
     assert summary(answer).about == f"{step}{message.distribution_id}"
 
 
-def test_the_sample_case_is_schema_valid() -> None:
+def test_the_sample_emergency_case_is_schema_valid() -> None:
     assert load_pack(shipped_packs() / "v3").check_message(sample_case()) == ()
 
 
-def test_the_sample_case_is_still_valid_with_a_new_id_and_addresses() -> None:
+def test_the_sample_emergency_case_is_still_valid_with_a_new_id_and_addresses() -> None:
     assert (
         load_pack(shipped_packs() / "v3").check_message(
             fresh_body(sample_case(), "fr.health.a", "fr.health.b")
@@ -61,7 +61,7 @@ def test_the_sample_case_is_still_valid_with_a_new_id_and_addresses() -> None:
     )
 
 
-def test_the_acknowledgement_of_the_sample_case_is_schema_valid() -> None:
+def test_the_acknowledgement_of_the_sample_emergency_case_is_schema_valid() -> None:
     received = summary(sample_case())
     _, body = acknowledgement(received, "fr.health.hub.samu050", "1", datetime.now(UTC))
     assert load_pack(shipped_packs() / "v3").check_message(body) == ()

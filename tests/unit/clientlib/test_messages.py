@@ -40,7 +40,7 @@ XML = b"""<?xml version="1.0"?>
 </edxlDistribution>"""
 
 
-def test_the_client_library_knows_every_use_case_of_the_v3_schemas() -> None:
+def test_the_client_library_knows_every_message_type_of_schema_version_three() -> None:
     manifest = json.loads((Path(next(iter(schemas.__path__))) / "v3" / "manifest.json").read_text())
     assert {case["root"]: case["model"] for case in manifest["use_cases"]} == USE_CASES
 
@@ -180,7 +180,7 @@ def test_the_client_library_writes_dates_in_the_format_of_the_schemas() -> None:
     assert parse_date_time(date_time(NOW)) == NOW.replace(microsecond=0).timestamp()
 
 
-def test_the_display_name_of_a_party_is_the_last_segment_of_its_id() -> None:
+def test_the_display_name_of_a_sender_or_recipient_is_the_last_segment_of_its_id() -> None:
     assert party("fr.fire.nexsis.sdis-50") == {
         "name": "sdis-50",
         "URI": "hubex:fr.fire.nexsis.sdis-50",
@@ -203,7 +203,7 @@ def test_the_display_name_of_a_party_is_the_last_segment_of_its_id() -> None:
         ("fr.police.hub.pn75", "pn75"),
     ],
 )
-def test_a_short_name_drops_only_the_final_zero_of_a_samu_code_of_three_characters(
+def test_an_ambulance_service_short_name_drops_a_final_zero_only_from_a_three_character_code(
     client_id: str, name: str
 ) -> None:
     assert short_name(client_id) == name

@@ -32,7 +32,7 @@ def test_a_recv_output_line_shows_the_duplicate_and_redelivered_flags() -> None:
     )
 
 
-def test_recv_prints_the_body_when_asked() -> None:
+def test_the_recv_command_prints_the_body_when_asked() -> None:
     assert format_received(received(b'{"a":"b"}'), NOW, body=True).endswith('\n{"a":"b"}')
 
 

@@ -21,7 +21,7 @@ from tests.unit.admin.topology.support import version
 
 @pytest.mark.parametrize("naming", Naming)
 @pytest.mark.parametrize("kind", ["message", "ack", "info"])
-def test_send_uses_the_routing_key_for_the_naming_scheme_of_the_client(
+def test_the_send_command_uses_the_routing_key_for_the_queue_naming_scheme_of_the_client(
     naming: Naming, kind: str
 ) -> None:
     client = Client("fr.health.a", naming=naming)
@@ -30,7 +30,7 @@ def test_send_uses_the_routing_key_for_the_naming_scheme_of_the_client(
     assert key == ("fr.health.a" if naming is Naming.FLAT else f"fr.health.a.out.{kind}")
 
 
-def test_send_takes_the_message_kind_from_the_body_unless_it_is_given() -> None:
+def test_the_send_command_takes_the_message_kind_from_the_body_unless_it_is_given() -> None:
     read = summary(sample_case())
     assert kind_of(read) == "message"
     assert kind_of(read, "ack") == "ack"
@@ -46,7 +46,7 @@ def test_the_fresh_option_of_send_gives_each_message_a_new_distribution_id() -> 
     assert one.recipient == "fr.health.hub.samu050"
 
 
-def test_send_cannot_readdress_a_body_without_an_envelope() -> None:
+def test_the_send_command_cannot_readdress_a_body_without_an_envelope() -> None:
     with pytest.raises(ClientError, match="envelope"):
         fresh_body(b"hello", "fr.health.a")
     with pytest.raises(ClientError, match="envelope"):
@@ -96,7 +96,7 @@ def sent_to(broker: Broker, folder: Path, monkeypatch: pytest.MonkeyPatch, said:
     return asyncio.run(send(config, "fr.health.a", sample_case(), say=said.append))
 
 
-def test_send_republishes_an_unconfirmed_message_unchanged(
+def test_the_send_command_republishes_an_unconfirmed_message_unchanged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     broker, said = Broker(BrokerRefusal("lost"), BrokerRefusal("lost")), list[str]()
@@ -105,7 +105,7 @@ def test_send_republishes_an_unconfirmed_message_unchanged(
     assert [text.partition(";")[0] for text in said] == ["lost", "connected again"] * 2
 
 
-def test_send_retries_a_failed_first_connection(
+def test_the_send_command_retries_a_failed_first_connection(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The first connection may hit a load balancer that is restarting."""
@@ -116,7 +116,7 @@ def test_send_retries_a_failed_first_connection(
         sent_to(Broker(closed=(BrokerRefusal("no", 403),)), tmp_path, monkeypatch, said)
 
 
-def test_send_stops_retrying_on_a_permanent_refusal_or_after_the_retry_period(
+def test_the_send_command_stops_retrying_on_a_permanent_refusal_or_after_the_retry_period(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with pytest.raises(BrokerRefusal, match="no"):

@@ -99,7 +99,7 @@ def test_the_guides_name_only_settings_that_the_playbook_has() -> None:
     assert named - known - metrics == set()
 
 
-def test_the_guide_adds_its_first_client_to_a_vhost_that_a_new_hub_has() -> None:
+def test_the_guide_to_adding_a_client_uses_a_vhost_that_a_new_hub_has() -> None:
     found = re.search(
         r"hubex clients add \S+ --vhost (\S+)", (ROOT / "docs/how-to/add-a-client.md").read_text()
     )

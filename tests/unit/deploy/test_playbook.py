@@ -47,7 +47,7 @@ def test_each_shipped_file_that_the_playbook_names_exists() -> None:
     ] == []
 
 
-def test_the_playbook_writes_only_keys_that_the_hub_knows() -> None:
+def test_the_playbook_writes_only_configuration_keys_that_the_hub_knows() -> None:
     for section, keys in LAYOUT["usual_settings"].items():
         assert set(keys) <= set(getattr(Config(), section).__struct_fields__)
 
@@ -132,7 +132,9 @@ def test_each_prometheus_scrapes_every_machine_and_alerts_every_alertmanager() -
     assert len(config["alerting"]["alertmanagers"][0]["static_configs"]) == 3
 
 
-def test_the_alertmanager_has_each_shipped_receiver_and_only_the_sites_addresses() -> None:
+def test_the_generated_alertmanager_config_has_each_shipped_receiver_and_no_example_address() -> (
+    None
+):
     shipped = (DEPLOY / "alertmanager" / "alertmanager.yml").read_text()
     config = monitoring.alertmanager_config(
         shipped, "", "team@example.org", {"smtp_smarthost": "mail:587"}, ""

@@ -6,7 +6,7 @@ from pathlib import Path
 ROOT = Path(__file__).parents[3]
 
 
-def test_the_workflow_lists_every_broker_test_file_that_names_an_erlang_module() -> None:
+def test_the_ci_workflow_for_rabbitmq_lists_every_broker_test_that_names_an_erlang_module() -> None:
     workflow = (ROOT / ".github/workflows/rabbitmq.yml").read_text()
     listed = {ROOT / path for path in re.findall(r"tests/(?:broker|cluster)/\S+", workflow)}
     modules = [file.stem for file in (ROOT / "deploy/rabbitmq/hubex").glob("*.erl")]

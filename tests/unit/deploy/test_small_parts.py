@@ -63,7 +63,7 @@ def test_a_failed_node_drain_is_retried_a_limited_number_of_times(
     assert asked[1:] == ["drain"] * min(failures + 1, maintenance.DRAIN_TRIES)
 
 
-def test_a_port_block_with_one_port_taken_is_not_free() -> None:
+def test_a_range_of_ports_does_not_count_as_free_when_one_of_them_is_taken() -> None:
     base = free_base_port("127.0.0.1")
     with socket.create_server(("127.0.0.1", base + BLOCK - 1)):
         assert is_port_taken("127.0.0.1", base + BLOCK - 1)
@@ -113,7 +113,7 @@ def test_a_spawned_process_is_found_even_if_its_environment_is_briefly_unreadabl
 @pytest.mark.parametrize(
     "shape", [Shape(), Shape(3, lb=True), Shape(3, netns=True), Shape(3, netns=True, tls=True)]
 )
-def test_the_generated_configuration_opts_into_plaintext_only_for_namespaces_without_tls(
+def test_the_generated_config_allows_plaintext_only_for_network_namespaces_without_tls(
     shape: Shape, tmp_path: Path
 ) -> None:
     cluster = LocalCluster(tmp_path, base_port=LOWEST, layout=shape.layout(LOWEST))

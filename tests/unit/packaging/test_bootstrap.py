@@ -174,7 +174,7 @@ def test_the_launcher_does_not_mark_a_failed_installation_as_complete(
     assert not (checkout / ".venv" / "hub.stamp").exists()
 
 
-def test_the_launcher_refuses_a_python_older_than_3_11(run: Run) -> None:
+def test_the_launcher_refuses_a_python_older_than_the_minimum_supported_version(run: Run) -> None:
     done = run("--help", OLD="1")
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr == "hubex: Python 3.11 or newer is needed; python3 is 3.9.2\n"

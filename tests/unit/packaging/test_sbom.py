@@ -15,7 +15,9 @@ pytestmark = pytest.mark.slow
 ROOT = Path(__file__).parents[3]
 
 
-def test_the_sbom_is_valid_and_lists_shipped_components_but_no_dev_tools(tmp_path: Path) -> None:
+def test_the_software_bill_of_materials_is_valid_and_lists_shipped_parts_but_no_dev_tools(
+    tmp_path: Path,
+) -> None:
     done = subprocess.run(
         [sys.executable, ROOT / ".ci/sbom.py", tmp_path], capture_output=True, text=True
     )

@@ -88,7 +88,9 @@ def test_every_file_of_every_package_is_in_the_wheel(wheel: Path) -> None:
             )
 
 
-def test_the_wheel_contains_nothing_but_packages_editors_pages_and_metadata(wheel: Path) -> None:
+def test_the_wheel_contains_only_packages_documentation_for_client_vendors_and_metadata(
+    wheel: Path,
+) -> None:
     names = zipfile.ZipFile(wheel).namelist()
     others = {name for name in names if name.split("/")[0] not in PACKAGES} - {"docs/protocol.md"}
     others = {name for name in others if not name.startswith("docs/fr/")}

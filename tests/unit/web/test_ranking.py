@@ -97,7 +97,7 @@ def evaluate(tmp_path_factory: pytest.TempPathFactory) -> Evaluate:
 
 
 @pytest.mark.parametrize("name", TAKEN)
-def test_the_code_search_picks_the_intended_code_for_typical_queries(
+def test_the_search_in_code_lists_picks_the_intended_code_for_typical_queries(
     evaluate: Evaluate, name: str
 ) -> None:
     wanted = {
@@ -113,7 +113,7 @@ def test_the_code_search_picks_the_intended_code_for_typical_queries(
 
 
 @pytest.mark.parametrize("pack", ["v1", "v2", "v3"])
-def test_the_code_search_never_picks_a_code_whose_label_negates_the_query(
+def test_the_search_in_code_lists_never_picks_a_code_whose_label_negates_the_query(
     evaluate: Evaluate, pack: str
 ) -> None:
     rows = (row for rows in lists_of(pack).values() for row in rows)
@@ -126,7 +126,7 @@ def test_the_code_search_never_picks_a_code_whose_label_negates_the_query(
     assert evaluate("given.filter(([row, words]) => taken([row], words))", denying) == []
 
 
-def test_searching_for_a_code_ranks_that_code_first(evaluate: Evaluate) -> None:
+def test_searching_a_code_list_for_a_code_ranks_that_code_first(evaluate: Evaluate) -> None:
     lists = list(lists_of("v3").values())
     assert (
         evaluate(
@@ -136,7 +136,9 @@ def test_searching_for_a_code_ranks_that_code_first(evaluate: Evaluate) -> None:
     )
 
 
-def test_every_jargon_synonym_of_the_code_search_matches_a_code(evaluate: Evaluate) -> None:
+def test_every_jargon_synonym_known_to_the_code_list_search_matches_a_code(
+    evaluate: Evaluate,
+) -> None:
     rows = [row for rows in lists_of("v3").values() for row in rows]
     meanings = 'Object.values(JARGON).flatMap((each) => each.split(","))'
     assert evaluate(f"{meanings}.filter((each) => !taken(given, each))", rows) == []

@@ -53,7 +53,7 @@ def test_adding_vhosts_to_a_client_keeps_its_existing_ones() -> None:
 @pytest.mark.parametrize(
     ("vhost", "receives"), [("w", ["v"]), ("fire", ["v"]), ("gps", ["v", "gps"])]
 )
-def test_a_client_receives_on_an_added_vhost_only_if_its_perimeter_is_new_to_it(
+def test_a_client_receives_on_an_added_vhost_only_if_it_serves_a_new_group_of_services(
     vhost: str, receives: list[str]
 ) -> None:
     (client,) = added((A,), Wanted(A.id, (vhost,)))
@@ -63,7 +63,7 @@ def test_a_client_receives_on_an_added_vhost_only_if_its_perimeter_is_new_to_it(
     )
 
 
-def test_a_new_client_receives_on_the_first_listed_vhost_of_each_group_of_vhosts() -> None:
+def test_a_new_client_receives_on_the_first_vhost_listed_for_each_group_of_services() -> None:
     (client,) = added((), Wanted(A.id, ("w", "v", "fire", "gps")))
     assert client.receives == ("w", "fire", "gps")
 
@@ -73,12 +73,12 @@ def test_adding_an_existing_client_updates_the_given_fields_and_keeps_the_others
     assert changed == replace(A, editor="Y", format=Format.XML, vhosts=("v", "w"), receives=("v",))
 
 
-def test_clients_add_refuses_to_change_the_naming_scheme_of_a_client() -> None:
+def test_clients_add_refuses_to_change_the_queue_naming_scheme_of_a_client() -> None:
     with pytest.raises(NotPossible, match="naming flat"):
         added((C,), Wanted(C.id, ("v",), naming=Naming.IN_OUT))
 
 
-def test_clients_add_refuses_to_turn_a_real_client_into_a_test_client() -> None:
+def test_clients_add_refuses_to_turn_a_production_client_into_a_test_client() -> None:
     with pytest.raises(NotPossible, match="is a real one"):
         added((C,), Wanted(C.id, ("v",), test=True))
     assert added((A,), Wanted(A.id, ("v",), test=True)) == (A,)

@@ -28,7 +28,7 @@ CLIENTS = (
 
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])
 @pytest.mark.parametrize("client", CLIENTS, ids=lambda client: client.id)
-def test_the_sample_message_on_the_connection_sheet_is_accepted_by_the_router(
+def test_the_sample_message_in_the_connection_instructions_is_accepted_by_the_router(
     client: Client, name: str, tmp_path: Path
 ) -> None:
     pack = load_pack(pack_folder(name, tmp_path))
@@ -43,7 +43,7 @@ def test_the_sample_message_on_the_connection_sheet_is_accepted_by_the_router(
     assert decision.queue == f"{SAMU.id}.in.{sample.kind}" and decision.client == client
 
 
-def test_the_connection_sheet_lists_the_address_queue_names_and_limits() -> None:
+def test_the_connection_instructions_of_a_client_list_the_address_queue_names_and_limits() -> None:
     config = Config()
     told = sheet(config, "15-15", SAMU, None)
     for text in (
@@ -72,7 +72,7 @@ def test_the_connection_sheet_lists_the_address_queue_names_and_limits() -> None
     assert "application/xml" in sheet(config, "v", CLIENTS[2], None)
 
 
-def test_the_connection_sheet_mentions_password_login_but_never_shows_the_password(
+def test_the_connection_instructions_mention_password_login_but_never_show_the_password(
     tmp_path: Path,
 ) -> None:
     secret = tmp_path / "clients"

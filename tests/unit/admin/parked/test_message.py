@@ -92,7 +92,7 @@ def test_a_parked_message_with_unreadable_properties_is_listed_but_not_replayed(
     ],
     ids=("in-out", "flat"),
 )
-def test_a_replay_goes_to_the_dispatch_queue_of_its_client_with_the_original_publish_details(
+def test_a_replayed_message_goes_to_its_dispatch_queue_with_the_original_publish_details(
     headers: dict[str, str], client: str, published: str | None
 ) -> None:
     others = {

@@ -317,7 +317,7 @@ def test_a_vhost_can_be_removed_from_the_directory_only_when_no_message_waits_in
 # ---- removal -------------------------------------------------------------------------------------
 
 
-def test_a_removed_client_is_locked_out_and_keeps_its_queues_and_its_reports_for_a_day(
+def test_a_removed_client_is_locked_out_and_keeps_its_queues_and_error_reports_for_a_day(
     config: Config,
 ) -> None:
     now = version(A, B)
@@ -392,7 +392,7 @@ def test_a_client_that_leaves_one_vhost_keeps_its_user_and_its_other_vhost() -> 
     assert all(isinstance(each, Unbind) and each.vhost == "v" for each in result.take_away)
 
 
-def test_a_client_that_changes_naming_scheme_keeps_both_sets_of_names_for_a_day(
+def test_a_client_that_changes_queue_naming_scheme_keeps_both_sets_of_names_for_a_day(
     config: Config,
 ) -> None:
     renamed = replace(B, naming=Naming.IN_OUT)
@@ -450,7 +450,7 @@ def test_the_topology_plan_restores_permissions_only_when_the_client_is_unblocke
         assert {SetRights, SetTopicRights} <= {type(each) for each in back.operations}
 
 
-def test_changing_the_naming_scheme_of_a_blocked_client_grants_no_permissions(
+def test_changing_the_queue_naming_scheme_of_a_blocked_client_grants_no_permissions(
     config: Config,
 ) -> None:
     result = planned(config, version(B), replace(B, naming=Naming.IN_OUT, blocked=True))

@@ -50,7 +50,7 @@ def test_the_disk_budget_must_be_large_enough_for_one_full_inbox() -> None:
     assert refusals(config, 15999 * MIB) == ["topology.inbox_max_bytes"]
 
 
-def test_a_budget_is_refused_if_a_dispatch_queue_could_not_hold_the_largest_message() -> None:
+def test_a_disk_budget_is_refused_if_a_dispatch_queue_could_not_hold_the_largest_message() -> None:
     least = int(11.75 * MIB) + 37 * MIB + OWN_VHOST
     assert refusals(config_in(inbox_max_bytes=MIB, disk_budget_bytes=least), None) == []
     assert refusals(config_in(inbox_max_bytes=MIB, disk_budget_bytes=least - 1), 1 << 50) == [

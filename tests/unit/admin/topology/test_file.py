@@ -58,13 +58,13 @@ def applied(
     return edit_of(config, file, others)(before).clients
 
 
-def test_an_up_to_date_directory_file_is_applied_as_it_is(config: Config) -> None:
+def test_an_up_to_date_client_directory_file_is_applied_as_it_is(config: Config) -> None:
     for before in (None, SECOND):
         for others in Others:
             assert applied(config, file_of(2, B), before, others) == (B,)
 
 
-def test_an_outdated_directory_file_is_refused_with_who_changed_what_and_when(
+def test_an_outdated_client_directory_file_is_refused_with_who_changed_what_and_when(
     config: Config,
 ) -> None:
     with pytest.raises(Outdated) as refused:
@@ -82,7 +82,7 @@ def test_an_outdated_directory_file_is_refused_with_who_changed_what_and_when(
 
 @pytest.mark.parametrize("others", (Others.REFUSE, Others.TAKE))
 @pytest.mark.parametrize("number", (0, 3), ids=["of no version", "of a version that is gone"])
-def test_a_directory_file_of_unknown_version_is_refused_if_it_differs_from_the_hub(
+def test_a_client_directory_file_of_unknown_version_is_refused_if_it_differs_from_the_hub(
     config: Config, number: int, others: Others
 ) -> None:
     with pytest.raises(
@@ -96,7 +96,7 @@ def test_a_directory_file_of_unknown_version_is_refused_if_it_differs_from_the_h
     )
 
 
-def test_an_outdated_directory_file_that_removes_a_block_is_refused(
+def test_an_outdated_client_directory_file_that_removes_a_block_is_refused(
     config: Config, stream: dict[int, Version]
 ) -> None:
     stream[2] = SECOND
@@ -127,7 +127,7 @@ def test_an_outdated_directory_file_can_be_merged_with_newer_changes_or_overwrit
     assert applied(config, old, SECOND, Others.REPLACE) == old.content.clients
 
 
-def test_an_outdated_directory_file_that_reverts_nothing_is_applied(config: Config) -> None:
+def test_an_outdated_client_directory_file_that_reverts_nothing_is_applied(config: Config) -> None:
     same = file_of(1, *SECOND.content.clients, NEW)
     assert applied(config, same, SECOND, Others.REFUSE) == same.content.clients
 
@@ -140,7 +140,7 @@ def test_an_outdated_directory_file_that_reverts_nothing_is_applied(config: Conf
         ({"perimeters": (Perimeter("15-X", ("RS-EDA",)),)}, "perimeter 15-X"),
     ],
 )
-def test_an_outdated_directory_file_does_not_silently_remove_a_vhost_link_or_perimeter(
+def test_an_outdated_directory_file_does_not_silently_remove_a_vhost_link_or_vhost_category(
     config: Config, stream: dict[int, Version], theirs: dict[str, Any], name: str
 ) -> None:
     partner = replace(FIRE, vhosts=(VHOST,))
@@ -162,7 +162,9 @@ def test_an_outdated_directory_file_does_not_revert_a_client_move(
         applied(config, file_of(1, both, vhosts=both.vhosts), now, Others.REFUSE)
 
 
-def test_the_take_option_recreates_a_missing_directory_file_from_the_broker(config: Config) -> None:
+def test_a_missing_client_directory_file_can_be_recreated_from_the_copy_in_the_broker(
+    config: Config,
+) -> None:
     with pytest.raises(DirectoryFileError, match=r"clients\.toml: does not exist; allowed: --take"):
         read_file(config, Others.REFUSE)
     assert (
@@ -198,7 +200,9 @@ def done_from(before: Version | None, after: Version) -> Applied:
 ADDED = done_from(FIRST, version(A, B, C, after=FIRST))
 
 
-def test_a_command_updates_the_directory_file_and_keeps_its_unapplied_edits(config: Config) -> None:
+def test_a_command_updates_the_client_directory_file_and_keeps_its_unapplied_edits(
+    config: Config,
+) -> None:
     written(config, 1, B, replace(A, editor="not applied yet"))
     assert followed(config, ADDED, C.id) == (
         file_of(2, B, replace(A, editor="not applied yet"), C),
@@ -206,7 +210,7 @@ def test_a_command_updates_the_directory_file_and_keeps_its_unapplied_edits(conf
     )
 
 
-def test_a_command_adds_the_changes_of_other_operators_to_an_outdated_directory_file(
+def test_a_command_adds_the_changes_of_other_operators_to_an_outdated_client_directory_file(
     config: Config,
 ) -> None:
     written(config, 1, A, B, NEW)
@@ -225,7 +229,7 @@ def test_a_command_keeps_and_reports_an_unapplied_file_edit_of_the_same_client(
     assert f"has an edit of {A.id} that is not applied yet" in line
 
 
-def test_a_command_leaves_the_directory_file_unchanged_when_an_edit_conflicts(
+def test_a_command_leaves_the_client_directory_file_unchanged_when_an_edit_conflicts(
     config: Config,
 ) -> None:
     before = written(config, 1, replace(A, editor="mine"), B)
@@ -257,21 +261,21 @@ def test_the_first_directory_change_writes_its_version_number_into_the_file(conf
     assert followed(config, done_from(None, version(A, B, C)), C.id)[0] == file_of(1, A, B, C)
 
 
-def test_rerunning_an_interrupted_command_updates_the_directory_file(config: Config) -> None:
+def test_rerunning_an_interrupted_command_updates_the_client_directory_file(config: Config) -> None:
     """The second run writes no new version, but must still update the file."""
     written(config, 1, A, B)
     done = done_from(ADDED.version, ADDED.version)
     assert followed(config, done, C.id) == (file_of(2, A, B, C), [])
 
 
-def test_a_command_writes_the_whole_directory_file_if_it_is_missing(config: Config) -> None:
+def test_a_command_writes_the_whole_client_directory_file_if_it_is_missing(config: Config) -> None:
     assert followed(config, ADDED, C.id) == (file_of(2, A, B, C), [])
 
 
 @pytest.mark.parametrize(
     "text", ["[[client", "client = [{ id = 'a' }]\n", "[[client]]\nid = 'a_b'\n"]
 )
-def test_a_command_warns_when_it_cannot_update_the_directory_file(
+def test_a_command_warns_when_it_cannot_update_the_client_directory_file(
     config: Config, text: str
 ) -> None:
     path = config.directory.file

@@ -66,13 +66,15 @@ def test_a_hub_link_has_a_shovel_for_each_message_kind_in_each_direction(config:
     assert (options["verify"], options["auth_mechanism"]) == ("verify_peer", "external")
 
 
-def test_shovels_of_a_strict_order_partner_use_a_prefetch_of_one(config: Config) -> None:
+def test_shovels_of_a_partner_hub_that_requires_strict_order_use_a_prefetch_of_one(
+    config: Config,
+) -> None:
     assert {shovel.value["src-prefetch-count"] for shovel in shovels(config).values()} == {100}
     strict = shovels(config, replace(FIRE, ordering=Ordering.STRICT))
     assert {shovel.value["src-prefetch-count"] for shovel in strict.values()} == {1}
 
 
-def test_shovels_of_a_flat_naming_partner_publish_with_its_single_routing_key(
+def test_shovels_of_a_partner_hub_that_has_a_single_routing_key_publish_with_that_key(
     config: Config,
 ) -> None:
     made = shovels(config, replace(FIRE, naming=Naming.FLAT))
@@ -85,7 +87,7 @@ def ends(made: dict[str, Shovel]) -> list[tuple[object, object]]:
     ]
 
 
-def test_a_fetch_link_shovels_the_named_remote_queues_with_the_login_and_key_of_the_client(
+def test_an_inbound_link_shovels_the_named_remote_queues_with_the_clients_login_and_key(
     config: Config,
 ) -> None:
     nexsis = replace(FIRE, naming=Naming.FLAT, key="fr.fire.sga", logins=("sga 1", "other"))
@@ -106,7 +108,7 @@ def test_three_remote_queues_of_a_link_map_to_the_message_ack_and_info_routing_k
     assert ends(made) == [("z", "k.out.message"), ("y", "k.out.ack"), ("x", "k.out.info")]
 
 
-def test_a_send_link_uses_the_remote_key_and_has_no_info_shovel_when_reports_are_disabled(
+def test_an_outbound_link_uses_the_remote_key_and_shovels_no_error_reports_if_they_are_off(
     config: Config,
 ) -> None:
     made = shovels(config, replace(FIRE, reports=False), way="send", far_key="health")

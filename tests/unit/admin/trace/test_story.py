@@ -44,7 +44,7 @@ def only(*events: MessageEvent) -> TracedMessage:
     return message
 
 
-def test_trace_does_not_call_an_unacknowledged_message_delivered() -> None:
+def test_the_trace_command_does_not_call_an_unacknowledged_message_delivered() -> None:
     message = only(*passed("a_1", case_id="c_1"))
     assert message.state == "put into its inbox; no acknowledgement"
     assert (message.sender, message.recipient, message.use_case, message.case_id) == (
@@ -69,7 +69,7 @@ def test_trace_does_not_call_an_unacknowledged_message_delivered() -> None:
     )
 
 
-def test_trace_shows_the_same_stages_for_a_combined_event_as_for_two_events_of_release_2_0() -> (
+def test_trace_shows_the_same_stages_for_one_combined_event_as_for_two_events_in_older_logs() -> (
     None
 ):
     taken, forwarded = passed("a_1")
@@ -78,7 +78,7 @@ def test_trace_shows_the_same_stages_for_a_combined_event_as_for_two_events_of_r
     assert only(alone) == only(taken, forwarded)
 
 
-def test_trace_shows_the_fields_that_a_conversion_lost_and_filled() -> None:
+def test_the_trace_command_shows_the_fields_that_a_conversion_lost_and_filled() -> None:
     taken, forwarded = passed("a_1")
     forwarded = msgspec.structs.replace(
         forwarded,
@@ -93,13 +93,13 @@ def test_trace_shows_the_fields_that_a_conversion_lost_and_filled() -> None:
     )
 
 
-def test_a_part_of_a_message_that_a_partner_hub_converted_is_traced_as_acknowledged() -> None:
+def test_a_part_of_a_split_message_is_traced_as_acknowledged_when_the_original_message_is() -> None:
     assert (
         story("a_1:hub-2", *passed("a_1:hub-2"), *acknowledged("a_1"))[0].outcome == "acknowledged"
     )
 
 
-def test_trace_shows_the_acknowledgement_or_error_that_the_recipient_sent() -> None:
+def test_the_trace_command_shows_the_acknowledgement_or_error_that_the_recipient_sent() -> None:
     message, answer = story("a_1", *passed("a_1"), *acknowledged("a_1"))
     assert message.state == "delivered and acknowledged (ack-of-a_1)"
     assert (answer.about, answer.kind) == ("a_1", "Ack")
@@ -114,7 +114,7 @@ def test_trace_shows_the_acknowledgement_or_error_that_the_recipient_sent() -> N
         ({"ack_step": "ERREUR"}, "delivered and failed at its recipient", "says ERREUR"),
     ],
 )
-def test_trace_shows_a_negative_acknowledgement_even_among_positive_ones(
+def test_the_trace_command_shows_a_negative_acknowledgement_even_among_positive_ones(
     says: dict[str, Any], state: str, detail: str
 ) -> None:
     """A negative acknowledgement is shown whatever the recipient sent before or after it."""
@@ -131,7 +131,7 @@ def test_trace_shows_a_negative_acknowledgement_even_among_positive_ones(
     assert answer.stages[-1].detail == detail
 
 
-def test_trace_ignores_refused_acknowledgements_and_those_of_third_parties() -> None:
+def test_the_trace_command_ignores_refused_acknowledgements_and_those_of_third_parties() -> None:
     stranger = passed("x_1", 1.0, sender="fr.health.samu770", kind="Ack", references="a_1")
     taken, _ = acknowledged("a_1")
     facts = common("ack-of-a_1", SAMU, SDIS, kind="Ack", references="a_1")
@@ -143,7 +143,7 @@ def test_trace_ignores_refused_acknowledgements_and_those_of_third_parties() -> 
         assert story("a_1", *passed("a_1"), *answer)[0].state.startswith("put into")
 
 
-def test_trace_accepts_acknowledgements_exchanged_through_a_partner_hub() -> None:
+def test_the_trace_command_accepts_acknowledgements_exchanged_through_a_partner_hub() -> None:
     """A partner hub sends and receives acknowledgements on behalf of the parties behind it."""
     hub, behind = "fr.fire.nexsis", "fr.fire.sdis33"
     asked = passed("a_1", sender=SAMU, recipient=hub, client=SAMU)
@@ -158,7 +158,7 @@ def test_trace_accepts_acknowledgements_exchanged_through_a_partner_hub() -> Non
     assert story("a_1", *asked, *answer)[0].state == "delivered and acknowledged (b_1)"
 
 
-def test_trace_finds_a_message_and_its_acknowledgement_by_any_of_their_ids() -> None:
+def test_the_trace_command_finds_a_message_and_its_acknowledgement_by_any_of_their_ids() -> None:
     lines = [
         *passed("a_1", case_id="c_1", message_id="m_1"),
         *passed("a_2", 2.0),
@@ -174,7 +174,7 @@ def test_trace_finds_a_message_and_its_acknowledgement_by_any_of_their_ids() -> 
     assert logs.searches == 1, "a day's log is not read twice for what one look has found"
 
 
-def test_trace_finds_a_message_with_a_free_text_id_by_its_hash() -> None:
+def test_the_trace_command_finds_a_message_with_a_free_text_id_by_its_hash() -> None:
     sentence = "fr.health.samu050_M. Dupont"
     lines = [*passed(as_told(sentence)), *passed("a_2", 2.0), *acknowledged(as_told(sentence))]
     assert [message.kind for message in story(sentence, *lines)] == ["Report", "Ack"]
@@ -191,7 +191,7 @@ def test_trace_finds_a_message_with_a_free_text_id_by_its_hash() -> None:
     ]
 
 
-def test_trace_shows_a_dead_lettered_message_as_not_delivered() -> None:
+def test_the_trace_command_shows_a_dead_lettered_message_as_not_delivered() -> None:
     back = message_event("received", at=at(60), queue="hub.dead.inbox", **common("a_1"))
     told_500 = message_event(
         "refused",
@@ -211,7 +211,7 @@ def test_trace_shows_a_dead_lettered_message_as_not_delivered() -> None:
     assert message.stages[-1].detail == f"500 expired in {INBOX}"
 
 
-def test_trace_shows_the_retry_parking_and_replay_stages_of_a_message() -> None:
+def test_the_trace_command_shows_the_retry_parking_and_replay_stages_of_a_message() -> None:
     facts = common("a_1")
     up = [
         message_event("retried", at=at(0), queue="hub.retry.1s", reason="publish_nacked", **facts),
@@ -264,7 +264,7 @@ def test_trace_shows_the_retry_parking_and_replay_stages_of_a_message() -> None:
         ),
     ],
 )
-def test_trace_derives_the_final_state_of_a_message_from_its_last_event(
+def test_the_trace_command_derives_the_final_state_of_a_message_from_its_last_event(
     last: MessageEvent, state: str
 ) -> None:
     message = only(passed("a_1")[0], last)
@@ -277,7 +277,7 @@ def test_trace_output_lists_every_stage_and_has_no_control_characters() -> None:
     assert f"{SDIS} → {SAMU}" in text and "2.5 ms" in text and "2026-01-02 03:04:05.002Z" in text
 
 
-def test_trace_shows_the_cause_of_a_refusal_in_english() -> None:
+def test_the_trace_command_shows_the_cause_of_a_refusal_in_english() -> None:
     refused = message_event(
         "refused", at=at(1), status_code=300, cause="$.a : absent. / $.a: missing.", **common("a_1")
     )
@@ -285,7 +285,7 @@ def test_trace_shows_the_cause_of_a_refusal_in_english() -> None:
     assert only(refused, *passed("a_1", 2.0)).cause == "", "it was corrected and sent again"
 
 
-def test_trace_shows_the_error_report_of_a_partly_delivered_message() -> None:
+def test_the_trace_command_shows_the_error_report_of_a_partly_delivered_message() -> None:
     told = {"status_code": 600, "cause": "Sans lui. / Without it.", "queue": INBOX}
     (message,) = describe_messages([message_event("forwarded", at=at(9), **common("a_1") | told)])
     assert (message.cause, message.unreported, message.stages[0].detail) == (
@@ -347,7 +347,7 @@ def test_trace_shows_the_code_and_cause_of_an_undelivered_report_and_why_it_was_
         )
 
 
-def test_trace_shows_an_undelivered_client_error_report_on_both_messages() -> None:
+def test_the_trace_command_shows_an_undelivered_client_error_report_on_both_messages() -> None:
     way = {"sender": SAMU, "client": SAMU, "recipient": SDIS, "kind": "Error", "references": "a_1"}
     report = recorded(
         "discarded", 1, "e_1", reason="reads_no_reports", status_code=300, cause="", **way
@@ -363,7 +363,7 @@ def test_trace_shows_an_undelivered_client_error_report_on_both_messages() -> No
     )
 
 
-def test_trace_shows_an_overdue_notice_as_a_stage_without_changing_the_state() -> None:
+def test_the_trace_command_shows_an_overdue_warning_as_a_stage_without_changing_the_state() -> None:
     notice = message_event(
         "noticed", at=at(60), reason="not_reading", status_code=500, **common("a_1")
     )
@@ -375,7 +375,7 @@ def test_trace_shows_an_overdue_notice_as_a_stage_without_changing_the_state() -
     assert message.stages[-1].detail == "500, its recipient is connected and does not read"
 
 
-def test_trace_shows_whether_the_sender_of_a_lost_message_was_notified() -> None:
+def test_the_trace_command_shows_whether_the_sender_of_a_lost_message_was_notified() -> None:
     told = only(
         *passed("a_1"),
         message_event("lost", at=at(9), reason="lost", status_code=500, **common("a_1")),
@@ -392,7 +392,7 @@ def test_trace_shows_whether_the_sender_of_a_lost_message_was_notified() -> None
     assert "deliver" not in message_text(told) + message_text(untold)
 
 
-def test_trace_shows_a_refused_copy_of_an_acknowledged_message() -> None:
+def test_the_trace_command_shows_a_refused_copy_of_an_acknowledged_message() -> None:
     refused = message_event(
         "refused", at=at(9), status_code=300, cause="Non. / No.", **common("a_1")
     )
@@ -448,12 +448,16 @@ def test_the_status_text_of_an_overdue_client_gives_reason_vhost_backlog_and_pho
     ]
 
 
-def test_trace_drops_the_undelivered_report_warning_once_the_message_is_resent() -> None:
+def test_the_trace_command_drops_the_undelivered_report_warning_once_the_message_is_resent() -> (
+    None
+):
     message = only(recorded("refused", 1), *passed("a_1", 2))
     assert (message.unreported, message.cause) == ("", "")
 
 
-def test_trace_shows_an_undelivered_overdue_notice_without_hiding_a_later_acknowledgement() -> None:
+def test_trace_shows_an_undelivered_overdue_warning_without_hiding_a_later_acknowledgement() -> (
+    None
+):
     notice = recorded("unreported", 60)
     assert (
         story("a_1", *passed("a_1"), notice, *acknowledged("a_1", 70))[0].outcome == "acknowledged"
@@ -475,6 +479,6 @@ def test_the_trace_list_shows_the_refusal_cause_when_sender_and_recipient_are_un
     assert line.startswith("  refused 102") and line.endswith(": unreadable")
 
 
-def test_trace_says_that_the_recipient_of_a_message_over_quota_does_not_read() -> None:
+def test_the_trace_command_says_that_the_recipient_of_a_message_over_quota_does_not_read() -> None:
     (refused,) = only(recorded("refused", 0, status_code=501, over_quota=True)).stages
     assert "over quota: its recipient does not read" in refused.detail

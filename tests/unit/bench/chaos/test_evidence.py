@@ -18,7 +18,7 @@ def reading(
     return Record(kind, marked, client, 1, 1, 2, 3, 99, publish, 17, number, 1_500_000_000)
 
 
-def test_chaos_evidence_lists_only_duplicates_that_lack_the_duplicate_flag() -> None:
+def test_the_evidence_of_a_chaos_run_lists_only_duplicates_that_lack_the_duplicate_flag() -> None:
     found = [
         reading(1, 11),
         reading(2, 12),

@@ -63,7 +63,7 @@ def test_every_dashboard_query_is_valid_promql(tmp_path: Path) -> None:
     tool("promtool", "check", "rules", as_rules)
 
 
-def test_dashboards_show_hub_counters_only_through_rate_or_increase() -> None:
+def test_dashboards_show_hub_counters_only_through_the_rate_or_increase_functions() -> None:
     for query in (query for file in DASHBOARDS for query in queries(file)):
         for name in (name for name in BY_NAME if name.endswith("_total") and name in query):
             assert f"rate({name}" in query or f"increase({name}" in query, query

@@ -108,7 +108,7 @@ def fires_alone(alert: str, labels: dict[str, str], summary: str) -> dict[str, A
         ),
     ],
 )
-def test_the_quota_alert_names_both_parties_and_pages_only_for_refused_cases(
+def test_the_quota_alert_names_both_clients_and_alerts_the_on_call_only_for_refused_cases(
     queue: str, used: float, severity: str, summary: str, tmp_path: Path
 ) -> None:
     series = {f'{QUOTA}{{{VHOST},sender="{SAMU}",queue="{queue}"}}': f"{used}x200"}

@@ -65,7 +65,7 @@ def test_each_reason_for_a_waiting_client_has_an_expected_alert_text() -> None:
 
 
 @pytest.mark.parametrize("reason", WORDS)
-def test_a_client_with_three_waiting_cases_triggers_the_pager_after_90_seconds(
+def test_a_client_with_three_waiting_emergency_cases_alerts_the_on_call_after_90_seconds(
     reason: Reason, tmp_path: Path
 ) -> None:
     text = f"{CLIENT} {WORDS[reason]}: 3 messages wait{END}"
@@ -151,7 +151,7 @@ HARMLESS: Final[dict[str, Series]] = {
 
 
 @pytest.mark.parametrize("story", HARMLESS)
-def test_harmless_client_states_do_not_trigger_the_pager(story: str, tmp_path: Path) -> None:
+def test_harmless_client_states_do_not_alert_the_on_call(story: str, tmp_path: Path) -> None:
     run(tmp_path, HARMLESS[story], promql_expr_test=[ever_paged()])
 
 
@@ -189,7 +189,7 @@ ITS_DOING: Final[list[tuple[str, Series]]] = [
 
 @pytest.mark.parametrize("is_muted", [False, True])
 @pytest.mark.parametrize("alert, series", ITS_DOING)
-def test_alerts_caused_by_a_client_trigger_the_pager_unless_that_client_is_muted(
+def test_alerts_caused_by_a_client_reach_the_on_call_unless_that_client_is_muted(
     alert: str, series: Series, is_muted: bool, tmp_path: Path
 ) -> None:
     muted = {

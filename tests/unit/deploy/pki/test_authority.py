@@ -72,7 +72,9 @@ def test_issued_client_and_server_certificates_complete_a_mutual_tls_handshake(
         _shake_hands(authority, authority.issue(B), authority.file(A))
 
 
-def test_private_files_of_the_ca_are_readable_only_by_their_owner(authority: Authority) -> None:
+def test_private_files_of_the_certificate_authority_are_readable_only_by_their_owner(
+    authority: Authority,
+) -> None:
     authority.issue(A)
     authority.issue("broker", ("localhost",))
     authority.revoke(A)
@@ -108,7 +110,9 @@ def test_revoking_a_certificate_does_not_affect_clients_with_similar_names(
     assert [each.name for each in authority.issued() if each.revoked is None] == [B, f"{A}0"]
 
 
-def test_the_old_and_the_new_ca_are_both_trusted_during_a_rotation(authority: Authority) -> None:
+def test_the_old_and_the_new_certificate_authority_are_both_trusted_during_a_rotation(
+    authority: Authority,
+) -> None:
     old_server, old_client = authority.issue("broker", ("localhost",)), authority.issue(A)
     kept = authority.folder / "kept.pem"
     kept.write_bytes(old_client.read_bytes())
@@ -126,7 +130,9 @@ def test_the_old_and_the_new_ca_are_both_trusted_during_a_rotation(authority: Au
         _shake_hands(authority, old_server, kept)
 
 
-def test_the_crl_file_has_the_hash_name_that_openssl_expects(authority: Authority) -> None:
+def test_the_revocation_list_file_has_the_hash_name_that_openssl_expects(
+    authority: Authority,
+) -> None:
     # As `openssl crl -hash` says for CN=hubex CA 1, and `openssl x509 -subject_hash` for others.
     assert [file.name for file in authority.crl_folder.iterdir()] == ["ec36e1fc.r0"]
     (file,) = authority.crl_folder.iterdir()
@@ -147,7 +153,7 @@ def test_certificate_names_with_slashes_get_distinct_files_inside_the_clients_fo
 
 
 @pytest.mark.parametrize("name", ("", ".", "../x", "a\0b"))
-def test_the_ca_refuses_a_certificate_name_that_cannot_be_a_file_name(
+def test_the_certificate_authority_refuses_a_certificate_name_that_cannot_be_a_file_name(
     authority: Authority, name: str
 ) -> None:
     with pytest.raises(PkiError, match="is not a valid certificate name"):
@@ -156,7 +162,7 @@ def test_the_ca_refuses_a_certificate_name_that_cannot_be_a_file_name(
 
 
 @pytest.mark.parametrize(("name", "hosts"), (("x" * 65, ()), ("broker", ("é.example",))))
-def test_the_ca_refuses_names_and_hosts_that_x509_cannot_encode(
+def test_the_certificate_authority_refuses_names_and_hosts_that_x509_cannot_encode(
     authority: Authority, name: str, hosts: tuple[str, ...]
 ) -> None:
     with pytest.raises(PkiError, match="no certificate can be made"):
@@ -172,7 +178,9 @@ def test_a_certificate_never_outlives_its_authority() -> None:
     assert made.not_valid_after_utc == signer.certificate.not_valid_after_utc
 
 
-def test_the_ca_must_be_initialised_first_and_a_second_init_changes_nothing(tmp_path: Path) -> None:
+def test_the_certificate_authority_must_be_initialised_first_and_a_repeat_changes_nothing(
+    tmp_path: Path,
+) -> None:
     authority = Authority(tmp_path / "pki")
     for act in (
         lambda: authority.issue(A),
@@ -193,7 +201,7 @@ def _lists(authority: Authority) -> list[bytes]:
     return [file.read_bytes() for file in authority.crl_folder.iterdir()]
 
 
-def test_a_restored_authority_learns_later_revocations_and_keeps_them_in_its_next_lists(
+def test_a_restored_certificate_authority_learns_later_revocations_and_keeps_publishing_them(
     authority: Authority, tmp_path: Path
 ) -> None:
     authority.issue(A)
@@ -208,7 +216,7 @@ def test_a_restored_authority_learns_later_revocations_and_keeps_them_in_its_nex
     assert [each.revoked is not None for each in restored.issued()] == [True]
 
 
-def test_a_ca_backup_from_before_a_ca_rotation_is_refused(
+def test_a_backup_of_the_certificate_authority_from_before_its_rotation_is_refused(
     authority: Authority, tmp_path: Path
 ) -> None:
     restored = Authority(shutil.copytree(authority.folder, tmp_path / "restored"))
@@ -217,7 +225,7 @@ def test_a_ca_backup_from_before_a_ca_rotation_is_refused(
         restored.learn_revocations(_lists(authority))
 
 
-def test_a_restored_authority_signs_new_lists_if_those_of_the_nodes_are_newer(
+def test_a_restored_authority_signs_new_revocation_lists_if_those_of_the_nodes_are_newer(
     authority: Authority, tmp_path: Path
 ) -> None:
     restored = Authority(shutil.copytree(authority.folder, tmp_path / "restored"))

@@ -63,7 +63,7 @@ def test_the_certificate_check_reports_expired_and_not_yet_valid_certificates() 
     assert any("its authority CN=root is expired" in fault for fault in root_gone.faults)
 
 
-def test_the_certificate_check_rejects_an_untrusted_ca_with_the_same_name() -> None:
+def test_the_certificate_check_rejects_an_untrusted_authority_that_has_a_trusted_name() -> None:
     assert found(certificate(OTHER)).faults == (
         f"no trusted root signed CN={A}: CN=root is not there",
     )

@@ -79,7 +79,7 @@ def redirect(to: str) -> Answer:
 
 
 @pytest.mark.parametrize("encode", [bytes, pem], ids=["DER", "PEM"])
-def test_a_newer_fetched_crl_replaces_the_current_one(
+def test_a_newer_fetched_revocation_list_replaces_the_current_one(
     site: Site, encode: Callable[[bytes], bytes]
 ) -> None:
     assert FAILED in site.fetch()
@@ -109,7 +109,7 @@ BAD: dict[str, Answer] = {
 
 
 @pytest.mark.parametrize("why", BAD)
-def test_a_bad_crl_download_keeps_the_current_crl_and_records_the_reason(
+def test_a_bad_revocation_list_download_keeps_the_current_list_and_records_the_reason(
     site: Site, why: str
 ) -> None:
     site.answers["/list"] = BAD[why]
@@ -117,7 +117,9 @@ def test_a_bad_crl_download_keeps_the_current_crl_and_records_the_reason(
     assert why in files.pop(FAILED).decode() and files == {FILE: pem(PRESENT)}
 
 
-def test_the_recorded_crl_fetch_error_is_short_and_has_no_control_characters(site: Site) -> None:
+def test_the_recorded_revocation_list_fetch_error_is_short_and_has_no_control_characters(
+    site: Site,
+) -> None:
     def shout(request: BaseHTTPRequestHandler) -> None:
         request.wfile.write(b"\x1b[2J" * 10_000 + b"\r\n")
 
@@ -126,7 +128,7 @@ def test_the_recorded_crl_fetch_error_is_short_and_has_no_control_characters(sit
     assert "[2J" in why and why.isprintable() and len(why) < 400
 
 
-def test_a_crl_download_from_a_slow_server_times_out(
+def test_a_revocation_list_download_from_a_slow_server_times_out(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     given_up = threading.Event()
@@ -143,7 +145,9 @@ def test_a_crl_download_from_a_slow_server_times_out(
 
 
 @pytest.mark.parametrize("form", ["DER", "PKCS#7 in DER", "PKCS#7 in PEM"])
-def test_crl_source_certificates_are_read_as_der_or_pkcs7(site: Site, form: str) -> None:
+def test_certificates_naming_revocation_list_sources_are_read_in_binary_and_bundle_formats(
+    site: Site, form: str
+) -> None:
     client = signed(ISSUING, "CN=client", f"{site.url}/list")
     for name, each in (("client.pem", client.certificate), ("ACI.cer", ISSUING.certificate)):
         bundle = pkcs7.serialize_certificates(
@@ -159,7 +163,7 @@ def test_crl_source_certificates_are_read_as_der_or_pkcs7(site: Site, form: str)
 @pytest.mark.parametrize(
     "mishap", ["echo x >notes", "ln -s nowhere link", ": >client.pem", "rm *", "rm -r $PWD"]
 )
-def test_a_broken_source_certificate_is_reported_and_the_crl_is_still_renewed(
+def test_a_broken_source_certificate_is_reported_and_the_revocation_list_is_still_renewed(
     site: Site, mishap: str
 ) -> None:
     site.answers["/list"] = PRESENT
@@ -170,7 +174,9 @@ def test_a_broken_source_certificate_is_reported_and_the_crl_is_still_renewed(
     assert files.pop(FAILED) and files == {FILE: pem(new)}
 
 
-def test_fetching_crls_does_not_copy_a_private_key_from_a_source_file(site: Site) -> None:
+def test_fetching_revocation_lists_does_not_copy_a_private_key_from_a_source_file(
+    site: Site,
+) -> None:
     (site.folder / "sources" / "with-key").write_bytes(
         making.pem(ISSUING.certificate) + making.key_pem(ISSUING.key)
     )
@@ -178,7 +184,7 @@ def test_fetching_crls_does_not_copy_a_private_key_from_a_source_file(site: Site
     assert not any(b"PRIVATE" in file.read_bytes() for file in site.lists.iterdir())
 
 
-def test_the_crl_folder_is_renumbered_without_gaps_and_keeps_the_crl_of_a_private_ca(
+def test_revocation_list_files_are_renumbered_without_gaps_and_a_private_list_is_kept(
     site: Site,
 ) -> None:
     private = f"{making.issuer_hash(OTHER.certificate.subject)}.r"
@@ -190,7 +196,9 @@ def test_the_crl_folder_is_renumbered_without_gaps_and_keeps_the_crl_of_a_privat
     assert site.fetch() == {FILE: pem(new), f"{private}0": pem(kept)}
 
 
-def test_crl_fetching_tries_the_next_distribution_point_and_follows_redirects(site: Site) -> None:
+def test_revocation_list_fetching_tries_the_next_distribution_point_and_follows_redirects(
+    site: Site,
+) -> None:
     site.name_sources(
         "ldap://directory.example/cn=issuing", f"{site.url}/gone", f"{site.url}/moved"
     )
@@ -198,7 +206,9 @@ def test_crl_fetching_tries_the_next_distribution_point_and_follows_redirects(si
     assert site.fetch() == {FILE: pem(new)}
 
 
-def test_a_damaged_crl_file_is_replaced_and_a_second_ca_key_gets_its_own_file(site: Site) -> None:
+def test_a_damaged_revocation_list_is_replaced_and_a_second_authority_key_gets_its_own_file(
+    site: Site,
+) -> None:
     (site.lists / FILE).write_bytes(b"half")
     rekeyed = signed(ROOT, ISSUING.certificate.subject.rfc4514_string(), is_authority=True)
     (site.folder / "sources" / "rekeyed.pem").write_bytes(making.pem(rekeyed.certificate))
@@ -212,7 +222,9 @@ def test_a_damaged_crl_file_is_replaced_and_a_second_ca_key_gets_its_own_file(si
     )
 
 
-def test_crl_fetching_reports_when_no_certificate_has_a_distribution_point(site: Site) -> None:
+def test_revocation_list_fetching_reports_when_no_certificate_has_a_distribution_point(
+    site: Site,
+) -> None:
     site.name_sources()
     assert b"no certificate names a distribution point" in site.fetch()[FAILED]
 
@@ -221,7 +233,9 @@ def test_crl_fetching_reports_when_no_certificate_has_a_distribution_point(site:
 @pytest.mark.parametrize(
     "subject", ["CN=AC  IGC-SANTÉ Élémentaire,OU=0002 1875,C=FR", f"O={'x' * 200},DC=Example"]
 )
-def test_the_issuer_hash_in_crl_file_names_matches_that_of_openssl(subject: str) -> None:
+def test_the_issuer_hash_in_revocation_list_file_names_matches_that_of_openssl(
+    subject: str,
+) -> None:
     certificate = signed(ROOT, subject).certificate
     command = ["openssl", "x509", "-noout", "-subject_hash"]
     said = subprocess.run(

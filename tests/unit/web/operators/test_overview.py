@@ -56,7 +56,7 @@ def watched(
     return gathering(Api([])).figures(CONTENT)
 
 
-def test_the_overview_takes_clients_to_call_and_the_overdue_count_from_the_watch(
+def test_the_overview_gets_the_clients_to_phone_and_overdue_count_from_the_delivery_watcher(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     hung = ClientStatus("fr.health.a", Reason.NOT_READING, (VHOST,), 5.0, overdue=2)
@@ -66,7 +66,7 @@ def test_the_overview_takes_clients_to_call_and_the_overdue_count_from_the_watch
     assert (found.calls, found.overdue, found.clients[0].verdicts) == ([hung], 3, [hung])
 
 
-def test_the_overview_shows_overdue_figures_as_unknown_when_the_watch_is_not_up_to_date(
+def test_the_overview_shows_overdue_figures_as_unknown_when_the_delivery_watcher_is_behind(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     found = watched(monkeypatch, hears=False)
@@ -74,7 +74,7 @@ def test_the_overview_shows_overdue_figures_as_unknown_when_the_watch_is_not_up_
 
 
 @pytest.mark.parametrize(("pause_seconds", "passing"), [(3, Passing.ALL), (3600, Passing.UNPROVEN)])
-def test_the_overview_takes_no_message_from_a_gap_in_its_polling_as_proof_of_another_router(
+def test_the_overview_does_not_infer_a_working_router_from_traffic_during_a_gap_in_its_polls(
     monkeypatch: pytest.MonkeyPatch, pause_seconds: int, passing: Passing
 ) -> None:
     now = [time.time()]
@@ -115,7 +115,7 @@ def test_the_overview_caches_its_broker_query_and_reports_an_unreachable_broker(
     )
 
 
-def test_the_overview_shows_no_figures_when_router_and_watch_are_unreachable() -> None:
+def test_the_overview_shows_no_figures_when_router_and_delivery_watcher_are_unreachable() -> None:
     found = gathering(Api([])).figures(CONTENT)
     assert found.passing == "none" and found.causes[0].details[0].startswith("no answer at http://")
     assert (found.latency, found.overdue, found.minutes) == (None, None, None)

@@ -45,7 +45,9 @@ def published(*listings: Listing) -> Any:
     return msgspec.to_builtins(entries_of(replace(CONTENT, listings=listings), "fr.health.hub"))
 
 
-def test_the_public_directory_defaults_to_real_clients_with_their_receiving_perimeters() -> None:
+def test_the_public_directory_by_default_lists_production_clients_and_what_they_can_receive() -> (
+    None
+):
     assert {
         each["client_id"]: [name for name, on in each["perimeters"].items() if on]
         for each in published()
@@ -58,7 +60,7 @@ def test_the_public_directory_defaults_to_real_clients_with_their_receiving_peri
     assert {(each["client_name"], each["client_type"]) for each in published()} == {("", "")}
 
 
-def test_the_public_directory_shows_only_the_explicit_listings_when_there_are_any() -> None:
+def test_the_public_directory_shows_only_the_configured_entries_when_there_are_any() -> None:
     off = dict.fromkeys(("15-15", "15-cap", "15-portail", "15-smur", "15-gps"), False)
     assert published(Listing("fr.fire.sdis76", "SDIS 76", "SDIS", ("15-nexsis", "15-cnr114"))) == [
         {
@@ -70,7 +72,7 @@ def test_the_public_directory_shows_only_the_explicit_listings_when_there_are_an
     ]
 
 
-def test_the_public_directory_omits_test_clients_and_parties_behind_them() -> None:
+def test_the_public_directory_omits_test_clients_and_the_services_reached_through_them() -> None:
     assert published(Listing("fr.health.trial"), Listing("fr.fire.tnr.sdisZ")) == []
 
 

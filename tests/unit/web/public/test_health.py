@@ -164,7 +164,7 @@ def test_public_health_maps_each_fault_to_the_status_that_the_national_hub_would
     assert words(health(*parts, broker=broker)) == expected
 
 
-def test_public_health_shows_a_perimeter_without_a_vhost_as_unknown_without_hiding_an_outage() -> (
+def test_public_health_shows_a_service_group_without_a_vhost_as_unknown_but_hides_no_outage() -> (
     None
 ):
     content = Content(vhosts=VHOSTS[:2])
@@ -183,7 +183,7 @@ def test_public_health_is_up_after_an_upgrade_while_the_broker_has_only_the_shar
     assert words(health(broker=BrokerView(queues=shared))) == "UP UP UP UP UP"
 
 
-def test_a_disconnected_fire_partner_changes_only_the_fire_entries_of_public_health() -> None:
+def test_a_disconnected_fire_service_hub_changes_only_the_fire_entries_of_public_health() -> None:
     assert ways(health(broker=view({("fire", "fr.health.fire.ack")}))) == "UP DEGRADED"
     gone = health(broker=view(INBOXES, connected=False))
     assert (ways(gone), words(gone)) == ("DOWN DOWN", "UP UP UP UP UP")
@@ -191,7 +191,7 @@ def test_a_disconnected_fire_partner_changes_only_the_fire_entries_of_public_hea
     assert ways(health(NO_PORT, broker=AWAY)) == "DOWN DOWN"
 
 
-def test_public_health_judges_a_fetch_link_by_its_shovels_even_if_the_partner_is_connected() -> (
+def test_public_health_judges_an_inbound_link_by_its_shovels_even_with_the_partner_connected() -> (
     None
 ):
     content = replace(CONTENT, links=(LINK,))

@@ -47,13 +47,13 @@ def forwarded(name: str, sender: Client, recipient: Client) -> bool:
     return isinstance(decide(sent, rules(clients=(sender, recipient)), time.time()), Forward)
 
 
-def test_each_use_case_has_a_message_template() -> None:
+def test_each_message_type_has_a_message_template() -> None:
     models = {case.model for case in pack("v3").manifest.use_cases}
     assert {card["model"] for card in CARDS.values()} == models - MADE_ELSEWHERE
 
 
 @pytest.mark.parametrize("name", CARDS)
-def test_each_message_template_is_valid_in_exactly_the_schema_packs_it_lists(name: str) -> None:
+def test_each_message_template_is_valid_in_exactly_the_schema_versions_it_lists(name: str) -> None:
     judged = {pack_name: judge(pack(pack_name), message(name, pack_name)) for pack_name in PACKS}
     assert [pack_name for pack_name, document in judged.items() if not document.faults] == CARDS[
         name

@@ -53,7 +53,7 @@ def test_the_overview_does_not_report_the_broker_down_on_a_single_failed_check()
     assert rows(*NO_WORKER, watch="hears nothing") == ["none", "hub"]
 
 
-def test_the_overview_says_messages_pass_without_its_own_router_only_if_another_one_forwards() -> (
+def test_with_its_own_router_down_the_overview_says_messages_pass_only_if_another_forwards() -> (
     None
 ):
     read = BrokerView(queues=(QueueDepth("dispatch.fr.health.a", "v", consumers=1),))
@@ -71,7 +71,7 @@ def test_the_overview_shows_a_broker_alarm_as_the_single_cause_of_stalled_queues
     assert rows(*nodes, degraded(PartKind.QUEUES), watch="hears nothing") == ["none", "alarm"]
 
 
-def test_the_overview_does_not_mistake_an_expired_crl_for_a_broker_outage() -> None:
+def test_the_overview_does_not_mistake_an_expired_revocation_list_for_a_broker_outage() -> None:
     ended = Part(PartKind.REVOCATION_LIST, "a.r0", Health.DOWN, "ended")
     assert rows(ended, NO_PORT) == ["some", "revocation list"]
     assert rows(ended, NO_PORT, *NO_WORKER) == ["none", "revocation list"]

@@ -5,7 +5,7 @@ import asyncio
 from web.shared.fairness import turn
 
 
-def test_a_guest_does_not_wait_behind_the_queued_failing_requests_of_another_guest() -> None:
+def test_a_web_ui_user_does_not_wait_behind_the_queued_failing_requests_of_another_user() -> None:
     began = []
 
     async def work(guest: str) -> None:

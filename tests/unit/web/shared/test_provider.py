@@ -37,7 +37,7 @@ ENDPOINTS = '"authorization_endpoint": "URL/a", "jwks_uri": "URL/k", "token_endp
         (200, f'{{"issuer": "URL", {ENDPOINTS}: "file:///etc/passwd"}}', Refusal.SETTINGS),
     ],
 )
-def test_an_invalid_oidc_discovery_document_prevents_the_login_redirect(
+def test_an_invalid_openid_connect_discovery_document_prevents_the_login_redirect(
     status: int, body: str, refusal: Refusal
 ) -> None:
     def about(request: Request) -> Response:
@@ -212,14 +212,14 @@ WRONG: dict[str, tuple[Refusal, dict[str, Any]]] = {
 
 
 @pytest.mark.parametrize("habit", CONFORMING)
-def test_login_works_with_each_variant_of_a_conforming_oidc_provider(
+def test_login_works_with_each_variant_of_a_conforming_openid_connect_provider(
     identify: Identify, habit: str
 ) -> None:
     assert identify(**CONFORMING[habit]) == MARIE
 
 
 @pytest.mark.parametrize("fault", WRONG)
-def test_an_invalid_oidc_response_is_refused_with_the_matching_reason(
+def test_an_invalid_openid_connect_response_is_refused_with_the_matching_reason(
     identify: Identify, fault: str
 ) -> None:
     refusal, habits = WRONG[fault]
@@ -228,7 +228,7 @@ def test_an_invalid_oidc_response_is_refused_with_the_matching_reason(
     assert raised.value.refusal is refusal
 
 
-def test_invalid_oidc_user_info_is_ignored_when_only_the_display_name_was_needed(
+def test_invalid_openid_user_info_is_ignored_when_only_the_display_name_was_needed(
     identify: Identify,
 ) -> None:
     assert identify(token={"preferred_username": None}, info={"sub": "x"}).name == MARIE.subject
@@ -239,7 +239,7 @@ def test_login_distinguishes_a_missing_groups_claim_from_an_empty_one(identify: 
     assert identify(token={"groups": []}).groups == []
 
 
-def test_login_logs_the_names_of_oidc_claims_but_not_their_values(
+def test_login_logs_the_names_of_openid_connect_claims_but_not_their_values(
     identify: Identify, capfd: pytest.CaptureFixture[str]
 ) -> None:
     identify(**IN_INFO)
@@ -261,9 +261,7 @@ def test_a_dotted_claim_name_selects_a_nested_claim_unless_it_exists_literally()
     ] * 3
 
 
-def test_an_operator_session_ends_when_the_oidc_provider_is_removed_from_the_configuration() -> (
-    None
-):
+def test_an_operator_session_ends_when_the_identity_provider_is_removed_from_the_config() -> None:
     operator = Guest("marie", (), True, 1.0, NameOrigin.PROVIDER)
     assert (in_force(operator, has_provider=True), in_force(operator, has_provider=False)) == (
         operator,

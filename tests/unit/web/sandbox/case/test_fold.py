@@ -71,7 +71,7 @@ def answer(word: str) -> Content:
     return {"resourcesResponse": {"caseId": "D1", "requestId": "r1", "response": {"answer": word}}}
 
 
-def test_the_state_of_a_health_case_is_computed_from_its_messages() -> None:
+def test_the_state_of_a_medical_emergency_case_is_computed_from_its_messages() -> None:
     names = ("case", "request", "answer", "team", "engaged", "arrived", "findings", "update")
     case = fold(*(stories.content(f"chest-{name}", EDITOR, f"{EDITOR}.D1") for name in names))
     (victim,), (vehicle,), (request,) = case.victims, case.vehicles, case.requests
@@ -90,7 +90,9 @@ def test_the_state_of_a_health_case_is_computed_from_its_messages() -> None:
     assert msgspec.json.decode(msgspec.json.encode(case), type=Case) == case
 
 
-def test_a_case_takes_its_reason_from_the_health_motive_or_the_event_never_the_place() -> None:
+def test_the_reason_shown_for_a_case_is_its_medical_complaint_or_event_and_never_its_place() -> (
+    None
+):
     home, event = {"code": "L01.00.00", "label": "Domicile"}, {"code": "C0", "label": "Chute"}
     reasons = [
         fold({"createCase": {"qualification": {"locationKind": home} | more}}).reason
@@ -99,7 +101,9 @@ def test_a_case_takes_its_reason_from_the_health_motive_or_the_event_never_the_p
     assert [each and each.label for each in reasons] == [ARREST["label"], "Chute", None]
 
 
-def test_the_case_state_is_also_read_from_the_field_names_of_pack_v1() -> None:
+def test_the_state_of_an_emergency_case_is_also_read_from_the_fields_of_the_oldest_schemas() -> (
+    None
+):
     vehicle = {"resourceId": "v1", "vehiculeType": "VLM", "coord": {"lat": 49.2, "lon": -0.4}}
     case = fold(
         opening(
@@ -115,7 +119,7 @@ def test_the_case_state_is_also_read_from_the_field_names_of_pack_v1() -> None:
     ]
 
 
-def test_a_case_is_closed_by_its_status_and_cancelled_by_its_envelope() -> None:
+def test_an_emergency_case_is_closed_by_its_status_field_and_cancelled_by_its_envelope() -> None:
     assert fold(opening(), update(qualification={"details": {"status": "CLOTURE"}})).is_closed
     assert fold_case([envelope_of("m", update(), kind="Cancel")], NOW, PACKS).is_cancelled
     request = {"resourcesRequest": {"request": {"requestId": "r1"}}}
@@ -236,7 +240,9 @@ def test_a_status_list_may_be_repeated_or_newest_first_but_not_go_backwards_in_t
     ]
 
 
-def test_only_a_client_reversing_its_answer_to_an_unchanged_request_gets_a_warning() -> None:
+def test_an_answer_gets_a_warning_only_if_the_same_client_reverses_it_for_the_same_request() -> (
+    None
+):
     assert found(fold(answer("ACCEPTEE"), answer("REFUSEE"))) == [
         ("m1", "reversed_answer", "resourcesResponse.response.answer")
     ]
@@ -357,7 +363,7 @@ def warned_files(folder: Path) -> set[tuple[str, str]]:
     }
 
 
-def test_no_shipped_example_has_a_contradiction() -> None:
+def test_no_shipped_example_message_contradicts_itself() -> None:
     assert warned_files(MESSAGES) == set()
 
 

@@ -15,7 +15,7 @@ from web.sandbox.messages.history import Software
         ({}, False),
     ],
 )
-def test_the_checklist_ticks_reading_only_if_each_inbox_of_each_vhost_is_read(
+def test_the_onboarding_checklist_ticks_reading_only_if_each_inbox_of_each_vhost_is_read(
     readers: dict[str, int], is_done: bool
 ) -> None:
     software = Software(has_sent=False, has_acknowledged=False, was_acknowledged=False)

@@ -22,7 +22,7 @@ ARREST = {"healthMotive": {"code": "M01.01", "label": "Arrêt cardiaque"}}
         ("createCaseHealthUpdate", HOME, ""),
     ],
 )
-def test_a_case_is_titled_by_its_reason_and_never_by_its_kind_of_place(
+def test_an_emergency_case_is_titled_by_its_reason_and_never_by_its_kind_of_place(
     root: str, qualification: dict[str, Any], wanted: str
 ) -> None:
     body = {root: {"qualification": qualification, "location": {"city": {"name": "Caen"}}}}

@@ -131,7 +131,7 @@ def test_message_comparison_matches_identical_reordered_patients_by_their_notes(
 
 
 @pytest.mark.parametrize("own", ["AB", "AA"])
-def test_message_comparison_accepts_distinct_ids_for_notes_that_share_one_in_the_expected_file(
+def test_message_comparison_accepts_distinct_ids_for_notes_that_are_expected_to_share_one(
     own: str,
 ) -> None:
     assert (

@@ -39,7 +39,9 @@ def test_an_unattended_acceptance_run_gets_a_distinct_verdict_and_lists_skipped_
     )
 
 
-def test_the_html_report_has_the_date_the_hub_and_its_id_and_only_the_values_that_differ() -> None:
+def test_the_html_acceptance_report_has_its_date_hub_and_id_and_only_the_values_that_differ() -> (
+    None
+):
     run = acknowledged(is_attended=True)
     wrong, right = [value for value in run.attempts[0].values if "EXERCICE" in str(value.due)][:2]
     wrong.mark, wrong.comment = Mark.WRONG, "tronqué"
@@ -66,7 +68,7 @@ def test_an_acceptance_report_keeps_its_id_until_the_result_of_a_run_changes() -
     assert report_of(run)["id"] != before
 
 
-def test_the_hub_confirms_a_report_as_it_was_issued_and_names_a_verdict_that_has_changed(
+def test_the_hub_authenticates_an_issued_acceptance_report_and_says_if_its_verdict_changed(
     tmp_path: Path,
 ) -> None:
     run = acknowledged()
@@ -88,7 +90,7 @@ def test_the_hub_confirms_a_report_as_it_was_issued_and_names_a_verdict_that_has
         assert kept.confirmation(issued.id) is None
 
 
-def test_only_the_newest_reports_of_each_client_are_kept(
+def test_only_the_newest_acceptance_reports_of_each_client_are_kept(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(store, "CLIENT_MAX_REPORTS", 2)

@@ -78,7 +78,9 @@ def test_a_shipped_acceptance_case_passes_and_one_wrong_value_fails_only_its_ste
             assert wrong_paths(run) == {at: [path]}
 
 
-def test_the_test_robot_generates_fresh_ids_and_dates_and_reuses_the_ids_of_the_client() -> None:
+def test_the_simulated_peer_generates_fresh_ids_and_dates_and_reuses_the_ids_of_the_client() -> (
+    None
+):
     case = case_of(
         ("send", "chest-request"), ("receive", "chest-answer"), ("receive", "chest-engaged")
     )
@@ -102,7 +104,9 @@ def test_the_test_robot_generates_fresh_ids_and_dates_and_reuses_the_ids_of_the_
 
 
 @pytest.mark.parametrize("side", ["send", "receive"])
-def test_overridden_acceptance_values_are_replaced_by_the_id_of_the_test_robot(side: str) -> None:
+def test_acceptance_test_values_marked_as_overridden_become_the_id_of_the_simulated_peer(
+    side: str,
+) -> None:
     run = new_run(case := case_of((side, "chest-case"), overridden=("$.createCaseHealth.owner",)))
     if (content := send(run, 0)) is not None:
         assert content["createCaseHealth"]["owner"] == ROBOT
@@ -161,7 +165,7 @@ def test_an_acceptance_step_still_times_out_after_the_tester_moves_on() -> None:
         ("Détresse", 5, {"kind": "", "type": "send"}, ["Report", "Update", "Cancel"]),
     ],
 )
-def test_a_message_of_the_wrong_distribution_kind_fails_its_acceptance_step(
+def test_a_message_whose_envelope_declares_the_wrong_kind_fails_its_acceptance_step(
     label: str, at: int, changes: dict[str, str], right: list[str]
 ) -> None:
     step = replace((case := own_case(label)).steps[at], **changes)
@@ -175,7 +179,7 @@ def test_a_message_of_the_wrong_distribution_kind_fails_its_acceptance_step(
     ("due", "sent", "wrong"),
     [("Exercise", "Actual", {0: ["$.distributionStatus"]}), ("Actual", "Exercise", {})],
 )
-def test_an_acceptance_step_checks_the_distribution_status_only_for_exercises(
+def test_an_acceptance_step_checks_the_real_or_drill_status_of_a_message_only_for_drills(
     due: str, sent: str, wrong: dict[int, list[str]]
 ) -> None:
     run = new_run(case_of(("send", "chest-case"), status=due))
@@ -183,7 +187,7 @@ def test_an_acceptance_step_checks_the_distribution_status_only_for_exercises(
     assert wrong_paths(run) == wrong
 
 
-def test_the_emsi_acceptance_step_expects_the_case_number_of_the_client_as_event_id() -> None:
+def test_the_acceptance_step_for_a_mission_report_expects_the_case_number_as_event_id() -> None:
     case = own_case("Accident de la route · côté pompiers")
     run = new_run(replace(case, steps=(case.steps[0], case.steps[-1])))
     take(run, "e", {"createCase": case.steps[0].content["createCase"] | {"senderCaseId": "A7"}})
@@ -210,9 +214,7 @@ def test_a_duplicate_or_unrelated_message_does_not_complete_an_acceptance_step()
     assert [(each.message_ids, len(each.remarks)) for each in run.attempts] == [(["b"], 2), ([], 1)]
 
 
-def test_an_acceptance_run_takes_an_early_client_message_only_if_no_robot_step_comes_first() -> (
-    None
-):
+def test_an_acceptance_run_takes_an_early_message_unless_the_simulated_peer_is_due_first() -> None:
     case = case_of(
         ("receive", "chest-request"),
         ("send", "chest-answer"),
@@ -306,7 +308,7 @@ def test_an_acceptance_step_that_expects_an_error_also_allows_a_negative_acknowl
     assert wrong_paths(run) == {}
 
 
-def test_vehicle_statuses_of_the_test_robot_are_dated_after_those_of_the_client() -> None:
+def test_vehicle_statuses_of_the_simulated_peer_are_dated_after_those_of_the_client() -> None:
     run = new_run(own_case("AVC"))
     for at in range(3):
         take(run, f"e{at}", rules.write(run, at)[0], NOW + 600)
@@ -342,7 +344,7 @@ def test_handing_a_case_to_an_unrelated_owner_fails_the_acceptance_step(
     assert (not wrong_paths(run)) == is_right
 
 
-def test_reports_of_a_strict_acceptance_case_highlight_the_differing_character() -> None:
+def test_reports_of_a_strict_acceptance_test_highlight_the_character_that_differs() -> None:
     run = new_run(replace(case := own_case("Accents"), steps=case.steps[3:4]))
     content = rules.write(run, 0)[0]
     content["createCaseHealthUpdate"]["freetext"] += " "

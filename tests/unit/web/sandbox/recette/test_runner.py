@@ -85,7 +85,9 @@ def test_a_late_negative_acknowledgement_from_the_client_fails_a_finished_accept
     assert rules.verdict_of(played.run) is Verdict.WRONG
 
 
-def test_a_further_message_of_its_case_fails_a_finished_acceptance_run(played: Played) -> None:
+def test_a_surplus_message_about_the_same_emergency_case_fails_a_finished_acceptance_run(
+    played: Played,
+) -> None:
     played.answer("RECU")
     assert played.send_status("elsewhere", f"{EDITOR}.other") is Claim.NONE
     assert rules.verdict_of(played.run) is Verdict.UNSEEN

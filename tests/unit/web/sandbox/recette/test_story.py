@@ -126,7 +126,7 @@ def test_a_tester_can_accept_a_surplus_message_with_a_reason() -> None:
     assert rules.verdict_of_step(run.attempts[1], True) is Verdict.CLOSE
 
 
-def test_an_acceptance_run_counts_a_message_before_the_case_creation_as_surplus() -> None:
+def test_an_acceptance_run_counts_a_message_sent_before_the_case_was_created_as_surplus() -> None:
     run = run_of(("send", opening(BOOK)))
     take(run, "elsewhere", status("fr.health.other", "DEPART", 0))
     take(run, "early", status(EDITOR, "DEPART", 0))
@@ -139,7 +139,7 @@ def test_an_acceptance_run_counts_a_message_before_the_case_creation_as_surplus(
 @pytest.mark.parametrize(
     ("seconds", "is_right"), [(-7200, False), (-200, True), (0, True), (3600, False)]
 )
-def test_an_answer_dated_before_its_request_or_in_the_future_fails_its_step(
+def test_an_answer_dated_before_its_request_or_in_the_future_fails_its_acceptance_step(
     seconds: int, is_right: bool
 ) -> None:
     run, _ = answered(seconds)
@@ -149,7 +149,7 @@ def test_an_answer_dated_before_its_request_or_in_the_future_fails_its_step(
 @pytest.mark.parametrize(
     ("seconds", "is_right"), [(-7200, False), (-1, False), (0, True), (2, True)]
 )
-def test_a_status_dated_before_the_previous_one_fails_its_step(
+def test_a_vehicle_status_dated_before_the_previous_one_fails_its_acceptance_step(
     seconds: int, is_right: bool
 ) -> None:
     run = run_of(
@@ -162,7 +162,7 @@ def test_a_status_dated_before_the_previous_one_fails_its_step(
 
 
 @pytest.mark.parametrize(("seconds", "is_right"), [(-7200, False), (-60, True)])
-def test_a_note_dated_hours_before_the_case_in_the_same_message_fails_its_step(
+def test_a_note_dated_hours_before_the_case_in_the_same_message_fails_its_acceptance_step(
     seconds: int, is_right: bool
 ) -> None:
     def with_note(who: str, opened: float, noted: float) -> Content:
@@ -231,7 +231,7 @@ def test_an_extra_status_that_reverts_the_progress_of_a_vehicle_fails_its_accept
     assert wrong_paths(run) == [(1, "$.resourcesInfo.resource")]
 
 
-def test_a_case_that_becomes_an_exercise_halfway_fails_that_step() -> None:
+def test_an_emergency_case_that_becomes_a_drill_halfway_fails_that_acceptance_step() -> None:
     run = run_of(("send", opening(BOOK)), ("send", update(BOOK)))
     take(run, "opening", opening(EDITOR))
     take(run, "update", update(EDITOR), status="Exercise")
@@ -239,7 +239,7 @@ def test_a_case_that_becomes_an_exercise_halfway_fails_that_step() -> None:
 
 
 @pytest.mark.parametrize(("lat", "is_right"), [(49.1829, True), (43.3, False)])
-def test_an_extra_position_fails_its_step_only_if_it_moves_the_case(
+def test_an_extra_position_fails_its_acceptance_step_only_if_it_moves_the_emergency_location(
     lat: float, is_right: bool
 ) -> None:
     def placed(who: str, lat: float) -> Content:
@@ -256,7 +256,7 @@ def test_an_extra_position_fails_its_step_only_if_it_moves_the_case(
 @pytest.mark.parametrize(
     ("text", "is_right"), [("Allergie  connue " * 30, True), ("Vu", True), ("RAS", False)]
 )
-def test_an_extra_note_fails_its_step_only_if_it_rewrites_an_earlier_note(
+def test_an_extra_note_fails_its_acceptance_step_only_if_it_rewrites_an_earlier_note(
     text: str, is_right: bool
 ) -> None:
     notes = [{"medicalNoteId": "n1", "freetext": each} for each in ("Allergie connue " * 30, "Vu")]
@@ -269,7 +269,7 @@ def test_an_extra_note_fails_its_step_only_if_it_rewrites_an_earlier_note(
 
 
 @pytest.mark.parametrize(("request_id", "is_right"), [("r1", False), ("r2", True)])
-def test_an_extra_deadline_fails_its_step_only_if_it_changes_the_same_request(
+def test_an_extra_deadline_fails_its_acceptance_step_only_if_it_changes_an_earlier_request(
     request_id: str, is_right: bool
 ) -> None:
     def request(who: str, request_id: str, **more: Any) -> Content:
@@ -286,7 +286,7 @@ def test_an_extra_deadline_fails_its_step_only_if_it_changes_the_same_request(
 
 
 @pytest.mark.parametrize(("seconds", "is_right"), [(-200, True), (-3600, False)])
-def test_an_envelope_dated_before_the_run_began_fails_its_step(
+def test_an_envelope_dated_before_the_acceptance_run_began_fails_its_step(
     seconds: int, is_right: bool
 ) -> None:
     run = run_of(("send", opening(BOOK)))
@@ -294,7 +294,7 @@ def test_an_envelope_dated_before_the_run_began_fails_its_step(
     assert wrong_paths(run) == ([] if is_right else [(0, "$.dateTimeSent")])
 
 
-def test_a_second_use_case_in_one_envelope_fails_its_step() -> None:
+def test_a_second_message_content_in_one_envelope_fails_its_acceptance_step() -> None:
     run = run_of(("send", opening(BOOK)))
     envelope = envelope_of("opening", opening(EDITOR))
     envelope["content"] += envelope_of("opening", update(EDITOR))["content"]

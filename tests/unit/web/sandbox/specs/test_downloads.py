@@ -57,7 +57,7 @@ def variants(body: Any, xml: Any) -> Iterator[tuple[Any, Any]]:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_the_downloadable_json_schema_and_xsd_accept_the_same_samples(
+def test_the_downloadable_json_and_xml_schemas_accept_the_same_samples(
     config: Config, name: str
 ) -> None:
     """The test uses the files exactly as an editor downloads them."""
@@ -89,7 +89,7 @@ SAMPLES = sorted((REFERENCE / "samples" / "examples").rglob("*.xml"))
 
 
 @pytest.mark.skipif(not SAMPLES, reason="the published samples are not beside this checkout")
-def test_published_xml_samples_are_valid_against_the_generated_xsds(tmp_path: Path) -> None:
+def test_published_xml_samples_are_valid_against_the_generated_xml_schemas(tmp_path: Path) -> None:
     for name, text in files(pack()).items():
         (tmp_path / name).write_text(text)
     by_xsd = etree.XMLSchema(file=str(tmp_path / "main.xsd"))

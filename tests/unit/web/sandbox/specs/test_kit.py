@@ -40,7 +40,7 @@ def rules_in(config: Config, here: Vhost, *clients: Client) -> dict[str, Rules]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PACKS)
-def test_the_client_kit_has_a_routable_sample_for_each_use_case_of_its_vhost(
+def test_the_starter_kit_has_a_routable_sample_for_each_message_type_of_its_vhost(
     config: Config, name: str
 ) -> None:
     models = Models(PACK_FOLDER.with_name(name))
@@ -62,7 +62,9 @@ def test_the_client_kit_has_a_routable_sample_for_each_use_case_of_its_vhost(
         assert Path(first).stem in (samples.keys() - IN_ALL_PERIMETERS or {"mon-message"})
 
 
-def test_the_kit_of_a_client_without_possible_recipients_has_no_samples(config: Config) -> None:
+def test_the_starter_kit_of_a_client_without_possible_recipients_has_no_sample_messages(
+    config: Config,
+) -> None:
     real = Client("fr.fire.kit", vhosts=("here",))
     files = kit(
         config, rules_in(config, Vhost("here", "v3", HEALTH), real, SAMU), "here", real, b""
@@ -79,7 +81,7 @@ def texts_in(value: Any) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_no_sample_of_the_kit_has_the_label_of_a_field_as_a_value(
+def test_no_sample_message_of_the_starter_kit_has_the_label_of_a_field_as_a_value(
     config: Config, name: str
 ) -> None:
     models = Models(PACK_FOLDER.with_name(name))
@@ -93,7 +95,9 @@ def test_no_sample_of_the_kit_has_the_label_of_a_field_as_a_value(
         )
 
 
-def test_the_kit_names_the_other_vhost_only_if_the_client_receives_there(config: Config) -> None:
+def test_the_starter_kit_names_a_second_vhost_only_if_the_client_receives_messages_there(
+    config: Config,
+) -> None:
     for receives in ("here",), ("here", "there"):
         client = Client("fr.health.kit", vhosts=("here", "there"), receives=receives, test=True)
         files = kit(
@@ -103,7 +107,7 @@ def test_the_kit_names_the_other_vhost_only_if_the_client_receives_there(config:
         assert f'VHOSTS = "{", ".join(receives)}"' in files["client.py"].decode()
 
 
-def test_each_link_of_the_kit_leads_to_one_of_its_french_pages(config: Config) -> None:
+def test_each_link_in_the_starter_kit_leads_to_one_of_its_french_pages(config: Config) -> None:
     files = kit(config, rules_in(config, Vhost("here", "v3", HEALTH), SAMU), "here", SAMU, b"")
     linked = {
         str(PurePosixPath(name).parent / target)
