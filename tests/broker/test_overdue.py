@@ -144,7 +144,7 @@ def test_a_sender_gets_one_warning_with_the_correct_reason_for_each_unacknowledg
 
 @pytest.mark.covers("watch", "router/observe")
 @pytest.mark.parametrize("away", ("router", "watch"))
-def test_the_sender_gets_no_overdue_warning_while_the_acknowledgement_is_queued_in_the_hub(
+def test_the_sender_gets_no_overdue_notice_while_the_acknowledgement_is_queued_in_the_hub(
     hub: Hub, watch: Watch, away: str
 ) -> None:
     """The deadline passes while the router is away with the acknowledgement in its queue, or while

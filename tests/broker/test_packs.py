@@ -32,7 +32,7 @@ def with_new_field(body: Body) -> Body:
     return body
 
 
-def test_schema_sets_are_replaced_under_load_and_a_broken_set_is_rejected(
+def test_model_packs_are_replaced_under_load_and_a_broken_set_is_rejected(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     folder = tmp_path / "packs" / "next"
@@ -94,7 +94,7 @@ def test_schema_sets_are_replaced_under_load_and_a_broken_set_is_rejected(
 
 
 @pytest.mark.parametrize("pack", ["v1", "v2"])
-def test_an_older_schema_set_reads_and_writes_xml_in_its_own_namespace(
+def test_an_older_model_pack_reads_and_writes_xml_in_its_own_namespace(
     cluster: LocalCluster, tmp_path: Path, pack: str
 ) -> None:
     with Hub(cluster, tmp_path, vhost=f"packs-{pack}", pack=pack) as hub, removed_afterwards(hub):

@@ -103,7 +103,7 @@ long = pytest.mark.covers("watch", "router/observe", "router/status/watches.py")
         ),
     ],
 )
-def test_a_clock_jump_neither_causes_nor_suppresses_an_overdue_warning(
+def test_a_clock_jump_neither_causes_nor_suppresses_an_overdue_notice(
     site: Site, router: int, watch: int
 ) -> None:
     """The clocks were set back after the start. Now they step to so many hours ahead, and back.
@@ -158,7 +158,7 @@ DAMAGES: dict[str, Callable[[Path], None]] = {
 @pytest.mark.parametrize(
     "damage", [each if "later" in each else pytest.param(each, marks=long) for each in DAMAGES]
 )
-def test_a_delivery_watcher_with_a_damaged_database_sends_due_warnings_and_repeats_none(
+def test_a_delivery_watch_with_a_damaged_database_sends_due_warnings_and_repeats_none(
     site: Site, damage: str
 ) -> None:
     watch = site.watch
@@ -175,7 +175,7 @@ def test_a_delivery_watcher_with_a_damaged_database_sends_due_warnings_and_repea
 
 
 @long
-def test_a_running_delivery_watcher_rebuilds_its_database_after_the_file_is_deleted(
+def test_a_running_delivery_watch_rebuilds_its_database_after_the_file_is_deleted(
     site: Site,
 ) -> None:
     site.watch.wait_stored(told := site.expect_notice(), "noticed")

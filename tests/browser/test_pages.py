@@ -177,7 +177,7 @@ def test_the_web_ui_refuses_to_send_a_body_over_the_size_limit(
         assert site.hub.log.read_text().count("\n") == before
 
 
-def test_the_web_ui_shows_message_states_as_unknown_while_the_delivery_watcher_is_down(
+def test_the_web_ui_shows_message_states_as_unknown_while_the_delivery_watch_is_down(
     site: Site, browser: Browser
 ) -> None:
     with window(browser) as context:

@@ -86,7 +86,7 @@ def ended(running: subprocess.Popen[str], folder: Path) -> tuple[int, str, dict[
     return running.returncode, said, report
 
 
-def test_three_clients_run_the_shipped_and_an_imported_acceptance_test_suite_concurrently(
+def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurrently(
     site: Site, tmp_path: Path
 ) -> None:
     book = write_public_book(tmp_path / "book")
@@ -278,7 +278,7 @@ def test_the_acceptance_report_discloses_an_uploaded_test_suite_and_steps_done_i
         )
 
 
-def test_a_user_who_lists_huge_acceptance_test_suites_does_not_delay_another_user(
+def test_a_user_who_lists_huge_acceptance_books_does_not_delay_another_user(
     site: Site,
 ) -> None:
     greedy, other = Guest(site.invite(BY_PAGE)), Guest(site.invite(OWN))

@@ -61,7 +61,7 @@ def tell(site: Site, party: Party, story: str, to: str) -> dict[str, Any]:
     return body
 
 
-def test_the_simulated_peer_acknowledges_a_request_accepts_it_and_sends_vehicle_statuses(
+def test_the_robot_partner_acknowledges_a_request_accepts_it_and_sends_vehicle_statuses(
     site: Site,
 ) -> None:
     wanted = {
@@ -87,7 +87,7 @@ def test_the_simulated_peer_acknowledges_a_request_accepts_it_and_sends_vehicle_
         assert vehicles[0][1]["resource"][0]["requestId"] == answer["requestId"]
 
 
-def test_the_simulated_peer_misbehaves_only_towards_the_client_that_asked_for_it(
+def test_the_robot_partner_misbehaves_only_towards_the_client_that_asked_for_it(
     site: Site,
 ) -> None:
     guest, mine, other = Guest(site.invite(A)), site.hub.party(A), site.hub.party(S)
@@ -126,7 +126,7 @@ def test_the_simulated_peer_misbehaves_only_towards_the_client_that_asked_for_it
             assert (error.code, json.load(error)["error"].keys()) == (status, {"fr", "en"})
 
 
-def test_successive_messages_requested_from_the_simulated_peer_belong_to_the_same_case(
+def test_successive_messages_requested_from_the_robot_partner_belong_to_the_same_case(
     site: Site, browser: Browser
 ) -> None:
     with window(browser, bypass_csp=True) as context:
@@ -167,7 +167,7 @@ def exchange(site: Site, guest: Guest, client: str, robot: str) -> list[str]:
 @pytest.mark.parametrize(
     ("client", "robot"), [(A, FIRE_ROBOT), (B, HEALTH_ROBOT)], ids=["json", "xml"]
 )
-def test_only_the_user_of_a_client_sees_the_contents_it_exchanged_with_the_simulated_peer(
+def test_only_the_user_of_a_client_sees_the_contents_it_exchanged_with_the_robot_partner(
     site: Site, client: str, robot: str
 ) -> None:
     guest, stranger = Guest(site.invite(client)), Guest(site.invite(S, robot, operator=True))
@@ -180,7 +180,7 @@ def test_only_the_user_of_a_client_sees_the_contents_it_exchanged_with_the_simul
         assert (as_robot["content"], as_robot["message"]["title"]) == (None, "")
 
 
-def test_the_simulated_peer_stores_no_message_of_a_production_client(site: Site) -> None:
+def test_the_robot_partner_stores_no_message_of_a_production_client(site: Site) -> None:
     tell(site, site.hub.party(REAL), "technical", HEALTH_ROBOT)
     site.hub.party(REAL).take("ack")
     with closing(sqlite3.connect(load_config(site.hub.config, {}).ihm.file)) as database:

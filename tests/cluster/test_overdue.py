@@ -49,7 +49,7 @@ OPTIONS: dict[str, Any] = {
 }
 
 
-def test_a_disk_alarm_at_the_partner_hub_causes_overdue_warnings_until_delivery_resumes(
+def test_a_disk_alarm_at_the_partner_hub_causes_overdue_notices_until_delivery_resumes(
     tmp_path: Path,
 ) -> None:
     with (
@@ -204,7 +204,7 @@ class Traffic:
         wait_until(what, is_done, PATIENCE_SECONDS)
 
 
-def test_only_unacknowledged_cases_cause_warnings_when_delivery_watcher_and_nodes_are_killed(
+def test_only_unacknowledged_cases_cause_warnings_when_delivery_watch_and_nodes_are_killed(
     three: LocalCluster, tmp_path: Path
 ) -> None:
     three.up()
@@ -226,7 +226,7 @@ def test_only_unacknowledged_cases_cause_warnings_when_delivery_watcher_and_node
         hub.remove()
 
 
-def test_overdue_warnings_continue_when_the_node_holding_the_delivery_watcher_lock_dies(
+def test_overdue_notices_continue_when_the_node_holding_the_delivery_watch_lock_dies(
     three: LocalCluster, tmp_path: Path
 ) -> None:
     three.up()
@@ -245,7 +245,7 @@ def test_overdue_warnings_continue_when_the_node_holding_the_delivery_watcher_lo
 
 
 @pytest.mark.parametrize("heir", ("the stand-by", "a new watch"))
-def test_overdue_warnings_stay_correct_through_a_delivery_watcher_failover_and_clock_jumps(
+def test_overdue_notices_stay_correct_through_a_delivery_watch_failover_and_clock_jumps(
     make_hub: Callable[..., Hub], tmp_path: Path, heir: str
 ) -> None:
     """Two machines have a router and a watch each. Their clocks step an hour each way, apart and

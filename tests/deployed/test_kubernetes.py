@@ -97,7 +97,7 @@ def test_the_web_ui_pod_works_without_the_administrator_or_router_secrets(site: 
     eventually("the overview has verdicts", lambda: has_verdicts(site))
 
 
-def test_prometheus_scrapes_both_delivery_watcher_pods(site: Site) -> None:
+def test_prometheus_scrapes_both_delivery_watch_pods(site: Site) -> None:
     query = (
         "on prometheus promtool query instant http://127.0.0.1:9090 "
         """'sum(up{job="hubex-watch"})'"""
@@ -105,7 +105,7 @@ def test_prometheus_scrapes_both_delivery_watcher_pods(site: Site) -> None:
     eventually("both are read", lambda: "=> 2 @" in site.run(query))
 
 
-def test_delivery_watcher_web_ui_and_admin_pods_are_rescheduled_when_their_machine_dies(
+def test_delivery_watch_web_ui_and_admin_pods_are_rescheduled_when_their_machine_dies(
     site: Site,
 ) -> None:
     replicas = {"watch": 2, "pages": 1, "administration": 1}

@@ -384,7 +384,7 @@ class TestPilot:
             "mq1", f"{settings}; ! NOTIFY_SOCKET=/run/none {start} 2>&1"
         )
 
-    def test_the_delivery_watcher_and_the_web_ui_can_read_only_their_own_secrets(
+    def test_the_delivery_watch_and_the_web_ui_can_read_only_their_own_secrets(
         self, hub: Machines
     ) -> None:
         files = (

@@ -245,7 +245,7 @@ def test_the_test_oracle_fails_when_a_full_inbox_delays_an_unrelated_message() -
         ledger.reported(sent[1], INFO_OF_A, 500, "it is parked")
 
 
-def test_the_test_oracle_expects_exactly_one_overdue_warning_for_an_unacknowledged_case() -> None:
+def test_the_test_oracle_expects_exactly_one_overdue_notice_for_an_unacknowledged_case() -> None:
     ledger = Ledger(FIRST)
     case, untimed, declined = (
         send(ledger),

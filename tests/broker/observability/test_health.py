@@ -119,7 +119,7 @@ def test_client_consumers_with_forged_worker_tags_are_not_listed_as_router_repli
         assert "ghost" not in replica.name
 
 
-def test_the_health_check_shows_the_state_of_a_delivery_watcher_until_it_disconnects(
+def test_the_health_check_shows_the_state_of_a_delivery_watch_until_it_disconnects(
     hub: Hub,
 ) -> None:
     def said() -> dict[str, tuple[str, str]]:

@@ -109,7 +109,7 @@ def test_the_trace_command_shows_that_a_message_expired_in_its_inbox(hub: Hub, s
     ]
 
 
-def test_trace_follow_fails_when_the_delivery_watcher_is_not_running(hub: Hub, sent: None) -> None:
+def test_trace_follow_fails_when_the_delivery_watch_is_not_running(hub: Hub, sent: None) -> None:
     done = hub.hubex("trace", f"{S}_1", "--follow", "--config", str(hub.config))
     assert (
         done.returncode == 2

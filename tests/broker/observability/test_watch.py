@@ -68,7 +68,7 @@ def acknowledge(hub: Hub, identifier: str) -> None:
     a.receives(s.send(s.message(a, kind="Ack", about=identifier)), "ack")
 
 
-def test_the_delivery_watcher_keeps_track_of_unacknowledged_cases_across_kills_and_restarts(
+def test_the_delivery_watch_keeps_track_of_unacknowledged_cases_across_kills_and_restarts(
     hub: Hub, watch: Watch
 ) -> None:
     first = deliver(hub)
@@ -94,7 +94,7 @@ def test_the_delivery_watcher_keeps_track_of_unacknowledged_cases_across_kills_a
     assert hub.metric("hubex_events_dropped_total") == 0
 
 
-def test_the_public_metrics_of_the_delivery_watcher_name_only_clients_with_a_problem(
+def test_the_public_metrics_of_the_delivery_watch_name_only_clients_with_a_problem(
     hub: Hub, watch: Watch
 ) -> None:
     hub.party(FENCE).close()
@@ -109,7 +109,7 @@ def test_the_public_metrics_of_the_delivery_watcher_name_only_clients_with_a_pro
     assert A not in text and S not in text and watch.is_active
 
 
-def test_the_delivery_watcher_tracks_a_message_that_was_rejected_and_then_sent_again(
+def test_the_delivery_watch_tracks_a_message_that_was_rejected_and_then_sent_again(
     hub: Hub, watch: Watch
 ) -> None:
     a, fence = hub.party(A), hub.party(FENCE)
@@ -127,7 +127,7 @@ def test_the_delivery_watcher_tracks_a_message_that_was_rejected_and_then_sent_a
     watch.wait_verdict(A, cases=1)
 
 
-def test_trace_follow_uses_the_delivery_watcher_even_when_elasticsearch_is_configured(
+def test_trace_follow_uses_the_delivery_watch_even_when_elasticsearch_is_configured(
     hub: Hub, watch: Watch
 ) -> None:
     identifier = deliver(hub)
@@ -179,7 +179,7 @@ def write_entries(hub: Hub, keys: Iterable[str], body: bytes = b"") -> None:
             assert amqp.confirm()
 
 
-def test_the_delivery_watcher_reports_no_lost_events_when_the_stream_starts_a_new_segment(
+def test_the_delivery_watch_reports_no_lost_events_when_the_stream_starts_a_new_segment(
     hub: Hub, watch: Watch
 ) -> None:
     write_entries(hub, [f"{BARRIER_PREFIX}ballast"] * 20, bytes(SEGMENT_BYTES // 8))
@@ -187,7 +187,7 @@ def test_the_delivery_watcher_reports_no_lost_events_when_the_stream_starts_a_ne
     assert "events were lost" not in hub.output.read_text()
 
 
-def test_after_losing_events_the_delivery_watcher_stops_awaiting_messages_gone_from_an_inbox(
+def test_after_losing_events_the_delivery_watch_stops_awaiting_messages_gone_from_an_inbox(
     hub: Hub, watch: Watch
 ) -> None:
     """It may have been acknowledged in the gap."""
@@ -210,7 +210,7 @@ def test_workers_buffer_events_until_their_deleted_stream_is_recreated(
     assert hub.metric("hubex_events_dropped_total") == 0
 
 
-def test_the_delivery_watcher_exits_cleanly_on_sigterm(watch: Watch) -> None:
+def test_the_delivery_watch_exits_cleanly_on_sigterm(watch: Watch) -> None:
     assert watch.process is not None
     watch.process.send_signal(signal.SIGTERM)
     assert watch.process.wait(PATIENCE_SECONDS) == 0

@@ -159,7 +159,7 @@ def traced(hub: Hub, config: Any, identifier: str) -> list[dict[str, Any]]:
     return [json.loads(line) for line in done.stdout.splitlines()]
 
 
-def test_the_delivery_watcher_stores_each_event_of_two_router_replicas_exactly_once(
+def test_the_delivery_watch_stores_each_event_of_two_router_replicas_exactly_once(
     hub: Hub, second: Replica, sent: list[str]
 ) -> None:
     found = same_as_the_logs(hub, second)
@@ -244,7 +244,7 @@ def test_the_overview_page_counts_the_messages_of_both_router_replicas(
     assert sum(count for _, count in figures["latency"]) == MESSAGES + 1
 
 
-def test_a_killed_and_restarted_delivery_watcher_neither_loses_nor_duplicates_events(
+def test_a_killed_and_restarted_delivery_watch_neither_loses_nor_duplicates_events(
     hub: Hub, second: Replica, watch: Watch, sent: list[str]
 ) -> None:
     s, parties = hub.party(S), [hub.party(sender) for sender in SENDERS]
@@ -260,7 +260,7 @@ def test_a_killed_and_restarted_delivery_watcher_neither_loses_nor_duplicates_ev
     assert hub.metric("hubex_events_dropped_total") == 0
 
 
-def test_without_the_delivery_watcher_the_trace_command_uses_only_the_local_log_and_says_so(
+def test_without_the_delivery_watch_the_trace_command_uses_only_the_local_log_and_says_so(
     hub: Hub, second: Replica, watch: Watch, operator: Guest, sent: list[str]
 ) -> None:
     watch.kill()

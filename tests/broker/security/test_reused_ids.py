@@ -17,7 +17,7 @@ IDS, PARTIES = 60, 64
 
 
 @pytest.mark.covers("watch", "router/observe")
-def test_reused_message_ids_neither_slow_the_delivery_watcher_nor_delay_overdue_warnings(
+def test_reused_message_ids_neither_slow_the_delivery_watch_nor_delay_overdue_notices(
     make_hub: Callable[..., Hub],
 ) -> None:
     """It sends each of some ids to each party behind a partner hub, again and again."""

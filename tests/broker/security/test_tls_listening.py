@@ -28,7 +28,7 @@ def connection_of_the_watch(hub: Hub) -> dict[str, Any] | None:
     )
 
 
-def test_the_delivery_watcher_certificate_can_read_the_event_stream_but_a_client_one_cannot(
+def test_the_delivery_watch_certificate_can_read_the_event_stream_but_a_client_one_cannot(
     tls_cluster: LocalCluster, tmp_path: Path
 ) -> None:
     with Hub(tls_cluster, tmp_path, vhost="tls-listening") as hub, removed_afterwards(hub):

@@ -343,7 +343,7 @@ def test_a_code_found_by_the_specification_search_opens_in_its_code_list(
 
 
 @pytest.mark.covers("web/sandbox/specs", "schemas")
-def test_the_protocol_page_shows_no_example_program_for_an_unused_schema_set(tab: Tab) -> None:
+def test_the_protocol_page_shows_no_example_program_for_an_unused_model_pack(tab: Tab) -> None:
     page = tab.open("#/protocole?v2")
     expect(page.get_by_text("Aucun vhost de ce hub n'utilise ces modèles.")).to_be_visible()
     assert page.locator(".program").count() == 0

@@ -193,7 +193,7 @@ def test_rolling_restarts_of_nodes_and_routers_under_load_cause_no_loss_or_nack(
 
 
 @pytest.mark.covers("watch", "router/observe")
-def test_the_delivery_watcher_loses_no_event_while_it_restarts_and_each_node_is_killed(
+def test_the_delivery_watch_loses_no_event_while_it_restarts_and_each_node_is_killed(
     hub: Hub, trio: LocalCluster
 ) -> None:
     """One of the nodes leads the stream of events, and one has each worker's connection."""

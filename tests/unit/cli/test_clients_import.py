@@ -234,7 +234,7 @@ def test_clients_import_gives_the_same_directory_for_files_imported_in_any_order
 # ---- vhosts --------------------------------------------------------------------------------------
 
 
-def test_clients_import_keeps_a_custom_schema_set_of_the_matching_major_version(
+def test_clients_import_keeps_a_custom_model_pack_of_the_matching_major_version(
     shell: Shell,
 ) -> None:
     (folder := shell.folder / "packs" / "3.4.1").mkdir(parents=True)
@@ -581,7 +581,7 @@ def test_clients_import_offers_to_allow_vehicle_lists_and_keeps_that_choice_in_l
         }
 
 
-def test_the_import_summary_says_that_overdue_warnings_are_off_and_how_to_turn_them_on(
+def test_the_import_summary_says_that_overdue_notices_are_off_and_how_to_turn_them_on(
     shell: Shell,
 ) -> None:
     summary = imports(shell, file_of(entry(A, V3), **TO_ACTIVE)).partition("Summary to sign off:")[

@@ -127,7 +127,7 @@ def test_hubex_convert_applies_the_code_translation_tables_of_the_source_schemas
         ({"all": NATIONAL.replace("$.qualification.", "x")}, "v3", "no line has a code"),
     ],
 )
-def test_importing_invalid_code_translation_tables_creates_no_schema_set(
+def test_importing_invalid_code_translation_tables_creates_no_model_pack(
     shell: Shell, files: dict[str, str], pack: str, fault: str
 ) -> None:
     for name, text in files.items():

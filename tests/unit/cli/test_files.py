@@ -232,7 +232,7 @@ def test_closed_or_full_standard_streams_give_a_one_line_error(
         assert (ended.returncode, ended.stderr.splitlines()) == (2, [told]), command
 
 
-def test_hubex_validate_uses_the_chosen_schema_set(shell: Shell) -> None:
+def test_hubex_validate_uses_the_chosen_model_pack(shell: Shell) -> None:
     codes = [
         shell("validate", "--pack", name, str(OWN / "rc-eda.json"))[0] for name in ("v1", "v3")
     ]

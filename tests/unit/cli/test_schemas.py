@@ -61,7 +61,7 @@ def change(path: Path, how: Callable[[Any], object]) -> None:
     path.write_text(json.dumps(value))
 
 
-def test_schemas_list_shows_every_schema_set_with_its_version_and_message_types(
+def test_schemas_list_shows_every_model_pack_with_its_version_and_message_types(
     shell: Shell,
 ) -> None:
     code, out, err = shell("list")
@@ -74,7 +74,7 @@ def test_schemas_list_shows_every_schema_set_with_its_version_and_message_types(
     assert "    RC-EDA  createCase" in out and "    RS-ERROR  error  (no header)" in out
 
 
-def test_schemas_check_validates_all_schema_sets_or_only_the_named_ones(shell: Shell) -> None:
+def test_schemas_check_validates_all_model_packs_or_only_the_named_ones(shell: Shell) -> None:
     assert shell("check") == (
         0,
         [f"v{n}: whole, {cases} use cases" for n, cases in ((1, 16), (2, 21), (3, 23))],
@@ -86,7 +86,7 @@ def test_schemas_check_validates_all_schema_sets_or_only_the_named_ones(shell: S
     )
 
 
-def test_schemas_check_lists_every_error_of_a_broken_schema_set(
+def test_schemas_check_lists_every_error_of_a_broken_model_pack(
     shell: Shell, tmp_path: Path
 ) -> None:
     folder = Path(shutil.copytree(shipped_packs() / "v3", tmp_path / "packs" / "broken"))
@@ -108,7 +108,7 @@ def test_schemas_check_lists_every_error_of_a_broken_schema_set(
     )
 
 
-def test_schemas_import_creates_a_usable_schema_set(
+def test_schemas_import_creates_a_usable_model_pack(
     shell: Shell, models: Path, tmp_path: Path
 ) -> None:
     code, out, err = shell("import", str(models))
@@ -129,7 +129,7 @@ def test_schemas_import_creates_a_usable_schema_set(
     assert shell("check", "models-26.1")[:2] == (0, ["models-26.1: whole, 23 use cases"])
 
 
-def test_schemas_import_creates_no_schema_set_unless_it_can_be_audited(
+def test_schemas_import_creates_no_model_pack_unless_it_can_be_audited(
     shell: Shell, models: Path, tmp_path: Path
 ) -> None:
     audit = tmp_path / "audit.log"
@@ -203,7 +203,7 @@ def test_schemas_import_takes_a_missing_xml_namespace_from_an_option(
     )
 
 
-def test_schemas_import_warns_about_a_schema_set_without_an_error_report_schema(
+def test_schemas_import_warns_about_a_model_pack_without_an_error_report_schema(
     shell: Shell, models: Path
 ) -> None:
     change(
@@ -280,7 +280,7 @@ def test_schemas_commands_report_usage_errors_in_one_line_and_exit_with_the_usag
     assert (code, out, len(err)) == (2, [], 1) and err[0].startswith("hubex: ") and told in err[0]
 
 
-def test_schemas_import_does_not_overwrite_an_existing_schema_set(
+def test_schemas_import_does_not_overwrite_an_existing_model_pack(
     shell: Shell, models: Path, tmp_path: Path
 ) -> None:
     assert shell("import", str(models))[0] == 0
@@ -289,12 +289,12 @@ def test_schemas_import_does_not_overwrite_an_existing_schema_set(
     assert (tmp_path / "packs" / "models-26.1" / "manifest.json").stat().st_ino == before
 
 
-def test_loading_a_missing_schema_set_raises_an_error_that_names_it(tmp_path: Path) -> None:
+def test_loading_a_missing_model_pack_raises_an_error_that_names_it(tmp_path: Path) -> None:
     with pytest.raises(PacksError, match="'v9': manifest.json: No such file or directory"):
         Packs(tmp_path).load("v9")
 
 
-def test_a_local_folder_cannot_shadow_a_shipped_schema_set(tmp_path: Path) -> None:
+def test_a_local_folder_cannot_shadow_a_shipped_model_pack(tmp_path: Path) -> None:
     (tmp_path / "v3").mkdir()
     (tmp_path / "v3" / "manifest.json").touch()
     assert pack_folder("v3", tmp_path) == shipped_packs() / "v3"

@@ -62,7 +62,7 @@ def _count(changes: list[dict[str, Any]], senders: bool, recipients: bool) -> in
     )
 
 
-def test_schemas_diff_of_a_schema_set_with_itself_shows_no_change(shell: Shell) -> None:
+def test_schemas_diff_of_a_model_pack_with_itself_shows_no_change(shell: Shell) -> None:
     assert shell("schemas", "diff", "v3", "v3")[:2] == (0, ["v3 → v3 : rien ne change"])
 
 
@@ -79,7 +79,7 @@ def test_schemas_show_suggests_similar_names_for_an_unknown_message_type_or_fiel
     assert code == 2 and err.endswith("there are: v1, v2, v3\n")
 
 
-def test_schemas_show_falls_back_to_field_names_when_a_schema_set_has_no_labels(
+def test_schemas_show_falls_back_to_field_names_when_a_model_pack_has_no_labels(
     shell: Shell, tmp_path: Path
 ) -> None:
     def bare(value: Any) -> Any:

@@ -42,7 +42,7 @@ def test_the_late_option_of_trace_lists_only_clients_with_waiting_or_overdue_mes
     assert late([AWAY, BUSY]) == (1, [], "hubex: nothing is late\n")
 
 
-def test_the_late_option_of_trace_fails_when_the_delivery_watcher_is_not_up_to_date(
+def test_the_late_option_of_trace_fails_when_the_delivery_watch_is_not_up_to_date(
     late: Late,
 ) -> None:
     code, out, error = late([], hears=False)

@@ -17,7 +17,7 @@ FOLDERS = [PACK_FOLDER.parent / name for name in ("v1", "v2", "v3")]
     ("name", "version", "use_cases"),
     [("v1", "2.0+24.08.20", 16), ("v2", "2.0+24.10.16", 21), ("v3", "1.9", 23)],
 )
-def test_each_shipped_set_of_schemas_loads_with_its_version_and_message_types(
+def test_each_shipped_model_pack_loads_with_its_version_and_message_types(
     name: str, version: str, use_cases: int
 ) -> None:
     loaded = load_pack(PACK_FOLDER.parent / name)
@@ -91,7 +91,7 @@ def faults(folder: Path) -> tuple[str, ...]:
     return broken.value.faults
 
 
-def test_a_broken_set_of_schemas_is_rejected_with_all_its_errors(copied: Path) -> None:
+def test_a_broken_model_pack_is_rejected_with_all_its_errors(copied: Path) -> None:
     (copied / "RC-REF.schema.json").unlink()
     (copied / "RS-SR.schema.json").write_text("{")
     (copied / "GEO-REQ.schema.json").write_text("[]")
@@ -158,7 +158,7 @@ def test_a_broken_set_of_schemas_is_rejected_with_all_its_errors(copied: Path) -
         assert any(fault.startswith(part) for fault in found), (part, found)
 
 
-def test_an_invalid_or_missing_manifest_of_a_set_of_schemas_is_rejected_with_its_errors(
+def test_an_invalid_or_missing_manifest_of_a_model_pack_is_rejected_with_its_errors(
     copied: Path,
 ) -> None:
     manifest = copied / "manifest.json"
@@ -184,19 +184,19 @@ def test_an_invalid_or_missing_manifest_of_a_set_of_schemas_is_rejected_with_its
     assert faults(copied) == ("manifest.json: No such file or directory",)
 
 
-def test_a_set_of_schemas_without_message_types_is_rejected(copied: Path) -> None:
+def test_a_model_pack_without_message_types_is_rejected(copied: Path) -> None:
     edit(copied / "manifest.json", lambda m: m.update(use_cases=[]))
     assert faults(copied) == ("manifest.json: $.use_cases: is empty",)
 
 
-def test_a_loaded_set_of_schemas_works_after_its_files_are_deleted(copied: Path) -> None:
+def test_a_loaded_model_pack_works_after_its_files_are_deleted(copied: Path) -> None:
     loaded = load_pack(copied)
     shutil.rmtree(copied)
     loaded.compile()
     assert loaded.check(content_bytes(own_message())) == ("RC-EDA",)
 
 
-def test_a_set_of_schemas_whose_envelope_has_no_path_to_the_message_is_rejected(
+def test_a_model_pack_whose_envelope_has_no_path_to_the_message_is_rejected(
     copied: Path,
 ) -> None:
     envelope = copied / "EDXL-DE.schema.json"
@@ -250,7 +250,7 @@ JUNK: tuple[Any, ...] = (
 )
 
 
-def test_a_randomly_corrupted_set_of_schemas_either_loads_or_raises_the_expected_error(
+def test_a_randomly_corrupted_model_pack_either_loads_or_raises_the_expected_error(
     copied: Path,
 ) -> None:
     """Only PackError may be raised, so that a hub that reloads can keep its current pack."""

@@ -124,7 +124,7 @@ def test_schema_import_tells_schema_version_1_from_version_2_by_any_one_renamed_
     assert manifest(only(published(folder), model), xsds(folder))["generation"] == name
 
 
-def test_each_shipped_set_of_schemas_has_only_the_old_or_the_new_name_of_a_renamed_field() -> None:
+def test_each_shipped_model_pack_has_only_the_old_or_the_new_name_of_a_renamed_field() -> None:
     def has(name: str, field: str) -> bool:
         node: Node | None = Object("", dict(pack(name).classes()[2]))
         for step in field.split("."):

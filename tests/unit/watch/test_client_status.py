@@ -122,7 +122,7 @@ def test_the_overdue_deadline_comes_from_the_directory() -> None:
     )
 
 
-def test_the_delivery_monitor_assumes_that_an_inbox_still_holds_its_most_recent_messages() -> None:
+def test_the_delivery_watch_assumes_that_an_inbox_still_holds_its_most_recent_messages() -> None:
     fresh, held, read = message(2), message(20), message(30)
     found = judged(ABSENT, fresh, held, read, client=NEVER_ACKNOWLEDGES)
     assert (found.late, found.gone) == ([held.rowid], [read.rowid])
@@ -139,7 +139,7 @@ def test_a_client_whose_inbox_stalls_is_shown_as_not_reading_even_without_ack_de
     )
 
 
-def test_an_overdue_warning_says_when_the_outage_began_and_whether_the_message_is_gone() -> None:
+def test_an_overdue_notice_says_when_the_outage_began_and_whether_the_message_is_gone() -> None:
     (_, held), (_, left) = (
         judged(replace(ABSENT, messages=count), message(70, life_seconds=life)).requests[0]
         for count, life in ((1, 0), (0, 69))
@@ -166,7 +166,7 @@ def test_a_message_counts_as_overdue_even_when_no_warning_is_sent_to_its_sender(
     assert (found.requests, of_samu(found).overdue) == ([], 1)
 
 
-def test_a_sender_moved_to_another_vhost_gets_overdue_warnings_while_the_old_vhost_exists() -> None:
+def test_a_sender_moved_to_another_vhost_gets_overdue_notices_while_the_old_vhost_exists() -> None:
     moved = replace(HUB, vhosts=("w",))
     assert len(judged(READS, message(70), sender=moved).requests) == 1
     assert judged(READS, message(70, vhost="removed"), sender=moved).requests == []
@@ -258,7 +258,7 @@ def test_a_client_counts_as_connected_by_any_of_its_logins_and_dead_consumers_ar
     }
 
 
-def test_every_client_gets_overdue_warnings_in_the_first_batch_despite_a_flood() -> None:
+def test_every_client_gets_overdue_notices_in_the_first_batch_despite_a_flood() -> None:
     flood = [message(70 + number) for number in range(3 * TURN_MAX_REQUESTS)]
     own = message(61, client=SAMU.id)
     first, *others = in_turns(judged(READS, own, *flood).requests)
@@ -282,7 +282,7 @@ def test_a_flood_of_overdue_messages_uses_bounded_memory_and_hides_no_other_warn
     assert peak_bytes < 300 * count, "a message alone takes 500 bytes"
 
 
-def test_a_message_that_expires_before_its_deadline_gets_its_overdue_warning_at_expiry() -> None:
+def test_a_message_that_expires_before_its_deadline_gets_its_overdue_notice_at_expiry() -> None:
     assert judged(READS, message(19.9, life_seconds=19.5)).requests == []
     for age_seconds, reason in ((20, Reason.SERVED), (60, Reason.NOT_ACKNOWLEDGING)):
         found = judged(READS, message(age_seconds, life_seconds=19.5))

@@ -19,7 +19,7 @@ def days(store: Store) -> list[ClientDay]:
     return store.daily.clients((SAMU.id, HUB.id))
 
 
-def test_daily_client_statistics_survive_a_restart_of_the_delivery_monitor(
+def test_daily_client_statistics_survive_a_restart_of_the_delivery_watch(
     store: Store, file: Path
 ) -> None:
     for number in range(1, 101):

@@ -104,7 +104,7 @@ def test_event_batch_numbers_reveal_duplicates_and_gaps() -> None:
     ]
 
 
-def test_the_delivery_monitor_tracks_a_bounded_number_of_restarted_workers() -> None:
+def test_the_delivery_watch_tracks_a_bounded_number_of_restarted_workers() -> None:
     time = EventTime()
     for number in range(2 * WORKERS_MAX):
         time.hear(Stamp(f"a.{number}", 1, 0, 0))

@@ -137,7 +137,7 @@ def test_an_event_consumer_still_gets_events_after_the_monitor_switches_to_an_ol
         assert ids(index.following(newer.index.last, 10)) == [f"{A}_1"]
 
 
-def test_a_long_poll_on_the_delivery_monitor_returns_when_the_next_event_arrives(
+def test_a_long_poll_on_the_delivery_watch_returns_when_the_next_event_arrives(
     file: Path, index: Index
 ) -> None:
     findings = Findings()

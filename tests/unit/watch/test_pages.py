@@ -59,7 +59,7 @@ def client(port: int, tmp_path: Path) -> WatchClient:
     return WatchClient(WatchConfig(port=port, token_file=secret_file(tmp_path, WATCH_TOKEN)))
 
 
-def test_every_metric_of_the_delivery_monitor_is_exported(port: int) -> None:
+def test_every_metric_of_the_delivery_watch_is_exported(port: int) -> None:
     status, text = page(port, "/metrics")
     of_clients = page(port, "/metrics/clients", WATCH_TOKEN)[1]
     assert status == 200
@@ -107,7 +107,7 @@ def test_the_status_summary_and_the_event_search_show_the_same_overdue_message(
 
 
 @pytest.mark.parametrize("deafness", ["long ago", "disconnected"])
-def test_a_delivery_monitor_that_receives_no_events_publishes_no_client_status(
+def test_a_delivery_watch_that_receives_no_events_publishes_no_client_status(
     port: int, client: WatchClient, findings: Findings, deafness: str
 ) -> None:
     if deafness == "long ago":
@@ -144,7 +144,7 @@ def test_every_http_endpoint_except_metrics_and_health_probes_requires_the_token
             assert page(port, path, wrong)[0] == 401, (path, wrong)
 
 
-def test_the_delivery_monitor_is_ready_after_its_first_evaluation_even_without_the_broker(
+def test_the_delivery_watch_is_ready_after_its_first_evaluation_even_without_the_broker(
     tmp_path: Path,
 ) -> None:
     findings = Findings()
@@ -154,11 +154,11 @@ def test_the_delivery_monitor_is_ready_after_its_first_evaluation_even_without_t
         assert not findings.hears and page(port, "/readyz")[0] == 200
 
 
-def test_the_liveness_probe_of_the_delivery_monitor_reveals_no_broker_state(port: int) -> None:
+def test_the_liveness_probe_of_the_delivery_watch_reveals_no_broker_state(port: int) -> None:
     assert page(port, "/livez") == (200, '{"alive":true}\n')
 
 
-def test_the_delivery_monitor_rereads_its_token_file_and_refuses_a_wrong_or_missing_token(
+def test_the_delivery_watch_rereads_its_token_file_and_refuses_a_wrong_or_missing_token(
     port: int, tmp_path: Path
 ) -> None:
     (tmp_path / "token").write_text(WATCH_TOKEN.upper())

@@ -48,7 +48,7 @@ def test_a_standby_monitor_reports_lost_messages_that_the_active_monitor_does_no
     assert (asked_at(10.0), asked_at(90.0)) == ([], ["unknown to the other"])
 
 
-def test_a_recovered_client_is_still_shown_as_healthy_after_a_delivery_monitor_restart(
+def test_a_recovered_client_is_still_shown_as_healthy_after_a_delivery_watch_restart(
     file: Path,
 ) -> None:
     later = int(RECOVERED_SECONDS) + 9
@@ -61,7 +61,7 @@ def test_a_recovered_client_is_still_shown_as_healthy_after_a_delivery_monitor_r
     assert (status.reason, status.overdue) == (Reason.SERVED, 1)
 
 
-def test_a_standby_delivery_monitor_logs_its_role_once_after_connecting(
+def test_a_standby_delivery_watch_logs_its_role_once_after_connecting(
     file: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(run, "ROUND_SECONDS", 0.0)

@@ -158,7 +158,7 @@ def test_invalid_utf8_in_the_event_database_is_recognised_as_damage(
     assert is_damage(raised.value)
 
 
-def test_a_corrupt_message_state_in_the_database_does_not_crash_the_delivery_monitor(
+def test_a_corrupt_message_state_in_the_database_does_not_crash_the_delivery_watch(
     store: Store,
 ) -> None:
     take(store, event("1"), answer("1"))

@@ -130,7 +130,7 @@ def test_overdue_tracking_follows_one_message_id_separately_for_each_recipient(
 
 @pytest.mark.parametrize("sender", (SDIS, HUB.id))
 @pytest.mark.parametrize("order", (1, -1))
-def test_an_error_report_from_a_partner_hub_replaces_the_overdue_warning(
+def test_an_error_report_from_a_partner_hub_replaces_the_overdue_notice(
     store: Store, sender: str, order: int
 ) -> None:
     report = answer("1", kind="Error", sender=sender, client=HUB.id, recipient=SAMU.id)
@@ -139,7 +139,7 @@ def test_an_error_report_from_a_partner_hub_replaces_the_overdue_warning(
 
 
 @pytest.mark.parametrize("order", (1, -1))
-def test_an_acknowledgement_in_the_name_of_a_partner_hub_does_not_cancel_the_overdue_warning(
+def test_an_acknowledgement_in_the_name_of_a_partner_hub_does_not_cancel_the_overdue_notice(
     store: Store, order: int
 ) -> None:
     take(
@@ -151,7 +151,7 @@ def test_an_acknowledgement_in_the_name_of_a_partner_hub_does_not_cancel_the_ove
     assert [message.is_told for message in store.waiting.all()] == [False]
 
 
-def test_a_sender_that_missed_the_error_reply_of_its_recipient_still_gets_an_overdue_warning(
+def test_a_sender_that_missed_the_error_reply_of_its_recipient_still_gets_an_overdue_notice(
     store: Store,
 ) -> None:
     recorded = answer(

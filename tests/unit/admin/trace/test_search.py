@@ -18,7 +18,7 @@ def use_watch(monkeypatch: pytest.MonkeyPatch, *events: MessageEvent, hears: boo
     monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(hears, None, [], [], []))
 
 
-def test_the_trace_command_completes_partial_delivery_watcher_events_from_the_local_log(
+def test_the_trace_command_completes_partial_delivery_watch_events_from_the_local_log(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     received = passed("a_1")[0]
@@ -32,7 +32,7 @@ def test_the_trace_command_completes_partial_delivery_watcher_events_from_the_lo
     assert message.outcome == "refused" and message.unreported
 
 
-def test_the_trace_command_warns_when_the_delivery_watcher_is_not_up_to_date(
+def test_the_trace_command_warns_when_the_delivery_watch_is_not_up_to_date(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     use_watch(monkeypatch, *passed("a_1"), hears=False)

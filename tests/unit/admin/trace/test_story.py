@@ -363,7 +363,7 @@ def test_the_trace_command_shows_an_undelivered_client_error_report_on_both_mess
     )
 
 
-def test_the_trace_command_shows_an_overdue_warning_as_a_stage_without_changing_the_state() -> None:
+def test_the_trace_command_shows_an_overdue_notice_as_a_stage_without_changing_the_state() -> None:
     notice = message_event(
         "noticed", at=at(60), reason="not_reading", status_code=500, **common("a_1")
     )
@@ -455,9 +455,7 @@ def test_the_trace_command_drops_the_undelivered_report_warning_once_the_message
     assert (message.unreported, message.cause) == ("", "")
 
 
-def test_trace_shows_an_undelivered_overdue_warning_without_hiding_a_later_acknowledgement() -> (
-    None
-):
+def test_trace_shows_an_undelivered_overdue_notice_without_hiding_a_later_acknowledgement() -> None:
     notice = recorded("unreported", 60)
     assert (
         story("a_1", *passed("a_1"), notice, *acknowledged("a_1", 70))[0].outcome == "acknowledged"

@@ -119,7 +119,7 @@ def test_an_undeliverable_error_report_is_logged_with_its_cause_and_counted_as_u
 @pytest.mark.parametrize(
     ("asked", "said"), (("unreported", ("noticed", "not_reading")), ("lost", ("lost", "lost")))
 )
-def test_an_overdue_warning_is_logged_as_an_event_of_the_overdue_message(
+def test_an_overdue_notice_is_logged_as_an_event_of_the_overdue_message(
     tmp_path: Path, asked: str, said: tuple[str, str]
 ) -> None:
     (line,), _ = routes_of(tmp_path, lambda recorder: settle(recorder, asked, None))
@@ -130,7 +130,7 @@ def test_an_overdue_warning_is_logged_as_an_event_of_the_overdue_message(
     assert ids == [FACTS.distribution_id, SAMU.id, SAMU.id, SDIS.id]
 
 
-def test_retrying_a_request_for_an_overdue_warning_logs_no_message_event() -> None:
+def test_retrying_a_request_for_an_overdue_notice_logs_no_message_event() -> None:
     log, taken = Mock(), delivery(body(), role=Role.OVERDUE)
     taken.decision = Retry("report_failed", SAMU.id, FACTS)
     Recorder(log, Counts(), 0, "v").settled(taken, 0.001)

@@ -284,7 +284,7 @@ def test_a_vhost_whose_schema_files_are_missing_does_not_start_and_reports_why(
     stage.play(play)
 
 
-def test_a_broken_set_of_schemas_is_rejected_while_client_changes_still_apply(stage: Stage) -> None:
+def test_a_broken_model_pack_is_rejected_while_client_changes_still_apply(stage: Stage) -> None:
     manifest = json.loads((stage.folder / "packs" / "next" / "manifest.json").read_text("utf-8"))
 
     async def play() -> None:

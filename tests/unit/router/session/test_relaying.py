@@ -556,7 +556,7 @@ def test_a_refused_vehicle_status_whose_report_is_nacked_is_retried_instead_of_h
 
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.fire",)))
-def test_the_overdue_warning_header_crosses_vhosts_only_if_a_partner_hub_set_it(
+def test_the_overdue_notice_header_crosses_vhosts_only_if_a_partner_hub_set_it(
     speaks_for: tuple[str, ...],
 ) -> None:
     stage = Stage(rules_between(HERE, THERE, replace(SAMU, speaks_for=speaks_for), SAMU2))

@@ -227,7 +227,7 @@ def test_an_unknown_senders_message_that_cannot_be_parked_or_reported_is_logged_
     ) == [1]
 
 
-def test_a_request_for_an_overdue_warning_without_a_valid_client_is_logged_and_not_parked() -> None:
+def test_a_request_for_an_overdue_notice_without_a_valid_client_is_logged_and_not_parked() -> None:
     pipeline = (stage := Stage()).pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
     request = msgspec.json.encode(Overdue("a", "", "", Reason.LOST))
     stage.deliver(
@@ -244,7 +244,7 @@ def test_a_request_for_an_overdue_warning_without_a_valid_client_is_logged_and_n
     )
 
 
-def test_an_unreadable_request_for_an_overdue_warning_is_logged_and_not_parked() -> None:
+def test_an_unreadable_request_for_an_overdue_notice_is_logged_and_not_parked() -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
     stage.deliver(pipeline, b"{}", key="", exchange=names.OVERDUE, headers=HEADERS)

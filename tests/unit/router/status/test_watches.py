@@ -65,38 +65,38 @@ def said(*consumers: Consumer, is_needed: bool = True) -> list[tuple[Health, str
         ),
     ],
 )
-def test_health_combines_all_delivery_monitor_processes_into_one_status_that_names_each(
+def test_health_combines_all_delivery_watch_processes_into_one_status_that_names_each(
     states: list[WatchState], health: Health, why: str
 ) -> None:
     assert parts(*states) == [Part(PartKind.WATCH, "hubex watch", health, why)]
 
 
-def test_health_uses_the_newest_state_of_a_delivery_monitor_in_any_order_of_the_consumers() -> None:
+def test_health_uses_the_newest_state_of_a_delivery_watch_in_any_order_of_the_consumers() -> None:
     old, new = WatchState("b/1", False, 99, 3600, number=9), WatchState("b/1", True, number=10)
     assert parts(old, new) == parts(new, old) == parts(ACTIVE)
 
 
-def test_a_consumer_without_a_channel_is_not_counted_as_a_running_delivery_monitor() -> None:
+def test_a_consumer_without_a_channel_is_not_counted_as_a_running_delivery_watch() -> None:
     assert said(consumer(ACTIVE.tag(), user=""), consumer("x", EVENTS, user="")) == [
         (DEGRADED, NONE_RUNS)
     ]
 
 
-def test_a_delivery_monitor_with_an_unreadable_state_is_not_reported_as_absent() -> None:
+def test_a_delivery_watch_with_an_unreadable_state_is_not_reported_as_absent() -> None:
     assert said(consumer("x", EVENTS), consumer(f"{TAG_PREFIX}{{}}")) == [(DEGRADED, SAYS_NOTHING)]
 
 
-def test_health_mentions_no_absent_delivery_monitor_if_no_acknowledgement_deadline_is_set() -> None:
+def test_health_mentions_no_absent_delivery_watch_if_no_acknowledgement_deadline_is_set() -> None:
     assert said(is_needed=False) == []
     assert said(consumer(ACTIVE.tag()), is_needed=False) == [(UP, "b/1 is active, 0 s behind")]
 
 
-def test_a_long_error_of_the_delivery_monitor_is_truncated_to_fit_in_its_consumer_tag() -> None:
+def test_a_long_error_of_the_delivery_watch_is_truncated_to_fit_in_its_consumer_tag() -> None:
     state = WatchState("b/1", True, trouble='é"' * 300)
     assert len(state.tag().encode()) <= 255 and 'is active: é"é"' in parts(state)[0].why
 
 
-def test_health_reports_the_clock_skew_of_each_delivery_monitor_by_host() -> None:
+def test_health_reports_the_clock_skew_of_each_delivery_watch_by_host() -> None:
     watch, *clocks = parts(
         WatchState("b/1", True, 0, 3600), WatchState("a/2", False, 0, -40), WatchState("c/3")
     )

@@ -56,7 +56,7 @@ def watched(
     return gathering(Api([])).figures(CONTENT)
 
 
-def test_the_overview_gets_the_clients_to_phone_and_overdue_count_from_the_delivery_watcher(
+def test_the_overview_gets_the_clients_to_phone_and_overdue_count_from_the_delivery_watch(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     hung = ClientStatus("fr.health.a", Reason.NOT_READING, (VHOST,), 5.0, overdue=2)
@@ -66,7 +66,7 @@ def test_the_overview_gets_the_clients_to_phone_and_overdue_count_from_the_deliv
     assert (found.calls, found.overdue, found.clients[0].verdicts) == ([hung], 3, [hung])
 
 
-def test_the_overview_shows_overdue_figures_as_unknown_when_the_delivery_watcher_is_behind(
+def test_the_overview_shows_overdue_figures_as_unknown_when_the_delivery_watch_is_behind(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     found = watched(monkeypatch, hears=False)
@@ -115,7 +115,7 @@ def test_the_overview_caches_its_broker_query_and_reports_an_unreachable_broker(
     )
 
 
-def test_the_overview_shows_no_figures_when_router_and_delivery_watcher_are_unreachable() -> None:
+def test_the_overview_shows_no_figures_when_router_and_delivery_watch_are_unreachable() -> None:
     found = gathering(Api([])).figures(CONTENT)
     assert found.passing == "none" and found.causes[0].details[0].startswith("no answer at http://")
     assert (found.latency, found.overdue, found.minutes) == (None, None, None)

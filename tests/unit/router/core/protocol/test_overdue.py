@@ -89,7 +89,7 @@ def notice(
 @pytest.mark.parametrize("reason", VERDICTS)
 @pytest.mark.parametrize("form", Format)
 @pytest.mark.parametrize("version", ("v1", "v2", "v3"))
-def test_an_overdue_warning_is_a_valid_report_with_the_dead_letter_code_and_marked_not_final(
+def test_an_overdue_notice_is_a_valid_report_with_the_dead_letter_code_and_marked_not_final(
     version: str, form: Format, reason: Reason
 ) -> None:
     made = notice(reason, version, form)
@@ -104,7 +104,7 @@ def test_an_overdue_warning_is_a_valid_report_with_the_dead_letter_code_and_mark
     assert (decoded(made.first, made.last).headers or {})[names.HEADER_NOT_FINAL] is True
 
 
-def test_a_repeated_overdue_warning_keeps_its_id_and_addresses_the_original_sender() -> None:
+def test_a_repeated_overdue_notice_keeps_its_id_and_addresses_the_original_sender() -> None:
     first, again = (
         orjson.loads(notice(reason, "v3", Format.JSON, now, "fr.fire.behind").body)
         for reason, now in ((Reason.NOT_CONNECTED, NOW), (Reason.NOT_ACKNOWLEDGING, NOW + 30))
@@ -114,7 +114,7 @@ def test_a_repeated_overdue_warning_keeps_its_id_and_addresses_the_original_send
 
 
 @pytest.mark.parametrize("reason", (Reason.NOT_ACKNOWLEDGING, Reason.UNKNOWN))
-def test_an_overdue_warning_says_that_the_hub_has_no_record_of_an_acknowledgement(
+def test_an_overdue_notice_says_that_the_hub_has_no_record_of_an_acknowledgement(
     reason: Reason,
 ) -> None:
     text = overdue_cause(Overdue("its-id", SENDER, RECIPIENT, reason), "")
@@ -136,7 +136,7 @@ def test_an_overdue_warning_says_that_the_hub_has_no_record_of_an_acknowledgemen
         (Reason.NOT_ACKNOWLEDGING, "is connected. The hub has no record"),
     ],
 )
-def test_an_overdue_warning_gives_its_reason_and_never_claims_the_message_was_consumed(
+def test_an_overdue_notice_gives_its_reason_and_never_claims_the_message_was_consumed(
     reason: Reason, words: str
 ) -> None:
     text = overdue_cause(Overdue("its-id", SENDER, RECIPIENT, reason, 90), "")
@@ -145,7 +145,7 @@ def test_an_overdue_warning_gives_its_reason_and_never_claims_the_message_was_co
 
 @pytest.mark.parametrize("has_expired", (False, True))
 @pytest.mark.parametrize("reason", VERDICTS)
-def test_an_overdue_warning_asks_the_sender_to_resend_a_message_that_has_left_the_inbox(
+def test_an_overdue_notice_asks_the_sender_to_resend_a_message_that_has_left_the_inbox(
     reason: Reason, has_expired: bool
 ) -> None:
     text = overdue_cause(
@@ -170,7 +170,7 @@ def test_broker_data_loss_gives_a_final_dead_letter_report_that_asks_the_sender_
     assert not [word for word in ("arrive", "deliver", " .") if word in text]
 
 
-def test_a_data_loss_report_has_a_stable_id_that_differs_from_that_of_the_overdue_warning() -> None:
+def test_a_data_loss_report_has_a_stable_id_that_differs_from_that_of_the_overdue_notice() -> None:
     def report_id(reason: Reason, delivered_at: int, now: float) -> str:
         request = Overdue("its-id", SENDER, RECIPIENT, reason, delivered_at=delivered_at)
         return str(
@@ -190,7 +190,7 @@ def test_a_data_loss_report_has_a_stable_id_that_differs_from_that_of_the_overdu
     )
 
 
-def test_an_overdue_warning_requested_by_an_older_release_omits_the_obsolete_reason() -> None:
+def test_an_overdue_notice_requested_by_an_older_release_omits_the_obsolete_reason() -> None:
     request = {
         "distributionID": "its-id",
         "senderID": SENDER,
@@ -201,19 +201,19 @@ def test_an_overdue_warning_requested_by_an_older_release_omits_the_obsolete_rea
     assert "no record of an acknowledgement" in text and "taken" not in text
 
 
-def test_the_ids_in_a_request_for_an_overdue_warning_are_logged_unchanged() -> None:
+def test_the_ids_in_a_request_for_an_overdue_notice_are_logged_unchanged() -> None:
     ids = redact("its id"), "fr.fire.sdis é", "fr.health.samu é"
     facts = asked(msgspec.json.encode(Overdue(*ids, Reason.UNKNOWN))).delivery.decision.facts
     assert (facts.distribution_id, facts.sender, facts.recipient) == ids
 
 
-def test_an_overdue_warning_says_when_the_message_has_expired() -> None:
+def test_an_overdue_notice_says_when_the_message_has_expired() -> None:
     overdue = Overdue("its-id", SENDER, RECIPIENT, Reason.NOT_READING, has_expired=True)
     assert "only if it was taken already: it has expired" in overdue_cause(overdue, "")
 
 
 @pytest.mark.parametrize("case_id", ("", "fr.health.case-1"))
-def test_an_overdue_warning_describes_a_message_whose_id_is_redacted(case_id: str) -> None:
+def test_an_overdue_notice_describes_a_message_whose_id_is_redacted(case_id: str) -> None:
     known = Overdue(
         "its-id",
         SENDER,
@@ -233,13 +233,13 @@ def test_an_overdue_warning_describes_a_message_whose_id_is_redacted(case_id: st
     )
 
 
-def test_a_client_cannot_forge_a_request_for_an_overdue_warning() -> None:
+def test_a_client_cannot_forge_a_request_for_an_overdue_notice() -> None:
     body = msgspec.json.encode(Overdue("its-id", SENDER, RECIPIENT, Reason.NOT_ACKNOWLEDGING))
     given = delivery(body, headers={names.HEADER_CLIENT: SENDER})
     assert not isinstance(decide(given, rules(), NOW), Discard)
 
 
-def test_an_overdue_warning_gives_no_connection_state_for_a_service_behind_a_partner_hub() -> None:
+def test_an_overdue_notice_gives_no_connection_state_for_a_service_behind_a_partner_hub() -> None:
     made = asked(
         msgspec.json.encode(Overdue("its-id", SENDER, "fr.fire.behind", Reason.NOT_ACKNOWLEDGING))
     )
@@ -261,7 +261,7 @@ def test_a_case_gets_its_acknowledgement_deadline_even_if_it_is_not_first_in_the
 
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.police",)))
-def test_a_retry_keeps_the_overdue_warning_header_only_if_a_partner_hub_set_it(
+def test_a_retry_keeps_the_overdue_notice_header_only_if_a_partner_hub_set_it(
     speaks_for: tuple[str, ...],
 ) -> None:
     in_force = rules(clients=(msgspec.structs.replace(SAMU, speaks_for=speaks_for), SAMU2))

@@ -308,7 +308,7 @@ def test_a_flood_of_replies_is_capped_in_the_history_and_evicts_no_reply_of_anot
         assert database.execute(*count).fetchone() == (0,)
 
 
-def test_the_copy_of_a_message_to_the_simulated_peer_is_private_to_its_client_and_expires(
+def test_the_copy_of_a_message_to_the_robot_partner_is_private_to_its_client_and_expires(
     history: History,
 ) -> None:
     message = written("sent", 1.0)
@@ -346,7 +346,7 @@ def test_the_history_does_not_show_the_sender_a_title_taken_from_the_recipients_
 
 
 @pytest.mark.parametrize("notice", ["noticed", "unreported"])
-def test_the_history_marks_a_message_as_overdue_from_the_overdue_warning_until_its_answer(
+def test_the_history_marks_a_message_as_overdue_from_the_overdue_notice_until_its_answer(
     history: History, notice: str
 ) -> None:
     history.take([line("late", "forwarded")])

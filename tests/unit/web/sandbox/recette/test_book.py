@@ -17,7 +17,7 @@ def imported(book: Path, *more: str) -> tuple[int, str]:
     return done.exit_code, done.output
 
 
-def test_the_shipped_acceptance_test_suite_covers_each_message_type_in_both_directions() -> None:
+def test_the_shipped_acceptance_book_covers_each_message_type_in_both_directions() -> None:
     text = OWN_BOOK.read_bytes()
     book, findings = read_book("hubex", text, find_files(text, OWN_BOOK.parent), [PACK])
     assert book is not None and (book, findings) == (own_book(PACK), [])
@@ -28,7 +28,7 @@ def test_the_shipped_acceptance_test_suite_covers_each_message_type_in_both_dire
     assert {case.category for case in book.cases} == {"15-15", "15-18", "15-SMUR", "Robustesse"}
 
 
-def test_a_published_acceptance_test_suite_imports_with_warnings_for_unused_paths(
+def test_a_published_acceptance_book_imports_with_warnings_for_unused_paths(
     tmp_path: Path,
 ) -> None:
     book = write_public_book(tmp_path)
@@ -41,7 +41,7 @@ def test_a_published_acceptance_test_suite_imports_with_warnings_for_unused_path
     assert sha256(book.read_bytes()).hexdigest() in said
 
 
-def test_errors_in_an_acceptance_test_suite_are_listed_by_test_case_and_step(
+def test_errors_in_an_acceptance_book_are_listed_by_test_case_and_step(
     tmp_path: Path,
 ) -> None:
     book = write_public_book(tmp_path / "in")
@@ -75,7 +75,7 @@ def test_errors_in_an_acceptance_test_suite_are_listed_by_test_case_and_step(
 @pytest.mark.parametrize(
     "text", ["", "{}", "[]", "[1]", '[{"categoryLabel": "a", "testCases": [{}]}]', "[" * 9999]
 )
-def test_importing_a_file_that_is_not_an_acceptance_test_suite_gives_one_error(
+def test_importing_a_file_that_is_not_an_acceptance_book_gives_one_error(
     tmp_path: Path, text: str
 ) -> None:
     (tmp_path / "book.json").write_text(text)
@@ -86,7 +86,7 @@ def test_importing_a_file_that_is_not_an_acceptance_test_suite_gives_one_error(
 @pytest.mark.parametrize(
     "free", [str([0] * 6000), f'{{"{"k" * 400}": 1}}', "[" * 300 + "]" * 300], ids=len
 )
-def test_an_acceptance_test_suite_with_an_excessively_costly_message_is_rejected(free: str) -> None:
+def test_an_acceptance_book_with_an_excessively_costly_message_is_rejected(free: str) -> None:
     case = {"label": "b", "steps": [{"id": 1, "type": "receive", "file": "f"}]}
     text = json.dumps([{"categoryLabel": "a", "testCases": [case]}]).encode()
     book, (finding,) = read_book(
@@ -95,7 +95,7 @@ def test_an_acceptance_test_suite_with_an_excessively_costly_message_is_rejected
     assert book is None and finding.place.startswith("a, b")
 
 
-def test_a_loaded_acceptance_test_suite_is_not_validated_a_second_time(
+def test_a_loaded_acceptance_book_is_not_validated_a_second_time(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     book = own_book(PACK)

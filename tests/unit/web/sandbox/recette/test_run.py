@@ -78,9 +78,7 @@ def test_a_shipped_acceptance_case_passes_and_one_wrong_value_fails_only_its_ste
             assert wrong_paths(run) == {at: [path]}
 
 
-def test_the_simulated_peer_generates_fresh_ids_and_dates_and_reuses_the_ids_of_the_client() -> (
-    None
-):
+def test_the_robot_partner_generates_fresh_ids_and_dates_and_reuses_the_ids_of_the_client() -> None:
     case = case_of(
         ("send", "chest-request"), ("receive", "chest-answer"), ("receive", "chest-engaged")
     )
@@ -104,7 +102,7 @@ def test_the_simulated_peer_generates_fresh_ids_and_dates_and_reuses_the_ids_of_
 
 
 @pytest.mark.parametrize("side", ["send", "receive"])
-def test_acceptance_test_values_marked_as_overridden_become_the_id_of_the_simulated_peer(
+def test_acceptance_test_values_marked_as_overridden_become_the_id_of_the_robot_partner(
     side: str,
 ) -> None:
     run = new_run(case := case_of((side, "chest-case"), overridden=("$.createCaseHealth.owner",)))
@@ -214,7 +212,7 @@ def test_a_duplicate_or_unrelated_message_does_not_complete_an_acceptance_step()
     assert [(each.message_ids, len(each.remarks)) for each in run.attempts] == [(["b"], 2), ([], 1)]
 
 
-def test_an_acceptance_run_takes_an_early_message_unless_the_simulated_peer_is_due_first() -> None:
+def test_an_acceptance_run_takes_an_early_message_unless_the_robot_partner_is_due_first() -> None:
     case = case_of(
         ("receive", "chest-request"),
         ("send", "chest-answer"),
@@ -308,7 +306,7 @@ def test_an_acceptance_step_that_expects_an_error_also_allows_a_negative_acknowl
     assert wrong_paths(run) == {}
 
 
-def test_vehicle_statuses_of_the_simulated_peer_are_dated_after_those_of_the_client() -> None:
+def test_vehicle_statuses_of_the_robot_partner_are_dated_after_those_of_the_client() -> None:
     run = new_run(own_case("AVC"))
     for at in range(3):
         take(run, f"e{at}", rules.write(run, at)[0], NOW + 600)

@@ -78,7 +78,7 @@ def answers_to(messages: list[Received], monkeypatch: pytest.MonkeyPatch) -> lis
     return sent
 
 
-def test_the_simulated_peer_answers_a_web_ui_user_promptly_while_another_floods_it(
+def test_the_robot_partner_answers_a_web_ui_user_promptly_while_another_floods_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     floods, other = (
@@ -90,9 +90,7 @@ def test_the_simulated_peer_answers_a_web_ui_user_promptly_while_another_floods_
     assert answered.count(FLOODS) >= MOST_WAITING - 1
 
 
-def test_the_simulated_peer_with_a_full_queue_drops_the_newest_message_of_its_busiest_user() -> (
-    None
-):
+def test_the_robot_partner_with_a_full_queue_drops_the_newest_message_of_its_busiest_user() -> None:
     turns, half = Turns(), b" " * (MOST_WAITING // 2 - 2) * PLACE_BYTES
     messages = [
         received(FLOODS, half, 1),
@@ -113,7 +111,7 @@ def test_the_simulated_peer_with_a_full_queue_drops_the_newest_message_of_its_bu
 @pytest.mark.parametrize(
     "story", ("chest-request", "chest-case"), ids=("its answer", "its vehicles")
 )
-def test_the_simulated_peer_sends_one_error_report_when_its_reply_would_be_too_large(
+def test_the_robot_partner_sends_one_error_report_when_its_reply_would_be_too_large(
     story: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     body = stories.message(story, pack(), OTHER, ROBOT.id, f"{OTHER}.{'x' * LIMIT_BYTES}") or b""
@@ -125,7 +123,7 @@ def test_the_simulated_peer_sends_one_error_report_when_its_reply_would_be_too_l
 
 
 @pytest.mark.parametrize("version", ("v1", "v2", "v3"))
-def test_the_oversized_reply_report_of_the_simulated_peer_is_schema_valid(version: str) -> None:
+def test_the_oversized_reply_report_of_the_robot_partner_is_schema_valid(version: str) -> None:
     read = summary(stories.message("technical", pack(), OTHER, ROBOT.id) or b"")
     assert (
         pack(version).check_message(too_large_to_answer(ROBOT, pack(version), read, LIMIT_BYTES))

@@ -14,7 +14,7 @@ from web.sandbox.robot.replies import vehicles_for
 @pytest.mark.parametrize(
     ("name", "models"), [(HEALTH, ["RS-RI", "RS-SR"]), (FIRE, ["RC-RI", "RC-RI"])]
 )
-def test_the_simulated_peer_sends_vehicles_only_in_message_types_that_its_vhost_allows(
+def test_the_robot_partner_sends_vehicles_only_in_message_types_that_its_vhost_allows(
     name: str, models: list[str]
 ) -> None:
     robot, perimeter = (

@@ -82,7 +82,7 @@ def test_each_breaking_change_in_a_schema_diff_is_proven_by_a_refused_message(
 
 
 @pytest.mark.parametrize(("old", "new"), PAIRS)
-def test_a_message_type_listed_as_added_or_removed_exists_in_only_one_of_the_two_schema_sets(
+def test_a_message_type_listed_as_added_or_removed_exists_in_only_one_of_the_two_model_packs(
     old: str, new: str
 ) -> None:
     for change in changes(old, new):
@@ -120,7 +120,7 @@ def test_reversing_a_schema_diff_swaps_changes_that_break_senders_and_recipients
 
 
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])
-def test_a_schema_set_has_no_diff_with_itself(name: str) -> None:
+def test_a_model_pack_has_no_diff_with_itself(name: str) -> None:
     assert compare(models(name), Models(PACK_FOLDER.parent / name)) == []
 
 
