@@ -29,4 +29,4 @@ class HubError(Exception):
 
 
 class MalformedProperties(Exception):
-    """A message's AMQP properties cannot be read. The hub refuses it with error code 300."""
+    """A message's AMQP properties cannot be read. The hub refuses it as invalid (code 300)."""

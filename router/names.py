@@ -302,12 +302,12 @@ NAME_MAX_BYTES: Final = 255
 
 
 def in_out_key(client_id: str, kind: str) -> str:
-    """Return the routing key that a client with the naming `in-out` publishes with."""
+    """Return the routing key `<id>.out.<kind>`, for a client with the naming scheme `in-out`."""
     return f"{client_id}.out.{kind}"
 
 
 def sender_of(key: str) -> tuple[str, str]:
-    """Split a routing key into the client's id and the kind, which is "" for the naming `flat`.
+    """Split a routing key into the client's id and the kind ("" if the key is the id alone).
 
     The split is unambiguous because no client's id ends in `.out.<kind>`.
     """
@@ -316,17 +316,17 @@ def sender_of(key: str) -> tuple[str, str]:
 
 
 def in_out_inbox(client_id: str, kind: str) -> str:
-    """Return the name of an inbox of a client with the naming `in-out`."""
+    """Return the inbox name `<id>.in.<kind>`, for a client with the naming scheme `in-out`."""
     return f"{client_id}.in.{kind}"
 
 
 def flat_inbox(client_id: str, kind: str) -> str:
-    """Return the name of an inbox of a client with the naming `flat`."""
+    """Return the inbox name `<id>.<kind>`, for a client with the naming scheme `flat`."""
     return f"{client_id}.{kind}"
 
 
 def reader_of(inbox: str) -> str:
-    """Return the id of the client that reads an inbox, under either naming."""
+    """Return the id of the client that reads the inbox `<id>.in.<kind>` or `<id>.<kind>`."""
     return inbox.rpartition(".")[0].removesuffix(".in")
 
 
@@ -339,7 +339,7 @@ def is_inbox(queue: str) -> bool:
 
 
 def all_inboxes(client_id: str) -> tuple[str, ...]:
-    """Return every name that a client's inboxes can have, under both namings."""
+    """Return every name that a client's inboxes can have: `<id>.in.<kind>` and `<id>.<kind>`."""
     return tuple(inbox(client_id, kind) for inbox in (in_out_inbox, flat_inbox) for kind in KINDS)
 
 

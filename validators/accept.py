@@ -307,7 +307,10 @@ class KnownWhole(tuple[str, ...]):
 
 
 class _Case:
-    """A use case on the fast path. `matches(message)` checks its required header and its values."""
+    """One type of content on the fast path.
+
+    `matches(message)` checks its required header and its values.
+    """
 
     def __init__(self, model: str, due: list[str], parts: list[Field], maker: StructMaker) -> None:
         self.model = model
@@ -337,7 +340,7 @@ class Acceptor:
     def __init__(
         self, header: Object, use_cases: dict[str, tuple[str, bool, Object]], listed: bool = False
     ) -> None:
-        """Build one decoder for all use cases.
+        """Build one decoder for all types of content.
 
         `use_cases` maps each root element to its model name, whether it has a header, and its
         class.

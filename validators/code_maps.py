@@ -81,7 +81,7 @@ def _read_one_map(name: str, lines: _Lines) -> ParsedCodeMap:
 
 
 def _read_national(lines: _Lines) -> ParsedCodeMap:
-    """Read the national file in the same way as the national converter.
+    """Read the national CSV file of code translations as the national hub's converter does.
 
     Columns 2 to 8 hold the field's path, then the version, code and label as received, then the
     same three as forwarded. The older of the file's two versions is the vhost's own.
@@ -129,7 +129,7 @@ def _read_national(lines: _Lines) -> ParsedCodeMap:
 
 
 def find_faults(maps: CodeMaps, use_cases: Mapping[str, Object]) -> list[str]:
-    """Return an error line for each code map that is unknown or produces invalid codes."""
+    """Return an error line for each translation table that is unknown or gives invalid codes."""
     faults = []
     for name, rows in maps.items():
         if name not in _FIELD_OF:

@@ -84,7 +84,10 @@ def import_models(
 
 
 class _Branch(NamedTuple):
-    """One use case of an envelope: its root element, schema file, and header file if any."""
+    """One type of content that an envelope allows: root element, schema file and header file.
+
+    Not every type has a header file.
+    """
 
     root: str
     file: str
@@ -103,7 +106,10 @@ class _Import:
         self._codes = _CodeLists()
 
     def made(self) -> Imported:
-        """Convert the release and return the pack's files. Raises ImportFaults."""
+        """Convert the published schemas, and return the files of the new pack.
+
+        Raises ImportFaults.
+        """
         envelope = self._envelope()
         branches = _branches_of(self._schemas[envelope]) if envelope else []
         header = self._header(branches)
@@ -163,7 +169,7 @@ class _Import:
         return ""
 
     def _made_envelope(self, published: Schema, header: str, cases: list[_Branch]) -> Schema:
-        """Rewrite the envelope's schema to require exactly one use case, valid for its model."""
+        """Rewrite the envelope's schema to require exactly one content, valid for its type."""
         envelope = self._codes.model(ENVELOPE_MODEL, {**published, "type": "object"})
         definitions = envelope["definitions"]
         for place in (envelope, *definitions.values()):
@@ -268,7 +274,10 @@ def _embedded_of(envelope: Schema) -> str | None:
 
 
 def _branches_of(envelope: Schema) -> list[_Branch]:
-    """Return the use cases of an envelope in order; none if the schema is not an envelope."""
+    """Return the types of content that an envelope's schema allows, in the schema's order.
+
+    Return an empty list if the schema does not describe an envelope.
+    """
     name = _embedded_of(envelope)
     return (
         []

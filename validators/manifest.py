@@ -17,7 +17,7 @@ class ModelEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class UseCase(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The manifest's entry for one use case. `header` says whether its messages have a header."""
+    """The manifest's entry for one type of content. `header` says whether it has a header."""
 
     model: str
     file: str

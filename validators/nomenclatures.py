@@ -38,7 +38,7 @@ class Nomenclature(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class NomenclatureIndex:
-    """Finds codes outside their nomenclature, visiting only the fields that can lead to one."""
+    """Finds codes that are not in their code list, visiting only fields that can lead to one."""
 
     def __init__(self, roots: Iterable[Object]) -> None:
         classes: dict[int, Object] = {}
@@ -59,7 +59,7 @@ class NomenclatureIndex:
                     self._fields[key] = leading
 
     def warnings(self, value: Any, node: Node, path: str, found: list[Fault]) -> None:
-        """Add a warning to `found` for each code outside its nomenclature, up to `MAX_WARNINGS`.
+        """Add a warning to `found` for each code not in its code list, up to `MAX_WARNINGS`.
 
         Values of the wrong type are skipped: validation reports them.
         """

@@ -82,12 +82,15 @@ class Pack:
             _ = model.valid.function
 
     def classes(self) -> tuple[Object, Object, dict[str, Object]]:
-        """Return the root nodes of the envelope, the header, and each use case by root element."""
+        """Return the schema trees of the envelope, the header, and each type of content.
+
+        The types of content are keyed by their root element.
+        """
         cases = {root: model.node for root, model in self._use_cases.items()}
         return self._envelope.node, self._header.node, cases
 
     def check(self, content: bytes | msgspec.Raw) -> tuple[str, ...]:
-        """Validate the content and return the model of each element ("RC-EDA", …).
+        """Validate the content, and return each element's type, such as "RC-EDA" (a case).
 
         `content` is the raw JSON of the envelope's `content` field. Raises ContentFaults with every
         fault otherwise.
@@ -109,7 +112,7 @@ class Pack:
         return ()
 
     def warnings(self, content: bytes | msgspec.Raw) -> tuple[Fault, ...]:
-        """Return a warning for each code of a valid content that is outside its nomenclature.
+        """Return a warning for each code of a valid content that is not in its code list.
 
         `content` and the paths are as in `check`. Unparsable content has no warnings.
         """
@@ -125,7 +128,7 @@ class Pack:
         return tuple(found)
 
     def check_case(self, root: str, body: Any, path: str) -> tuple[Fault, ...]:
-        """Return all faults of the parsed body of the use case `root`, which lies at `path`."""
+        """Return all validation errors of a parsed content of the type `root`, found at `path`."""
         model = self._use_cases[root]
         if model.valid(body):
             return ()
@@ -135,7 +138,7 @@ class Pack:
         return findings.faults() or (Fault(path, "model", model.name, "object"),)
 
     def warnings_of_case(self, root: str, body: Any, path: str) -> tuple[Fault, ...]:
-        """Return the nomenclature warnings for the parsed body of one use case."""
+        """Return a warning for each code in one parsed content that is not in its code list."""
         found: list[Fault] = []
         self._watch.warnings(body, self._use_cases[root].node, path, found)
         return tuple(found)
@@ -177,7 +180,7 @@ class Pack:
         return {root: model for root, model in self._use_cases.items() if root in message}
 
     def _model_of(self, message: dict[str, Any]) -> str | None:
-        """Return the use-case model of a valid message, or None for an invalid one."""
+        """Return the model of a valid message's content, or None for an invalid message."""
         present = self._cases_in(message)
         if len(present) != 1:
             return None

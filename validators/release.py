@@ -121,7 +121,9 @@ class Release:
         return base
 
     def generation(self, base: str, fields: Sequence[str]) -> Manifest | None:
-        """Return the manifest of the shipped pack of the release's generation, or None if unknown.
+        """Return the manifest of the hub's own schemas of the release's generation (v1, v2…).
+
+        Return None if the generation is unknown.
 
         `fields` are the fields of `RENAMED` that the release has.
         """

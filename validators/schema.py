@@ -248,7 +248,7 @@ class SchemaReader:
     def _nomenclature(
         self, name: Any, listed: tuple[str, ...] | None, where: str
     ) -> tuple[str | None, frozenset[str] | None]:
-        """Return the nomenclature's name, and its codes if the enum `listed` also allows others."""
+        """Return a code list's name, and its codes if the enum `listed` also allows other codes."""
         if name is None:
             return None, None
         known = self._nomenclatures.get(name) if isinstance(name, str) else None

@@ -49,7 +49,9 @@ _CORSICA: Final = {
 
 
 def _corsica(fault: Fault, lang: Lang) -> str:
-    """Return advice about Corsican codes if the fault is a refused commune code, or else "".
+    """Return advice about Corsica if the error is a refused code of a French town, or else "".
+
+    Corsican town codes begin with 2A or 2B, which a pattern of five digits refuses.
 
     The advice is given whatever the value was, because a fault must not reveal the value.
     """

@@ -1,7 +1,8 @@
 """Decides which messages are late, and whether each client is served. No I/O.
 
-The overdue notices, the operator's page, `hubex trace --late`, the metric and the pager all use the
-result of `judge`, so they always agree. Its rules are in docs/delivery.md#the-verdict.
+The overdue notices, the operators' web page, `hubex trace --late`, the metric and the on-call
+alerts all use the result of `judge`, so they always agree. Its rules are in
+docs/delivery.md#the-verdict.
 """
 
 from collections import defaultdict, deque
@@ -165,9 +166,10 @@ def _is_wanted(message: WaitingMessage, clients: Mapping[str, Client]) -> bool:
 
     After a restore, the sender may not be in the directory yet. The report then waits.
 
-    No client status pages the operator if the recipient is blocked, or if its acknowledgement was
-    refused. In these cases the report is requested even for a sender that takes no notices: the
-    worker logs it as undeliverable, and that pages the operator (docs/delivery.md#overdue).
+    If the recipient is blocked, or if the hub refused its acknowledgement, the recipient's status
+    raises no alert. In these two cases the report is requested even for a sender that has opted out
+    of such reports. The worker then logs the report as undeliverable, which does alert the on-call
+    operator (docs/delivery.md#overdue).
     """
     sender = clients.get(message.client)
     reader = clients.get(message.reader)
@@ -264,7 +266,10 @@ class _Inbox:
         return seconds
 
     def _cause(self) -> tuple[Reason, float]:
-        """Return whether the client is served or why not, and for at least how many seconds."""
+        """Return whether the client gets its messages or why not, and for at least how long.
+
+        The duration is in seconds.
+        """
         seen = self._seen
         late_seconds = self._late_seconds
         if self._client.blocked:
@@ -321,7 +326,10 @@ def _request(message: WaitingMessage, reason: Reason) -> Overdue:
 
 
 def _merge(vhost_statuses: Sequence[ClientStatus]) -> list[ClientStatus]:
-    """Merge a client's statuses in its vhosts: one for each reason why messages wait, or one."""
+    """Merge the statuses that a client has in its vhosts.
+
+    The result has one status for each reason why messages wait, or a single status if none wait.
+    """
     urgent = [status for status in vhost_statuses if status.waiting or status.overdue]
     by_reason = defaultdict[Reason, list[ClientStatus]](list)
     for status in urgent or vhost_statuses:

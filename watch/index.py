@@ -265,7 +265,10 @@ def _begins(name: str, whole: str) -> bool:
 
 
 def _words(name: str) -> list[str]:
-    """Split "samu76A" into "samu", "76" and "a". Zeros stay, because SAMU 01 is not SAMU 10."""
+    """Split a name such as "samu76A" into words and numbers: "samu", "76" and "a".
+
+    Zeros stay, because "SAMU 01" and "SAMU 10" are different ambulance services.
+    """
     return re.findall(r"[^\W\d_]+|\d+", name.lower())
 
 

@@ -183,7 +183,10 @@ class Listener:
         )
 
     async def directory_origin(self) -> int:
-        """Return the `first_number` of the directory on this broker."""
+        """Return the number of the first version of the directory on this broker.
+
+        A different number shows that the directory was created anew.
+        """
         try:
             return (await version_in_force(self._new_channel)).first_number
         except BrokerError as error:

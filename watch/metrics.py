@@ -17,7 +17,7 @@ from watch.client_status import Judgement
 from watch.listening import Listener
 
 ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
-"""Software acknowledges in seconds, people in minutes."""
+"""The histogram buckets of acknowledgement times: software takes seconds, people minutes."""
 BLIND_SECONDS: Final = 60.0
 """Client statuses are hidden as stale if event time has not advanced for this long."""
 OF_A_DAY: Final = tuple(metric for metric in METRICS if metric.name.startswith("hubex_watch_day_"))

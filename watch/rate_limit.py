@@ -29,13 +29,19 @@ That client is the party itself or a partner hub. The result is "" if there is n
 
 
 class RateClass(Enum):
-    """A class of events with its own token buckets, so that positions cannot displace cases."""
+    """A class of events with its own token buckets.
+
+    So frequent vehicle positions cannot displace the events about emergency cases.
+    """
 
     POSITIONS = auto()
     STATUSES = auto()
     ANSWERS = auto()
     CASES = auto()
-    """Cases, and all that is in no other class, including requests and unreadable messages."""
+    """Messages that describe an emergency, and all events that are in no other class.
+
+    That includes requests and unreadable messages.
+    """
 
 
 EVENTS_PER_HOUR: Final = {

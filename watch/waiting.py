@@ -378,7 +378,7 @@ class WaitingTable:
         }
 
     def set_notified(self, message: WaitingMessage) -> None:
-        """Note that the sender of a message needs no further notice."""
+        """Note that the sender of a message need not be told again that it is late or lost."""
         self._execute("UPDATE waiting SET is_told = 1 WHERE rowid = ?", (message.rowid,))
 
     def drop(self, rowids: list[int], now: float) -> None:

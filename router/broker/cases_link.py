@@ -1,6 +1,6 @@
 """Reads the vehicle state of one vhost from the stream `hub.cases`.
 
-The vehicle state is the last known vehicles of each case (`router.core.routing.fleets`).
+The module `router.core.routing.fleets` keeps that state in memory.
 
 A power cut can lose the stream's newest entries. So each connection also reads their copy in a
 quorum queue, and publishes the missing entries again (docs/delivery.md#power-cuts).
@@ -147,7 +147,7 @@ class CasesLink(PersistentLink):
         return bodies
 
     def _take(self, body: bytes) -> bool:
-        """Store the vehicle state that a message carries. Return False for a barrier."""
+        """Store the vehicle state in a stream message. Return False if the message is a barrier."""
         try:
             self._fleets.take(body)
         except msgspec.DecodeError:

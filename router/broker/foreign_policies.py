@@ -124,7 +124,7 @@ def _object(name: str, kind: str, limits: Definition, ours: Iterable[Policy]) ->
 
 
 def _changes(where: str, policy: Policy, ruled: Iterable[_Object]) -> Iterable[SettingsFault]:
-    """Yield an error that names the keys that the policy would change on these objects, if any."""
+    """Yield an error that lists the keys which a foreign policy would change, if any."""
     changed: dict[str, list[str]] = {}
     for target in ruled:
         for key in sorted(LOSING & policy.definition.keys()):

@@ -38,7 +38,7 @@ MESSAGE_INBOXES: Final = r"\.message$"
 PAGE_SIZE: Final = 500
 """The largest page size that the management API allows."""
 LIST_ATTEMPTS: Final = 3
-"""How often a paged listing is started before it fails because the queues keep changing."""
+"""How often to start reading a list page by page, if the queues keep changing meanwhile."""
 CLOCK_TOLERANCE_SECONDS: Final = 5
 """The largest difference at which this machine's clock and the broker's count as equal."""
 
@@ -89,7 +89,10 @@ class Revocations(Struct, frozen=True):
     revoked: tuple[str, ...] = ()
     """The authorities that a higher authority has revoked."""
     by_another_key: tuple[str, ...] = ()
-    """The authorities whose certificates may be checked against the list of a namesake's key."""
+    """The authorities whose certificates may be checked against the wrong revocation list.
+
+    That list belongs to an authority with the same name but another key.
+    """
     authorities: tuple[bytes, ...] = ()
     """The authorities' certificates that the sources have but ca.pem lacks, in DER."""
     is_judge: bool = True
@@ -337,8 +340,8 @@ class Monitor:
     def connections(self) -> list[Connection]:
         """Return the connections from outside the broker.
 
-        The shovels of a link are left out: they log in as the link's client, even while that client
-        is not connected.
+        The connections of the shovels that link this hub to a partner hub are left out: they log in
+        under the partner hub's client name, even while that hub is not connected.
         """
         return [
             each for each in self._list(Connection, "connections") if each.type != BY_THE_BROKER
@@ -363,10 +366,10 @@ class Monitor:
         return round(ahead) if abs(ahead) > CLOCK_TOLERANCE_SECONDS + request_seconds else 0
 
     def _flows(self, vhost: str, pattern: str, columns: str) -> list[QueueFlow]:
-        """Return the queues whose names match `pattern`, from all pages of the listing.
+        """Return the queues whose names match `pattern`, from all pages of the API's list.
 
-        Deleting a queue between two pages would hide another queue, so the listing starts again if
-        the total changes.
+        Deleting a queue between two pages would hide another queue, so this starts again at the
+        first page if the total changes.
         """
         query = {
             "columns": columns,

@@ -75,7 +75,7 @@ class Consumers:
         ]
 
     def _note(self, reason: str) -> None:
-        """Note a listing's error ("" for success), and report when an outage begins or ends."""
+        """Note a request's error ("" for success), and report when an outage begins or ends."""
         now = self._clock()
         if not reason:
             self._failing_since = None

@@ -73,7 +73,8 @@ It covers far more than the last 30 s, which is the most that a power cut can lo
 DEFAULT_DISPATCH_MAX_BYTES: Final = 256 * MIB
 """The size limit of a dispatch queue and of the parking queue, if no disk budget is set.
 
-It holds 80 000 cases, or three hours of a large control room's traffic.
+It holds 80 000 messages that each describe an emergency, or three hours of a large control room's
+traffic.
 """
 DISPATCH_MIN_BYTES: Final = 1024
 """The message size from which a dispatch queue's length limit is derived.
@@ -177,7 +178,10 @@ def queue_limits(config: Config, vhosts: int) -> QueueLimits:
 
 
 def entrance_policy(alternate_exchange: str = names.UNKNOWN_EXCHANGE) -> Policy:
-    """Return the policy that says where `hubsante` sends a message whose key has no binding."""
+    """Return the policy that sets the alternate exchange of `hubsante`, where clients publish.
+
+    The alternate exchange gets each message whose routing key has no binding.
+    """
     definition = {"alternate-exchange": alternate_exchange}
     return Policy(
         f"{POLICY_PREFIX}entrance", names.exactly(names.ENTRANCE), "exchanges", PRIORITY, definition
@@ -227,7 +231,8 @@ def directory_copy_policy() -> Policy:
 def sandbox_policy() -> Policy:
     """Return the policy that makes `hub.sandbox` keep only the newest copies.
 
-    See docs/delivery.md#copies-for-the-pages.
+    That queue holds copies of the test clients' messages, which the web interface displays
+    (docs/delivery.md#copies-for-the-pages).
     """
     limits = _keeping_newest(SANDBOX_MAX_MESSAGES) | {"message-ttl": SANDBOX_TTL_MS}
     return _queue_policy("sandbox", names.exactly(names.SANDBOX), SANDBOX_MAX_BYTES, **limits)

@@ -98,7 +98,10 @@ class RelayLink(PersistentLink):
         task.add_done_callback(self._tasks.discard)
 
     def _answer_later(self, answers: list[tuple[Output, Outcome]]) -> None:
-        """Report outcomes in the loop's next iteration, as the caller may be in mid-decision."""
+        """Report outcomes in the event loop's next iteration, not during this call.
+
+        The caller may be in the middle of deciding what to do with a message.
+        """
         if answers:
             asyncio.get_running_loop().call_soon(self._answered, answers)
 
@@ -145,7 +148,7 @@ class RelayLink(PersistentLink):
         self._blocked_since = now if blocked else None
 
     def _tick(self, now: float) -> None:
-        """If confirms are overdue, open their inboxes' breakers and abort the connection."""
+        """If confirms are overdue, abort the connection and open those inboxes' breakers."""
         if self._ledger is None or self._link is None or self._blocked_since is not None:
             return
         late = self._ledger.older_than(now - self._timeout_seconds)

@@ -67,7 +67,7 @@ class Context(Struct):
     """A cache of the hash of the message's id, by digest length, so that an id is hashed once."""
 
     def derive_id(self, place: str, length: int) -> str:
-        """Return letters and digits that depend only on the message's id and on `place`."""
+        """Return letters and digits for a new id, made only from the message's id and `place`."""
         if length not in self.hashes:
             self.hashes[length] = blake2b(
                 f"{self.identifier}|".encode("utf-8", "surrogatepass"), digest_size=length

@@ -1,9 +1,11 @@
 """Converts a message for a recipient that uses another model version or belongs to another force.
 
-A force is an emergency service, such as health or fire. See docs/concepts/conversions.md.
+See docs/concepts/conversions.md.
 
 Invariant: the same input gives the same bytes. Any value that a conversion supplies depends only on
-the message's id and time. Versions change one step at a time; the force changes at v3.
+the message's id and time. A conversion goes from one model version to the next (v1, v2, v3), one
+step at a time. The step between the health models and the fire service's models is made at version
+v3.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -76,7 +78,7 @@ class Converted(Struct, frozen=True):
 
 
 class _UseCase(Struct, frozen=True):
-    """The compiled rules of one use case in one step."""
+    """The compiled rules that convert one type of content in one step, such as v1 to v2."""
 
     rules: tuple[Rule, ...]
     becomes: str
@@ -197,7 +199,10 @@ class Conversion:
         )
 
     def _adapt(self, text: bytes, envelope: Element, context: Context) -> Converted:
-        """Convert between two model packs of the same generation and perimeter.
+        """Convert a message between two sets of schemas that need no conversion step.
+
+        Both sets belong to the same generation of the models (such as v3) and to the same
+        perimeter.
 
         A message that needs no change is returned byte for byte.
         """
@@ -226,9 +231,10 @@ class Conversion:
     def _apply_steps(
         self, root: str, context: Context, fleet: Fleet | None, cancels: bool, now: float
     ) -> tuple[list[tuple[str, Element]], Gathered | None]:
-        """Run all steps on a use case.
+        """Run all conversion steps on the content of a message.
 
-        Return the resulting (root, body) pairs, and the gathered vehicles if an RC-RI was built.
+        Return the resulting (root, body) pairs, and the gathered vehicles if a vehicle list for the
+        fire service (RC-RI) was built.
         """
         use_cases = [(root, context.root)]
         gathered = None
@@ -257,7 +263,7 @@ class Conversion:
         return use_cases, gathered
 
     def _enter(self, root: str, body: Element, context: Context, sent_root: str) -> None:
-        """Apply the target's code maps to a use case, then fit it to the target's schema.
+        """Translate the content's codes for the target vhost, then adjust it to that schema.
 
         Raises NotConvertible.
         """
@@ -289,9 +295,9 @@ class Conversion:
     def _fold_ids(
         self, use_cases: list[tuple[str, Element]], context: Context
     ) -> Iterator[tuple[str, Element]]:
-        """Yield each use case with its ids rewritten to match the target's patterns.
+        """Yield each piece of content with its ids rewritten to match the target's patterns.
 
-        This is lazy because folding copies each id, and the size limit may stop the conversion
+        This is lazy because rewriting copies each id, and the size limit may stop the conversion
         early.
         """
         for root, body in use_cases:
@@ -328,7 +334,7 @@ def _encode(envelope: Element, budget: SizeBudget) -> bytes:
 def _write_messages(
     envelope: Element, header: Element, use_cases: Iterable[tuple[str, Element]], budget: SizeBudget
 ) -> tuple[bytes, ...]:
-    """Wrap each use case in the envelope and encode it. Raises NotConvertible.
+    """Wrap each piece of content in the envelope and encode it. Raises NotConvertible.
 
     The first message keeps the original id; the others get a numbered suffix.
     """
@@ -384,7 +390,11 @@ def _compile_steps(rules: Rules, names: list[str], target_models: Models) -> lis
 
 
 def _compile_step(rules: Rules, name: str, models: Models) -> Mapping[str, _UseCase]:
-    """Compile a step. A use case that may cross between forces and has no rules passes as it is."""
+    """Compile the rules of one conversion step, such as v1 to v2.
+
+    A type of content that may be sent between health and fire services, and has no rules, passes
+    unchanged.
+    """
     step = rules.steps[name]
     compiled = {}
     for root, case in {**dict.fromkeys(BY_ROOT, UseCaseRules()), **step}.items():

@@ -1,4 +1,4 @@
-"""Lists the models and fields that may be sent from the health force to another force.
+"""Lists the message types and fields that health services may send to fire or police services.
 
 See docs/reference/shared-fields.md.
 
@@ -20,7 +20,7 @@ from router.conversions.whitelist import Shape, keep
 
 
 class Crossing(Struct, frozen=True):
-    """A model that may leave the health force: its root element and the fields that may be sent.
+    """A message type that may leave the health services: its root element and allowed fields.
 
     If `fields` is None, the model has no field for patient data and may be sent whole.
     """
@@ -118,7 +118,7 @@ CROSSING: Final[Mapping[str, Crossing]] = {
     "TECHNICAL_NOREQ": Crossing("technicalNoreq"),
     "customContent": Crossing("customContent"),
 }
-"""The models that may leave the health force, by model name."""
+"""The message types that health services may send to fire or police services, by name."""
 BY_ROOT: Final = {crossing.root: crossing for crossing in CROSSING.values()}
 
 HEALTH_ROOTS: Final = (
@@ -188,9 +188,9 @@ _KEEP_ERROR: Final = keep(BY_ROOT["error"].fields or {})
 
 
 def limit_fields(root: str) -> tuple[Rule, ...]:
-    """Return the rules that reduce a use case to the fields that may leave the health force.
+    """Return the rules that keep only the fields which may leave the health services.
 
-    Raises KeyError if the use case may not leave at all.
+    Raises KeyError if content with this root element may not leave at all.
     """
     if root == "error":
         return (reduce_report,)
@@ -220,12 +220,12 @@ def _may_leave(value: Any, shape: Shape | None) -> bool:
 
 
 def stays_in_case(root: str, field: str) -> bool:
-    """Return whether this field of a health case (patients, notes…) may not reach another force."""
+    """Return whether this field of a case (patients, notes…) must stay within health services."""
     return root in ("createCaseHealth", "createCaseHealthUpdate") and field not in _CASE
 
 
 def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
-    """Strip a valid message of the unstructured content that may not leave the health force.
+    """Strip a valid message of the unstructured content that may not leave health services.
 
     That content is the texts of error reports, each case's `customMap`, and unknown fields around
     each use case. Return the message, the lost fields and the filled fields. Raises NotConvertible.

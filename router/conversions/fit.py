@@ -1,4 +1,6 @@
-"""Adjusts a use case until the target's schema accepts it (docs/concepts/conversions.md#fitting).
+"""Adjusts a message's content until the recipient's schema accepts it, which is called fitting.
+
+See docs/concepts/conversions.md#fitting.
 
 Invariant: the schema decides. A value that the schema refuses is replaced by a more general code or
 moved to free text, and is reported as lost. A field is filled only where the schema requires it. A
@@ -48,7 +50,7 @@ _NO_FILL: Final = Fill()
 
 
 class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
-    """The tables of `schemas/conversions/fit.toml`."""
+    """What fitting knows about codes and fields: the tables of `schemas/conversions/fit.toml`."""
 
     unknown: tuple[str, ...]
     fill: Mapping[str, Fill]
@@ -94,7 +96,7 @@ class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Fitting:
-    """Fits one use case to a schema. Create a new instance for each use case.
+    """Adjusts one piece of content to a schema. Create a new instance for each piece.
 
     With `fills`, missing required fields are added too. Intermediate steps do not fill, because the
     final schema may not require those fields.
@@ -357,7 +359,7 @@ def _compile_field_checks(model: Object) -> Mapping[str, _Check]:
 
 
 def _compile_object_check(model: Object) -> _Check:
-    """Build the check that an object has each required field, and only fields that fit."""
+    """Build the check that an object has each required field, and only acceptable fields."""
     checks: dict[str, _Check] = {}  # filled at first use: a class may contain itself
     required = tuple(model.required)
     # Most fields take any text. Testing their type here saves a call for each.
@@ -383,7 +385,7 @@ def _compile_object_check(model: Object) -> _Check:
 
 
 def _takes_any_text(node: Node, name: str) -> bool:
-    """Return whether fitting leaves every text in this field as it is."""
+    """Return whether this field accepts any text, so that no text in it needs adjusting."""
     if not isinstance(node, Text):
         return False
     # No other time can stand for a wrong one, and ids are folded later.
@@ -394,7 +396,7 @@ def _takes_any_text(node: Node, name: str) -> bool:
 
 @lru_cache(maxsize=16384)
 def _compile_check(node: Node, name: str) -> _Check:
-    """Build the function that tests whether a value already fits; such values are skipped."""
+    """Build the test of whether the schema accepts a value as it is; such values are skipped."""
     if isinstance(node, Object):
         return _compile_object_check(node)
     if isinstance(node, Array):

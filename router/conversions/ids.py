@@ -95,7 +95,7 @@ def _wrap(identifier: str, field: str) -> str:
 
 
 def unfold_all(body: Element, context: Context, narrow: bool, ways: Iterable[FieldPath]) -> None:
-    """Unfold the ids at these paths of a use case."""
+    """Restore the original form of the rewritten ids at these paths of a message's content."""
     for way in ways:
         holders: Any = body.get(way[0]) if len(way) > 1 else body
         for holder in (holders or ()) if type(holders) is not dict else [holders]:
@@ -114,7 +114,7 @@ def list_ids(model: Object) -> tuple[FieldPath, ...]:
 
 
 def compile_folding(model: Object, narrow: bool) -> tuple[Rule, ...]:
-    """Return the rules that fold the id fields of a target model."""
+    """Return the rules that rewrite a model's id fields into the form that the model accepts."""
     found = (
         (way, matcher(node.pattern) if node.pattern else None) for way, node in _find_ids(model, ())
     )

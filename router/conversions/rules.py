@@ -32,7 +32,7 @@ Models = Mapping[str, Object]
 
 
 class UseCaseRules(Struct, frozen=True, forbid_unknown_fields=True):
-    """The rules of one use case in one step."""
+    """The rules that convert one type of content in one step, such as v1 to v2."""
 
     like: str = ""
     """The root element of another use case whose `rules` this use case reuses."""
@@ -90,7 +90,7 @@ def walk(lines: Sequence[Line], before: str = "") -> Iterator[tuple[str, Line]]:
 
 
 def _read_names(pack: Path, models: Models) -> Names:
-    """Return the French names of the codes in a pack's nomenclatures, by field name and code."""
+    """Return the French names of the codes in a pack's code lists, by field name and code."""
     names: dict[str, dict[str, str]] = {}
     for field, nomenclature in sorted(
         {found for model in models.values() for found in _find_nomenclatures("", model)}
@@ -133,7 +133,10 @@ class _Options:
 
 
 class Compiler:
-    """Compiles the rules of one use case in one step. `model` is the schema of the result."""
+    """Compiles the rules that convert one type of content in one step, such as v1 to v2.
+
+    `model` is the schema of the result.
+    """
 
     def __init__(self, rules: Rules, model: Object | None) -> None:
         self._rules = rules

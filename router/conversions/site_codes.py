@@ -25,7 +25,7 @@ _MEDICAL_NOTE: Final = ""
 
 
 class _CodeLocation(Struct, frozen=True):
-    """A place in a use case where codes are translated.
+    """A place in a message's content where codes are translated.
 
     `path` leads to the objects that hold the codes. `into` is the field that receives a dropped
     code as text, and `where` is the French phrase that says where the code stood.
@@ -51,7 +51,7 @@ _PLACES_TO_FIRE: Final = {
     **_PLACES,
     "createCaseHealth": (_CodeLocation("qualification", _FREETEXT), _PATIENT),
 }
-"""The places for a case that goes to the fire service, which receives no medical notes.
+"""Where codes are translated in a case for the fire service, which gets no medical notes.
 
 A dropped qualification code is written to the RC-EDA's free text instead.
 """
@@ -73,12 +73,12 @@ def compile_maps(
 
 
 def _find_maps(pack: Pack, field: str) -> tuple[Rows, Rows]:
-    """Return a field's two code maps: for messages leaving the vhost, and for those entering it."""
+    """Return a field's two translation tables: for messages leaving and entering the vhost."""
     return pack.code_maps.get(LEAVING[field], {}), pack.code_maps.get(ENTERING[field], {})
 
 
 def _find_leaving_maps(source: Pack, target: Pack, field: str) -> tuple[Rows, Rows]:
-    """Return the source's maps, without rows that would make a code invalid at the target."""
+    """Return the source's translation tables, without rows whose result the target refuses."""
     rows, back = _find_maps(source, field)
     node = find_node(target.classes()[2].get("createCase"), f"qualification.{field}.code")
     if isinstance(node, Text) and node.codes and not any(_find_maps(target, field)):
@@ -92,7 +92,7 @@ def _compile(
     places_by_root: Mapping[str, tuple[_CodeLocation, ...]],
     meanings: Meanings,
 ) -> RulesByRoot:
-    """Compile a rule for each use case and each field that has a code map in either direction."""
+    """Compile a rule for each message type and field that has a translation table either way."""
     used = {field: both for field, both in maps.items() if any(both)}
     return {
         root: tuple(_map_field(field, places, *both, meanings) for field, both in used.items())
@@ -177,7 +177,8 @@ def _restore(
 ) -> Element | None:
     """Undo an earlier translation by the map `back`; return None if the item is not such a result.
 
-    Fitting may since have replaced the code by a more general code, or by the code for "other".
+    The adjustment to a schema (`fit.py`) may since have replaced the code by a more general code,
+    or by the code for "other".
     """
     label, _, origin = item.get("label", "").partition(_ORIGIN)
     code, has_label, original_label = origin.removesuffix(")").partition(" : ")

@@ -26,7 +26,7 @@ No model has such a long path, but free content may, and every nested field woul
 def write_xml(
     text: bytes, pack: Pack, is_whole: bool = True, max_bytes: int = MAX_WRITTEN_BYTES
 ) -> tuple[bytes, tuple[str, ...]]:
-    """Write a message, or a bare use case, as XML. Return the XML and the fields that were changed.
+    """Write a message, or its content alone, as XML. Return the XML and the changed fields.
 
     A vertical tab or a form feed becomes a line break, and any other forbidden character becomes
     U+FFFD. An empty list is left out. The envelope never changes, because it holds the ids by which

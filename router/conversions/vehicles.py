@@ -77,7 +77,7 @@ class Fleet(Struct, frozen=True, array_like=True):
 
 
 class Gathered(Struct, frozen=True):
-    """The result of `gather`: an RC-RI body for `leave_out`, and the vehicle state to store."""
+    """The result of `gather`: a vehicle list for `leave_out`, and the vehicle state to store."""
 
     body: Element
     fleet: Fleet
@@ -109,9 +109,10 @@ class _Clock(Struct, frozen=True):
 
 
 def spread(body: Element) -> list[tuple[str, Element]]:
-    """Split a fire service's vehicle list into an RS-RI and one RS-SR for each vehicle.
+    """Split a fire service's vehicle list into a health list and a status for each vehicle.
 
-    `body` is an RC-RI whose fields have already been converted to those of RS-RI.
+    `body` is the fire service's list (RC-RI), whose fields have already been converted to those of
+    the health list (RS-RI). Each status is an RS-SR.
     """
     statuses = [
         {
@@ -127,7 +128,10 @@ def spread(body: Element) -> list[tuple[str, Element]]:
 def gather(
     body: Element, context: Context, known: Fleet, cancels: bool, now: float = inf
 ) -> Gathered:
-    """Build a complete vehicle list (RC-RI) from an RS-RI or RS-SR and the stored state `known`.
+    """Build the fire service's complete vehicle list from a health message and stored state.
+
+    The message is a vehicle list (RS-RI) or one vehicle's status (RS-SR). `known` is the stored
+    state, and the result is an RC-RI.
 
     The fields of `body` have already been converted to those of RC-RI. `now` is the hub's clock in
     epoch seconds; without it, the sender's clock is trusted. Raises NotConvertible.
@@ -153,7 +157,7 @@ def gather(
 def leave_out(
     body: Element, context: Context, types: Collection[str] | None, passed_over: Sequence[str] = ()
 ) -> str:
-    """Remove from an RC-RI each vehicle that has no status or whose type is not in `types`.
+    """Remove from a vehicle list each vehicle with no status, or with a type not in `types`.
 
     If `types` is None, any type is allowed. Return the cause to report to the sender about the
     removed vehicles and those in `passed_over`, or "" if there are none.
@@ -249,7 +253,7 @@ class _Case:
         )
 
     def cancel_list(self, elements: list[Element]) -> list[Element]:
-        """End the engagements that a cancelled RS-RI names, unless a newer list has them."""
+        """End the assignments that a cancelled vehicle list names, unless a newer list has them."""
         clock = self._clock
         known = dict(self.vehicles)
         outgoing = []
@@ -321,7 +325,7 @@ class _Case:
             self.passed_over[vehicle.id] = None
 
     def _is_outdated(self, vehicle: Vehicle, state: Element) -> bool:
-        """Return whether an RS-SR predates the vehicle's last change or its current engagement."""
+        """Return whether a status update predates the vehicle's last change or its assignment."""
         clock = self._clock
         return clock.is_late(vehicle.changed_at) or clock.is_before(
             _parse_date(state), vehicle.began_at
@@ -334,7 +338,7 @@ class _Case:
         return structs.replace(vehicle, state=None, changed_at=changed_at, is_date_credible=False)
 
     def _begin_anew(self, vehicle: Vehicle, states: Sequence[Element]) -> Vehicle:
-        """Return the vehicle with the start time of an engagement that follows an earlier one.
+        """Return the vehicle with the start time of a new assignment to the same case.
 
         `engaged_at` is ignored if both engagements have the same value.
         """
@@ -348,7 +352,10 @@ class _Case:
         return Vehicle(vehicle.id, vehicle.engaged_at, changed_at=self._clock.sent_at)
 
     def _pop_states(self, element: Element) -> list[Element]:
-        """Remove a vehicle's statuses and return them sorted by date. RC-RI allows only one."""
+        """Remove a vehicle's statuses and return them sorted by date.
+
+        The fire service's vehicle list (RC-RI) allows only one status for each vehicle.
+        """
         states = sorted(element.pop("state", ()), key=_parse_date)
         if len(states) > 1:
             self._context.lost["resource.state"] = None
@@ -359,7 +366,8 @@ class _Case:
         return [_with_state(self._recall(each), each.state) for each in listed]
 
     def _recall(self, vehicle: Vehicle) -> Element:
-        """Build an RC-RI vehicle from its stored state, without the status."""
+        """Build a vehicle's entry in the fire service's list from stored state, without a status.
+        """
         if vehicle.name == "":
             self._context.lost["resource.name"] = None
         fields = {
@@ -374,7 +382,7 @@ class _Case:
 
 
 def _read(element: Element) -> Vehicle:
-    """Return a vehicle of an RS-RI as a first engagement that has no status yet."""
+    """Return a vehicle of a health service's list as newly assigned, without a status."""
     mission = element.get("missionId") or element.get("operationId")
     name = element.get("name") or None
     return Vehicle(
@@ -391,7 +399,7 @@ def _read(element: Element) -> Vehicle:
 
 
 def _describe(known: Vehicle, listed: Vehicle) -> Vehicle:
-    """Return a known engagement with the description that a newer list gives."""
+    """Return a stored vehicle, updated with the description that a newer vehicle list gives."""
     request_id, mission_hash = (new or old for old, new in _pair_ids(known, listed))
     known = structs.replace(known, request_id=request_id, mission_hash=mission_hash)
     return structs.replace(
@@ -400,7 +408,7 @@ def _describe(known: Vehicle, listed: Vehicle) -> Vehicle:
 
 
 def _is_same_engagement(known: Vehicle, listed: Vehicle) -> bool:
-    """Return whether a listed vehicle continues the stored engagement.
+    """Return whether a listed vehicle continues its stored assignment to the case.
 
     A request or mission id may be added later, but after a final status it means a new engagement.
     """

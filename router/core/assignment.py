@@ -42,7 +42,7 @@ def worker_of(tag: str) -> str | None:
 class QueueConsumers(Struct, frozen=True):
     """The workers that are subscribed to a queue, and the active one that the broker delivers to.
 
-    This comes from a listing, and may be a few seconds old.
+    This comes from the management API's list of consumers, and may be a few seconds old.
     """
 
     workers: frozenset[str] = frozenset()
@@ -122,7 +122,7 @@ class Move(Enum):
 
 
 UNHURRIED: Final = frozenset((Move.STAND_IN, Move.HAND_OVER, Move.RELEASE))
-"""The moves that are made only when two consecutive listings call for them.
+"""The subscription changes that are made only when two consecutive consumer lists need them.
 
 This keeps queues from moving while workers are still joining or leaving.
 """
@@ -186,7 +186,7 @@ It is long because a listing is costly for the broker.
 
 
 class Assignment:
-    """Decides which queues of a vhost one worker consumes, from listings of the consumers.
+    """Decides which queues of a vhost one worker consumes, from the broker's consumer lists.
 
     Each group of queues in `groups` is spread over the workers separately. `siblings` are the
     workers of the same supervisor, including this one. Times are monotonic seconds.
@@ -367,7 +367,7 @@ def _is_as_assigned(wanted: Readers, now: QueueConsumers) -> bool:
 def _with_owner_active(
     seen: Mapping[str, QueueConsumers], wanted: Mapping[str, Readers]
 ) -> Mapping[str, QueueConsumers]:
-    """Return the listing with the owner of `dispatch.unknown` shown as its active consumer.
+    """Return the consumer list, with the owner of `dispatch.unknown` shown as active on it.
 
     That queue has no single active consumer: the broker delivers to all of its consumers.
     """

@@ -1,8 +1,9 @@
 """Checks the directory against the size limits of one cluster (docs/how-to/scale.md#limits).
 
 A change that adds clients gets a warning near a limit, and is refused beyond one that the broker
-enforces. The directory keeps some space free for other changes, so that a full hub can still block
-and remove clients.
+enforces. The whole directory is stored as one message, so the broker's largest message limits its
+size. Adding clients is refused a little below that size, so that an operator can still store a
+version that blocks or removes a client.
 """
 
 from collections import Counter

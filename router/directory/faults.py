@@ -75,10 +75,10 @@ def kept_faults(
 def declined_faults(
     clients: Iterable[Client], in_packs: Collection[str]
 ) -> Iterable[SettingsFault]:
-    """Yield an error for each name in a client's `declines` that is not a known use case.
+    """Yield an error for each message type that a client opts out of but that does not exist.
 
-    A misspelt use case would silently be delivered. Known are the use cases of the hub's packs and
-    of the national models.
+    If a name in the client's `declines` were misspelt, messages of that type would silently be
+    delivered. The known types are those of the hub's schemas and of the national models.
     """
     known = set(in_packs).union(*CLASSES.values())
     for client in clients:
@@ -140,7 +140,7 @@ def _all_route_faults(content: Content) -> Iterable[SettingsFault]:
 
 
 def _route_faults(client: Client, perimeters: dict[str, str]) -> Iterable[SettingsFault]:
-    """Yield the errors that make it unclear in which vhost a client receives a perimeter."""
+    """Yield the errors that leave unclear in which vhost a client receives a kind of exchange."""
     place = f"client {client.id}"
     vhosts = ", ".join(perimeters)
     if not client.vhosts:

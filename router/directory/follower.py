@@ -60,7 +60,10 @@ class DirectoryFollower:
                 )
 
     def take(self, version: Version) -> None:
-        """Put a version in force. The very first version waits until `run` has loaded its packs."""
+        """Put a version of the directory in force.
+
+        The very first version waits until `run` has loaded the schemas that it needs.
+        """
         self._newest = version
         self._read_error = ""
         if self.version is not None and version != self.version:
@@ -82,7 +85,7 @@ class DirectoryFollower:
         self._due.set()
 
     async def run(self) -> None:
-        """Load the packs that each version needs, until cancelled."""
+        """Load the schemas that each version of the directory needs, until cancelled."""
         while True:
             await self._due.wait()
             self._due.clear()
@@ -102,7 +105,7 @@ class DirectoryFollower:
                 self._changed()
 
     async def _load(self, name: str, applied_digest: str) -> None:
-        """Load a pack in a thread (0.3 s). If its files are unusable, keep the old pack."""
+        """Load a set of schemas in a thread (0.3 s). If it is unusable, keep the old set."""
         self._digests[name] = applied_digest
         try:
             digest, self._packs[name] = await asyncio.to_thread(self._files.load, name)

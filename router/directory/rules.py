@@ -16,7 +16,7 @@ from validators import Pack
 
 
 def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dict[str, Rules]:
-    """Return the rules of each vhost that has a pack. Raises DirectoryError.
+    """Return the routing rules of each vhost whose schemas are loaded. Raises DirectoryError.
 
     Both `packs` and the result are keyed by the name of the vhost.
     """

@@ -205,10 +205,14 @@ class MessageEvent(Event):
     filled: str = ""
     """The fields whose values the hub made up, because the recipient's models require them."""
     warnings: int = 0
-    """The number of codes outside their nomenclature."""
+    """The number of the message's codes that are not in their published code list."""
     ack_refused: bool = False
     ack_step: str = ""
-    """The step that an acknowledgement reports: RECU, ERREUR, INTEGRE, CONSULTE or SUPPRIME."""
+    """The step of processing that an acknowledgement reports, as a French word.
+
+    The values are RECU (received), ERREUR (error), INTEGRE (taken into the recipient's software),
+    CONSULTE (viewed) and SUPPRIME (deleted).
+    """
     inbox_vhost: str = ""
     """The recipient's vhost, if not the sender's. The answer and a dead letter are logged there."""
     traceparent: str = ""

@@ -100,8 +100,8 @@ class MessageMetrics:
     def _mute(self, all_clients: tuple[Client, ...]) -> None:
         """Export `hubex_muted` for the logins and inboxes of test clients and blocked clients.
 
-        Alerts about these names page nobody (docs/alerts.md#who-is-paged). A login that an ordinary
-        client also uses is not muted.
+        Alerts about these names do not call the on-call operator (docs/alerts.md#who-is-paged). A
+        login that an ordinary client also uses is not muted.
         """
         paging = {
             login
@@ -160,7 +160,10 @@ class MessageMetrics:
         use_case.n += 1
 
     def ended(self, decision: Decision) -> None:
-        """Count an input that was settled but not forwarded. Its client may be on another vhost."""
+        """Count a message that was finished without being forwarded.
+
+        Its client may be on another vhost.
+        """
         outcome = outcome_of(decision)
         self._sender(self._by_id.get(decision.client_id), outcome).n += 1
         self._use_case(decision.facts.use_case, outcome).n += 1

@@ -302,7 +302,7 @@ class Recorder:
         return event
 
     def _count_warning(self, warning: Fault) -> None:
-        """Count a code that is not in its nomenclature (code list), by field and list.
+        """Count a message's code that its published code list lacks, by field and list.
 
         Both labels come from the pack, not from the message.
         """
@@ -411,7 +411,7 @@ class Recorder:
         return self._event(action, delivery, decision.reason)
 
     def _requested_report(self, delivery: Delivery, decision: Discard) -> MessageEvent:
-        """Return the event of an overdue notice or a report of loss that the watch requested."""
+        """Return the event of a report about a late or lost message, as `hubex watch` requested."""
         report = decision.report
         is_sent = delivery.unreported is None
         if decision.reason == Reason.LOST:

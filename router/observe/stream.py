@@ -154,7 +154,7 @@ class EventStream:
             self._send()
 
     def end(self) -> None:
-        """Send a final batch, so that the watch stops waiting for this worker.
+        """Send a final batch of events, so that `hubex watch` stops waiting for this worker.
 
         Call this when no batch is in flight.
         """

@@ -285,7 +285,7 @@ class Child:
         return cause, alive_seconds
 
     def status(self) -> WorkerStatus:
-        """Return the state that the HTTP pages show."""
+        """Return the worker's state, as the router's HTTP endpoints show it."""
         return WorkerStatus(
             index=self.index,
             pid=None if self.process is None else self.process.pid,

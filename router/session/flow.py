@@ -272,7 +272,7 @@ class Flow:
             outbox.requests.append(ReadInputs(reading))
 
     def _rest_if_costly(self, pipeline: Pipeline, cpu_seconds: float) -> None:
-        """Pause a client's own dispatch queue after a costly decision.
+        """Pause a client's own dispatch queue after one of its messages took much CPU time.
 
         A shared queue is never paused, because that would delay other clients.
         """

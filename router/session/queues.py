@@ -216,7 +216,7 @@ class Queues:
         return flow.shared.clock() - idle_since >= STOPPED_SECONDS and self._may_be_active(queue)
 
     def _may_be_active(self, queue: str) -> bool:
-        """Return whether the last listing shows no other worker as the queue's active consumer."""
+        """Return whether the last consumer list shows no other worker as active on the queue."""
         return self._seen.get(queue, NOBODY).active in (None, self.assignment.me)
 
     def _hand_over(

@@ -124,7 +124,7 @@ class VhostSession:
         }
 
     def _is_stalled(self, pipeline: Pipeline) -> bool:
-        """Return whether held messages fill a queue's prefetch, so that an operator must be paged.
+        """Return whether held messages fill a queue's prefetch, which must alert an operator.
 
         The queues of test clients and blocked clients never count (docs/alerts.md#who-is-paged).
         """

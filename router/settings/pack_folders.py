@@ -7,7 +7,7 @@ from validators.manifest import MANIFEST
 
 
 def shipped_packs() -> Path:
-    """Return the folder of the packs that ship with the hub."""
+    """Return the folder of the schema sets (packs) that ship with the hub."""
     return Path(next(iter(schemas.__path__)))
 
 
@@ -18,7 +18,7 @@ def pack_folder(name: str, imported: Path) -> Path:
 
 
 def pack_folders(imported: Path) -> dict[str, Path]:
-    """Return the folder of every pack by name, the shipped ones first."""
+    """Return the folder of every set of schemas by name, those shipped with the hub first."""
     found = [
         *sorted(shipped_packs().glob(f"*/{MANIFEST}")),
         *sorted(imported.glob(f"[!.]*/{MANIFEST}")),

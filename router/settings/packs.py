@@ -37,7 +37,7 @@ class Packs:
 
 
 def pack_of(config: Config, directory: Directory) -> Pack:
-    """Load the pack of a directory's vhost. Raises PacksError."""
+    """Load the schemas that the vhost of this directory uses. Raises PacksError."""
     return _load(directory.pack, config.packs.folder)
 
 

@@ -47,7 +47,9 @@ class Nodes:
         self._earlier: set[tuple[str, str, int]] | None = None
 
     def disconnected(self, nodes: Sequence[Node]) -> list[tuple[str, str, int]]:
-        """Return the node, user and time of each client that a guard has recently disconnected.
+        """Return the node, user and time of each client that a node has recently disconnected.
+
+        It is the hub's Erlang module on the node (the guard) that disconnects clients.
 
         Disconnections that the first reading shows are left out: they happened before this router
         ran, perhaps to another hub on the same broker.
@@ -59,10 +61,11 @@ class Nodes:
         return sorted(closed - self._earlier)
 
     def parts(self, nodes: Sequence[Node], now: float) -> list[Part]:
-        """Return the health of each node.
+        """Return the health of each broker node.
 
         A node that has disconnected a client reports that, but stays UP. Otherwise any client could
-        page the team, and that alert could hide a real failure of the node.
+        raise an alert that calls the on-call operator, and that alert could hide a real failure of
+        the node.
         """
         self._cut_since = {link: self._cut_since.get(link, now) for link in _cut_links(nodes)}
         cut = [link for link, since in self._cut_since.items() if now - since >= CUT_SECONDS]

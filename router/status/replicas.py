@@ -15,7 +15,7 @@ from msgspec import Struct
 from router.status.health import Health, Part, PartKind
 
 REMEMBERED_SECONDS: Final = 900.0
-"""How long a missing machine is reported, which leaves a paged operator time to look."""
+"""How long a missing machine is reported, which leaves the on-call operator time to look."""
 OVERLAP_SECONDS: Final = 120.0
 """In a rolling update, the old machine leaves within this time after the new one appears."""
 

@@ -27,13 +27,13 @@ NO_JUDGE: Final = "handshakes use lists that were not tried: install this releas
 
 
 def revocations_of(nodes: Sequence[Node]) -> dict[str, Revocations]:
-    """Return the lists of each running node that checks certificates against lists."""
+    """Return the revocation lists of each running node that checks certificates against them."""
     guards = ((node.name, node.guard()) for node in nodes if node.running)
     return {name: guard.revocations for name, guard in guards if guard and guard.revocations}
 
 
 def list_ends(by_node: dict[str, Revocations]) -> dict[str, int]:
-    """Return the earliest expiry of each accepted list across all nodes, in epoch seconds."""
+    """Return each accepted revocation list's earliest expiry on any node, in epoch seconds."""
     ends: dict[str, int] = {}
     for each in (each for report in by_node.values() for each in report.lists if not each.refusal):
         ends[_name(each)] = min(each.ends, ends.get(_name(each), each.ends))
@@ -92,7 +92,7 @@ def _findings(report: Revocations, own_authority: str) -> Iterator[tuple[str, He
 
 
 def _extent(revocation_list: RevocationList) -> str:
-    """Describe until when a list is valid, and whether it covers only some certificates."""
+    """Describe until when a revocation list is valid, and if it covers only some certificates."""
     text = f"until {datetime.fromtimestamp(revocation_list.ends, UTC):%Y-%m-%d %H:%M} UTC"
     if revocation_list.part:
         text += f"; partial: only for certificates that name {' or '.join(revocation_list.part)}"

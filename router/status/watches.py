@@ -55,7 +55,7 @@ class WatchState(Struct, frozen=True, array_like=True):
 
 
 def watch_parts(consumers: Iterable[Consumer], *, is_needed: bool) -> list[Part]:
-    """Return one part for all watches together, and one for each watch with a wrong clock.
+    """Return the health of all `hubex watch` processes together, and of each wrong clock.
 
     `consumers` are those of the hub's own vhost. A hub without deadlines needs no watch
     (`is_needed` is false), and gets no part while none runs.
@@ -88,7 +88,7 @@ def clock_part(host: str, process: str, ahead_seconds: int) -> Part:
 
 
 def newest_states(consumers: Iterable[Consumer]) -> list[WatchState]:
-    """Return the state of each watch, the active one first."""
+    """Return the state of each `hubex watch` process, the active one first."""
     states = []
     for tag in (
         each.consumer_tag for each in consumers if each.consumer_tag.startswith(TAG_PREFIX)
@@ -100,7 +100,7 @@ def newest_states(consumers: Iterable[Consumer]) -> list[WatchState]:
 
 
 def _watch_part(states: Sequence[WatchState]) -> Part:
-    """Return the combined health of the watches. A standby may lag without harm."""
+    """Return the combined health of the `hubex watch` processes. A standby may lag harmlessly."""
     active = [state for state in states if state.is_active]
     is_up_to_date = any(state.behind_seconds < BEHIND_SECONDS for state in active)
     is_well = is_up_to_date and not any(state.trouble for state in states)

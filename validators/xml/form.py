@@ -55,7 +55,10 @@ class XmlForm:
         return self._read(parsed, self._root, "$")
 
     def read_case(self, body: bytes) -> XmlReading:
-        """Read a bare use case into `{"<root>": {…}}`. Raises like `read_message`."""
+        """Read XML content that has no envelope into `{"<root>": {…}}`.
+
+        Raises like `read_message`.
+        """
         parsed = parse(body)
         slot = self._known(parsed.root, self._cases)
         reading = self._read(parsed, slot, f"$.{slot.name}")
@@ -68,7 +71,7 @@ class XmlForm:
         return self._writer.write(self._root.name, parse_json(body), max_bytes)
 
     def write_case(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
-        """Convert a bare use case, `{"<root>": {…}}`, to XML. Raises Unwritable."""
+        """Convert content that has no envelope, `{"<root>": {…}}`, to XML. Raises Unwritable."""
         value = parse_json(body)
         if not isinstance(value, dict) or len(value) != 1 or not value.keys() <= self._cases.keys():
             raise Unwritable("use_case", ", ".join(self._cases), "none")

@@ -58,8 +58,8 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     receives: tuple[str, ...] = ()
     """The vhosts, among `vhosts`, in which the client receives. Empty means all of them.
 
-    If several belong to one perimeter, a message sent in one of them is delivered there. A message
-    sent in any other vhost is delivered in the last one.
+    If several serve the same kind of exchange, a message sent in one of them is delivered there. A
+    message sent in any other vhost is delivered in the last one.
     """
     groups: tuple[str, ...] = ()
     """The groups by which the sharing policy may refer to the client (`group:<name>`)."""
@@ -107,7 +107,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     If not, error reports for it are logged as undeliverable, and raise an alert for the operator.
     """
     declines: tuple[str, ...] = ()
-    """The use cases that the client does not want, checked before and after any conversion."""
+    """The message types that the client does not want, checked before and after any conversion."""
 
     @property
     def users(self) -> tuple[str, ...]:
@@ -131,7 +131,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
         return self.is_of(names.HEALTH_PREFIX)
 
     def is_of(self, force: str) -> bool:
-        """Return whether the client belongs to a force, given as a prefix like `fr.health.`."""
+        """Return whether the client is of the kind of service with this prefix (`fr.health.`)."""
         return f"{self.force}." == force if self.force else self.id.startswith(force)
 
     @property
@@ -180,7 +180,10 @@ def clients_of_login(login: str, clients: Iterable[Client]) -> list[str]:
 
 
 def force_of(party: str) -> str:
-    """Return the id prefix of a party's force: its first two words and a dot."""
+    """Return the prefix of an id that names its kind of service, such as `fr.health.`.
+
+    The prefix is the id's first two words and a dot.
+    """
     return ".".join((*party.split(".")[:2], ""))
 
 
@@ -392,7 +395,10 @@ def _faults_of_real_peers(clients: tuple[Client, ...]) -> Iterable[DirectoryFaul
 
 
 def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
-    """Yield an error for each party that two partner hubs claim, which would give it two routes."""
+    """Yield an error for each id prefix that two partner hubs both claim to serve.
+
+    A recipient with such an id would have two routes.
+    """
     speakers: dict[str, str] = {}
     for client in clients:
         for party in dict.fromkeys(client.speaks_for):
@@ -403,7 +409,9 @@ def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
 
 
 def collisions(clients: Iterable[Client]) -> Iterable[DirectoryFault]:
-    """Yield an error for each id, key or inbox name that two clients share, in either naming.
+    """Yield an error for each id, routing key or inbox name that two clients would share.
+
+    The names of both naming schemes, `in-out` and `flat`, are compared.
 
     A client's key may not be another client's id either, because the hub's own copies of a message
     name their publisher by its id.

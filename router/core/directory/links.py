@@ -17,7 +17,7 @@ _FROM: Final = f"{names.LINK_PREFIX}from-"
 
 
 class LinkShovels(Struct, frozen=True):
-    """A link and the names of its shovels.
+    """A link to a partner hub, and the names of the shovels that carry its messages.
 
     A name ends in an inbox kind or a number. Neither contains a hyphen, so the shovels of two
     clients never get the same name.

@@ -108,7 +108,7 @@ class Routes:
         return places if reader.id == party else f"{places} by {reader.id}"
 
     def is_own(self, party: str) -> bool:
-        """Return whether a party belongs to the hub's own force.
+        """Return whether a sender or recipient is of the hub's own kind of service (health…).
 
         For a client the directory decides; for any other party, the prefix of its id.
         """
@@ -132,7 +132,7 @@ class Routes:
         return self._partners.get(party, found)
 
     def speaks_for(self, client: Client, party: str) -> bool:
-        """Return whether a client may publish for a party, which it may only as its partner hub."""
+        """Return whether a client may publish for a sender: only that sender's partner hub may."""
         if client.id in self.clients:
             partner = self.partner_of(party)
             return partner is not None and partner.id == client.id
@@ -187,13 +187,13 @@ def with_routes_kept(client: Client, before: Client | None, vhosts: Iterable[Vho
 
 
 def share_a_perimeter(vhosts: Iterable[str], perimeters: Mapping[str, str]) -> bool:
-    """Return whether any two of these vhosts belong to the same perimeter."""
+    """Return whether any two of these vhosts serve the same kind of exchange (perimeter)."""
     listed = set(vhosts)
     return len({perimeters.get(name, name) for name in listed}) < len(listed)
 
 
 def served_perimeters(receives: Iterable[str], perimeters: Mapping[str, str]) -> set[str]:
-    """Return the perimeters from which messages can be routed to the vhosts in `receives`.
+    """Return the kinds of exchange whose messages can be routed to the vhosts in `receives`.
 
     `perimeters` maps each vhost to its perimeter.
     """

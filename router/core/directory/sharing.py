@@ -97,7 +97,7 @@ def policy_faults(
 
 
 def use_case_faults(policy: Policy, known: Collection[str]) -> tuple[SharingFault, ...]:
-    """Return an error for each use case in the rules that is in none of the hub's model packs."""
+    """Return an error for each message type that the rules name but no schema of the hub has."""
     return tuple(
         SharingFault(
             f"sharing.rule[{number}].use_cases",
@@ -130,7 +130,7 @@ def _party_faults(
 
 
 class Refused(Struct, frozen=True):
-    """A refusal by the policy: the rule's name (or `EXERCISE`), and the use case ("" for any)."""
+    """A refusal by the policy: the rule's name (or `EXERCISE`) and message type ("" for any)."""
 
     rule: str
     use_case: str
@@ -178,7 +178,7 @@ class Sharing:
         use_cases: Sequence[str],
         exercise: bool,
     ) -> Refused | None:
-        """Return why the policy forbids a message, or None if it allows all its use cases.
+        """Return why the policy forbids a message, or None if it allows every content type in it.
 
         `client_id` published it for `sender`, and `reader` would read it for `recipient`. Either
         may be a partner hub.
@@ -198,7 +198,7 @@ class Sharing:
     def allows_some(
         self, client_id: str, sender: str, reader: str, recipient: str, but: Collection[str]
     ) -> bool:
-        """Return whether the policy allows these parties any use case that is not in `but`."""
+        """Return whether the policy lets the sender send the recipient any type not in `but`."""
         fits = self._fitting_parties(client_id, sender, reader, recipient)
         named = (rules for use_case, rules in self._cases.items() if use_case not in but)
         for rules in (self._every_case, *named):
@@ -260,7 +260,8 @@ class _Side:
     def _of_client(self, client: Client) -> int:
         """Return the bit mask of the rules that match a client's id, id prefixes or force.
 
-        A client of another force does not match `fr.health.*`, even if its id begins that way.
+        A client that is not a health service does not match `fr.health.*`, even if its id begins
+        that way.
         """
         has_health_id_only = client.id.startswith(HEALTH_PREFIX) and not client.is_health
         mask = self._by_name(client.id) | self._by_prefixes(f"{client.force}.")

@@ -23,7 +23,7 @@ from router.core.protocol.overdue import Deadline
 
 SHARING: Final = "the sharing policy"
 FORMER_SECONDS: Final = 24 * 3600
-"""How long a former client is remembered, which is the longest lifetime of a message.
+"""How long a removed or changed client's old entry is kept: a message's longest lifetime.
 
 A client whose naming scheme has changed has this long to switch over.
 """
@@ -60,10 +60,10 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
     sharing: Policy = Policy()
     vhosts: tuple[Vhost, ...] = field(default=(), name="vhost")
     perimeters: tuple[Perimeter, ...] = field(default=(), name="perimeter")
-    """The site's own perimeters, in addition to the shipped ones."""
+    """The kinds of exchange that the operator defines, in addition to the built-in ones."""
     links: tuple[PartnerLink, ...] = field(default=(), name="link")
     deadlines: tuple[Deadline, ...] = field(default=(), name="deadline")
-    """The site's own acknowledgement deadlines, in addition to the default ones."""
+    """The operator's own acknowledgement deadlines, in addition to the default ones."""
     listings: tuple[Listing, ...] = field(default=(), name="listing")
 
     @classmethod
@@ -205,7 +205,10 @@ def content_of(version: Version | None) -> Content:
 
 
 def completed(wanted: Content, before: Version | None) -> Content:
-    """Return `wanted` with each client's vhosts and routes written out (`with_routes_kept`)."""
+    """Return `wanted` with each client's omitted vhosts and routes filled in.
+
+    `with_routes_kept` chooses them so that the routes of the version `before` stay as they are.
+    """
     known = {client.id: client for client in content_of(before).clients}
     clients = (
         with_routes_kept(client, known.get(client.id), wanted.vhosts) for client in wanted.clients
@@ -270,7 +273,8 @@ def next_version(
 ) -> Version:
     """Return the version that follows `before` and has the content `wanted`.
 
-    `gone` lists the former clients that can be forgotten, because their queues are empty.
+    `gone` lists the old entries of removed or changed clients that can be forgotten, because their
+    queues are empty.
     """
     number = before.number + 1 if before else first_number
     old_entries = content_of(before).entries()
@@ -310,7 +314,10 @@ def next_version(
 
 
 def is_due(former: Former, now: datetime) -> bool:
-    """Return whether a former client is old enough that no message to or from it is still alive."""
+    """Return whether a removed or changed client's old entry is old enough to be forgotten.
+
+    That is so once no message to or from that entry can still be alive.
+    """
     return (now - former.until).total_seconds() >= FORMER_SECONDS
 
 

@@ -56,7 +56,7 @@ class Directory:
         self.hub_id = hub_id
         self.perimeter = perimeter
         self.carries: Callable[[str], bool] = cache(perimeter.carries)
-        """Whether the perimeter carries a use case."""
+        """Whether a message type may be sent in this vhost."""
         self.pack = pack
         """The name of the vhost's model pack."""
         self.force = force_of(hub_id)

@@ -15,7 +15,7 @@ IN_ALL_PERIMETERS: Final = ("RC-REF", "RS-ERROR")
 
 
 class Perimeter(Struct, frozen=True, forbid_unknown_fields=True):
-    """A kind of exchange, such as health with fire, and the use cases that it allows.
+    """A kind of exchange, such as health with fire, and the message types that it allows.
 
     `*` in a use case matches any text.
     """
@@ -24,7 +24,7 @@ class Perimeter(Struct, frozen=True, forbid_unknown_fields=True):
     use_cases: tuple[str, ...]
 
     def carries(self, use_case: str) -> bool:
-        """Return whether a use case may be sent in this perimeter."""
+        """Return whether a message type may be sent in this kind of exchange."""
         return use_case in IN_ALL_PERIMETERS or any(
             fnmatchcase(use_case, each) for each in self.use_cases
         )
@@ -44,7 +44,7 @@ SHIPPED_PERIMETERS: Final = (
 
 
 def perimeters_by_name(own: Iterable[Perimeter]) -> dict[str, Perimeter]:
-    """Return the built-in perimeters and the site's `own`, which override them by name."""
+    """Return all kinds of exchange by name. The operator's `own` override the built-in ones."""
     return {perimeter.name: perimeter for perimeter in (*SHIPPED_PERIMETERS, *own)}
 
 
@@ -59,10 +59,10 @@ class Vhost(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True)
     pack: Annotated[str, Meta(pattern=PACK_NAME)]
     perimeter: str = ""
     use_cases: tuple[str, ...] = ()
-    """If not empty, the use cases that this vhost allows instead of those of its perimeter."""
+    """If not empty, the message types that this vhost allows instead of its perimeter's."""
 
     def carrying(self, perimeters: Mapping[str, Perimeter]) -> Perimeter:
-        """Return the vhost's perimeter, with the vhost's own `use_cases` if it has any."""
+        """Return the vhost's kind of exchange, with the vhost's own message types if any."""
         return (
             Perimeter(self.perimeter, self.use_cases)
             if self.use_cases

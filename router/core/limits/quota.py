@@ -22,7 +22,10 @@ _MIB: Final = 1024 * 1024
 
 
 class Traffic(IntEnum):
-    """The kinds of traffic. Each has its own quota, so frequent updates never crowd out cases."""
+    """The kinds of traffic, each with its own quota.
+
+    So frequent updates, such as vehicle positions, never crowd out messages about emergency cases.
+    """
 
     CASE = 0
     """Cases, requests, acknowledgements, and everything else that is not listed below."""
@@ -266,7 +269,10 @@ class InboxAccount:
 
     @property
     def is_in_doubt(self) -> bool:
-        """Whether the inbox last measured as empty, but the account does not trust that yet."""
+        """Whether the broker last reported the inbox as empty, but that is not trusted yet.
+
+        A queue that has timed out may also report that it is empty.
+        """
         return self._doubted_since is not None and len(self._snapshots) > 1
 
     def is_being_read(self, now: float) -> bool:

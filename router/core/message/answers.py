@@ -39,7 +39,7 @@ _ANY_CLIENT_ERROR: Final = 700
 def passes_only_as_answer(
     reading: ValidMessage, client: Client, reader: Client, sharing: Sharing
 ) -> bool:
-    """Return whether a message may pass the sharing policy only as a bare answer.
+    """Return whether a message may pass the sharing policy only without its free text.
 
     That is so if the policy forbids the answer, but allows messages in the opposite direction.
     """

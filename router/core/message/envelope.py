@@ -97,7 +97,10 @@ _ANSWERED_IN_XML: Final = re.compile(
 )
 """Both match `reference` with a `distributionID` in it, and `referencedDistributionID`."""
 _SCANNED_REFERENCES_MAX: Final = 256
-"""Any bytes can look like references, and each costs the watch a query."""
+"""The most ids of answered messages to take from the raw bytes of a body.
+
+Any bytes can look like such ids, and each costs `hubex watch` a query.
+"""
 _KIND_IN_BYTES: Final = re.compile(
     rb'"distributionKind"\s{0,99}:\s{0,99}"(\w{1,99})"'
     rb"|<(?:[\w.-]{1,99}:)?distributionKind[^<>]{0,999}>\s{0,99}(\w{1,99})\s{0,99}<"
@@ -309,7 +312,8 @@ def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope
 def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMessage | Unread:
     """Parse and validate a JSON body.
 
-    An invalid body gives `Unread` with code 300, and an unparsable body `Unread` with code 102.
+    A body that fails gives `Unread`, with the error code for an invalid message (300) if it breaks
+    the schemas, or with the error code 102 if it cannot be parsed at all.
     """
     if is_crowded_json(text):
         quick = fast_read(text)

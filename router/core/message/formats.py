@@ -24,7 +24,7 @@ FORMATS: Final = {JSON_TYPE: Format.JSON, XML_TYPE: Format.XML}
 def written_in(properties: Properties | None, client: Client | None) -> Format | None:
     """Return the format that the AMQP content type declares, or None if neither JSON nor XML.
 
-    For a client outside the health force, every content type other than JSON counts as XML.
+    For a client that is not a health service, every content type other than JSON counts as XML.
     """
     content_type = properties.content_type if properties is not None else None
     if content_type in FORMATS:

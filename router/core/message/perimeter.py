@@ -1,4 +1,4 @@
-"""Keeps patient data inside the health force, when a message goes to another force.
+"""Keeps patient data out of messages that go from health services to fire or police services.
 
 Invariant: only the models in `CROSSING` leave the health force. Their unconstrained parts (free
 content, a quoted message) leave only if they contain no patient field. A refusal says which model
@@ -24,7 +24,9 @@ INSTEAD: Final[Mapping[str, tuple[str, ...]]] = {
     "RS-SR": RESOURCES,
     "RS-ER": RESOURCES,
 }
-"""The models to suggest in place of a health-only use case; the first in the pack is used.
+"""The message types to suggest in place of a type that only health services may receive.
+
+The first that the vhost's schemas have is used.
 
 For use cases that are not listed, the suggestion is `CASE`.
 """
@@ -44,7 +46,7 @@ _ESCAPED_LETTER: Final = re.compile(rb"\\u00[4-7]").search
 
 
 def stays_in_health(reader: Client, recipient: str) -> bool:
-    """Return whether a message for this reader and recipient stays in the health force.
+    """Return whether a message for this reader and recipient stays within the health services.
 
     The directory gives the force of the reading client. If that client is a partner hub, the
     recipient behind it must have a health id too.
@@ -53,7 +55,7 @@ def stays_in_health(reader: Client, recipient: str) -> bool:
 
 
 def leaves_health(client: Client, reader: Client, recipient: str) -> bool:
-    """Return whether a message goes from the health force to another force, in any vhost.
+    """Return whether a message goes from a health service to a non-health one, in any vhost.
 
     Such a message is forwarded without the client's AMQP properties, because they could name a
     patient (docs/protocol.md#publishing).
@@ -62,7 +64,7 @@ def leaves_health(client: Client, reader: Client, recipient: str) -> bool:
 
 
 def must_reduce(message: ValidMessage, client: Client, reader: Client) -> bool:
-    """Return whether a message leaves the health force with parts that may have to be removed.
+    """Return whether a message leaves the health services with parts that may need removing.
 
     These parts are the texts of an error report, a case's `customMap`, and fields that the models
     do not define. A message from a partner hub is never reduced: the hub that it came from has done
@@ -84,7 +86,7 @@ def count_strings(text: bytes) -> int:
 
 
 def kept_inside(message: ValidMessage, body: bytes, pack: Pack) -> str | None:
-    """Return the reason that a valid message may not leave the health force, or None if it may."""
+    """Return why a valid message may not leave the health services, or None if it may."""
     use_cases = message.use_cases
     if not MAY_LEAVE.issuperset(use_cases):
         use_case = next(case for case in use_cases if case not in MAY_LEAVE)

@@ -63,7 +63,7 @@ def report(about: Report, identifier: str, pack: Pack, now: float) -> tuple[str,
 
 
 def report_faults(pack: Pack) -> tuple[Fault, ...]:
-    """Validate a sample of the hub's own error reports against a pack, and return the errors.
+    """Validate a sample of the hub's error reports against a set of schemas; return the errors.
 
     The sample is checked both as JSON and as XML.
     """

@@ -39,13 +39,17 @@ class Code(IntEnum):
 
 
 _CODES_UP_TO_501: Final = "urn:emergency:cisu:"
-"""The prefix of the base namespace of packs v1 and v2."""
+"""The prefix of the base XML namespace of the schemas v1 and v2.
+
+Clients of those versions cannot parse a report whose error code is above 501.
+"""
 
 
 def conversion_code(pack: Pack) -> Code:
-    """Return the error code for a failed conversion that this pack's clients can read.
+    """Return the error code for a failed conversion that clients of these schemas can read.
 
-    The model libraries 1.0 and 2.0 cannot parse a report with a code above 501.
+    Versions 1.0 and 2.0 of the libraries with which clients parse messages cannot parse a report
+    whose error code is above 501.
     """
     if pack.manifest.base_namespace.startswith(_CODES_UP_TO_501):
         return Code.UNROUTABLE_MESSAGE

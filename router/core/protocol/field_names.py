@@ -12,7 +12,7 @@ from validators.model import Array, Node, Object
 
 
 def mask_unknown_names(paths: Iterable[str], *packs: Pack) -> tuple[str, ...]:
-    """Return the distinct dotted paths, with "?" for each name that no pack defines."""
+    """Return the distinct dotted paths, with "?" for each name that no schema defines."""
     known = _collect_names(packs)
     masked: dict[str, None] = {}
     for path in paths:

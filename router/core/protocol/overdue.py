@@ -23,7 +23,7 @@ ANSWERS: Final = ("RC-REF", "RS-ERROR")
 
 
 class Deadline(Struct, frozen=True, forbid_unknown_fields=True):
-    """The time within which a recipient must acknowledge (with RC-REF) messages of a use case.
+    """The time within which a recipient must send its acknowledgement of one type of message.
 
     0 seconds means no deadline. `*` in the use case matches any text.
     """
@@ -38,7 +38,7 @@ DEFAULT_DEADLINES: Final = tuple(
 
 
 def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
-    """Return the deadline of a use case in seconds, or 0 if it has none.
+    """Return the seconds allowed for acknowledging a type of message, or 0 for no deadline.
 
     The site's `own` deadlines override the defaults. Among them, the longest matching pattern wins.
     """
@@ -49,10 +49,12 @@ def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
 
 
 def most_urgent(own: tuple[Deadline, ...], use_cases: tuple[str, ...]) -> str:
-    """Return the use case with the shortest deadline, under which a message is logged and timed.
+    """Return the content type with the shortest deadline among those that one message has.
 
-    On a tie, a case wins over a status or a position, because the result also selects the message's
-    quota. After that, the first use case wins.
+    The message is logged and timed under that type.
+
+    On a tie, an emergency case wins over a vehicle's status or position, because the result also
+    selects the message's quota. After that, the first use case wins.
     """
     if len(use_cases) == 1:
         return use_cases[0]
@@ -65,12 +67,15 @@ def most_urgent(own: tuple[Deadline, ...], use_cases: tuple[str, ...]) -> str:
 
 
 def has_deadlines(own: tuple[Deadline, ...]) -> bool:
-    """Return whether any use case has a deadline, given the site's `own` deadlines."""
+    """Return whether any message type has a deadline, given the operator's `own` deadlines."""
     return any(deadline_seconds(own, each.use_case) for each in (*own, *DEFAULT_DEADLINES))
 
 
 class Reason(StrEnum):
-    """A client's status (docs/delivery.md#the-verdict), or another reason for a report."""
+    """Why a sender is notified: the recipient's status, or another reason for a report.
+
+    The statuses are listed in docs/delivery.md#the-verdict.
+    """
 
     SERVED = "served"
     BLOCKED = "blocked"
@@ -92,7 +97,7 @@ class Reason(StrEnum):
 
 
 class Overdue(Struct, frozen=True):
-    """The watch's request that a worker send a notice about one message.
+    """A request from `hubex watch` that a worker notify the sender of a late or lost message.
 
     The first two fields are named as in an envelope, because the code that builds reports scans the
     body for those names. `since` is when the status NOT_CONNECTED, BLOCKED or LINK_DOWN began.

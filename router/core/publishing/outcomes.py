@@ -22,9 +22,9 @@ class OutputKind(StrEnum):
     FORWARD = "forward"
     """A client's message, published to its recipient's inbox."""
     REPORT = "report"
-    """An RS-ERROR to the sender's `info` inbox, about a message that is refused or lost."""
+    """An error report to the sender's `info` inbox, about a message that is refused or lost."""
     NOTICE = "notice"
-    """An RS-ERROR about a message that the broker still stores.
+    """An error report about a message that the broker still stores.
 
     The message is parked, is overdue, or was relayed without one of its vehicles or statuses.
     """
@@ -69,7 +69,7 @@ class Step(Enum):
     LOG_MISSING = auto()
     """The client has no inbox: log the report as undeliverable, and settle the input."""
     REFUSE = auto()
-    """The recipient has no inbox: send the sender an error report with code 501 instead."""
+    """The recipient has no inbox: send the sender an error report (unroutable, 501) instead."""
     RETRY = auto()
     """Publish the input to the next retry queue instead, or park it after the last retry."""
     HOLD = auto()

@@ -171,7 +171,8 @@ def _hub_headers(delivery: Delivery, client: Client, now: float) -> bytes:
 def _not_final_header(delivery: Delivery) -> bytes:
     """Return the not-final header if the delivery has it, or else no bytes.
 
-    With this header, a partner hub says that its error report is only a notice.
+    With this header, a partner hub says that its error report is not final: the message that it is
+    about may still arrive.
     """
     properties = delivery.properties or _NO_PROPERTIES
     return _NOT_FINAL if properties.value(names.HEADER_NOT_FINAL) is True else b""

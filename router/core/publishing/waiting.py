@@ -173,7 +173,10 @@ class HeldMessages:
         return is_first
 
     def _fall_back_if_due(self, sequence: _Sequence, now: float) -> None:
-        """Give a failing sequence its fallback, if its time is up or the hold limit is reached."""
+        """Stop retrying a failing sequence if its time is up or too many messages are held.
+
+        Its messages then get their fallback, which is usually parking.
+        """
         if sequence.again_at is None or sequence.failing_since is None:
             return
         inputs = self._inputs
@@ -231,7 +234,7 @@ class HeldMessages:
         self.ready.append(sequence.messages[0])
 
     def holds_notice(self, delivery: Delivery) -> bool:
-        """Return whether all that is left to do for a ready message is to send its notice."""
+        """Return whether all that remains for a ready message is to send the notice about it."""
         sequence = self.sequences.get(delivery.sequence)
         return sequence is not None and sequence.reason == names.REASON_NOTICE_FAILED
 

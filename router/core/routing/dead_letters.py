@@ -40,7 +40,9 @@ _EXPIRED: Final = "expired"
 
 
 def from_inbox(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Report a message that an inbox dead-lettered to its sender, with code 500.
+    """Tell the sender that the recipient's inbox dead-lettered its message.
+
+    The error report has the code for dead letters, 500.
 
     A dead-lettered error report is discarded instead. If the sender is not in the directory yet,
     wait: a forwarded message carries its client's id, but not the naming scheme of that client's
@@ -104,7 +106,9 @@ def from_parking(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 
 def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Build the overdue notice or final report that the watch requests (docs/delivery.md#overdue).
+    """Build the report about a late or lost message that `hubex watch` has requested.
+
+    It is an overdue notice or a final report (docs/delivery.md#overdue).
 
     The watch took the ids in its request from an event, so they are already redacted. They go
     unchanged into the next event, from which every watch learns that the sender was notified.

@@ -137,7 +137,7 @@ def _refuse_unread(
 
 
 def _with_answered(facts: Facts, body: bytes) -> Facts:
-    """Add to the facts of a refused answer the ids of the messages that it answers.
+    """Add to a refused answer's loggable fields the ids of the messages that it answers.
 
     An answer is an acknowledgement or an error report. Without these ids, the watch would report
     that the client never answered (docs/delivery.md#overdue).
@@ -228,7 +228,7 @@ class Refusal(NamedTuple):
     cause: str
     rule: str = ""
     is_declined: bool = False
-    """Whether the recipient has opted out of every use case in the message."""
+    """Whether the recipient has opted out of every type of content in the message."""
 
 
 def _parse_and_check(
@@ -441,7 +441,10 @@ def _check_sender(message: _Message, rules: Rules) -> Refusal | None:
 
 
 def _check_kind(message: _Message, rules: Rules) -> Refusal | None:
-    """Refuse a distributionKind that does not fit the routing key or the content."""
+    """Refuse a message whose `distributionKind` disagrees with its routing key or its content.
+
+    That field of the envelope says whether the message is, for example, an acknowledgement.
+    """
     envelope = message.reading.envelope
     use_cases = message.reading.use_cases
     used = message.owner.kind
@@ -469,10 +472,10 @@ def _check_expiry(message: _Message, rules: Rules) -> Refusal | None:
 
 
 def _check_force(message: _Message, rules: Rules) -> Refusal | None:
-    """Refuse health-only content that is addressed to another force, such as the fire service.
+    """Refuse health-only content that is addressed outside the health services, as to fire.
 
-    The inbox of another force's hub counts as outside the health force, whoever the final recipient
-    is. A message for another vhost is checked later, after its conversion (see `relay`).
+    The inbox of a fire or police hub counts as outside the health services, whoever the final
+    recipient is. A message for another vhost is checked later, after its conversion (see `relay`).
     """
     route = message.route
     reading = message.reading
@@ -490,7 +493,7 @@ def _check_force(message: _Message, rules: Rules) -> Refusal | None:
 
 
 def _check_perimeter(message: _Message, rules: Rules) -> Refusal | None:
-    """Refuse a use case that may not be sent in this vhost."""
+    """Refuse a type of message that may not be sent in this vhost."""
     return refused_use_case(message.reading.use_cases, rules.directory)
 
 
@@ -550,7 +553,7 @@ def _is_report(envelope: Envelope, use_cases: Sequence[str]) -> bool:
 
 
 def refused_use_case(use_cases: Sequence[str], directory: Directory) -> Refusal | None:
-    """Return a refusal if the vhost's perimeter does not carry one of the use cases."""
+    """Return a refusal if one of these message types may not be sent in this vhost."""
     for use_case in use_cases:
         if not directory.carries(use_case):
             perimeter = directory.perimeter
@@ -604,7 +607,7 @@ def refused_sharing(
 
 
 def refused_sandbox(client: Client, reader: Client) -> Refusal | None:
-    """Return a refusal if only one of the two is a test client, and the pair is not allowed."""
+    """Return a refusal if a test client and a real client may not exchange this message."""
     if client.may_exchange_with(reader):
         return None
     if client.test:
@@ -617,7 +620,10 @@ def refused_sandbox(client: Client, reader: Client) -> Refusal | None:
 
 
 def refused_by_reader(use_cases: Sequence[str], reader: Client) -> Refusal | None:
-    """Return a refusal if the reading client has opted out of one of the use cases (`declines`)."""
+    """Return a refusal if the reading client has opted out of one of these message types.
+
+    A client lists the types that it does not want in its setting `declines`.
+    """
     for use_case in reader.declines:
         if use_case in use_cases:
             text = cause("declined", reader=reader.id, use_case=use_case)

@@ -73,7 +73,7 @@ class Rules(Struct, frozen=True):
         return self.directory if other is None else other.directory
 
     def pack_in(self, vhost: str) -> Pack:
-        """Return the pack of the named vhost, or this vhost's own pack if the worker lacks it."""
+        """Return the schemas of the named vhost, or this vhost's if the worker lacks those."""
         other = self.other_vhosts.get(vhost)
         return self.pack if other is None else other.pack
 
@@ -170,7 +170,7 @@ class Forward(Struct, frozen=True):
     client_id: str
     facts: Facts
     lost: tuple[str, ...] = ()
-    """The fields that were changed for XML, or removed because they must stay in the health force.
+    """The fields that were changed for XML, or removed because only health services may see them.
     """
     filled: tuple[str, ...] = ()
     """The fields whose values the hub supplied."""
@@ -253,7 +253,7 @@ class Refuse(Struct, frozen=True):
     is_over_quota: bool = False
     """Whether the client has too much unread in the recipient's inbox (docs/delivery.md#quota)."""
     is_declined: bool = False
-    """Whether the recipient has opted out of such messages. No operator is paged for these."""
+    """Whether the recipient has opted out of such messages. These raise no on-call alert."""
 
 
 class Wait(Struct, frozen=True):
@@ -278,7 +278,7 @@ class Retry(Struct, frozen=True):
 class Park(Struct, frozen=True):
     """The decision to move the delivery to the parking queue, where an operator can replay it.
 
-    Unless `client` is None, that client gets an error report with code 500.
+    Unless `client` is None, that client gets an error report with the code for dead letters, 500.
     """
 
     reason: str

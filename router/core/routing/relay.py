@@ -41,7 +41,7 @@ _ABOUT_VEHICLES: Final = (*_FROM_HEALTH, "RC-RI")
 
 
 def is_about_vehicles(convert: Convert) -> bool:
-    """Return whether the message is about vehicles, and crosses between health and fire."""
+    """Return whether the message is about vehicles, and goes between health and fire services."""
     return (
         convert.other.conversion.changes_perimeter
         and convert.reading.use_cases[0] in _ABOUT_VEHICLES
