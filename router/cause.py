@@ -1,4 +1,9 @@
-"""The cause of a refusal: one text for the sender's error report, and one for the log."""
+"""The cause of a refusal: one text for the sender's error report, and one for the log.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *model*: the nationally defined schema of one type of content.
+"""
 
 from collections.abc import Mapping
 from typing import Final, Self

@@ -4,6 +4,12 @@ A file holds a whole message, or one use case with or without its root element. 
 with `<` is XML. An object with a single field is one use case if that field has a use case's name
 or holds an object; anything else is a whole message. Only JSON may omit the root; the caller then
 names the model.
+
+Terms:
+- *fault*: one error that validation has found.
+- *model*: the nationally defined schema of one type of content.
+- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
+  content of such a type.
 """
 
 from typing import Any, Final, Literal

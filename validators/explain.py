@@ -1,6 +1,10 @@
 """Lists every fault of an invalid value by walking it along the model's nodes.
 
 It finds a fault exactly when `ModelValidator` refuses the value; tests check this.
+
+Terms:
+- *fault*: one error that validation has found.
+- *model*: the nationally defined schema of one type of content.
 """
 
 from collections.abc import Callable

@@ -1,4 +1,8 @@
-"""Maps the Java class names that national configuration files use to the names of the models."""
+"""Maps the Java class names that national configuration files use to the names of the models.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
+"""
 
 from collections.abc import Mapping
 from typing import Final

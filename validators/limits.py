@@ -1,6 +1,9 @@
 """Defines the limits on a text's length and a number's value, for all code that handles them.
 
 A length counts Unicode code points, as JSON Schema and XML Schema do.
+
+Terms:
+- *fault*: one error that validation has found.
 """
 
 import operator

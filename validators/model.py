@@ -1,6 +1,10 @@
 """A model as a tree of nodes, built once from its JSON Schema by `schema.py`.
 
 Fields keep the schema's order. A class that occurs in several places is one shared node.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
+- *nomenclature*: a published list of the codes that a field may hold.
 """
 
 from dataclasses import dataclass, field

@@ -2,6 +2,9 @@
 
 Patterns and dates are checked by our own functions (`patterns`, `dates`), registered as formats, so
 that the fast and the slow path agree.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
 """
 
 from collections.abc import Callable, Mapping

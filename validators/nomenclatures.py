@@ -1,6 +1,11 @@
 """Checks codes against nomenclatures, the published code lists that fields refer to.
 
 A code that the schema allows but the nomenclature lacks causes a warning, never a refusal.
+
+Terms:
+- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
+  and expiry.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
 """
 
 import re

@@ -1,4 +1,8 @@
-"""Describes a regular expression in French or English, with an example, for error messages."""
+"""Describes a regular expression in French or English, with an example, for error messages.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
+"""
 
 import re
 from functools import lru_cache

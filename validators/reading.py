@@ -2,6 +2,9 @@
 
 Values are counted before parsing, because the cost grows with their number. The limit is generous:
 the largest published sample has a few hundred values.
+
+Terms:
+- *fault*: one error that validation has found.
 """
 
 import re

@@ -4,6 +4,11 @@ Invariant: each fact comes from a file of the release or from a command-line opt
 guessed from a name or a resemblance. A fact that neither provides is a fault, which names the
 option to give. An option that contradicts the files is a fault too
 (docs/reference/model-packs.md#importing-a-release).
+
+Terms:
+- *fault*: one error that validation has found.
+- *model*: the nationally defined schema of one type of content.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
 """
 
 from collections.abc import Mapping, Sequence

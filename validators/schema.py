@@ -4,6 +4,12 @@ Nothing is ignored silently: an unsupported keyword that could change a validati
 of the pack. All faults of a file are found in one pass. `$ref` may point to a class of the same
 file (`#/definitions/…`) or to a code list in its own file. The only annotation that is read is
 `x-nomenclature`, the name of the code list that a string uses.
+
+Terms:
+- *fault*: one error that validation has found.
+- *model*: the nationally defined schema of one type of content.
+- *nomenclature*: a published list of the codes that a field may hold.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
 """
 
 from collections.abc import Mapping

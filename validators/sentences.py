@@ -1,4 +1,8 @@
-"""Turns faults into French or English sentences, and builds an error report's `errorCause`."""
+"""Turns faults into French or English sentences, and builds an error report's `errorCause`.
+
+Terms:
+- *fault*: one error that validation has found.
+"""
 
 from collections.abc import Callable, Sequence
 from typing import Final, Literal

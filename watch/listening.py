@@ -4,6 +4,13 @@ To know that it has caught up, a watch publishes a barrier: an empty entry with 
 key. When it reads that barrier back, it has read everything that was in the stream before.
 
 Several watches may run. The active one, which sends the notices, holds a lock: an exclusive queue.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
+  overdue notice says that no acknowledgement was seen in time.
+- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
+  not acknowledged in time.
 """
 
 import asyncio

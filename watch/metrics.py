@@ -1,4 +1,9 @@
-"""The watch's current results in memory, and the Prometheus metrics made from them."""
+"""The watch's current results in memory, and the Prometheus metrics made from them.
+
+Terms:
+- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
+  not acknowledged in time.
+"""
 
 import time
 from collections import Counter

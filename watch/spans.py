@@ -3,6 +3,11 @@
 This module needs the extra `otel`, so the watch imports it only if `otlp.url` is set. Spans hold
 only ids, parties and outcomes. The SDK sends them from its own thread. Spans that the collector
 does not accept are dropped and counted.
+
+Terms:
+- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
+- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
+  not acknowledged in time.
 """
 
 from collections.abc import Iterable, Sequence

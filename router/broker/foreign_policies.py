@@ -3,6 +3,9 @@
 The broker applies to each object the one policy with the highest priority, and one operator policy
 (set by a hosting team for every queue). If both set a limit, the lower limit holds; any other key
 is taken from the operator policy.
+
+Terms:
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
 """
 
 import re

@@ -1,1 +1,5 @@
-"""Converts messages between model versions, between emergency services, and from JSON to XML."""
+"""Converts messages between model versions, between emergency services, and from JSON to XML.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
+"""

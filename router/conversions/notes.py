@@ -1,6 +1,9 @@
 """Renders a value as labelled French text, for a target model that has no field for the value.
 
 See docs/concepts/conversions.md#text.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
 """
 
 from collections.abc import Mapping

@@ -1,6 +1,9 @@
 """Defines the reasons why a message cannot be converted, in French and English.
 
 See docs/reference/conversion-rules.md#refusals.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
 """
 
 from typing import Final

@@ -1,4 +1,10 @@
-"""Writes a valid message as XML, repairing characters and empty lists that XML cannot carry."""
+"""Writes a valid message as XML, repairing characters and empty lists that XML cannot carry.
+
+Terms:
+- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
+  and expiry.
+- *model*: the nationally defined schema of one type of content.
+"""
 
 import re
 from typing import Any, Final

@@ -10,6 +10,13 @@ is missing from the resulting RC-RI.
 
 Converting an RC-RI needs no earlier message. Converting an RS-SR needs the stored vehicle state,
 because an RS-SR names neither the vehicle's type nor the case's other vehicles.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *force*: a kind of emergency service, such as health, fire or police.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
+  the fire service.
 """
 
 from collections.abc import Collection, Sequence
@@ -366,8 +373,7 @@ class _Case:
         return [_with_state(self._recall(each), each.state) for each in listed]
 
     def _recall(self, vehicle: Vehicle) -> Element:
-        """Build a vehicle's entry in the fire service's list from stored state, without a status.
-        """
+        """Build a vehicle's entry for the fire service from stored state, without a status."""
         if vehicle.name == "":
             self._context.lost["resource.name"] = None
         fields = {

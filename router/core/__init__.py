@@ -15,4 +15,9 @@ These support all the steps:
 - `assignment.py` decides which worker consumes which queue.
 
 docs/reference/glossary.md defines the project's terms.
+
+Terms:
+- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
+  overdue notice says that no acknowledgement was seen in time.
+- *sharing policy*: the operator's rules on who may send which message types to whom.
 """

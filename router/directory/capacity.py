@@ -4,6 +4,9 @@ A change that adds clients gets a warning near a limit, and is refused beyond on
 enforces. The whole directory is stored as one message, so the broker's largest message limits its
 size. Adding clients is refused a little below that size, so that an operator can still store a
 version that blocks or removes a client.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
 """
 
 from collections import Counter

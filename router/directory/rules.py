@@ -1,4 +1,9 @@
-"""Builds the routing rules of each vhost from a version of the directory and the model packs."""
+"""Builds the routing rules of each vhost from a version of the directory and the model packs.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+"""
 
 from collections.abc import Mapping
 from functools import cache, lru_cache

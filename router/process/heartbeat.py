@@ -4,6 +4,9 @@ The worker sends heartbeats, its readiness and its metrics on the socket (the "l
 loop itself sends the heartbeat, so the supervisor notices a loop that hangs. An end of file on the
 link means that the supervisor is gone: the worker then drains and exits. Sending never blocks the
 loop; if the supervisor does not read, at most one line is buffered.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
 """
 
 import asyncio

@@ -2,6 +2,9 @@
 
 When a worker exits, its counters are kept and its gauges are dropped. All values are in the
 supervisor's memory, so metrics keep working when the disk is full.
+
+Terms:
+- *part*: the health of one component, as an entry of the health report.
 """
 
 import os

@@ -1,4 +1,8 @@
-"""Opens, closes and restarts the consuming and the publishing channel of each pipeline."""
+"""Opens, closes and restarts the consuming and the publishing channel of each pipeline.
+
+Terms:
+- *listing*: the list of a vhost's consumers, as read from the management API.
+"""
 
 import asyncio
 import contextlib

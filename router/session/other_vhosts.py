@@ -3,6 +3,9 @@
 They publish in other vhosts, read the vehicle state (what recipients there were told about the
 vehicles of a case), and measure queues in any vhost, including the session's own. Each connection
 is opened only when a message first needs it.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
 """
 
 import asyncio

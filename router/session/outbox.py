@@ -3,6 +3,11 @@
 Invariant: publishes and acknowledgements are written in the order in which they were decided, with
 at most one write for each connection and batch. All other I/O is a `Request`, which is carried out
 after the writes.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
+  the fire service.
 """
 
 from collections.abc import Callable

@@ -10,6 +10,12 @@ Invariants (docs/delivery.md#order):
 - A decision and its bookkeeping are one synchronous step, so a cancel cannot interrupt them.
 - Each delivery ends up settled or held.
 - A pipeline fails without affecting the others: the broker redelivers its unsettled inputs.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
+  the fire service.
 """
 
 import asyncio

@@ -1,6 +1,10 @@
 """Opens and closes pipelines so that this worker consumes the queues that are assigned to it.
 
 See docs/delivery.md#assignment.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *held*: kept unacknowledged in a worker until the next attempt.
 """
 
 import asyncio

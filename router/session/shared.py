@@ -1,4 +1,8 @@
-"""The state and the types that all pipelines of a vhost share while its connections last."""
+"""The state and the types that all pipelines of a vhost share while its connections last.
+
+Terms:
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+"""
 
 from collections.abc import Callable, Iterable
 from enum import Enum, auto

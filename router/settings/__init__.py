@@ -1,4 +1,7 @@
 """Reads the hub's configuration and the files that it names: secrets, certificates and packs.
 
 `sections` declares every setting, and `config` loads them from the file and the environment.
+
+Terms:
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
 """

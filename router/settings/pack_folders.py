@@ -1,4 +1,8 @@
-"""Finds the folders of model packs: those shipped with the hub, and those imported later."""
+"""Finds the folders of model packs: those shipped with the hub, and those imported later.
+
+Terms:
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+"""
 
 from pathlib import Path
 

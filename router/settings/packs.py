@@ -1,4 +1,9 @@
-"""Loads the model packs that the vhosts name, and compiles their validators."""
+"""Loads the model packs that the vhosts name, and compiles their validators.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+"""
 
 from hashlib import sha256
 from pathlib import Path

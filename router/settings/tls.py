@@ -3,6 +3,9 @@
 TLS is mutual, and the CN of the certificate is the user's name on the broker. The files are read
 for each connection, so a renewed certificate needs no signal. While the files do not match (a new
 certificate beside an old key), connections use the last files that did.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
 """
 
 import ssl

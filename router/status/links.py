@@ -1,4 +1,9 @@
-"""Checks whether the shovels of each link to a partner hub run (docs/how-to/link-hubs.md)."""
+"""Checks whether the shovels of each link to a partner hub run (docs/how-to/link-hubs.md).
+
+Terms:
+- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
+  client, and sends and receives for the control rooms behind it.
+"""
 
 from collections.abc import Iterable, Sequence
 from typing import Final

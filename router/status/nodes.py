@@ -2,6 +2,9 @@
 
 The guard is the hub's Erlang module on each node (deploy/rabbitmq/hubex). In this module, a link is
 the Erlang connection between two nodes.
+
+Terms:
+- *part*: the health of one component, as an entry of the health report.
 """
 
 from collections.abc import Collection, Iterable, Sequence

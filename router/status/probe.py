@@ -2,6 +2,9 @@
 
 The dependencies are checked when a report is requested, at most every 3 s, and in the background
 for the metrics. The state of the supervisor and its workers is never cached.
+
+Terms:
+- *part*: the health of one component, as an entry of the health report.
 """
 
 import threading

@@ -6,6 +6,11 @@ The types are those of the published schemas: `decimal`, `int`, `boolean`, `date
 An invalid number, boolean or date-time stays a string, so that schema validation reports it. White
 space around these types and around envelope texts is removed (`whiteSpace` collapse); every other
 text is kept exactly.
+
+Terms:
+- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
+  and expiry.
+- *model*: the nationally defined schema of one type of content.
 """
 
 import re

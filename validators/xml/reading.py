@@ -2,6 +2,9 @@
 
 Anything unexpected raises `Irregular`, and the slow reader (`explaining`) starts over. Tests check
 that the slow reader gives the same value, without faults, for whatever the fast reader accepts.
+
+Terms:
+- *fault*: one error that validation has found.
 """
 
 from collections.abc import Callable, Iterable

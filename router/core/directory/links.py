@@ -1,6 +1,10 @@
 """Names the RabbitMQ shovels of each link to a partner hub (docs/how-to/link-hubs.md).
 
 `hubex topology apply` creates these shovels, and the health checks expect them to run.
+
+Terms:
+- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
+  client, and sends and receives for the control rooms behind it.
 """
 
 from collections.abc import Iterable

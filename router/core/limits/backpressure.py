@@ -7,6 +7,9 @@ two batches, and the flood waits there.
 Invariant: nothing is refused here, and no sender is slowed below `FLOOR_MESSAGES` or `FLOOR_BYTES`
 a second for one inbox. A recipient that reads more slowly than that does not slow its senders.
 Times are monotonic seconds.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
 """
 
 from math import inf

@@ -6,6 +6,10 @@ Invariant (docs/reference/configuration.md#sharing-policy): a client may answer 
 it may receive. If the policy otherwise forbids that client to write to the sender, the hub rewrites
 the answer as a *bare answer*, with only ids, times and codes. So an answer cannot carry free text
 past the rule.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
+- *sharing policy*: the operator's rules on who may send which message types to whom.
 """
 
 import re

@@ -5,4 +5,8 @@
 - `message_ids` extracts and redacts the ids that may be logged.
 - `reference` describes the message that an acknowledgement or error report answers.
 - `field_names` masks field names that a sender invented, before they are logged.
+
+Terms:
+- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
+  overdue notice says that no acknowledgement was seen in time.
 """

@@ -2,6 +2,9 @@
 
 Some classes of the models accept arbitrary fields, and such a field's name could identify a
 patient.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
 """
 
 from collections.abc import Iterable

@@ -3,6 +3,9 @@
 Invariant (docs/delivery.md#settlement): an input is acknowledged only when the broker has confirmed
 every output derived from it, and has returned none. Nothing here awaits, so a cancelled task cannot
 leave this state half updated.
+
+Terms:
+- *held*: kept unacknowledged in a worker until the next attempt.
 """
 
 from collections import deque

@@ -7,4 +7,10 @@
 - `dead_letters` turns dead letters and the watch's requests into error reports.
 - `parking` handles the messages that the hub cannot deliver and keeps for an operator.
 - `poison` and `crash_markers` detect messages that crash their worker.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
+  not acknowledged in time.
 """

@@ -1,6 +1,10 @@
 """Decides on messages that the hub cannot deliver, and whom to notify (docs/delivery.md#parking).
 
 Nothing here decodes a body, because decoding may be the step that failed.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
 """
 
 from router import names
