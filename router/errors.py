@@ -6,6 +6,9 @@
 
 A message that breaks a rule is not an exception. It leads to a decision to refuse it, with a code
 from `router/core/protocol/error_codes.py`.
+
+Terms:
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
 """
 
 
@@ -29,4 +32,4 @@ class HubError(Exception):
 
 
 class MalformedProperties(Exception):
-    """A message's AMQP properties cannot be read. The hub refuses it with error code 300."""
+    """A message's AMQP properties cannot be read. The hub refuses it as invalid (code 300)."""

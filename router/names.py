@@ -2,7 +2,26 @@
 
 A running hub has queues with these names, so they must not change. The hub trusts its own headers
 only on deliveries through exchanges that clients cannot publish to (docs/delivery.md#hub-headers).
-The terms are defined in docs/reference/glossary.md.
+Further terms are defined in docs/reference/glossary.md.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
+  and expiry.
+- *held*: kept unacknowledged in a worker until the next attempt.
+- *naming scheme*: how a client's inboxes are named: `in-out` (`<id>.in.<kind>`) or `flat`
+  (`<id>.<kind>`). The kind is `message`, `ack` or `info`.
+- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
+  overdue notice says that no acknowledgement was seen in time.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
+  client, and sends and receives for the control rooms behind it.
+- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
+  the fire service.
+- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
+  not acknowledged in time.
 """
 
 import re
@@ -302,12 +321,12 @@ NAME_MAX_BYTES: Final = 255
 
 
 def in_out_key(client_id: str, kind: str) -> str:
-    """Return the routing key that a client with the naming `in-out` publishes with."""
+    """Return the routing key `<id>.out.<kind>`, for a client with the naming scheme `in-out`."""
     return f"{client_id}.out.{kind}"
 
 
 def sender_of(key: str) -> tuple[str, str]:
-    """Split a routing key into the client's id and the kind, which is "" for the naming `flat`.
+    """Split a routing key into the client's id and the kind ("" if the key is the id alone).
 
     The split is unambiguous because no client's id ends in `.out.<kind>`.
     """
@@ -316,17 +335,17 @@ def sender_of(key: str) -> tuple[str, str]:
 
 
 def in_out_inbox(client_id: str, kind: str) -> str:
-    """Return the name of an inbox of a client with the naming `in-out`."""
+    """Return the inbox name `<id>.in.<kind>`, for a client with the naming scheme `in-out`."""
     return f"{client_id}.in.{kind}"
 
 
 def flat_inbox(client_id: str, kind: str) -> str:
-    """Return the name of an inbox of a client with the naming `flat`."""
+    """Return the inbox name `<id>.<kind>`, for a client with the naming scheme `flat`."""
     return f"{client_id}.{kind}"
 
 
 def reader_of(inbox: str) -> str:
-    """Return the id of the client that reads an inbox, under either naming."""
+    """Return the id of the client that reads the inbox `<id>.in.<kind>` or `<id>.<kind>`."""
     return inbox.rpartition(".")[0].removesuffix(".in")
 
 
@@ -339,7 +358,7 @@ def is_inbox(queue: str) -> bool:
 
 
 def all_inboxes(client_id: str) -> tuple[str, ...]:
-    """Return every name that a client's inboxes can have, under both namings."""
+    """Return every name that a client's inboxes can have: `<id>.in.<kind>` and `<id>.<kind>`."""
     return tuple(inbox(client_id, kind) for inbox in (in_out_inbox, flat_inbox) for kind in KINDS)
 
 

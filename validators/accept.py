@@ -8,6 +8,10 @@ unknown fields of an open class, 1.0 for an integer, integers beyond 64 bits, 29
 
 The function is generated as Python source without a loop over fields, and checks all date-times at
 once. Checking patterns inside the decoder would cost twice as much.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
+- *nomenclature*: a published list of the codes that a field may hold.
 """
 
 import re
@@ -307,7 +311,10 @@ class KnownWhole(tuple[str, ...]):
 
 
 class _Case:
-    """A use case on the fast path. `matches(message)` checks its required header and its values."""
+    """One type of content on the fast path.
+
+    `matches(message)` checks its required header and its values.
+    """
 
     def __init__(self, model: str, due: list[str], parts: list[Field], maker: StructMaker) -> None:
         self.model = model
@@ -337,7 +344,7 @@ class Acceptor:
     def __init__(
         self, header: Object, use_cases: dict[str, tuple[str, bool, Object]], listed: bool = False
     ) -> None:
-        """Build one decoder for all use cases.
+        """Build one decoder for all types of content.
 
         `use_cases` maps each root element to its model name, whether it has a header, and its
         class.

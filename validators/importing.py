@@ -3,8 +3,18 @@
 The published form is a folder with one JSON Schema per model, code lists inline, and an envelope
 whose `embeddedJsonContent` is a `oneOf` over `<root>: {$ref: <file>}`, with the header's file
 beside it (`allOf`) where the use case has the header. The header alone may be a use case too, in
-the base namespace: where the `oneOf` has it, the pack has it. It has no nomenclatures. Namespaces
-are in the XSDs beside it (`release.py`).
+the base namespace: if the `oneOf` lists the header, so does the pack. The published folder has no
+nomenclatures. The XML namespaces are in the XSDs beside that folder (`release.py`).
+
+Terms:
+- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
+  and expiry.
+- *fault*: one error that validation has found.
+- *model*: the nationally defined schema of one type of content.
+- *nomenclature*: a published list of the codes that a field may hold.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
+  content of such a type.
 """
 
 import re
@@ -84,7 +94,10 @@ def import_models(
 
 
 class _Branch(NamedTuple):
-    """One use case of an envelope: its root element, schema file, and header file if any."""
+    """One type of content that an envelope allows: root element, schema file and header file.
+
+    Not every type has a header file.
+    """
 
     root: str
     file: str
@@ -103,7 +116,10 @@ class _Import:
         self._codes = _CodeLists()
 
     def made(self) -> Imported:
-        """Convert the release and return the pack's files. Raises ImportFaults."""
+        """Convert the published schemas, and return the files of the new pack.
+
+        Raises ImportFaults.
+        """
         envelope = self._envelope()
         branches = _branches_of(self._schemas[envelope]) if envelope else []
         header = self._header(branches)
@@ -163,7 +179,7 @@ class _Import:
         return ""
 
     def _made_envelope(self, published: Schema, header: str, cases: list[_Branch]) -> Schema:
-        """Rewrite the envelope's schema to require exactly one use case, valid for its model."""
+        """Rewrite the envelope's schema to require exactly one content, valid for its type."""
         envelope = self._codes.model(ENVELOPE_MODEL, {**published, "type": "object"})
         definitions = envelope["definitions"]
         for place in (envelope, *definitions.values()):
@@ -268,7 +284,10 @@ def _embedded_of(envelope: Schema) -> str | None:
 
 
 def _branches_of(envelope: Schema) -> list[_Branch]:
-    """Return the use cases of an envelope in order; none if the schema is not an envelope."""
+    """Return the types of content that an envelope's schema allows, in the schema's order.
+
+    Return an empty list if the schema does not describe an envelope.
+    """
     name = _embedded_of(envelope)
     return (
         []

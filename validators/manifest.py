@@ -1,4 +1,11 @@
-"""Reads the manifest that lists a model pack's contents, and reports all its faults at once."""
+"""Reads the manifest that lists a model pack's contents, and reports all its faults at once.
+
+Terms:
+- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
+  and expiry.
+- *fault*: one error that validation has found.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+"""
 
 from typing import Any, Final
 
@@ -17,7 +24,7 @@ class ModelEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class UseCase(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The manifest's entry for one use case. `header` says whether its messages have a header."""
+    """The manifest's entry for one type of content. `header` says whether it has a header."""
 
     model: str
     file: str

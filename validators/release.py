@@ -4,6 +4,11 @@ Invariant: each fact comes from a file of the release or from a command-line opt
 guessed from a name or a resemblance. A fact that neither provides is a fault, which names the
 option to give. An option that contradicts the files is a fault too
 (docs/reference/model-packs.md#importing-a-release).
+
+Terms:
+- *fault*: one error that validation has found.
+- *model*: the nationally defined schema of one type of content.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
 """
 
 from collections.abc import Mapping, Sequence
@@ -121,7 +126,9 @@ class Release:
         return base
 
     def generation(self, base: str, fields: Sequence[str]) -> Manifest | None:
-        """Return the manifest of the shipped pack of the release's generation, or None if unknown.
+        """Return the manifest of the hub's own schemas of the release's generation (v1, v2…).
+
+        Return None if the generation is unknown.
 
         `fields` are the fields of `RENAMED` that the release has.
         """

@@ -4,6 +4,12 @@ Nothing is ignored silently: an unsupported keyword that could change a validati
 of the pack. All faults of a file are found in one pass. `$ref` may point to a class of the same
 file (`#/definitions/…`) or to a code list in its own file. The only annotation that is read is
 `x-nomenclature`, the name of the code list that a string uses.
+
+Terms:
+- *fault*: one error that validation has found.
+- *model*: the nationally defined schema of one type of content.
+- *nomenclature*: a published list of the codes that a field may hold.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
 """
 
 from collections.abc import Mapping
@@ -248,7 +254,7 @@ class SchemaReader:
     def _nomenclature(
         self, name: Any, listed: tuple[str, ...] | None, where: str
     ) -> tuple[str | None, frozenset[str] | None]:
-        """Return the nomenclature's name, and its codes if the enum `listed` also allows others."""
+        """Return a code list's name, and its codes if the enum `listed` also allows other codes."""
         if name is None:
             return None, None
         known = self._nomenclatures.get(name) if isinstance(name, str) else None

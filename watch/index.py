@@ -3,6 +3,13 @@
 Each event is stored once, and event numbers have no gaps. Rows and bytes are limited: the oldest
 events are dropped first, and a metric counts those dropped before 24 hours. `watch.rate_limit`
 keeps one client's flood from evicting the events of all others.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
+- *SAMU*: the medical call centre of an ambulance service.
+- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
+  not acknowledged in time.
 """
 
 import json
@@ -265,7 +272,10 @@ def _begins(name: str, whole: str) -> bool:
 
 
 def _words(name: str) -> list[str]:
-    """Split "samu76A" into "samu", "76" and "a". Zeros stay, because SAMU 01 is not SAMU 10."""
+    """Split a name such as "samu76A" into words and numbers: "samu", "76" and "a".
+
+    Zeros stay, because "SAMU 01" and "SAMU 10" are different ambulance services.
+    """
     return re.findall(r"[^\W\d_]+|\d+", name.lower())
 
 

@@ -7,6 +7,14 @@ The log has all events.
 
 One client can cause at most 4.9 million kept events a day, answers included. That is less than half
 of the index.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
+  client, and sends and receives for the control rooms behind it.
+- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
+- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
+  not acknowledged in time.
 """
 
 from collections.abc import Callable, Iterable
@@ -29,13 +37,19 @@ That client is the party itself or a partner hub. The result is "" if there is n
 
 
 class RateClass(Enum):
-    """A class of events with its own token buckets, so that positions cannot displace cases."""
+    """A class of events with its own token buckets.
+
+    So frequent vehicle positions cannot displace the events about emergency cases.
+    """
 
     POSITIONS = auto()
     STATUSES = auto()
     ANSWERS = auto()
     CASES = auto()
-    """Cases, and all that is in no other class, including requests and unreadable messages."""
+    """Messages that describe an emergency, and all events that are in no other class.
+
+    That includes requests and unreadable messages.
+    """
 
 
 EVENTS_PER_HOUR: Final = {

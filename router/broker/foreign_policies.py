@@ -3,6 +3,9 @@
 The broker applies to each object the one policy with the highest priority, and one operator policy
 (set by a hosting team for every queue). If both set a limit, the lower limit holds; any other key
 is taken from the operator policy.
+
+Terms:
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
 """
 
 import re
@@ -124,7 +127,7 @@ def _object(name: str, kind: str, limits: Definition, ours: Iterable[Policy]) ->
 
 
 def _changes(where: str, policy: Policy, ruled: Iterable[_Object]) -> Iterable[SettingsFault]:
-    """Yield an error that names the keys that the policy would change on these objects, if any."""
+    """Yield an error that lists the keys which a foreign policy would change, if any."""
     changed: dict[str, list[str]] = {}
     for target in ruled:
         for key in sorted(LOSING & policy.definition.keys()):

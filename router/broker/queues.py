@@ -1,6 +1,19 @@
 """Describes the exchanges, queues and policies that the hub needs in each vhost. No I/O.
 
 See docs/delivery.md#queue-limits.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
+  overdue notice says that no acknowledgement was seen in time.
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
+  client, and sends and receives for the control rooms behind it.
+- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
+  the fire service.
+- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
+  not acknowledged in time.
 """
 
 from collections.abc import Iterable
@@ -73,7 +86,8 @@ It covers far more than the last 30 s, which is the most that a power cut can lo
 DEFAULT_DISPATCH_MAX_BYTES: Final = 256 * MIB
 """The size limit of a dispatch queue and of the parking queue, if no disk budget is set.
 
-It holds 80 000 cases, or three hours of a large control room's traffic.
+It holds 80 000 messages that each describe an emergency, or three hours of a large control room's
+traffic.
 """
 DISPATCH_MIN_BYTES: Final = 1024
 """The message size from which a dispatch queue's length limit is derived.
@@ -177,7 +191,10 @@ def queue_limits(config: Config, vhosts: int) -> QueueLimits:
 
 
 def entrance_policy(alternate_exchange: str = names.UNKNOWN_EXCHANGE) -> Policy:
-    """Return the policy that says where `hubsante` sends a message whose key has no binding."""
+    """Return the policy that sets the alternate exchange of `hubsante`, where clients publish.
+
+    The alternate exchange gets each message whose routing key has no binding.
+    """
     definition = {"alternate-exchange": alternate_exchange}
     return Policy(
         f"{POLICY_PREFIX}entrance", names.exactly(names.ENTRANCE), "exchanges", PRIORITY, definition
@@ -227,7 +244,8 @@ def directory_copy_policy() -> Policy:
 def sandbox_policy() -> Policy:
     """Return the policy that makes `hub.sandbox` keep only the newest copies.
 
-    See docs/delivery.md#copies-for-the-pages.
+    That queue holds copies of the test clients' messages, which the web interface displays
+    (docs/delivery.md#copies-for-the-pages).
     """
     limits = _keeping_newest(SANDBOX_MAX_MESSAGES) | {"message-ttl": SANDBOX_TTL_MS}
     return _queue_policy("sandbox", names.exactly(names.SANDBOX), SANDBOX_MAX_BYTES, **limits)

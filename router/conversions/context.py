@@ -1,4 +1,12 @@
-"""Defines the state that the rules of one conversion share, and helpers to access nested fields."""
+"""Defines the state that the rules of one conversion share, and helpers to access nested fields.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
+  and expiry.
+- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
+  content of such a type.
+"""
 
 import re
 from collections.abc import Callable
@@ -67,7 +75,7 @@ class Context(Struct):
     """A cache of the hash of the message's id, by digest length, so that an id is hashed once."""
 
     def derive_id(self, place: str, length: int) -> str:
-        """Return letters and digits that depend only on the message's id and on `place`."""
+        """Return letters and digits for a new id, made only from the message's id and `place`."""
         if length not in self.hashes:
             self.hashes[length] = blake2b(
                 f"{self.identifier}|".encode("utf-8", "surrogatepass"), digest_size=length

@@ -1,4 +1,10 @@
-"""Writes a valid message as XML, repairing characters and empty lists that XML cannot carry."""
+"""Writes a valid message as XML, repairing characters and empty lists that XML cannot carry.
+
+Terms:
+- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
+  and expiry.
+- *model*: the nationally defined schema of one type of content.
+"""
 
 import re
 from typing import Any, Final
@@ -26,7 +32,7 @@ No model has such a long path, but free content may, and every nested field woul
 def write_xml(
     text: bytes, pack: Pack, is_whole: bool = True, max_bytes: int = MAX_WRITTEN_BYTES
 ) -> tuple[bytes, tuple[str, ...]]:
-    """Write a message, or a bare use case, as XML. Return the XML and the fields that were changed.
+    """Write a message, or its content alone, as XML. Return the XML and the changed fields.
 
     A vertical tab or a form feed becomes a line break, and any other forbidden character becomes
     U+FFFD. An empty list is left out. The envelope never changes, because it holds the ids by which

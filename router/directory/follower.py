@@ -3,6 +3,10 @@
 A new version takes effect at once, with the packs that are already loaded. A vhost whose pack is
 missing is left out and reported by `faults`; messages for its clients are retried
 (docs/delivery.md#the-directory).
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
 """
 
 import asyncio
@@ -60,7 +64,10 @@ class DirectoryFollower:
                 )
 
     def take(self, version: Version) -> None:
-        """Put a version in force. The very first version waits until `run` has loaded its packs."""
+        """Put a version of the directory in force.
+
+        The very first version waits until `run` has loaded the schemas that it needs.
+        """
         self._newest = version
         self._read_error = ""
         if self.version is not None and version != self.version:
@@ -82,7 +89,7 @@ class DirectoryFollower:
         self._due.set()
 
     async def run(self) -> None:
-        """Load the packs that each version needs, until cancelled."""
+        """Load the schemas that each version of the directory needs, until cancelled."""
         while True:
             await self._due.wait()
             self._due.clear()
@@ -102,7 +109,7 @@ class DirectoryFollower:
                 self._changed()
 
     async def _load(self, name: str, applied_digest: str) -> None:
-        """Load a pack in a thread (0.3 s). If its files are unusable, keep the old pack."""
+        """Load a set of schemas in a thread (0.3 s). If it is unusable, keep the old set."""
         self._digests[name] = applied_digest
         try:
             digest, self._packs[name] = await asyncio.to_thread(self._files.load, name)

@@ -1,4 +1,9 @@
-"""Builds the routing rules of each vhost from a version of the directory and the model packs."""
+"""Builds the routing rules of each vhost from a version of the directory and the model packs.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+"""
 
 from collections.abc import Mapping
 from functools import cache, lru_cache
@@ -16,7 +21,7 @@ from validators import Pack
 
 
 def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dict[str, Rules]:
-    """Return the rules of each vhost that has a pack. Raises DirectoryError.
+    """Return the routing rules of each vhost whose schemas are loaded. Raises DirectoryError.
 
     Both `packs` and the result are keyed by the name of the vhost.
     """

@@ -2,6 +2,11 @@
 
 The other metrics of messages are counted in `recorder.py`. A sender that is not in the directory is
 counted as `other`. Each message costs a lookup and a few additions.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
+  content of such a type.
 """
 
 import time
@@ -100,8 +105,8 @@ class MessageMetrics:
     def _mute(self, all_clients: tuple[Client, ...]) -> None:
         """Export `hubex_muted` for the logins and inboxes of test clients and blocked clients.
 
-        Alerts about these names page nobody (docs/alerts.md#who-is-paged). A login that an ordinary
-        client also uses is not muted.
+        Alerts about these names do not call the on-call operator (docs/alerts.md#who-is-paged). A
+        login that an ordinary client also uses is not muted.
         """
         paging = {
             login
@@ -160,7 +165,10 @@ class MessageMetrics:
         use_case.n += 1
 
     def ended(self, decision: Decision) -> None:
-        """Count an input that was settled but not forwarded. Its client may be on another vhost."""
+        """Count a message that was finished without being forwarded.
+
+        Its client may be on another vhost.
+        """
         outcome = outcome_of(decision)
         self._sender(self._by_id.get(decision.client_id), outcome).n += 1
         self._use_case(decision.facts.use_case, outcome).n += 1

@@ -9,6 +9,16 @@ So the line is written out before the input is acknowledged (`write_records`).
 A message that is forwarded at its first attempt has only one event, `forwarded`. Its `received`
 event is deferred, and is written only if the message ends otherwise or its confirm is late
 (docs/reference/logs.md#events).
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *held*: kept unacknowledged in a worker until the next attempt.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
+- *sharing policy*: the operator's rules on who may send which message types to whom.
+- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
+  content of such a type.
 """
 
 import re
@@ -302,7 +312,7 @@ class Recorder:
         return event
 
     def _count_warning(self, warning: Fault) -> None:
-        """Count a code that is not in its nomenclature (code list), by field and list.
+        """Count a message's code that its published code list lacks, by field and list.
 
         Both labels come from the pack, not from the message.
         """
@@ -411,7 +421,7 @@ class Recorder:
         return self._event(action, delivery, decision.reason)
 
     def _requested_report(self, delivery: Delivery, decision: Discard) -> MessageEvent:
-        """Return the event of an overdue notice or a report of loss that the watch requested."""
+        """Return the event of a report about a late or lost message, as `hubex watch` requested."""
         report = decision.report
         is_sent = delivery.unreported is None
         if decision.reason == Reason.LOST:

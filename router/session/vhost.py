@@ -3,6 +3,9 @@
 Invariant: a session subscribes only after the broker has confirmed a probe message. If a connection
 fails, both are aborted and the broker redelivers the unsettled messages. The session is ready once
 each queue is consumed by the worker that it is assigned to.
+
+Terms:
+- *held*: kept unacknowledged in a worker until the next attempt.
 """
 
 import asyncio
@@ -124,7 +127,7 @@ class VhostSession:
         }
 
     def _is_stalled(self, pipeline: Pipeline) -> bool:
-        """Return whether held messages fill a queue's prefetch, so that an operator must be paged.
+        """Return whether held messages fill a queue's prefetch, which must alert an operator.
 
         The queues of test clients and blocked clients never count (docs/alerts.md#who-is-paged).
         """

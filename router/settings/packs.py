@@ -1,4 +1,9 @@
-"""Loads the model packs that the vhosts name, and compiles their validators."""
+"""Loads the model packs that the vhosts name, and compiles their validators.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+"""
 
 from hashlib import sha256
 from pathlib import Path
@@ -37,7 +42,7 @@ class Packs:
 
 
 def pack_of(config: Config, directory: Directory) -> Pack:
-    """Load the pack of a directory's vhost. Raises PacksError."""
+    """Load the schemas that the vhost of this directory uses. Raises PacksError."""
     return _load(directory.pack, config.packs.folder)
 
 

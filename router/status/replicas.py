@@ -4,6 +4,9 @@ A machine whose workers have stopped consuming is reported as DOWN for 15 min an
 because it may have been stopped on purpose. Machines are tracked rather than replicas, because a
 restarted replica has a new name. A machine that a new one has replaced is forgotten at once, as
 happens with each update on Kubernetes.
+
+Terms:
+- *part*: the health of one component, as an entry of the health report.
 """
 
 from collections import Counter
@@ -15,7 +18,7 @@ from msgspec import Struct
 from router.status.health import Health, Part, PartKind
 
 REMEMBERED_SECONDS: Final = 900.0
-"""How long a missing machine is reported, which leaves a paged operator time to look."""
+"""How long a missing machine is reported, which leaves the on-call operator time to look."""
 OVERLAP_SECONDS: Final = 120.0
 """In a rolling update, the old machine leaves within this time after the new one appears."""
 

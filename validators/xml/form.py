@@ -1,4 +1,13 @@
-"""Reads and writes the XML of one pack's messages and bare use cases."""
+"""Reads and writes the XML of one pack's messages and bare use cases.
+
+Terms:
+- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
+  and expiry.
+- *fault*: one error that validation has found.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
+  content of such a type.
+"""
 
 from collections.abc import Mapping, Sequence
 
@@ -55,7 +64,10 @@ class XmlForm:
         return self._read(parsed, self._root, "$")
 
     def read_case(self, body: bytes) -> XmlReading:
-        """Read a bare use case into `{"<root>": {…}}`. Raises like `read_message`."""
+        """Read XML content that has no envelope into `{"<root>": {…}}`.
+
+        Raises like `read_message`.
+        """
         parsed = parse(body)
         slot = self._known(parsed.root, self._cases)
         reading = self._read(parsed, slot, f"$.{slot.name}")
@@ -68,7 +80,7 @@ class XmlForm:
         return self._writer.write(self._root.name, parse_json(body), max_bytes)
 
     def write_case(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
-        """Convert a bare use case, `{"<root>": {…}}`, to XML. Raises Unwritable."""
+        """Convert content that has no envelope, `{"<root>": {…}}`, to XML. Raises Unwritable."""
         value = parse_json(body)
         if not isinstance(value, dict) or len(value) != 1 or not value.keys() <= self._cases.keys():
             raise Unwritable("use_case", ", ".join(self._cases), "none")

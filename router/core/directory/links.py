@@ -1,6 +1,10 @@
 """Names the RabbitMQ shovels of each link to a partner hub (docs/how-to/link-hubs.md).
 
 `hubex topology apply` creates these shovels, and the health checks expect them to run.
+
+Terms:
+- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
+  client, and sends and receives for the control rooms behind it.
 """
 
 from collections.abc import Iterable
@@ -17,7 +21,7 @@ _FROM: Final = f"{names.LINK_PREFIX}from-"
 
 
 class LinkShovels(Struct, frozen=True):
-    """A link and the names of its shovels.
+    """A link to a partner hub, and the names of the shovels that carry its messages.
 
     A name ends in an inbox kind or a number. Neither contains a hyphen, so the shovels of two
     clients never get the same name.

@@ -3,6 +3,14 @@
 A *party* is a sender or a recipient: either a client, or an organisation behind a partner hub.
 Messages, acknowledgements and the hub's reports all take the route that `Routes.find` returns.
 Every route follows from the directory; this code has no preference of its own among vhosts.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *force*: a kind of emergency service, such as health, fire or police.
+- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
+  client, and sends and receives for the control rooms behind it.
+- *perimeter*: the group of services and message types that a vhost serves, such as health with
+  fire.
 """
 
 from collections.abc import Iterable, Mapping
@@ -108,7 +116,7 @@ class Routes:
         return places if reader.id == party else f"{places} by {reader.id}"
 
     def is_own(self, party: str) -> bool:
-        """Return whether a party belongs to the hub's own force.
+        """Return whether a sender or recipient is of the hub's own kind of service (health…).
 
         For a client the directory decides; for any other party, the prefix of its id.
         """
@@ -132,7 +140,7 @@ class Routes:
         return self._partners.get(party, found)
 
     def speaks_for(self, client: Client, party: str) -> bool:
-        """Return whether a client may publish for a party, which it may only as its partner hub."""
+        """Return whether a client may publish for a sender: only that sender's partner hub may."""
         if client.id in self.clients:
             partner = self.partner_of(party)
             return partner is not None and partner.id == client.id
@@ -187,13 +195,13 @@ def with_routes_kept(client: Client, before: Client | None, vhosts: Iterable[Vho
 
 
 def share_a_perimeter(vhosts: Iterable[str], perimeters: Mapping[str, str]) -> bool:
-    """Return whether any two of these vhosts belong to the same perimeter."""
+    """Return whether any two of these vhosts serve the same kind of exchange (perimeter)."""
     listed = set(vhosts)
     return len({perimeters.get(name, name) for name in listed}) < len(listed)
 
 
 def served_perimeters(receives: Iterable[str], perimeters: Mapping[str, str]) -> set[str]:
-    """Return the perimeters from which messages can be routed to the vhosts in `receives`.
+    """Return the kinds of exchange whose messages can be routed to the vhosts in `receives`.
 
     `perimeters` maps each vhost to its perimeter.
     """

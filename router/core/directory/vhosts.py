@@ -1,4 +1,16 @@
-"""The hub's vhosts, their perimeters (docs/protocol.md#perimeters), and links to partner hubs."""
+"""The hub's vhosts, their perimeters (docs/protocol.md#perimeters), and links to partner hubs.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *model*: the nationally defined schema of one type of content.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
+  client, and sends and receives for the control rooms behind it.
+- *perimeter*: the group of services and message types that a vhost serves, such as health with
+  fire.
+- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
+  content of such a type.
+"""
 
 from collections.abc import Iterable, Mapping
 from fnmatch import fnmatchcase
@@ -15,7 +27,7 @@ IN_ALL_PERIMETERS: Final = ("RC-REF", "RS-ERROR")
 
 
 class Perimeter(Struct, frozen=True, forbid_unknown_fields=True):
-    """A kind of exchange, such as health with fire, and the use cases that it allows.
+    """A kind of exchange, such as health with fire, and the message types that it allows.
 
     `*` in a use case matches any text.
     """
@@ -24,7 +36,7 @@ class Perimeter(Struct, frozen=True, forbid_unknown_fields=True):
     use_cases: tuple[str, ...]
 
     def carries(self, use_case: str) -> bool:
-        """Return whether a use case may be sent in this perimeter."""
+        """Return whether a message type may be sent in this kind of exchange."""
         return use_case in IN_ALL_PERIMETERS or any(
             fnmatchcase(use_case, each) for each in self.use_cases
         )
@@ -44,7 +56,7 @@ SHIPPED_PERIMETERS: Final = (
 
 
 def perimeters_by_name(own: Iterable[Perimeter]) -> dict[str, Perimeter]:
-    """Return the built-in perimeters and the site's `own`, which override them by name."""
+    """Return all kinds of exchange by name. The operator's `own` override the built-in ones."""
     return {perimeter.name: perimeter for perimeter in (*SHIPPED_PERIMETERS, *own)}
 
 
@@ -59,10 +71,10 @@ class Vhost(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True)
     pack: Annotated[str, Meta(pattern=PACK_NAME)]
     perimeter: str = ""
     use_cases: tuple[str, ...] = ()
-    """If not empty, the use cases that this vhost allows instead of those of its perimeter."""
+    """If not empty, the message types that this vhost allows instead of its perimeter's."""
 
     def carrying(self, perimeters: Mapping[str, Perimeter]) -> Perimeter:
-        """Return the vhost's perimeter, with the vhost's own `use_cases` if it has any."""
+        """Return the vhost's kind of exchange, with the vhost's own message types if any."""
         return (
             Perimeter(self.perimeter, self.use_cases)
             if self.use_cases

@@ -6,6 +6,11 @@ Nothing is refused for an inbox that is being read.
 One worker publishes all messages of a client in a vhost, so it knows their sizes and their order.
 The broker reports only the total depth of a queue. Queues are first in, first out, so if the depth
 is N, at most the sender's newest N messages are still unread. All times are monotonic seconds.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
 """
 
 from collections import Counter, deque
@@ -22,7 +27,10 @@ _MIB: Final = 1024 * 1024
 
 
 class Traffic(IntEnum):
-    """The kinds of traffic. Each has its own quota, so frequent updates never crowd out cases."""
+    """The kinds of traffic, each with its own quota.
+
+    So frequent updates, such as vehicle positions, never crowd out messages about emergency cases.
+    """
 
     CASE = 0
     """Cases, requests, acknowledgements, and everything else that is not listed below."""
@@ -266,7 +274,10 @@ class InboxAccount:
 
     @property
     def is_in_doubt(self) -> bool:
-        """Whether the inbox last measured as empty, but the account does not trust that yet."""
+        """Whether the broker last reported the inbox as empty, but that is not trusted yet.
+
+        A queue that has timed out may also report that it is empty.
+        """
         return self._doubted_since is not None and len(self._snapshots) > 1
 
     def is_being_read(self, now: float) -> bool:

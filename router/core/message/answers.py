@@ -6,6 +6,10 @@ Invariant (docs/reference/configuration.md#sharing-policy): a client may answer 
 it may receive. If the policy otherwise forbids that client to write to the sender, the hub rewrites
 the answer as a *bare answer*, with only ids, times and codes. So an answer cannot carry free text
 past the rule.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
+- *sharing policy*: the operator's rules on who may send which message types to whom.
 """
 
 import re
@@ -39,7 +43,7 @@ _ANY_CLIENT_ERROR: Final = 700
 def passes_only_as_answer(
     reading: ValidMessage, client: Client, reader: Client, sharing: Sharing
 ) -> bool:
-    """Return whether a message may pass the sharing policy only as a bare answer.
+    """Return whether a message may pass the sharing policy only without its free text.
 
     That is so if the policy forbids the answer, but allows messages in the opposite direction.
     """

@@ -1,6 +1,12 @@
 """Writes the hub's error reports, in JSON or XML (docs/protocol.md#error-report).
 
 A report is an RS-ERROR message in an EDXL-DE envelope.
+
+Terms:
+- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
+  and expiry.
+- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
+  client, and sends and receives for the control rooms behind it.
 """
 
 import re
@@ -63,7 +69,7 @@ def report(about: Report, identifier: str, pack: Pack, now: float) -> tuple[str,
 
 
 def report_faults(pack: Pack) -> tuple[Fault, ...]:
-    """Validate a sample of the hub's own error reports against a pack, and return the errors.
+    """Validate a sample of the hub's error reports against a set of schemas; return the errors.
 
     The sample is checked both as JSON and as XML.
     """

@@ -2,6 +2,9 @@
 
 Some classes of the models accept arbitrary fields, and such a field's name could identify a
 patient.
+
+Terms:
+- *model*: the nationally defined schema of one type of content.
 """
 
 from collections.abc import Iterable
@@ -12,7 +15,7 @@ from validators.model import Array, Node, Object
 
 
 def mask_unknown_names(paths: Iterable[str], *packs: Pack) -> tuple[str, ...]:
-    """Return the distinct dotted paths, with "?" for each name that no pack defines."""
+    """Return the distinct dotted paths, with "?" for each name that no schema defines."""
     known = _collect_names(packs)
     masked: dict[str, None] = {}
     for path in paths:

@@ -6,6 +6,14 @@ must be restarted. Both tables cover every case. The circuit breaker for inboxes
 Invariant: an input (a delivery) is settled only when its last output (a publish) is confirmed, or
 when its error report has been logged as undeliverable. Every other step replaces the output with
 another, or leaves the input unacknowledged.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
+  overdue notice says that no acknowledgement was seen in time.
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
+  the fire service.
 """
 
 from enum import Enum, IntEnum, StrEnum, auto
@@ -22,9 +30,9 @@ class OutputKind(StrEnum):
     FORWARD = "forward"
     """A client's message, published to its recipient's inbox."""
     REPORT = "report"
-    """An RS-ERROR to the sender's `info` inbox, about a message that is refused or lost."""
+    """An error report to the sender's `info` inbox, about a message that is refused or lost."""
     NOTICE = "notice"
-    """An RS-ERROR about a message that the broker still stores.
+    """An error report about a message that the broker still stores.
 
     The message is parked, is overdue, or was relayed without one of its vehicles or statuses.
     """
@@ -69,7 +77,7 @@ class Step(Enum):
     LOG_MISSING = auto()
     """The client has no inbox: log the report as undeliverable, and settle the input."""
     REFUSE = auto()
-    """The recipient has no inbox: send the sender an error report with code 501 instead."""
+    """The recipient has no inbox: send the sender an error report (unroutable, 501) instead."""
     RETRY = auto()
     """Publish the input to the next retry queue instead, or park it after the last retry."""
     HOLD = auto()

@@ -2,6 +2,14 @@
 
 A retried or parked copy always has the body of the original delivery (the input), never a converted
 body.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
+  client, and sends and receives for the control rooms behind it.
+- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
+  the fire service.
 """
 
 from functools import lru_cache
@@ -171,7 +179,8 @@ def _hub_headers(delivery: Delivery, client: Client, now: float) -> bytes:
 def _not_final_header(delivery: Delivery) -> bytes:
     """Return the not-final header if the delivery has it, or else no bytes.
 
-    With this header, a partner hub says that its error report is only a notice.
+    With this header, a partner hub says that its error report is not final: the message that it is
+    about may still arrive.
     """
     properties = delivery.properties or _NO_PROPERTIES
     return _NOT_FINAL if properties.value(names.HEADER_NOT_FINAL) is True else b""

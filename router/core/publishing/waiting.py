@@ -9,6 +9,17 @@ Invariant: only the head of a sequence is processed, because a message that fail
 successor was published could not be put back in front. A head that fails is held, and tried again
 each second. When the worker stops retrying the head, the messages that wait behind it at that
 moment get the same fallback (usually parking), in order.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
+  overdue notice says that no acknowledgement was seen in time.
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+- *perimeter*: the group of services and message types that a vhost serves, such as health with
+  fire.
+- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
+  the fire service.
 """
 
 from collections import deque
@@ -173,7 +184,10 @@ class HeldMessages:
         return is_first
 
     def _fall_back_if_due(self, sequence: _Sequence, now: float) -> None:
-        """Give a failing sequence its fallback, if its time is up or the hold limit is reached."""
+        """Stop retrying a failing sequence if its time is up or too many messages are held.
+
+        Its messages then get their fallback, which is usually parking.
+        """
         if sequence.again_at is None or sequence.failing_since is None:
             return
         inputs = self._inputs
@@ -231,7 +245,7 @@ class HeldMessages:
         self.ready.append(sequence.messages[0])
 
     def holds_notice(self, delivery: Delivery) -> bool:
-        """Return whether all that is left to do for a ready message is to send its notice."""
+        """Return whether all that remains for a ready message is to send the notice about it."""
         sequence = self.sequences.get(delivery.sequence)
         return sequence is not None and sequence.reason == names.REASON_NOTICE_FAILED
 

@@ -2,6 +2,16 @@
 
 Invariant (docs/delivery.md#dead-letters): none of these inputs is forwarded to a recipient. Each
 becomes an error report to the sender of the original message.
+
+Terms:
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *naming scheme*: how a client's inboxes are named: `in-out` (`<id>.in.<kind>`) or `flat`
+  (`<id>.<kind>`). The kind is `message`, `ack` or `info`.
+- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
+  overdue notice says that no acknowledgement was seen in time.
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
+  not acknowledged in time.
 """
 
 from typing import Final
@@ -40,7 +50,9 @@ _EXPIRED: Final = "expired"
 
 
 def from_inbox(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Report a message that an inbox dead-lettered to its sender, with code 500.
+    """Tell the sender that the recipient's inbox dead-lettered its message.
+
+    The error report has the code for dead letters, 500.
 
     A dead-lettered error report is discarded instead. If the sender is not in the directory yet,
     wait: a forwarded message carries its client's id, but not the naming scheme of that client's
@@ -104,7 +116,9 @@ def from_parking(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 
 def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Build the overdue notice or final report that the watch requests (docs/delivery.md#overdue).
+    """Build the report about a late or lost message that `hubex watch` has requested.
+
+    It is an overdue notice or a final report (docs/delivery.md#overdue).
 
     The watch took the ids in its request from an event, so they are already redacted. They go
     unchanged into the next event, from which every watch learns that the sender was notified.

@@ -2,6 +2,24 @@
 
 Every decision has `client_id`, the client that published the message, and `facts`, the fields of
 the message that may be logged.
+
+Terms:
+- *case*: one emergency that the services handle, or the message that describes it.
+- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
+  and expiry.
+- *model*: the nationally defined schema of one type of content.
+- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
+  overdue notice says that no acknowledgement was seen in time.
+- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
+  client, and sends and receives for the control rooms behind it.
+- *sharing policy*: the operator's rules on who may send which message types to whom.
+- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
+  the fire service.
+- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
+  not acknowledged in time.
 """
 
 from collections.abc import Mapping, Sequence
@@ -73,7 +91,7 @@ class Rules(Struct, frozen=True):
         return self.directory if other is None else other.directory
 
     def pack_in(self, vhost: str) -> Pack:
-        """Return the pack of the named vhost, or this vhost's own pack if the worker lacks it."""
+        """Return the schemas of the named vhost, or this vhost's if the worker lacks those."""
         other = self.other_vhosts.get(vhost)
         return self.pack if other is None else other.pack
 
@@ -170,7 +188,7 @@ class Forward(Struct, frozen=True):
     client_id: str
     facts: Facts
     lost: tuple[str, ...] = ()
-    """The fields that were changed for XML, or removed because they must stay in the health force.
+    """The fields that were changed for XML, or removed because only health services may see them.
     """
     filled: tuple[str, ...] = ()
     """The fields whose values the hub supplied."""
@@ -253,7 +271,7 @@ class Refuse(Struct, frozen=True):
     is_over_quota: bool = False
     """Whether the client has too much unread in the recipient's inbox (docs/delivery.md#quota)."""
     is_declined: bool = False
-    """Whether the recipient has opted out of such messages. No operator is paged for these."""
+    """Whether the recipient has opted out of such messages. These raise no on-call alert."""
 
 
 class Wait(Struct, frozen=True):
@@ -278,7 +296,7 @@ class Retry(Struct, frozen=True):
 class Park(Struct, frozen=True):
     """The decision to move the delivery to the parking queue, where an operator can replay it.
 
-    Unless `client` is None, that client gets an error report with code 500.
+    Unless `client` is None, that client gets an error report with the code for dead letters, 500.
     """
 
     reason: str
