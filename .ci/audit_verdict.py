@@ -1,5 +1,7 @@
-"""Summarizes pip-audit's findings. Exits with 1 for a known vulnerability, or if the tool itself
-fails."""
+"""Summarizes pip-audit's findings.
+
+The script exits with 1 for a known vulnerability, or if the tool itself fails.
+"""
 
 import json
 import sys
@@ -17,8 +19,10 @@ or from .ci/audit after a timeout.
 
 
 def verdict(found: str, said: str) -> tuple[int, list[str]]:
-    """Return the exit code and the lines to print, from pip-audit's JSON (`found`) and standard
-    error (`said`)."""
+    """Return the exit code and the lines to print.
+
+    `found` is pip-audit's JSON output, and `said` is its standard error.
+    """
     try:
         packages = json.loads(found)["dependencies"]
     except (ValueError, KeyError, TypeError):

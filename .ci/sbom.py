@@ -61,7 +61,7 @@ def components() -> Bom:
 
 
 def _add_python(bom: Bom, direct: list[str]) -> list[Component]:
-    """Add the locked packages, and return those that hubex itself asks for."""
+    """Add the lock files' packages to the list, and return hubex's direct dependencies."""
     found: dict[str, Component] = {}
     for lock, scope in LOCKS.items():
         for name, version, marker, hashes in _PIN.findall((ROOT / lock).read_text()):
@@ -96,8 +96,11 @@ def _add_python(bom: Bom, direct: list[str]) -> list[Component]:
 
 
 def _licences(installed: Distribution) -> list[str]:
-    """Return a package's licences: by its SPDX expression, else its classifiers, else the first
-    line of its text."""
+    """Return a package's licences.
+
+    They are taken from its SPDX expression, else from its classifiers, else from the first line of
+    its licence text.
+    """
     about = installed.metadata
     classified = [
         each.rpartition(" :: ")[2]
@@ -112,7 +115,7 @@ def _licences(installed: Distribution) -> list[str]:
 
 
 def _add_javascript(bom: Bom) -> list[Component]:
-    """Add the packages that web/vendor is made of, and return those that it asks for itself."""
+    """Add the JavaScript packages of web/vendor to the list, and return the direct dependencies."""
     locked: dict[str, Any] = json.loads((ROOT / "web/vendor/package-lock.json").read_text())[
         "packages"
     ]

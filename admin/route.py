@@ -39,7 +39,7 @@ def publisher_of(rules: Rules, sender: str) -> Client | None:
 
 
 def describe_route(rules: Rules, client: Client, sender: str, recipient: str) -> Answer:
-    """Describe the route to a recipient, and which use cases the sharing policy forbids on it."""
+    """Describe the route to a recipient, and which message types may not be sent on it."""
     directory = rules.directory
     route = directory.route(recipient)
     if not (directory.routes.is_own(sender) or directory.routes.is_own(recipient)):
@@ -77,9 +77,10 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
 def describe_message(
     rules: Rules, client: Client, sender: str, recipient: str, body: bytes, now: datetime
 ) -> Answer:
-    """Describe what the hub would do now with a whole message, or with a use case without envelope.
+    """Describe what the hub would do now with a message, which may lack its envelope.
 
-    The answer assumes that the hub has no vehicle state for the case. Raises ClientError.
+    The answer assumes that the hub has stored no vehicles from earlier messages of the same
+    emergency case. Raises ClientError.
     """
     decision = decision_about(rules, client, _addressed(rules, sender, recipient, body, now), now)
     match decision:
@@ -112,7 +113,8 @@ def describe_message(
 def decision_about(
     rules: Rules, client: Client, message: bytes, now: datetime
 ) -> Forward | Relay | Refuse | Retry | Discard:
-    """Return the router's decision if the client published this message now, with the right key."""
+    """Return the router's decision if the client published this message now, with its routing key.
+    """
     read = summary(message)
     first, last = encode_halves(own(read.content_type), b"", None)
     key = publish_key(client, read.kind or names.MESSAGE)
@@ -127,7 +129,7 @@ def decision_about(
 
 
 def _addressed(rules: Rules, sender: str, recipient: str, body: bytes, now: datetime) -> bytes:
-    """Return a new message from the sender to the recipient. A bare use case gets an envelope."""
+    """Return a new message from the sender to the recipient. Bare content gets an envelope."""
     document = judge(rules.pack, body)
     if document.whole:
         return fresh_body(body, sender, recipient, now)
@@ -145,7 +147,7 @@ def _addressed(rules: Rules, sender: str, recipient: str, body: bytes, now: date
 
 
 def _reports(rules: Rules, client: Client) -> Iterable[tuple[str, str]]:
-    """Yield the fact that says where the client's error reports would go."""
+    """Yield the (label, text) pair that says where the client's error reports would go."""
     route = rules.directory.report_route(client)
     yield (
         "reports to",

@@ -41,7 +41,10 @@ def make_client(client_id: str, form: Format | None = None, vhosts: tuple[str, .
 
 
 def make_clients(count: int, xml_share: float = 0.0) -> list[Client]:
-    """Create `count` health clients with the naming `in-out`, of which `xml_share` read XML."""
+    """Create `count` clients of the health service, of which the share `xml_share` read XML.
+
+    Their queues and routing keys have the default names, such as `<id>.in.message`.
+    """
     return [
         make_client(
             f"fr.health.bench.c{index:03d}", Format.XML if _is_due(index, xml_share) else None
@@ -53,7 +56,7 @@ def make_clients(count: int, xml_share: float = 0.0) -> list[Client]:
 def with_older_recipients(
     pairs: Sequence[tuple[Client, Client]], share: float
 ) -> list[tuple[Client, Client]]:
-    """Return the pairs with `share` of the recipients replaced by clients of an older model."""
+    """Return the pairs with `share` of the recipients replaced by clients on older schemas."""
     older = [make_client(f"{sender.id}.older", vhosts=(OLDER,)) for sender, _ in pairs]
     return [
         (sender, older[index] if _is_due(index, share) else recipient)

@@ -83,7 +83,7 @@ class ReadJob(Struct, frozen=True):
 
 
 class ForwardJob(Struct, frozen=True):
-    """The job of a rival: the queues to read, and the inbox for each routing key."""
+    """The job of a forwarder from `bench.rivals`: its queues, and each routing key's inbox."""
 
     target: Target
     queues: tuple[str, ...]

@@ -41,8 +41,8 @@ def measure(
     """Return the latencies of the messages scheduled between `begin` and `end` (ns).
 
     There is one entry for each format, and one for error reports. `formats` has the format of each
-    of the run's inboxes. Reports with the code 500 are left out: they are sent when a message is
-    dead-lettered, not when it is checked.
+    of the run's inboxes. Error reports about dead letters (status code 500) are left out: they are
+    sent when a message is dead-lettered, not when it is checked.
     """
     due = {
         (record.client, record.number): record.nanoseconds

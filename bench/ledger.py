@@ -77,7 +77,10 @@ class LedgerResult(Struct, frozen=True, kw_only=True):
 
     @property
     def in_order(self) -> bool:
-        """Whether no message was overtaken, flagged or not. Use it for runs without faults."""
+        """Whether no message was overtaken, with or without the duplicate flag.
+
+        Use this check for runs in which no fault is injected.
+        """
         return not (self.disorder or self.marked_disorder)
 
 
@@ -95,8 +98,8 @@ FAULTS: Final = (
 class _Publish:
     """What is known about one publish.
 
-    `deliveries`, `refusals` and `reports_500` have one item for each copy: whether it had the
-    duplicate flag.
+    `deliveries`, `refusals` and `reports_500` (error reports about a dead letter) have one item for
+    each copy: whether it had the duplicate flag.
     """
 
     __slots__ = (

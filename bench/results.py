@@ -74,7 +74,7 @@ class Options(Struct, frozen=True, kw_only=True):
 
     @property
     def planned(self) -> int:
-        """The number of messages in one round, including the run-up, or 0 if the round is timed."""
+        """The number of messages in one round, with the warm-up; 0 if the round is timed."""
         return self.messages + self.run_up
 
 
@@ -173,7 +173,10 @@ class Result(ResultFile, frozen=True, kw_only=True):
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """The guarantees violated by the router, or by the shovel, which would mean a bench bug."""
+        """The delivery guarantees that the router or RabbitMQ's shovel violated.
+
+        A violation by the shovel would mean that the bench itself has a bug.
+        """
         return tuple(
             fault for each in self.rounds if each.forwarder not in RIVALS for fault in _faults(each)
         )

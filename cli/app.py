@@ -51,8 +51,10 @@ class _TopLevel(Group):
 
 
 def assemble(arguments: list[str]) -> typer.Typer:
-    """Build the command line with only the command that the arguments name, or else with all
-    commands."""
+    """Build the command line with only the command that the arguments name.
+
+    If the arguments name no command, all commands are loaded.
+    """
     app = typer.Typer(
         cls=_TopLevel,
         no_args_is_help=True,
@@ -71,8 +73,10 @@ def assemble(arguments: list[str]) -> typer.Typer:
 
 
 def add_group(app: typer.Typer, name: str, help: str, *commands: Callable[..., None]) -> None:
-    """Add `hubex <name>` with these subcommands, each named after its function without a final
-    `_`."""
+    """Add the command `hubex <name>` with these subcommands.
+
+    Each subcommand is named after its function, without a final `_`.
+    """
     group = typer.Typer(no_args_is_help=True, help=help)
     for command in commands:
         group.command(command.__name__.rstrip("_"))(command)

@@ -1,4 +1,4 @@
-"""`hubex asyncapi`: the hub's protocol for tools."""
+"""`hubex asyncapi`: prints the hub's protocol in a form that tools can read."""
 
 import asyncio
 from typing import Annotated

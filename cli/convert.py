@@ -105,7 +105,8 @@ def convert(
 class _Wanted(Struct):
     """The target of the conversion, as `--to` names it.
 
-    `fleets` has the vehicles of the files converted so far, by sender, recipient and case.
+    `fleets` has the emergency vehicles of the files converted so far, by sender, recipient and
+    case.
     """
 
     format: Format | None
@@ -194,7 +195,7 @@ def _write_format(file: str, document: Document, form: Format, wanted: _Wanted) 
 def _convert_models(
     file: str, document: Document, conversion: Conversion, fleets: dict[str, Fleet]
 ) -> Sequence[bytes]:
-    """Convert a document to the other version or perimeter, and return the results as JSON.
+    """Convert a message to another model version or perimeter, and return the results as JSON.
 
     There are no results if the conversion is refused.
     """
@@ -218,7 +219,7 @@ def _convert_models(
 
 
 def _add_envelope(use_case: bytes, conversion: Conversion) -> bytes:
-    """Put a bare use case into an envelope between example parties."""
+    """Put a message's bare content into an envelope with an example sender and recipient."""
     sender, recipient = (
         EXAMPLE_SDIS if side.is_fire else EXAMPLE_SAMU
         for side in (conversion.source, conversion.target)

@@ -90,7 +90,11 @@ def demo(
 
 
 def _play(hub: DemoHub) -> list[Handled]:
-    """Play the ten steps and the story. Return what their clients wrote and read."""
+    """Play the demo's two scenarios, and return what their clients wrote and read.
+
+    The first follows one message and its acknowledgement in ten steps. The second is a whole
+    rescue.
+    """
     broker = hub.config.broker
     _say("")
     _say(
@@ -160,7 +164,7 @@ def _stay_up(advice: list[str], *hubs: DemoHub) -> None:
 
 
 def _invitation(config: Config) -> str:
-    """Return an invitation link for the test interface, which opens on the rescue.
+    """Return an invitation link to the web pages, which first show the demo's rescue scenario.
 
     The link lets its holder act as the demo's clients and as an operator.
     """

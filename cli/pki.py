@@ -201,8 +201,10 @@ def revoke(
 
 
 def _block_clients_of(config: Config, login: str) -> tuple[bool, bool]:
-    """Block the clients that a login acts for, or else the client of that name. Return whether none
-    was left out, and False if the name is that of another broker user.
+    """Block the clients that a login acts for, or else the client of that name.
+
+    Return two booleans. The first is False if a client could not be blocked. The second is False if
+    the name belongs to a broker user that is not a client.
     """
     try:
         api = management_of(config)

@@ -242,7 +242,7 @@ def _has(case: dict[str, Any], text: str) -> bool:
 
 
 def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dict[str, Any]:
-    """Return the hub's listing of a book.
+    """Return the hub's entry for an acceptance book, with the book's test cases.
 
     Upload the book first, unless its files are elsewhere and it has been imported already.
     """
@@ -263,7 +263,7 @@ def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dic
 def _play_cases(
     remote: "Remote", cases: list[dict[str, Any]], asked: dict[str, Any]
 ) -> Iterator[dict[str, Any]]:
-    """Play each case, and yield the final state of its run."""
+    """Run each test case, and yield the final state of its run."""
     vhosts = Counter(case["vhost"] for case in cases)
     is_there = {
         vhost: remote.wait_for_software(vhost, asked["timeout_seconds"]) for vhost in vhosts

@@ -49,8 +49,9 @@ def run(
 
 
 def check(settings: Config) -> None:
-    """Run the quick checks of what every worker needs, before any is started. Raises SettingsError
-    or typer.Exit.
+    """Run the quick checks of what every worker needs, before any worker is started.
+
+    Raises SettingsError or typer.Exit.
 
     Model packs take longer to check, so the workers report on those.
     """

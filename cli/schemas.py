@@ -292,6 +292,8 @@ def codes(
 def _read_maps(path: Path) -> tuple[CodeMaps, list[str]]:
     """Read a CSV file, or all CSV files of a folder, and return the code maps and the warnings.
 
+    A code map translates a vhost's own codes to or from the national ones.
+
     Raises PackError or OSError.
     """
     if not path.exists():
@@ -360,8 +362,10 @@ def _options(generation: str | None, namespaces: list[str]) -> Options:
 
 
 def _find_files(directory: Path) -> tuple[list[Path], list[Path]]:
-    """Return the JSON Schemas and the XSDs of a release. End the command if it has no JSON
-    Schema."""
+    """Return the JSON Schemas and the XSDs of a release of the national data models.
+
+    End the command if it has no JSON Schema.
+    """
     if not directory.is_dir():
         fail(f"{directory}: is not a folder")
     schemas = _first_found(

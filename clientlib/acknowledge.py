@@ -20,8 +20,8 @@ _STATUSES: Final = ("Actual", "Exercise")
 def answer_to(received: Summary, own_id: str, pack: Pack, *, refused: bool = False) -> bytes:
     """Build the acknowledgement of a message, with the step "RECU" (received), or its refusal.
 
-    The step is left out if the model pack's RC-REF has no such field. Raises ValueError if the
-    message names no sender.
+    The step is left out if the pack's schema for acknowledgements (RC-REF) has no such field.
+    Raises ValueError if the message names no sender.
     """
     unique = str(uuid4())
     now = datetime.now().astimezone()
@@ -45,9 +45,9 @@ def acknowledgement(
 ) -> tuple[str, bytes]:
     """Build an acknowledgement, and return its distributionID and its JSON body.
 
-    An empty `step` is omitted, as packs before v3 require. `now` must have a UTC offset, and
-    `unique` becomes the end of the new id. The acknowledgement of an exercise has the status
-    Exercise too. Raises ValueError if the message has no sender or no id.
+    An empty `step` is omitted, as the data models before version 3 require. `now` must have a UTC
+    offset, and `unique` becomes the end of the new id. The acknowledgement of an exercise has the
+    status Exercise too. Raises ValueError if the message has no sender or no id.
     """
     if not received.sender or not received.distribution_id:
         raise ValueError("the message has no senderID or no distributionID to acknowledge")

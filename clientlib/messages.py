@@ -100,7 +100,7 @@ def strip_bom(body: bytes) -> bytes:
 
 
 def summary(body: bytes) -> Summary:
-    """Extract the ids, addresses and use case of a JSON or XML body."""
+    """Extract the ids, addresses and message type of a JSON or XML body."""
     body = strip_bom(body)
     is_xml = body.lstrip()[:1] == b"<"
     content_type = XML_TYPE if is_xml else JSON_TYPE
@@ -124,7 +124,7 @@ def summary(body: bytes) -> Summary:
 
 
 def use_case_of(envelope: dict[str, Any]) -> dict[str, Any]:
-    """Return the first use case of a JSON message under its root (`{"createCase": …}`), or {}."""
+    """Return a JSON message's first content, under its type's name (`{"createCase": …}`), or {}."""
     return next(
         ({root: body} for root, body in _message(envelope).items() if root in USE_CASES), {}
     )
@@ -191,10 +191,10 @@ def date_time(moment: datetime) -> str:
 def short_name(client_id: str) -> str:
     """Return a party's display name, derived from its id.
 
-    For example, fr.health.samu010 is "SAMU 01", and fr.fire.sdis-50 is "SDIS 50". A SAMU's code is
-    its département and a third character, which is 0 if the département has only one SAMU. Only
-    that 0 is dropped (docs/reference/national.md#names). For an id of another form, the name is the
-    id's last part.
+    For example, fr.health.samu010 is "SAMU 01", and fr.fire.sdis-50 is "SDIS 50". The code of a
+    SAMU (an ambulance service's call centre) is the number of its département (a French district)
+    and a third character, which is 0 if the département has only one SAMU. Only that 0 is dropped
+    (docs/reference/national.md#names). For an id of another form, the name is the id's last part.
     """
     last_part = client_id.rpartition(".")[2]
     robot = re.fullmatch(r"robot[-_]?(.*)", last_part, re.IGNORECASE)
@@ -227,7 +227,7 @@ def new_message(
     *,
     has_header: bool = True,
 ) -> bytes:
-    """Wrap a use case (`{"createCase": …}`) in a JSON envelope, and return the body.
+    """Wrap a message's content (`{"createCase": …}`) in a JSON envelope, and return the body.
 
     `has_header` is false for the models that do not include the header RC-DE.
     """
@@ -319,7 +319,9 @@ def _readdressed_xml(body: bytes, fresh: MessageIdentity | None, recipient: str)
 
 
 def sample_case() -> bytes:
-    """Return a valid RC-EDA with invented people and places, and an old id and dates.
+    """Return a valid message that describes an emergency case (the model RC-EDA).
+
+    Its people and places are invented, and its id and dates are old.
 
     It is a fire-service case from `fr.fire.nexsis.sdis-50` to `fr.health.hub.samu050`.
     """

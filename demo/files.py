@@ -79,7 +79,8 @@ A client receives in one version of a perimeter, so v2 needs a separate robot.
 
 
 def write_message(folder: Path, recipient: str = SAMPLE_SAMU) -> Path:
-    """Write the sample case (RC-EDA) from SDIS 50 unless its file exists, and return the path."""
+    """Write a sample emergency case from a fire service, unless its file exists; return the path.
+    """
     file = folder / MESSAGE
     if not file.exists():
         file.write_bytes(

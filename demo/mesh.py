@@ -1,4 +1,6 @@
-"""Demonstrates two linked local hubs: a fire hub with SDIS 50, and a health hub with SAMU 50.
+"""Demonstrates two linked local hubs: one for fire services, and one for health services.
+
+The fire hub has the client SDIS 50, and the health hub has the client SAMU 50.
 
 See docs/how-to/link-hubs.md.
 """
@@ -63,8 +65,9 @@ def linked_hubs(root: Path, say: Callable[[str], None]) -> Iterator[tuple[DemoHu
 async def play(fire: Config, health: Config, show: Callable[[str], None]) -> None:
     """Send messages across the link in both directions, and show each as it arrives.
 
-    The fire service sends a case, which the SAMU acknowledges. The SAMU sends a case back. Last,
-    the remote hub refuses a message to an unknown recipient. Raises ClientError or SettingsError.
+    The fire service sends a case, which the ambulance service acknowledges. The ambulance service
+    sends a case back. Last, the remote hub refuses a message to an unknown recipient. Raises
+    ClientError or SettingsError.
     """
     pack = pack_of(health, (await client_in(health, SAMU))[1])
     async with AsyncExitStack() as stack:

@@ -1,4 +1,6 @@
-"""Plays the ten steps in which a fire service sends a case to a SAMU and gets its acknowledgement.
+"""Plays the demo's first scenario: one message and its acknowledgement, in ten steps.
+
+A fire service sends an emergency case to an ambulance service, which acknowledges it.
 
 Invariant: a step is shown only when there is evidence for it. For the clients' steps (1, 5, 6, 10),
 that is a confirm or a delivery from the broker. For the hub's steps (2 to 4, 7 to 9), it is a line
@@ -83,7 +85,7 @@ class Party(Struct, frozen=True):
 async def play(
     config: Config, body: bytes, log: LogTail, show: Callable[[str], None]
 ) -> list[Received]:
-    """Play the ten steps with a case (RC-EDA), and return the case and its acknowledgement.
+    """Send an emergency case and show its ten steps; return the message and its acknowledgement.
 
     `body` is sent with a new id and new dates. Older messages in the two clients' inboxes are
     mentioned and acknowledged. Raises StepMissing, ClientError or SettingsError.

@@ -1,4 +1,6 @@
-"""The messages of the demo's story: a rescue handled by a SAMU and a fire service together.
+"""The messages of the demo's second scenario, the "story".
+
+The story is a rescue that an ambulance service (SAMU) and a fire service handle together.
 
 Each message is written by hand as its sender's software would write it, and not by the hub's
 conversions, which the story is meant to show. All people and places are invented.
@@ -24,7 +26,7 @@ _LOCATION: Final = {"name": "Gymnase des Essais", "city": {"name": "Bayeux", "in
 
 
 class Role(Enum):
-    """The three control rooms of the story."""
+    """The three emergency control rooms that take part in the demo's rescue."""
 
     FIRE = auto()
     SAMU = auto()
@@ -32,7 +34,10 @@ class Role(Enum):
 
 
 class Scene(Struct, frozen=True):
-    """One message of the story. `arrives_as` names the models that the recipient must receive."""
+    """One message of the demo's rescue.
+
+    `arrives_as` names the message types that the recipient must receive after conversion.
+    """
 
     title: str
     sender: Role
@@ -45,7 +50,8 @@ class Scene(Struct, frozen=True):
 class Script(Struct, frozen=True):
     """Writes the messages of one case.
 
-    `generation` is the generation of the first SAMU's models; the fire service uses v3.
+    `generation` is the version of the data models that the first ambulance service uses; the fire
+    service uses v3.
     """
 
     fire_id: str
@@ -56,10 +62,10 @@ class Script(Struct, frozen=True):
     opened_at: datetime
 
     def write_scenes(self) -> list[Scene]:
-        """Return the story's messages in order.
+        """Return the messages of the demo's rescue in order.
 
         They are the case, a request for assistance, its answer, the vehicles and their statuses,
-        and the hand-over to a second SAMU.
+        and the hand-over to a second ambulance service.
         """
         fire = Role.FIRE
         samu = Role.SAMU

@@ -1,7 +1,10 @@
-"""Plays the story of `script` between real clients of a running hub, which converts each message.
+"""Plays the demo's rescue scenario (the "story" of `script`) between clients of a running hub.
 
-Invariant: a scene is shown only when its recipient has read valid messages of the expected models,
-and its sender has received an acknowledgement of each. Anything else ends the story with an error.
+The hub converts each message to its recipient's data models.
+
+Invariant: a scene (one message of the story) is shown only when its recipient has read valid
+messages of the expected models, and its sender has received an acknowledgement of each. Anything
+else ends the story with an error.
 """
 
 import asyncio
@@ -50,7 +53,7 @@ class Handled(Struct, frozen=True):
 
 
 class Actor(Struct, frozen=True):
-    """A control room that takes part in the story.
+    """An emergency control room that takes part in the demo's rescue.
 
     `party` is its own connection, or the connection of the partner hub that serves it.
     """
@@ -94,7 +97,7 @@ class Actor(Struct, frozen=True):
 
 
 async def play_demo_story(config: Config, show: Callable[[str], None]) -> list[Handled]:
-    """Introduce the demo's clients, and play the story between them.
+    """Introduce the demo's clients, and play the rescue scenario between them.
 
     Returns every body that they sent or received, in order. Raises ClientError or SettingsError.
     """
@@ -127,7 +130,7 @@ async def play_demo_story(config: Config, show: Callable[[str], None]) -> list[H
 async def play_story(
     cast: Mapping[Role, Actor], opened_by: Role, show: Callable[[str], None]
 ) -> list[bytes]:
-    """Play the story with a new case, and return the JSON of each message that a recipient read.
+    """Play the rescue as a new emergency case; return the JSON of each message that was received.
 
     Raises ClientError.
     """

@@ -30,8 +30,8 @@ def with_client(content: Content, wanted: Wanted) -> Content:
     """Return the content with a new client added, or with an existing client updated.
 
     An update sets the editor and the format, and adds vhosts and logins. Raises NotPossible for a
-    new client without a vhost, for a change of naming (which would replace the client's queues),
-    and for turning a real client into a test client.
+    new client without a vhost, for a change of the queues' naming scheme (which would replace the
+    client's queues), and for turning a real client into a test client.
     """
     clients = content.clients
     known = next((client for client in clients if client.id == wanted.id), None)

@@ -23,7 +23,7 @@ _KINDS = {
 
 
 class Sample(Struct, frozen=True):
-    """A valid message with which a client can test its connection. Its status is Exercise."""
+    """A valid message with which a client can test its connection. It is marked as an exercise."""
 
     kind: str
     body: bytes
@@ -88,7 +88,7 @@ def sheet_with_sample(
     """Format a client's connection sheet, with a sample message that the hub will forward.
 
     The sample is addressed to the client itself. For a partner hub, it is addressed to a client of
-    the emergency service (force) that this hub serves.
+    the kind of emergency service (health, fire, police) that this hub serves.
     """
     client = directory.by_id[client_id]
     own = [other.id for other in directory.clients if other.is_of(directory.force)]

@@ -98,9 +98,9 @@ def states_of(
 ) -> list[ConnectionState]:
     """Build one state for each connection to a vhost, oldest first, from the API's lists.
 
-    A connection of a shared login appears once for each of its clients. The connections of a link's
-    shovels appear as one state. If a link runs in one direction only, the partner also connects by
-    itself, and is listed like any client.
+    A connection of a shared login appears once for each of its clients. The connections of the
+    shovels that link this hub with a partner hub appear as one state. If a link runs in one
+    direction only, the partner also connects by itself, and is listed like any client.
     """
     depths = {queue["name"]: queue.get("messages") for queue in queues}
     linked = {state.link.client: state for state in links if state.link.vhost == vhost}

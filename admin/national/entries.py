@@ -35,7 +35,7 @@ class WrongValue(ValueError):
 
 
 def versions_key(perimeter: str) -> str:
-    """Return the key in `Facts` under which a client's versions of a perimeter are stored."""
+    """Return the key in `Facts` for the model versions that a client uses in a perimeter."""
     return VERSIONS + perimeter
 
 
@@ -67,7 +67,7 @@ def texts(value: object) -> tuple[str, ...]:
 
 
 def use_cases(value: object) -> tuple[str, ...]:
-    """Translate a list of the national hub's Java class names into names of use cases."""
+    """Translate the national hub's Java class names for message types into hubex's names."""
     known = {name.lower(): cases for name, cases in CLASSES.items()}
     names = texts(value)
     if unknown := [

@@ -52,7 +52,7 @@ class NationalFiles:
         """The supported use cases of each vhost, and under `COMMON` those of all vhosts."""
 
     def clients(self) -> dict[str, Facts]:
-        """Return each client's facts. A value in one file overrides another file's default."""
+        """Return each client's settings. A value in one file overrides another file's default."""
         return {
             client_id: self._left_out[client_id] | said for client_id, said in self._said.items()
         }
@@ -222,7 +222,7 @@ def _keys_of(top: object) -> Iterable[tuple[str, object]]:
 
 
 def versions_of(facts: Facts) -> dict[str, tuple[str, ...]]:
-    """Return a client's versions for each perimeter that the files cover."""
+    """Return the model versions that a client uses in each perimeter that the files cover."""
     return {
         key.removeprefix(VERSIONS): value
         for key, value in facts.items()

@@ -43,7 +43,9 @@ def merge(
     pack_generations: Mapping[str, str],
     findings: Findings,
 ) -> Content:
-    """Return the directory's content with the files' vhosts, clients and listings merged in.
+    """Return the directory's content with the data of the imported files merged in.
+
+    The data are vhosts, clients, and the entries of the public list of recipients.
 
     The result must not be used if `findings.faults` has errors afterwards.
     """
@@ -70,7 +72,7 @@ def merge(
 
 
 def nexsis_vhost(clients: Iterable[Client]) -> str:
-    """Return the vhost on which NexSIS receives; "" if it is not among these clients."""
+    """Return the vhost on which NexSIS, the fire services' hub, receives; "" if it is no client."""
     nexsis = next(
         (client for client in clients if client.id == NEXSIS.id and client.speaks_for), None
     )
@@ -80,7 +82,11 @@ def nexsis_vhost(clients: Iterable[Client]) -> str:
 def _explain_packs(
     clients: Collection[Client], vhosts: Mapping[str, Vhost], findings: Findings
 ) -> None:
-    """Warn about the other clients of 15-nexsis if a vhost there has a custom or different pack."""
+    """Warn about clients whose schemas may not match those of NexSIS, the fire services' hub.
+
+    The warning names the clients, other than NexSIS, of each vhost for exchanges with fire services
+    whose pack is a custom one or differs from NexSIS' pack.
+    """
     home = vhosts.get(nexsis_vhost(clients))
     if home is None:
         return
@@ -150,7 +156,10 @@ class _Clients:
         self._explain(entries)
 
     def turn_on_notices(self, entries: Mapping[str, Facts]) -> None:
-        """Enable overdue notices for the imported clients that read error reports."""
+        """Have the hub tell imported clients when their messages are not acknowledged in time.
+
+        This applies only to the clients that read error reports.
+        """
         for client in tuple(self.by_id.values()):
             if client.id in entries and client.reports:
                 self.by_id[client.id] = replace(client, notices=True)
@@ -198,7 +207,7 @@ class _Clients:
         )
 
     def _listed(self, client_id: str, versions: Mapping[str, tuple[str, ...]]) -> list[str]:
-        """Return the vhosts for a client's versions, in the order of their perimeters."""
+        """Return the vhosts for the model versions that a client uses, ordered by perimeter."""
         names = (
             f"{perimeter}_v{version}"
             for perimeter, listed in versions.items()
@@ -211,7 +220,7 @@ class _Clients:
         )
 
     def _on_versions(self, client: Client, versions: Mapping[str, tuple[str, ...]]) -> Client:
-        """Return the client, set to receive in the vhosts of its listed versions.
+        """Return the client, set to receive in the vhosts of the model versions that it lists.
 
         The client also keeps its vhosts in perimeters that the files do not cover.
         """
@@ -230,7 +239,11 @@ class _Clients:
         return replace(client, vhosts=(*listed, *kept), receives=(*listed, *receives))
 
     def _on_given(self, client: Client, given: Sequence[str], is_direct: bool) -> Client:
-        """Return a new client on the vhosts of `--vhost`, and on 15-18 too if it has directCISU."""
+        """Return a new client with access to the vhosts that `--vhost` names.
+
+        If its entry has the national setting `directCISU` (`is_direct`), the client also gets the
+        vhosts for exchanges with fire services (the perimeter 15-18).
+        """
         fire = [name for name in self._vhosts.by_name if self._perimeter(name) == FIRE]
         if is_direct and fire and FIRE not in map(self._perimeter, given):
             given = [
@@ -266,7 +279,7 @@ class _Clients:
     # ---- NexSIS ----------------------------------------------------------------------------------
 
     def _leave_to_nexsis(self, client_id: str, facts: Facts, has_nexsis: bool) -> None:
-        """Report that a fire service which uses NexSIS does not become a client.
+        """Report that a fire service behind NexSIS, the fire services' hub, is not made a client.
 
         As a client, the fire service would get an inbox that nobody reads.
         """
@@ -341,7 +354,7 @@ class _Clients:
             )
 
     def _nexsis_vhost(self, client: Client) -> str | None:
-        """Choose the vhost in which NexSIS receives, and add the reason to the findings.
+        """Choose the vhost in which NexSIS (the fire services' hub) receives, and report why.
 
         If no vhost fits, add an error and return None.
         """

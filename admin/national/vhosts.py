@@ -100,7 +100,7 @@ class Vhosts:
             self.by_name[name] = replace(vhost, pack=pack)
 
     def restrict_use_cases(self, adds_vehicles: bool) -> None:
-        """Limit each vhost to its use cases in `supported.messages.csv`.
+        """Limit each vhost to the message types that `supported.messages.csv` lists for it.
 
         `adds_vehicles` also allows the vehicle message (RC-RI) in the fire services' vhosts.
         """

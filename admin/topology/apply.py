@@ -527,8 +527,8 @@ def _read_packs(
 ) -> tuple[Mapping[str, str], list[object]]:
     """Return the digest of each model pack, and the errors found while loading the packs.
 
-    If the packs load, the errors are use cases that the directory names and no pack defines. Unless
-    `read` is set, the previous version's digests are returned unchecked.
+    If the packs load, the errors are message types that the directory names and no pack defines.
+    Unless `read` is set, the previous version's digests are returned unchecked.
     """
     if before is not None and not read:
         return before.pack_digests, []
@@ -553,7 +553,7 @@ def _read_packs(
 def _with_blocks_kept(
     before: Version | None, wanted: Content, actual: Actual, options: Options
 ) -> tuple[Content, list[str]]:
-    """Return `wanted` with clients blocked again that it may not unblock, and a note for each.
+    """Undo in `wanted` each unblocking that is not allowed; return it with a note for each.
 
     Neither an outdated file nor the loss of the directory may unblock a client.
     """

@@ -48,7 +48,7 @@ class KeptClient(Struct, frozen=True):
 
 
 def removed_memberships(were: Iterable[Client], content: Content) -> tuple[Membership, ...]:
-    """Return each vhost membership that the clients `were` had and that `content` no longer has.
+    """Return each vhost membership that a client in `were` had, and that `content` lacks.
 
     Only the vhosts of `content` are considered.
     """
@@ -62,7 +62,7 @@ def removed_memberships(were: Iterable[Client], content: Content) -> tuple[Membe
 
 
 def with_kept(wanted: Content, kept: Iterable[Membership]) -> Content:
-    """Return `wanted` with each kept client put back on the vhost that it was to leave.
+    """Return `wanted` with each client of `kept` put back on the vhost that it was to leave.
 
     A client that `wanted` still lists keeps the receiving vhosts that `wanted` gives it.
     """
@@ -125,10 +125,11 @@ def send_back(writer: Writer, member: Membership, say: Callable[[str], None]) ->
 def expired_formers(
     before: Version | None, wanted: Content, actual: Actual, now: datetime
 ) -> tuple[Former, ...]:
-    """Return the former clients that the directory can forget.
+    """Return the old entries of removed or changed clients that the directory can forget.
 
-    A former client is forgotten once its retention time is over, its dispatch queue is empty, and
-    its old inboxes are empty and have no consumer.
+    The directory keeps such an entry (a "former client") while queues or messages may be left. The
+    entry is forgotten once its retention time is over, its dispatch queue is empty, and its old
+    inboxes are empty and have no consumer.
     """
     idle = {
         (vhost.name, queue.name)

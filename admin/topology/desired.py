@@ -55,7 +55,7 @@ class DesiredVhost(Struct, frozen=True):
     """All objects that one vhost should have.
 
     `logins` maps each login to the clients that it acts for. A client whose queue names have
-    changed is listed once more for each earlier naming. No login acts for a blocked client.
+    changed is listed once more for each earlier naming scheme. No login acts for a blocked client.
     """
 
     name: str

@@ -324,7 +324,7 @@ def _uses_disk(operation: Operation) -> bool:
 
 
 def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[operations.LockOut]:
-    """Return a lock-out for each user that has client permissions but no longer serves a client."""
+    """Return a `LockOut` for each user that has client permissions but serves no client now."""
     let_in = {rights.user for rights in desired.rights}
     have = {rights.user for rights in actual.rights if is_client_permission(rights)}
     have |= {rights.user for rights in actual.topic_rights if rights.exchange == names.ENTRANCE}

@@ -106,7 +106,10 @@ def _earlier(config: Config, number: int, now: Version) -> Version | None:
 
 
 def read_file(config: Config, others: Others) -> DirectoryFile:
-    """Read the file to apply, which may be missing only with TAKE. Raises DirectoryFileError."""
+    """Read the file to apply, which may be missing only with `--take`.
+
+    Raises DirectoryFileError.
+    """
     path = config.directory.file
     if not path.exists():
         if others is Others.TAKE:

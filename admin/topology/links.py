@@ -41,7 +41,7 @@ def link_shovels(hub_id: str, content: Content, vhost: str) -> Iterable[Shovel]:
 
 
 def _shovels(named: LinkShovels, client: Client, there: Client) -> Iterable[Shovel]:
-    """Yield the shovels of a link. `there` is this hub in its role as the partner's client."""
+    """Yield the shovels of a link. `there` is this hub as a client of the partner hub."""
     link = named.link
     here_uri = f"amqp://{quote(client.users[0], safe='')}@/{quote(link.vhost, safe='')}"
     far_uri = _far_uri(link)

@@ -30,7 +30,8 @@ key itself does not contain the client's id.
 def login_rights(login: str, namings: Iterable[Client]) -> Rights:
     """Return a login's permissions: declare nothing, publish to `hubsante`, read its inboxes.
 
-    `namings` are the login's clients, plus their earlier namings whose queues still exist.
+    `namings` are the login's clients, plus a client's entry under an earlier naming scheme if the
+    queues with those names still exist.
     """
     inboxes = dict.fromkeys(inbox for client in namings for inbox in client.inboxes)
     return Rights(login, NOTHING, CLIENT_WRITE, names.exactly(*inboxes))

@@ -37,7 +37,10 @@ def undrained_queues(
 
 
 def _is_drained(before: Version | None, vhost: ActualVhost, now: datetime) -> bool:
-    """Return whether a vhost's shared queues are empty, and unbound long enough to trust that."""
+    """Return whether a vhost's shared queues are empty and will stay empty.
+
+    They must have been unbound for long enough that their message counts can be trusted.
+    """
     if (
         before is None
         or not before.has_client_queues

@@ -38,8 +38,8 @@ def by_id(
 def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[TracedMessage], str]:
     """Return the messages that match the query, oldest first, and a warning if the list was cut.
 
-    `state` is a `State`, `OVERDUE`, "unreported" for messages whose error report was logged as
-    undeliverable, or "" for any state. Raises EventsError.
+    `state` is a `State`, `OVERDUE`, "unreported" for messages whose error report could not be
+    delivered and was only logged, or "" for any state. Raises EventsError.
     """
     watch = WatchClient(settings.watch)
     events = [

@@ -408,7 +408,11 @@ def stage_text(stage: Stage) -> str:
 
 
 def client_status_text(status: ClientStatus) -> str:
-    """Format a client's status: what is wrong, where and since when, its backlog, whom to call."""
+    """Format a client's status: whether it is connected, reads and acknowledges.
+
+    The text says what is wrong, where and since when, how many messages wait for the client, and
+    whom to call.
+    """
     who = (
         f"{status.client}{' (test client)' * status.is_test}:",
         CLIENT_STATUS_TEXTS[status.reason],

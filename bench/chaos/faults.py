@@ -62,7 +62,10 @@ class FaultKind(Struct, frozen=True):
 
     @property
     def outlasts_limit(self) -> bool:
-        """Whether the fault lasts longer than the gap limit, so that the hub must fail over."""
+        """Whether the fault outlasts the longest allowed pause in deliveries (the gap limit).
+
+        The hub must then fail over, and cannot just wait for the fault to end.
+        """
         return 0 < self.gap_limit_seconds < self.seconds
 
 
@@ -111,8 +114,8 @@ def kinds_of(
 ) -> tuple[FaultKind, ...]:
     """Return the kinds of fault that apply to these victims.
 
-    A non-zero duration replaces the default for freezes or partitions. Freezing the only node has
-    no gap limit.
+    A non-zero duration replaces the default for freezes or partitions. When the only node is
+    frozen, deliveries may pause for any time (there is no gap limit).
     """
     seconds = {Act.FREEZE: freeze_seconds, Act.CUT: cut_seconds}
     alone = FaultKind(Act.FREEZE, Victim.LEADER, FREEZE_SECONDS)

@@ -101,7 +101,10 @@ class PowerCuts:
             )
 
     def check_reports(self) -> None:
-        """Check that the watch has sent no notice: no message has a deadline, and none is lost."""
+        """Check that `hubex watch` has not reported any message as overdue or lost.
+
+        Such a report would be false: no message of the load has a deadline, and none is lost.
+        """
         if not wait_until(
             lambda: self._watch.gauge("hubex_watch_active")[0] > 0, CHECK_SECONDS, LOOK_SECONDS
         ):

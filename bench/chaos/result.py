@@ -43,12 +43,16 @@ class Strike(Struct, frozen=True, kw_only=True):
 
     @property
     def enough(self) -> bool:
-        """Whether the fault hit enough messages in flight, by all three counts."""
+        """Whether enough messages were in flight when the fault was injected.
+
+        Three counts must each reach `IN_HAND_MIN`: the router's unacknowledged inputs, its
+        unconfirmed outputs, and the confirmed messages that had not arrived yet.
+        """
         return min(self.unsettled, self.unconfirmed, self.owed) >= IN_HAND_MIN
 
     @property
     def late(self) -> bool:
-        """Whether a client waited longer than the limit."""
+        """Whether a client waited longer for a message than this fault allows."""
         return 0 < self.kind.gap_limit_seconds < self.client_gap_seconds
 
 
@@ -74,7 +78,7 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
     def faults(self) -> tuple[str, ...]:
         """The guarantees that the hub violated.
 
-        A client's long wait counts only if the fault itself lasted longer than the limit.
+        A client's long wait counts only if the fault itself lasted longer than the allowed wait.
         """
         stalled = (each for each in self.strikes if each.late and each.kind.outlasts_limit)
         return (
@@ -104,7 +108,7 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
 
     @property
     def late(self) -> tuple[str, ...]:
-        """A line for each fault during which an inbox waited longer than the limit."""
+        """A line for each fault during which an inbox got no message for longer than allowed."""
         return tuple(
             f"{each.kind.name}: "
             f"{each.client_gap_seconds:.1f} s of at most {each.kind.gap_limit_seconds:g} s"

@@ -150,7 +150,10 @@ class ChaosRun:
     def _break_all(
         self, router: RouterUnderTest, power: PowerCuts, struck: Callable[[Strike], None]
     ) -> tuple[tuple[Strike, ...], LedgerResult, float, float]:
-        """Run the load under faults; return strikes, ledger result, offered rate and duration."""
+        """Run the load under faults, and return what happened.
+
+        The result has the injected faults, the ledger's counts, the offered rate and the duration.
+        """
         rate = self._options.rate
         victims = Victims(self._cluster, self._hub, router, power)
         burst = max(BURST_MIN, int(rate * BURST_OF_SECONDS))

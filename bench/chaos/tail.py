@@ -63,7 +63,7 @@ class Tail:
         return all(confirmed > nanoseconds for confirmed in self._owed.values())
 
     def forget_before(self, nanoseconds: int) -> None:
-        """Forget arrivals that are too old to begin a gap at this moment."""
+        """Forget the arrivals that are too old to matter for a delivery gap at this moment."""
         start = nanoseconds - LOOK_BACK_NANOSECONDS
         self._arrivals = [at for at in self._arrivals if at >= start]
         self._waits = [wait for wait in self._waits if wait[1] >= start]

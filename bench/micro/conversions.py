@@ -13,7 +13,10 @@ V3 = Side("v3")
 
 
 def conversion(source: Side, target: Side, count: int) -> Callable[[], object]:
-    """Return a function that converts `count` different RS-EDA and validates the results."""
+    """Return a function that converts `count` different messages and validates the results.
+
+    Each message describes an emergency case in the health services' model, RS-EDA.
+    """
     rules = load_rules(shipped_packs())
     pack = load_pack(shipped_packs() / target.generation)
     bodies = Bodies(seed=1, started=1.8e9, mix={"rs-eda": 1.0}, count=count)

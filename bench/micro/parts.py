@@ -66,7 +66,7 @@ def deliveries(count: int, in_use: Rules) -> list[Delivery]:
 
 
 def observe(recorder: Recorder, messages: list[Delivery], wall: float) -> None:
-    """Record a batch of messages as received, confirmed and settled, as the flow would."""
+    """Record a batch of messages as received, confirmed and settled, as a worker would."""
     for delivery in messages:
         recorder.received(delivery, wall)
     for delivery in messages:

@@ -1,7 +1,7 @@
 """Sets up general-purpose JSON Schema validators, to compare the hub's fast path with.
 
-They check the same things as the fast path, using a single schema. They are given the use case in
-advance, which spares them their most expensive step, a `oneOf` over all use cases.
+They check the same things as the fast path, using a single schema. They are given the message type
+in advance, which spares them their most expensive step, a `oneOf` over all message types.
 """
 
 import json
@@ -32,7 +32,7 @@ def rivals(pack: Path, manifest: Manifest, case: UseCase) -> dict[str, Check]:
 
 
 def content_schema(pack: Path, manifest: Manifest, case: UseCase) -> Schema:
-    """Build a single schema for the content of an envelope with this use case."""
+    """Build a single schema for the content of an envelope that holds this message type."""
     envelope, header, model = (
         _read(pack, entry.file) for entry in (manifest.envelope, manifest.header, case)
     )
@@ -54,7 +54,7 @@ def content_schema(pack: Path, manifest: Manifest, case: UseCase) -> Schema:
 
 
 def message_schema(pack: Path, manifest: Manifest, case: UseCase) -> Schema:
-    """Build a single schema for whole messages of this use case."""
+    """Build a single schema for whole messages of this type."""
     schema = content_schema(pack, manifest, case)
     definitions = schema["definitions"]
     return {

@@ -55,7 +55,7 @@ def checkers(model: str) -> dict[str, Callable[[bytes], Any]]:
 
 
 def spoiled(content: bytes) -> bytes:
-    """Return the content with an empty use case, which any working validator must refuse."""
+    """Return the content with its message emptied, which any working validator must refuse."""
     (element,) = orjson.loads(content)
     message = element["jsonContent"]["embeddedJsonContent"]["message"]
     message[list(message)[-1]] = {}

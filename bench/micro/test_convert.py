@@ -1,4 +1,4 @@
-"""Benchmarks the conversion of a 3 KB RC-EDA message between JSON and XML."""
+"""Benchmarks the conversion of a 3 KB message about an emergency case between JSON and XML."""
 
 from itertools import cycle
 

@@ -1,7 +1,7 @@
 """A forwarder built with FastStream, which validates each message with fastjsonschema.
 
-Each message is validated against the envelope and the one use case that the message names, without
-a `oneOf` over all use cases.
+Each message is validated against the envelope and the schema of the one message type that it names,
+without a `oneOf` over all message types.
 """
 
 from collections.abc import AsyncIterator, Callable
@@ -22,7 +22,7 @@ from validators import load_pack
 
 
 class Checks:
-    """Holds a validator for each use case, compiled at its first message (during the run-up)."""
+    """Holds a validator for each message type, compiled at first use (during the warm-up)."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -31,7 +31,7 @@ class Checks:
         self._checks: dict[str, Any] = {}
 
     def check(self, body: bytes) -> None:
-        """Validate a message. Raises if it is invalid or has no known use case."""
+        """Validate a message. Raises if it is invalid or has no known message type."""
         document = orjson.loads(body)
         message = document["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
         root = next(name for name in message if name in self._cases)

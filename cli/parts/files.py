@@ -38,7 +38,7 @@ ModelName = Annotated[
 
 
 def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, UseCase | None]:
-    """Load a pack, and find the use case of `model` if one is given.
+    """Load a pack, and find the message type that `model` names, if it is given.
 
     End the command if the pack or the model does not exist.
     """

@@ -1,4 +1,4 @@
-"""Writes the kit of `hubex clients add --kit`: the files that an editor needs to connect."""
+"""Writes the starter kit of `hubex clients add --kit`."""
 
 import sqlite3
 from contextlib import closing
@@ -22,7 +22,7 @@ _PUBLIC: Final = 0o644
 
 
 def write_kit(config: Config, version: Version, client_id: str, target: Path) -> None:
-    """Write a client's kit into `target`, in one folder for each vhost if there are several.
+    """Write a client's starter kit into `target`, with a folder for each vhost if it has several.
 
     From then on the editor's software acts as the client, and the web pages no longer do. Raises
     PkiError, OSError or SettingsError.

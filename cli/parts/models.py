@@ -1,4 +1,4 @@
-"""The models of a pack, for the commands that show them."""
+"""Loads the message models of a pack, for the commands that show them."""
 
 from pathlib import Path
 
@@ -25,8 +25,10 @@ def named_folder(given: str, imported: Path) -> Path:
 
 
 def models_of(given: str, config: Path | None) -> Models:
-    """Return the models of a pack, given by name or folder. End the command if the pack is
-    broken."""
+    """Return the models of a pack, given by name or folder.
+
+    End the command if the pack is broken.
+    """
     with failing():
         folder = named_folder(given, settings_of(config).packs.folder)
     try:

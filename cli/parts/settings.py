@@ -12,6 +12,8 @@ ConfigFile = Annotated[Path | None, typer.Option(help="The configuration file (T
 
 
 def settings_of(config: Path | None) -> Config:
-    """Load the configuration from this file, or else from the usual places. Raises
-    SettingsError."""
+    """Load the configuration from this file, or else from the usual places.
+
+    Raises SettingsError.
+    """
     return load_config(find_config(config, os.environ), os.environ)

@@ -72,8 +72,10 @@ class Balancer(Service):
         return [found for found in processes.find(self._tag) if found.role == self.name]
 
     def start(self) -> None:
-        """Start HAProxy if it is down, or resume it if it is frozen, without waiting for its
-        checks."""
+        """Start HAProxy if it is down, or resume it if it is frozen.
+
+        Do not wait for its health checks of the nodes.
+        """
         if not self.processes():
             self._start()
         self.sigcont()

@@ -58,8 +58,10 @@ def pinned_version() -> str:
 
 
 def cache() -> Path:
-    """Return hubex's folder in the user's cache. As XDG asks, a relative XDG_CACHE_HOME is
-    ignored."""
+    """Return hubex's folder in the user's cache.
+
+    As the XDG specification asks, a relative XDG_CACHE_HOME is ignored.
+    """
     named = Path(os.environ.get("XDG_CACHE_HOME", ""))
     return (named if named.is_absolute() else Path.home() / ".cache") / "hubex"
 

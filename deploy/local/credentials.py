@@ -79,8 +79,10 @@ class Certificates:
         """The certificate and key for TLS between the nodes. A single node has no such file."""
 
     def make(self, servers: Mapping[str, tuple[str, ...]]) -> None:
-        """Create the authority if it is missing, and a valid certificate for each server and its
-        host names."""
+        """Create the authority if it is missing, and a valid certificate for each server.
+
+        A server's certificate covers its host names.
+        """
         self.authority.init()
         if len(servers) > 1 and not self.cluster.exists():
             secret = output_of(["sh", str(CLUSTER_SCRIPT)], CLUSTER_SCRIPT.name, SCRIPT_SECONDS)

@@ -45,8 +45,10 @@ def stop(nodes: Sequence[Node]) -> None:
 
 
 def _all_serve(nodes: Sequence[Node], join: Node | None = None) -> None:
-    """Start the nodes that are down and wait until all serve. Restart a node once if it does
-    not."""
+    """Start the nodes that are down and wait until all serve.
+
+    A node that does not come to serve is restarted once.
+    """
     for _ in range(2):
         for node in nodes:
             maintenance.stop_if_drained(node)

@@ -49,8 +49,10 @@ class Layout:
 
     @classmethod
     def loopback(cls, *, balancer: bool = False) -> Self:
-        """Place three nodes on 127.0.0.11 to 13, the balancer on .10 and its admin frontend on
-        .9."""
+        """Place three nodes on 127.0.0.11 to 127.0.0.13.
+
+        The load balancer gets 127.0.0.10, and its admin frontend 127.0.0.9.
+        """
         return cls(
             ("127.0.0.11", "127.0.0.12", "127.0.0.13"),
             *(("127.0.0.10", "127.0.0.9") if balancer else ()),
@@ -115,8 +117,10 @@ class Shape:
         return f"--nodes {self.nodes}{extras}{addresses}"
 
     def layout(self, base_port: int) -> Layout:
-        """Return the layout for this shape. Raises ValueError if one of `addresses` is not on
-        loopback."""
+        """Return the layout for this shape.
+
+        Raises ValueError if one of `addresses` is not on loopback.
+        """
         if self.netns:
             layout = Layout.bridged(base_port, balancer=self.lb)
         else:

@@ -50,8 +50,10 @@ def drain(node: Node, nodes: Sequence[Node]) -> None:
 
 
 def revive(node: Node) -> None:
-    """Take a node back into service and give it its share of queue leaders. Raises
-    LocalClusterError."""
+    """Take a node back into service and give it its share of queue leaders.
+
+    Raises LocalClusterError.
+    """
     stop_if_drained(node)
     node.start()
     if not node.wait_serving():

@@ -58,7 +58,7 @@ class Ports:
 
     @property
     def ihm_http(self) -> int:
-        """The `ihm.port` in configurations for this cluster."""
+        """The web server's port (`ihm.port`) in configurations for this cluster."""
         return self.base + 9
 
     @property

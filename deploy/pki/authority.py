@@ -111,8 +111,9 @@ class Authority:
             return self._issue("pki renew", books, name, last.use, last.hosts, LIFETIME)
 
     def renew_authority(self) -> str:
-        """Create a new authority, which signs from now on, and return its name. Older ones stay
-        trusted.
+        """Create a new authority, which signs from now on, and return its name.
+
+        Older authorities stay trusted.
 
         Then give everybody the new `ca.pem`, renew every certificate, and call
         `retire_authorities`.
@@ -130,7 +131,7 @@ class Authority:
             self._publish(books)
 
     def learn_revocations(self, lists: Sequence[bytes]) -> int:
-        """Add the revocations of the brokers' lists to the books and to the authority's own lists.
+        """Copy the revocations in the brokers' lists to books.json and the authority's lists.
 
         A restored authority does not know what was revoked after its backup, and its next list
         would let those certificates in again. `lists` are the contents of all lists that the nodes
@@ -270,7 +271,7 @@ class Authority:
         return structs.replace(books, authorities=(*books.authorities, name))
 
     def _publish(self, books: Books) -> None:
-        """Write the revocation lists, the trust bundle and the books.
+        """Write the revocation lists, the trust bundle and the register books.json.
 
         The lists come first, because the broker refuses the clients of an authority that has none.
         """

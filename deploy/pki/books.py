@@ -72,9 +72,9 @@ class Books(Struct, frozen=True):
         return (*known, *self.unknown_revoked)
 
     def with_revocations(self, revocations: Iterable[Revocation]) -> "Books":
-        """Return a copy of the books with these revocations added.
+        """Return a copy of the register with these revocations added.
 
-        A revocation that the books already have keeps its date.
+        A revocation that the register already has keeps its date.
         """
         present = {each.serial for each in self.revocations()}
         new = {each.serial: each for each in revocations if each.serial not in present}
@@ -100,7 +100,7 @@ class Books(Struct, frozen=True):
 
 
 def read_books(path: Path) -> Books:
-    """Read the authority's books. Raises PkiError."""
+    """Read the authority's register of certificates. Raises PkiError."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=Books)
     except FileNotFoundError:
@@ -113,7 +113,7 @@ def read_books(path: Path) -> Books:
 
 
 def write_books(path: Path, books: Books) -> None:
-    """Write the authority's books atomically. Raises OSError."""
+    """Write the authority's register of certificates atomically. Raises OSError."""
     write_atomically(
         path, msgspec.json.format(msgspec.json.encode(books), indent=1) + b"\n", PRIVATE
     )

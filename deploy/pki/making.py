@@ -70,8 +70,9 @@ def new_certificate(
     now: datetime,
     lifetime: timedelta,
 ) -> x509.Certificate:
-    """Create a certificate with CN `name` that expires no later than its signer. `hosts` are a
-    server's addresses.
+    """Create a certificate with CN `name` that expires no later than its signer.
+
+    `hosts` are a server's addresses.
 
     Raises ValueError if the name is too long or a host is invalid.
     """

@@ -1,7 +1,7 @@
 """A Sphinx extension that fills in what the site takes from the code. None of it is committed.
 
-A page asks for an entry of `TABLES` by a line of the form of `PLACE`. Readers on a forge see that
-line.
+A Markdown page asks for an entry of `TABLES` with a placeholder line that matches `PLACE`. Whoever
+reads the page's source, for example on GitHub, sees the placeholder instead.
 """
 
 import re
@@ -77,8 +77,10 @@ def list_commands() -> str:
 
 
 def list_citations() -> str:
-    """Link to each page and section that a file of the repository cites, so that Sphinx checks the
-    citation."""
+    """Link to each page and section that a file of the repository cites.
+
+    Sphinx then fails if a cited page or section does not exist.
+    """
     search = [
         "git",
         "grep",

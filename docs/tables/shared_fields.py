@@ -1,4 +1,7 @@
-"""Builds the lists of docs/reference/shared-fields.md from the rules that the hub applies."""
+"""Builds the lists of docs/reference/shared-fields.md from the rules that the hub applies.
+
+That page lists the fields of health messages that the hub passes on to the fire service.
+"""
 
 from collections.abc import Iterator, Mapping
 
@@ -41,7 +44,7 @@ def describe(field: Field) -> str:
 
 
 def find_changes(root: str) -> dict[str, str]:
-    """Return the fields that leave in another form, each with that form."""
+    """Return the fields that reach the fire service in a changed form, each with that form."""
     case = rules().steps[TO_FIRE].get(root)
     found = {}
     for before, line in walk(case.rules if case else ()):
@@ -83,7 +86,11 @@ def list_fields(model: str, shape: Shape | None, changes: Mapping[str, str]) -> 
 
 
 def list_older_texts() -> Iterator[str]:
-    """Yield the fields of v1 and v2 that become a text which leaves. A medical note never does."""
+    """Yield a table of the older models' fields that reach the fire service as free text.
+
+    The conversion from model version 1 or 2 writes these fields into a text, which is then passed
+    on. A medical note is never passed on.
+    """
     yield from ("| version | use case | field | as text in |", "|---|---|---|---|")
     for step in ("v1_v2", "v2_v3"):
         for root, case in rules().steps[step].items():

@@ -1,5 +1,8 @@
-"""Builds the table of docs/reference/converted-values.md. `test_changes.py` checks that its rows
-are complete."""
+"""Builds the table of docs/reference/converted-values.md.
+
+The table lists the values that the hub changes when it converts a message. `test_changes.py` checks
+that its rows are complete.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -15,7 +18,10 @@ IDS = "| each | Identifiants | an id that the target would refuse | the folded i
 
 
 def name_fields(own: Step, rows: list[Row]) -> str:
-    """Name the fields of equal rows in French, behind the models that have them."""
+    """Format the table cell that names the fields of rows which are otherwise equal.
+
+    Each line of the cell has the names of some models, then the French labels of their fields.
+    """
     holders: dict[str, dict[str, None]] = defaultdict(dict)
     for row in rows:
         field = own.list_fields(row.root)[row.path]

@@ -25,7 +25,7 @@ _LISTED_AS: Final[dict[str, ListedPerimeter]] = {
 
 
 class Entry(Struct, frozen=True):
-    """One recipient in the annuaire. Its name and type are "" if the directory gives none."""
+    """One recipient in the public list. Its name and type are "" if the directory gives none."""
 
     client_id: str
     client_name: str
@@ -34,7 +34,10 @@ class Entry(Struct, frozen=True):
 
 
 def entries_of(content: Content, hub_id: str) -> list[Entry]:
-    """Return the annuaire's entries: the directory's listings, or its clients if it has none.
+    """Return the entries of the public list of recipients.
+
+    These are the entries that the directory declares for that list (its "listings"), or the
+    directory's clients if it declares none.
 
     Test clients are left out, and so are the parties reached through a test partner hub.
     """
@@ -47,7 +50,7 @@ def entries_of(content: Content, hub_id: str) -> list[Entry]:
 
 
 def _listings_of_clients(content: Content) -> Iterable[Listing]:
-    """Yield a listing for each client, with the perimeters of the vhosts on which it receives.
+    """Yield each client's entry in the public list, with the perimeters in which it receives.
 
     A route from another vhost does not count, or software that asks for the ambulance services
     (SAMU) would be offered every fire service (SDIS).

@@ -190,7 +190,7 @@ class _ComponentStatuses:
         return Status.DEGRADED if combined is Status.UP and has_problem else combined
 
     def fire_connections(self) -> tuple[dict[str, Status], dict[str, Status]]:
-        """Return the status of both directions to the fire service, and of their components.
+        """Return the status of the traffic to and from the fire service, and of its components.
 
         Both results are empty if the directory has no partner hub of the fire service.
         """

@@ -57,7 +57,7 @@ _T = TypeVar("_T")
 
 
 def is_public(path: str) -> bool:
-    """Return whether a URL path belongs to /health or to the annuaire."""
+    """Return whether a URL path belongs to /health or to the public list of recipients."""
     return path == "/health" or path.startswith("/annuaire/")
 
 
@@ -92,7 +92,7 @@ class CachedResult(Generic[_T]):
 
 
 class Public:
-    """Serves /health and the annuaire. Use it only on the event loop's thread."""
+    """Serves /health and the public list of recipients. Use it only on the event loop's thread."""
 
     def __init__(self, parties: Parties) -> None:
         """Raise ConfigError if the monitoring user's secret cannot be read."""

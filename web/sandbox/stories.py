@@ -1,7 +1,8 @@
 """Builds fresh messages from the templates ("stories") in `examples/messages/stories/`.
 
-A story's file is the valid body of one use case. `index.json` has a descriptive "card" for each
-story, in groups; the stories of one group belong to the same emergency case.
+A story's file is the valid content of one message, without an envelope. `index.json` has a
+descriptive "card" for each story, in groups; the stories of one group belong to the same emergency
+case.
 
 When a story becomes a message, its times are shifted from 15:00 on 12 January 2026 to now, and the
 ids in `_PLACEHOLDERS` are replaced.
@@ -37,7 +38,9 @@ _REPLACED: Final = re.compile(
 
 @cache
 def groups() -> list[dict[str, Any]]:
-    """Return the groups of story cards from `index.json`, with titles in both languages.
+    """Return the templates' descriptions ("cards") in groups, with French and English titles.
+
+    The cards come from `index.json`.
 
     Each card also gets its `model`, and `health_only` if only health clients may exchange it.
     """
@@ -50,17 +53,17 @@ def groups() -> list[dict[str, Any]]:
 
 @cache
 def cards() -> dict[str, dict[str, Any]]:
-    """Return the story cards by name."""
+    """Return the description ("card") of each message template, by name."""
     return {card["name"]: card for group in groups() for card in group["stories"]}
 
 
 def kind_of(name: str) -> str:
-    """Return a story's `distributionKind`."""
+    """Return the `distributionKind` that a message template's envelope gets."""
     return str(cards()[name].get("kind", "Report"))
 
 
 def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "") -> bytes | None:
-    """Build a new message from a story, or return None if no story has this name.
+    """Build a new message from a template, or return None if no template has this name.
 
     The message continues the case `case_id`, or belongs to a new case if `case_id` is "".
     """
@@ -72,7 +75,7 @@ def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "
 
 
 def content(name: str, sender: str, case_id: str = "") -> dict[str, Any]:
-    """Return a story's content as `{root element: body}`, with new ids and times.
+    """Return a template's content as `{root element: body}`, with new ids and times.
 
     The content continues the case `case_id`, or belongs to a new case if `case_id` is "".
     """
@@ -93,7 +96,7 @@ def content(name: str, sender: str, case_id: str = "") -> dict[str, Any]:
 
 
 def empty(root: str, pack: Pack, sender: str, recipient: str) -> bytes:
-    """Build a new message with an empty use case."""
+    """Build a new message of the type `root`, with empty content."""
     return wrap({root: {}}, pack, sender, recipient, KIND_OF_ROOT.get(root, "Report"))
 
 
@@ -105,7 +108,7 @@ def wrap(
     kind: str,
     status: str = "Exercise",
 ) -> bytes:
-    """Put a use case into an envelope with a new id, and a header if its model has one."""
+    """Put a message's content into an envelope with a new id, and a header if its model has one."""
     fresh = MessageIdentity(new_id(sender, str(uuid4())), sender, datetime.now().astimezone())
     has_header = all(case.header for case in pack.manifest.use_cases if case.root in use_case)
     return new_message(fresh, recipient, kind, status, use_case, has_header=has_header)

@@ -96,7 +96,8 @@ class Cause(Struct, frozen=True):
 class SenderCall(Struct, frozen=True):
     """A sender that the operators should telephone.
 
-    Either its messages are refused for quota, or it does not read its answers or error reports.
+    Either its messages are refused because too many of them wait unread for one recipient (its
+    quota), or it does not read its answers or error reports.
 
     `count` covers the last day: the refused messages or answers, or the reports that the client did
     not get. The last such event was at `last_at`, in epoch seconds. For `OVER_QUOTA`, `recipient`

@@ -1,5 +1,4 @@
-"""Prints what the operator must know below Ansible's recap, where it is the last thing on the
-screen.
+"""Prints what the operator must know below Ansible's recap, as the last lines on the screen.
 
 The playbook gives the lines by `set_stats`, as `last_lines`.
 """
@@ -10,8 +9,10 @@ from ansible.plugins.callback import CallbackBase
 
 
 class CallbackModule(CallbackBase):
-    """The class by which Ansible finds the plugin. It needs no setting, because it lies beside the
-    playbook."""
+    """The class by which Ansible finds the plugin.
+
+    The plugin needs no setting, because its folder lies beside the playbook.
+    """
 
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"

@@ -1,5 +1,4 @@
-"""Ansible filters that fit the shipped Prometheus and Alertmanager configurations to a site's
-machines.
+"""Ansible filters that adapt the shipped Prometheus and Alertmanager configurations to a site.
 
 Jobs, routes and inhibitions stay in deploy/prometheus and deploy/alertmanager. Only addresses are
 filled in here.
@@ -17,8 +16,10 @@ Config = dict[str, Any]
 
 
 def hub_jobs(shipped: str, addresses: Mapping[str, str]) -> list[Config]:
-    """Return the jobs that scrape the hub and its broker. `addresses` has each machine's address by
-    its name."""
+    """Return the jobs that scrape the hub and its broker.
+
+    `addresses` has each machine's address by its name.
+    """
     jobs = []
     for job in yaml.safe_load(str(shipped))["scrape_configs"]:
         if "dns_sd_configs" in job:
@@ -28,8 +29,11 @@ def hub_jobs(shipped: str, addresses: Mapping[str, str]) -> list[Config]:
 
 
 def prometheus_config(shipped: str, addresses: Mapping[str, str], runbooks_url: str) -> Config:
-    """Return the configuration of a Prometheus on each machine. Each one alerts all Alertmanagers,
-    which page once."""
+    """Return the configuration for the Prometheus that runs on each machine.
+
+    Each Prometheus sends its alerts to all Alertmanagers. These remove the duplicates, so that the
+    operator on call is notified only once.
+    """
     config: Config = yaml.safe_load(str(shipped))
     config["global"]["external_labels"]["runbooks"] = runbooks_url
     config["rule_files"] = [f"hubex/{pattern}" for pattern in config["rule_files"]]

@@ -174,9 +174,10 @@ def _cause(sandbox: Sandbox, party: Party, status: Status, answers: list[Message
 def _notice(
     sandbox: Sandbox, party: Party, status: Status | None, answers: list[MessageRow]
 ) -> str:
-    """Return the text of the hub's notice that a message is overdue, or "".
+    """Return the text of the hub's report that a message was not acknowledged in time, or "".
 
-    The text is returned only if the page has read the notice and the message is still unanswered.
+    The text is returned only if the web page has read that report and the message is still
+    unanswered.
     """
     if status is None or status.state is not State.DELIVERED or status.delivered_at is None:
         return ""
@@ -325,7 +326,10 @@ async def publish(request: Request) -> Response:
 
 
 async def acknowledge(request: Request) -> Response:
-    """Send the functional acknowledgement of a received message, with the models' `step`."""
+    """Send the message that acknowledges a received message to its sender.
+
+    Its field `step` says how far the message was processed, for example RECU (received).
+    """
     party = await playable_of(request)
     sandbox = sandbox_of(request)
     row = _row_or_404(sandbox, party, request.path_params["id"])
@@ -413,10 +417,10 @@ async def peers(request: Request) -> Response:
 
 
 async def draft(request: Request) -> Response:
-    """Return a JSON message for the page's editor, with new ids and dates.
+    """Return a JSON message for the page's text editor, with new ids and dates.
 
-    The query selects a template (`story`, which may continue a `case`), an empty use case (`root`),
-    or a copy of an earlier message (`again`).
+    The query selects a template (`story`, which may continue a `case`), an empty message of a given
+    type (`root`), or a copy of an earlier message (`again`).
     """
     party = await playable_of(request)
     sandbox = sandbox_of(request)
@@ -449,7 +453,7 @@ async def all_stories(request: Request) -> Response:
 
 
 async def sheet(request: Request) -> Response:
-    """Return the settings needed to connect this client, and which first steps already work."""
+    """Return the settings needed to connect this client, and its checklist of first steps."""
     party = await party_of(request)
     sandbox = sandbox_of(request)
     receiving_vhosts = [

@@ -47,7 +47,11 @@ async def preview(request: Request) -> Response:
 
 
 def preview_of(rules: Rules, client: Client, body: bytes) -> Preview:
-    """Return what the hub would do with a message now, assuming no vehicle state for its case."""
+    """Return what the hub would do with a message now.
+
+    The answer assumes that the hub has stored no vehicles from earlier messages of the same
+    emergency case.
+    """
     if client.blocked:
         return Preview(
             "Ce client est bloqué : il ne peut pas publier. / This client is blocked: "

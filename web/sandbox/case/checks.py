@@ -96,7 +96,7 @@ def check_header(message_id: str, envelope: Field, header: Field) -> Iterator[Co
 def check_use_case(
     message_id: str, root: str, body: Field, now_seconds: float, packs: Sequence[Pack]
 ) -> Iterator[Contradiction]:
-    """Yield the contradictions in the body of the use case whose root element is `root`.
+    """Yield the contradictions in a message's content, whose root element is `root`.
 
     They are times in the future, impossible positions, and labels that belong to another code.
     """

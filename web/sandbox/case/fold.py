@@ -54,11 +54,11 @@ _History = list[tuple[float, Field]]
 def fold_case(messages: Iterable[Any], now_seconds: float, packs: Iterable[Pack]) -> Case:
     """Return the state of a case after these messages, with their contradictions. Never raises.
 
-    `messages` are the parsed JSON envelopes of one case, oldest first, in any pack. A use case
-    under its root element, without an envelope, is accepted too. A duplicate is ignored.
+    `messages` are the parsed JSON envelopes of one case, oldest first, in any pack. A message's
+    content under its root element, without an envelope, is accepted too. A duplicate is ignored.
 
     `now_seconds` is the current epoch time. `packs` are the packs that the messages may be written
-    in: they name the use cases, and their code lists say which label belongs to which code.
+    in: they name the message types, and their code lists say which label belongs to which code.
     """
     fold = _Fold(now_seconds, tuple(packs))
     envelopes = [Field(message) for message in messages]
@@ -278,7 +278,8 @@ class _Fold:
         )
 
     def _stale_after_known_status(self, vehicle: Vehicle, dated: _History) -> Iterator[Field]:
-        """Yield new statuses that should follow the known status, but are dated before it."""
+        """Yield a vehicle's new statuses that should follow its known one, but are dated earlier.
+        """
         known_seconds = Field(vehicle.status_at).seconds()
         if known_seconds is None or not dated:
             return
@@ -297,7 +298,10 @@ class _Fold:
                 yield state
 
     def _is_repeated(self, vehicle: Vehicle, seconds: float, state: Field) -> bool:
-        """Return whether a status was already sent. Lists of vehicles often repeat statuses."""
+        """Return whether a vehicle's status was already sent.
+
+        Lists of vehicles often repeat statuses.
+        """
         return (vehicle.id, state.text("status"), seconds) in self._seen_statuses
 
     def _keep_newest_status(self, vehicle: Vehicle, seconds: float, state: Field) -> None:
@@ -350,9 +354,9 @@ class _Fold:
 
 
 def _messages_in(envelope: Field) -> list[Field]:
-    """Return the objects of an envelope that each contain a header and a use case.
+    """Return the objects of an envelope that each contain a header and a message's content.
 
-    For a use case without an envelope, return the argument itself.
+    For content without an envelope, return the argument itself.
     """
     contents = [
         each.get("jsonContent.embeddedJsonContent.message") for each in envelope.each("content")
@@ -369,7 +373,7 @@ def _newest(dated: _History) -> tuple[float, Field]:
 
 
 def _stale_in_history(dated: _History) -> list[Field]:
-    """Return the statuses that are a later stage than the entry before, but are dated earlier."""
+    """Return a vehicle's statuses that are a later stage than the one before, but dated earlier."""
     times = [seconds for seconds, _ in dated]
     goes_backwards = any(
         _stage(state) < _stage(previous) for (_, previous), (_, state) in pairwise(dated)

@@ -7,7 +7,7 @@ import msgspec
 
 
 class Coded(msgspec.Struct, frozen=True):
-    """A code of a nomenclature, with the label that the sender gave it."""
+    """A code from a national code list, with the label that the sender gave it."""
 
     code: str
     label: str
@@ -91,7 +91,7 @@ class Request(msgspec.Struct):
 class Contradiction(msgspec.Struct, frozen=True):
     """Something in a message that cannot be true. The sentences quote no value of the message.
 
-    `message_id` is the `distributionID`, or "" for a use case without an envelope. `path` is a JSON
+    `message_id` is the `distributionID`, or "" for content without an envelope. `path` is a JSON
     path like that of a validation fault. `rule` is a key of `web.sandbox.case.sentences.SENTENCES`.
     """
 

@@ -18,7 +18,7 @@ def contradictions_in(
     """Return the `path`, `rule` and `message` of each contradiction in a valid document.
 
     An invalid document gets no warnings. The paths match the file: they are XPath for XML, and lack
-    the use case's root element if the JSON file `is_rootless`.
+    the content's root element if the JSON file `is_rootless`.
     """
     if document.faults or document.json is None:
         return []

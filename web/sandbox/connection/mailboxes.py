@@ -84,7 +84,7 @@ class Mailboxes:
 
     @contextmanager
     def looked_at(self, party: Party) -> Iterator[None]:
-        """Count one of a party's pages as open for the duration of the block."""
+        """Count one of a client's web pages as open for the duration of the block."""
         name = party.name
         self._open[name] = self._open.get(name, 0) + 1
         if party.playable and (name not in self._attendants or self._attendants[name].done()):
@@ -98,7 +98,11 @@ class Mailboxes:
         await cancel_all(*self._attendants.values(), *self._readers.values())
 
     async def _attend(self, party: Party) -> None:
-        """Start and stop a party's consumer as its player changes and its pages open or close."""
+        """Start and stop the web page's consumer of a client's inboxes, as needed.
+
+        The need changes when the client's pages open or close, and when the editor's software takes
+        over the inboxes or hands them back.
+        """
         name = party.name
         seen_at = time.monotonic()
         while True:

@@ -31,12 +31,12 @@ class Players:
         self._database.close()
 
     def get(self, client_id: str) -> Player:
-        """Return a test client's player, which is the page until somebody chooses otherwise."""
+        """Return who reads a test client's inboxes: the web page, until somebody changes that."""
         row = self._database.execute(
             "SELECT player FROM player WHERE client = ?", (client_id,)
         ).fetchone()
         return Player.PAGE if row is None else Player(row[0])
 
     def set(self, client_id: str, player: Player) -> None:
-        """Store who plays a test client. Raises sqlite3.Error."""
+        """Store who reads a test client's inboxes. Raises sqlite3.Error."""
         self._database.execute("INSERT OR REPLACE INTO player VALUES (?, ?)", (client_id, player))

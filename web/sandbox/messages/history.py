@@ -150,7 +150,10 @@ class Copy(Struct, frozen=True):
 
 
 class Software(Struct, frozen=True):
-    """Which first steps a client's own software has completed, without help from the page."""
+    """What a client's own software has done so far, for the checklist of first steps.
+
+    What the web page did in the client's name does not count.
+    """
 
     has_sent: bool
     has_acknowledged: bool
@@ -330,7 +333,7 @@ class History:
         """Return one page of a client's messages from before a time, newest first.
 
         Acknowledgements and error reports about known messages are left out. `words` must occur in
-        the message's id, case id, sender, recipient, use case or title.
+        the message's id, case id, sender, recipient, message type or title.
         """
         asked = {"vhost": vhost, "client": client, "before": before, "words": words.lower()}
 
@@ -396,7 +399,7 @@ class History:
         return [MessageRow(*row) for row in rows]
 
     def by_software(self, vhost: str, client: str) -> Software:
-        """Return which first steps the client's own software has completed.
+        """Return what the client's own software has done, for the checklist of first steps.
 
         The evidence is the hub's events about messages that the page neither wrote nor read.
         """

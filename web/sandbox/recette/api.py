@@ -313,7 +313,10 @@ def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
 
 
 def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
-    """Store a tester's mark on one value, or with "rest" pass all unmarked shown values."""
+    """Store a tester's judgement ("mark") of one value that the software must display.
+
+    With "rest", mark as correct all displayed values that have no mark yet.
+    """
     if asked.action == "rest":
         chosen = [value for value in attempt.values if value.kind is Kind.SHOWN and not value.mark]
     else:

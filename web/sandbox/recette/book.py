@@ -346,6 +346,9 @@ def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
 
 @cache
 def own_book(pack: Pack) -> Book | None:
-    """Return the book that hubex ships, or None if a customised pack v3 refuses its files."""
+    """Return the acceptance book that hubex ships.
+
+    Return None if the pack v3 was customised so that it refuses the book's messages.
+    """
     text = OWN_BOOK.read_bytes()
     return read_book("hubex", text, find_files(text, OWN_BOOK.parent), [pack])[0]

@@ -165,7 +165,7 @@ class Comparison:
         return not all(is_within(inner, ignored) for inner in places)
 
     def _is_judged(self, due: Any, received: Any, place: FieldPath) -> bool:
-        """Return whether a field is compared: it is not ignored, or it is a binding id."""
+        """Return whether a field is compared: it is not ignored, or `is_binding` says so."""
         if not is_within(place, self._ignored):
             return True
         is_known = place in self._fixed or id_key(place, due, "send") in self._ids

@@ -237,7 +237,11 @@ def verdict_of_value(value: Value, is_attended: bool) -> Verdict:
 
 
 def verdict_of_step(attempt: Attempt, is_attended: bool) -> Verdict:
-    """Return a step's verdict. A step that the page did for the software is incomplete."""
+    """Return a step's verdict.
+
+    The step is incomplete if the web page sent its message or answer in place of the editor's
+    software.
+    """
     ended = Verdict.RIGHT if attempt.ended_at and attempt.supplier != "page" else Verdict.INCOMPLETE
     return worst((ended, *(verdict_of_value(value, is_attended) for value in attempt.values)))
 
@@ -317,6 +321,8 @@ def _fixed(run: Run, at: int) -> dict[FieldPath, str]:
 
 def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
     """Return the expected `owner` field of a step that repeats the case's first owner.
+
+    The owner is the control room in charge of the emergency case.
 
     The book's owner stands for the client or for the robot, whichever owned the case when it was
     opened. The result is empty for any other step.
@@ -547,7 +553,8 @@ def _corrected_step(run: Run, content: dict[str, Any]) -> int | None:
     """Return the index of a failed step that this acknowledgement corrects, or None.
 
     The step must have failed only because an earlier acknowledgement had another `reference.step`.
-    For example, software may send INTEGRE before the CONSULTE that the book expects.
+    For example, software may send INTEGRE (integrated) before the CONSULTE (viewed) that the book
+    expects.
     """
     about = step_that_sent(run, reference_in(content))
     reference_step = content.get("reference", {}).get("step")
@@ -672,7 +679,10 @@ def _take_stray(
 
 
 def _count_early_strays(run: Run, attempt: Attempt) -> None:
-    """Count as surplus the unexpected messages that came before the run knew its case id."""
+    """Count as surplus the unexpected messages that came before the run knew its case id.
+
+    Until then, the run could not tell whether they belonged to its emergency case.
+    """
     for remark in attempt.remarks:
         if remark.case_id and remark.case_id == run.ids.get(CASE):
             _add_surplus(attempt, remark.distribution_id, "message")

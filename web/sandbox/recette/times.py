@@ -43,7 +43,10 @@ class Time(Struct, frozen=True, array_like=True):
 
 
 def time_of(place: FieldPath, in_book: Any, in_run: Any) -> Time | None:
-    """Pair a field's date-times in the book and in the run; None unless they date a past event."""
+    """Pair the date-time that a field has in the acceptance book with the one in the run.
+
+    Return None if either value is no date-time, or if the field may hold a future time.
+    """
     moment = moment_of(place, in_book)
     if (
         moment is None

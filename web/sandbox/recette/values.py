@@ -207,7 +207,7 @@ def id_key(place: FieldPath, value: Any, side: str) -> str:
 
 
 def case_of(content: dict[str, Any]) -> str:
-    """Return the case id of a use case, or "" if it has none."""
+    """Return the id of the emergency case in a message's content, or "" if it has none."""
     bodies = [body for body in content.values() if isinstance(body, dict)]
     parts = [
         part

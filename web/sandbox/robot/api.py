@@ -25,7 +25,7 @@ class _BehaviourRequest(Struct, forbid_unknown_fields=True):
 
 
 class _SendRequest(Struct, forbid_unknown_fields=True, rename={"robot": "from"}):
-    """The body of a request that makes a robot send a story."""
+    """The body of a request that makes a robot send a message from a template."""
 
     story: str
     robot: str = ""
@@ -40,7 +40,7 @@ def _robots(request: Request) -> Robots:
 
 
 async def describe(request: Request) -> Response:
-    """Return the robots' behaviour towards this client, and the stories that each can send."""
+    """Return the robots' behaviour towards this client, and the templates that each can send."""
     party = await playable_of(request)
     hub = hub_of(request)
     robots = [
@@ -113,7 +113,7 @@ async def send_story(request: Request) -> Response:
 
 
 async def _stories(hub: Hub, robot: Party, party: Party) -> list[str]:
-    """Return the names of the stories that this robot may send to this client."""
+    """Return the names of the message templates that this robot may send to this client."""
     perimeter = (await hub.parties.directory(party.vhost)).perimeter
     both_health = robot.client.is_health and party.client.is_health
     return [

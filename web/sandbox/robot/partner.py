@@ -156,7 +156,8 @@ class Robots:
     async def partners_of(self, party: Party) -> list[Party]:
         """Return the robots that a client can exchange messages with on its vhost.
 
-        Robots of another force come first. Raises ClientError or SettingsError.
+        For a health client, the robots of other services (such as fire) come first; any other
+        client gets only health robots. Raises ClientError or SettingsError.
         """
         return sorted(
             (
@@ -272,7 +273,7 @@ class Robots:
         )
 
     async def _react(self, robot: Party, received: Received) -> None:
-        """Acknowledge one received message, and start sending vehicles if it calls for them."""
+        """Acknowledge one received message, and start sending vehicle updates if it needs them."""
         pack = self._parties.packs[robot.vhost]
         guest = received.publisher
         if received.first_seen_at < self._parties.removed_at.get(guest, 0):

@@ -46,12 +46,15 @@ _HEADERS: Final = {
 
 
 def kind_of(case: UseCase) -> str:
-    """Return the kind of routing key that a use case is published with."""
+    """Return the kind of routing key that a message type is published with."""
     return {ACK_MODEL: names.ACK, ERROR_MODEL: names.INFO}.get(case.model, names.MESSAGE)
 
 
 def sendable(models: Models, client: Client) -> list[UseCase]:
-    """Return the use cases that a client may send: health models stay among health actors."""
+    """Return the message types that a client may send.
+
+    Only clients of the health service may use the types that are reserved for that service.
+    """
     return [
         case for case in models.manifest.use_cases if client.is_health or case.model in MAY_LEAVE
     ]
@@ -204,7 +207,7 @@ def _operations(cases: list[UseCase]) -> Iterator[tuple[str, dict[str, Any]]]:
 
 
 def _message(models: Models, case: UseCase, bundle: Bundle, client: Client) -> dict[str, Any]:
-    """Describe a use case as an AsyncAPI message, with an example from the client."""
+    """Describe a message type as an AsyncAPI message, with an example from the client."""
     model = models.by_name[case.model][""]
     sender = client.id if client is not ANYBODY else "fr.health.hub.samu050"
     example = whole(models, case, sender, "fr.health.hub.samu440")
@@ -226,9 +229,9 @@ def _message(models: Models, case: UseCase, bundle: Bundle, client: Client) -> d
 
 
 def _any_message(models: Models, cases: list[UseCase], bundle: Bundle) -> dict[str, Any]:
-    """Describe a message of any use case: the envelope, with each use case as an optional field.
+    """Describe a message of any type: the envelope, with each type as an optional field.
 
-    A consumer needs this type because it does not know which use case comes next.
+    A consumer needs this description because it does not know which type comes next.
     """
     fields = _header(models, bundle)["properties"] | {
         case.root: bundle.reference(case.file) for case in cases
@@ -258,7 +261,7 @@ def _payload(models: Models, content: dict[str, Any], bundle: Bundle) -> Any:
     """Return the envelope's schema with the schema `content` as its message.
 
     Each envelope gets only its own content, because tools resolve every reference, and would take
-    minutes if each envelope listed all use cases.
+    minutes if each envelope listed all message types.
     """
     shell = orjson.loads((models.folder / models.manifest.envelope.file).read_bytes())
 

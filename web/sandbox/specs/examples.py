@@ -127,7 +127,10 @@ def _story_values_of(field: Field) -> tuple[Any, ...]:
 
 @cache
 def _story_values() -> dict[tuple[str, ...], tuple[Any, ...]]:
-    """Collect the values in all stories, by the last two names of their path and by the last."""
+    """Collect the values in all message templates.
+
+    Each value is indexed twice: by the last two names of its path, and by the last name alone.
+    """
     found: dict[tuple[str, ...], dict[Any, None]] = {}
     for file in sorted(MESSAGES.glob("stories/*.json")):
         if file.name != "index.json":

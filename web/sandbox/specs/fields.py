@@ -69,7 +69,8 @@ class Models:
 
     @cached_property
     def entries(self) -> dict[str, ModelEntry | UseCase]:
-        """The manifest entries of the envelope, the header and each use case, by root element."""
+        """The manifest entries of the envelope, the header and each message type, by root element.
+        """
         manifest = self.manifest
         entries: tuple[ModelEntry | UseCase, ...] = (
             manifest.envelope,
@@ -87,7 +88,7 @@ class Models:
         }
 
     def codes_of(self, nomenclature: str) -> dict[str, str]:
-        """Return a nomenclature's labels by code, or {} if the pack lacks it."""
+        """Return a code list's labels by code, or {} if the pack lacks it."""
         path = self.folder / "nomenclatures" / f"{nomenclature}.json"
         if not path.is_file():
             return {}
@@ -151,7 +152,8 @@ class Models:
 def parents(code: str, labels: Mapping[str, str]) -> list[str]:
     """Return the labels of a code's ancestors, the most general first.
 
-    The ancestors of C04.02.01 are C04.00.00 and C04.02.00. The ancestor of SMUR.PED is SMUR.
+    The ancestors of C04.02.01 are C04.00.00 and C04.02.00. The ancestor of the code SMUR.PED is the
+    code SMUR.
     """
     steps = code.split(".")
     found = []

@@ -97,7 +97,7 @@ Si la machine du hub meurt, il écrit `reconnexion` et passe à l'adresse suivan
 def kit(
     config: Config, all_rules: Mapping[str, Rules], vhost: str, client: Client, identity: bytes
 ) -> dict[str, bytes]:
-    """Return the files of a client's kit by name.
+    """Return the files of a client's starter kit by name.
 
     The example programs send on `vhost`, and also read each other vhost of `all_rules` on which the
     client receives. `identity` is the client's certificate and key in PEM, or b"" if another
@@ -182,7 +182,7 @@ def _samples(
     """Yield the name of each model that the hub would deliver for the client, with a sample.
 
     A sample is addressed to the robot if possible. Otherwise a health client writes to itself, and
-    a client of another force writes to a health client.
+    a client of any other service (such as fire) writes to a health client.
     """
     directory = rules.directory
     now = datetime.now().astimezone()

@@ -1,6 +1,6 @@
-"""Builds a kit's sample messages by adapting the stories to the models of the client's vhost.
+"""Builds a starter kit's sample messages, by adapting templates to the models of a vhost.
 
-The stories are the message templates of `web/sandbox/stories.py`, so a sample reads like a real
+The templates ("stories") are those of `web/sandbox/stories.py`, so a sample reads like a real
 exercise. For a message with every field of a model, see `web/sandbox/specs/examples.py`.
 """
 
@@ -47,9 +47,9 @@ _TYPES: Final = {
 def sample_message(
     models: Models, pack: Pack, case: UseCase, sender: str, recipient: str, case_number: str
 ) -> bytes:
-    """Return a new sample message of a use case, as JSON.
+    """Return a new sample message of the given type, as JSON.
 
-    Samples with the same `case_number` share a case id if their stories are in the same group.
+    Samples with the same `case_number` share a case id if their templates are in the same group.
     """
     if case.root == models.manifest.header.root:
         return _header_alone(case, pack, sender, recipient)
@@ -72,9 +72,9 @@ def _header_alone(case: UseCase, pack: Pack, sender: str, recipient: str) -> byt
 def _story(
     case: UseCase, sender: str, recipient: str, case_number: str
 ) -> tuple[str, Mapping[str, Any]]:
-    """Return the name and the body of the first story of a use case.
+    """Return the name and the body of the first template of a message type.
 
-    If no story has this use case, the name is "" and the body is a default.
+    If no template has this type, the name is "" and the body is a default.
     """
     for index, group in enumerate(stories.groups(), 1):
         for card in group["stories"]:
@@ -101,7 +101,7 @@ def _story(
 def _fit_group(
     from_story: Mapping[str, Any], path: tuple[str, ...], models: Models, case: UseCase
 ) -> dict[str, Any]:
-    """Adapt one object of a story to a model: drop invalid fields, and add required ones."""
+    """Adapt one object of a template to a model: drop invalid fields, and add required ones."""
     fields = [
         field
         for field in models.by_name[case.model].values()

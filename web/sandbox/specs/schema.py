@@ -46,7 +46,7 @@ class Bundle:
         return {"$ref": f"{self._place}{self.add(file)}"}
 
     def case(self, entry: ModelEntry | UseCase) -> dict[str, Any]:
-        """Return the schema of a use case under its root element."""
+        """Return the schema of a message type under its root element."""
         return {
             "type": "object",
             "required": [entry.root],
@@ -71,7 +71,7 @@ class Bundle:
 
 
 def one_file(models: Models, root: str) -> dict[str, Any]:
-    """Return a self-contained JSON Schema for the use case with this root element.
+    """Return a self-contained JSON Schema for the message type with this root element.
 
     For the envelope's root element, the schema describes whole messages.
     """

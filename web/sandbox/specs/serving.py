@@ -33,8 +33,8 @@ async def _to_folder(_: Request) -> Response:
 async def _file(request: Request) -> Response:
     """Serve a file of the specifications.
 
-    These requests wait in a separate turn from the guest's others, because some files take a second
-    to generate the first time.
+    These requests wait in a line of their own, apart from the guest's other requests, because some
+    files take a second to generate the first time.
     """
     async with turn((_file, find_guest(request))):
         return await run_in_threadpool(_read, request)

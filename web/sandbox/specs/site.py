@@ -168,8 +168,8 @@ def _render_protocol(language: str) -> list[list[str]]:
 def _group(entry: ModelEntry | UseCase) -> str:
     """Return the group in which the pages list a model.
 
-    The group is `shared` if all forces use the model, `health` if only health clients do, and
-    `around` if the model is not about a case.
+    The group is `shared` if all emergency services (health, fire, police) use the model, `health`
+    if only health clients do, and `around` if the model is not about a case.
     """
     if not isinstance(entry, UseCase) or not entry.header or entry.model.startswith("TECHNICAL"):
         return "around"
@@ -211,7 +211,8 @@ Codes = tuple[tuple[str, ...] | None, str]
 def _named_lists(models: Models) -> dict[str, Codes]:
     """Return each code list that some field uses, by a unique name.
 
-    The name is that of the nomenclature, or of the list's first field if that is absent or taken.
+    The name is that of the national code list, or of the list's first field if that is absent or
+    taken.
     """
     found: dict[str, Codes] = {}
     for model, fields in models.by_name.items():

@@ -4,7 +4,7 @@ Editors download this schema, and the tests use it as an independent check of th
 It is derived from the parsed JSON Schemas, and shares nothing else with `validators.xml`.
 
 There is one file for each namespace: the envelope's (`main.xsd`), the message's (the base
-namespace), and each use case's.
+namespace), and each message type's.
 """
 
 import re
@@ -145,13 +145,13 @@ def _xsd_pattern(pattern: str) -> str:
 
 
 def case_file(pack: Pack, root: str) -> str:
-    """Return the XML Schema of one use case."""
+    """Return the XML Schema of one message type."""
     case = next(case for case in pack.manifest.use_cases if case.root == root)
     return indented(_case(case, pack.classes()[2][root]))
 
 
 def files(pack: Pack) -> dict[str, str]:
-    """Return the XSD files for whole messages and for use cases without an envelope, by name.
+    """Return the XSD files for whole messages and for contents without an envelope, by name.
 
     `main.xsd` imports all the others.
     """

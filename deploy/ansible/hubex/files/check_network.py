@@ -6,8 +6,8 @@ Run both commands on each machine:
     check_network.py probe NAME ADDRESS PORTS               prints each problem, and then exits 1
 
 A closed port and a firewall that rejects look the same, so `listen` opens the ports that are free
-and answers with its time. It takes only the even or the odd ports (PARITY 0 or 1), so that a node
-that runs still finds a free one.
+and answers with its time. It takes only the even or the odd ports (PARITY 0 or 1), so that a
+running RabbitMQ node still finds a free port.
 """
 
 import json
@@ -134,7 +134,7 @@ def probe(name: str, address: str, ports: dict[str, list[int]]) -> list[str]:
 
 
 def _as_ranges(ports: list[int]) -> str:
-    """Join ports of one parity that follow each other, as in "6000 to 6500"."""
+    """Join consecutive even (or odd) ports into ranges, as in "6000 to 6500"."""
     runs = (
         [port for _, port in run]
         for _, run in groupby(enumerate(ports), lambda pair: pair[1] - 2 * pair[0])

@@ -1,8 +1,9 @@
-"""send_test_page.py RECEIVER,… URL…: sends a critical test alert to the Alertmanagers at these
-URLs.
+"""Sends a critical test alert, to check that alerts reach the operator on call.
 
-It ends with 0 when each named receiver has taken a notification, and otherwise says which one has
-not.
+Usage: `send_test_page.py RECEIVER,… URL…`, with the URLs of the Alertmanagers.
+
+The script exits with 0 when each named receiver has accepted a notification, and otherwise says
+which receiver has not.
 """
 
 import json
@@ -48,7 +49,7 @@ def taken(urls: list[str], receiver: str) -> float:
 
 
 def send_test_page(receivers: list[str], urls: list[str]) -> list[str]:
-    """Return the receivers that have taken no notification in time."""
+    """Send the test alert, and return the receivers that accepted no notification in time."""
     before = {receiver: taken(urls, receiver) for receiver in receivers}
     now = datetime.now(UTC)
     alert = {
