@@ -1,4 +1,11 @@
-"""Shows what the hub would do with a message, using the router's own code. Nothing is sent."""
+"""Shows what the hub would do with a message, using the router's own code. Nothing is sent.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+- partner hub: the hub of another emergency service, which connects to this hub as a client.
+"""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -113,8 +120,7 @@ def describe_message(
 def decision_about(
     rules: Rules, client: Client, message: bytes, now: datetime
 ) -> Forward | Relay | Refuse | Retry | Discard:
-    """Return the router's decision if the client published this message now, with its routing key.
-    """
+    """Return the router's decision if the client now published this with its routing key."""
     read = summary(message)
     first, last = encode_halves(own(read.content_type), b"", None)
     key = publish_key(client, read.kind or names.MESSAGE)

@@ -1,4 +1,9 @@
-"""`hubex bench compare`: the throughput and latency of each forwarder, as the README's table."""
+"""`hubex bench compare`: the throughput and latency of each forwarder, as the README's table.
+
+Terms:
+
+- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
+"""
 
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple

@@ -1,6 +1,10 @@
 """Gives one interface to the forwarders that a bench compares: router, shovel and rivals.
 
 Use a forwarder as a context manager; leaving it ends everything that the forwarder started.
+
+Terms:
+
+- dispatch queue: the queue in which one client's published messages wait for the router.
 """
 
 import time

@@ -1,4 +1,9 @@
-"""Sets up the hub that a bench runs on: clients, configuration and topology on a local cluster."""
+"""Sets up the hub that a bench runs on: clients, configuration and topology on a local cluster.
+
+Terms:
+
+- pack: the schemas of one version of the national data models.
+"""
 
 import contextlib
 from collections.abc import Sequence

@@ -3,6 +3,11 @@
 Latency is measured from the time a message was scheduled, not from when it was sent. A stall that
 holds up the senders is therefore included (no coordinated omission). Each message scheduled within
 the measured time counts once, by its first delivery.
+
+Terms:
+
+- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
+- journal: the file in which a load process records each message that it sent or received.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

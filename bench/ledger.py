@@ -5,6 +5,11 @@ publish has a number in its body; a resend counts as a separate publish. A confi
 neither arrived nor was reported to its sender is lost. All copies of a publish but one must carry
 the duplicate flag ("marked" in the field names). Order is judged by first arrivals, for each sender
 and inbox.
+
+Terms:
+
+- duplicate flag: the header by which the hub says that a message may have arrived before.
+- parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
 """
 
 from collections import Counter

@@ -9,6 +9,11 @@
 
 The result uses only what senders and recipients have seen. There is no result unless every inbox
 was read to its end.
+
+Terms:
+
+- journal: the file in which a load process records each message that it sent or received.
+- ledger: the bench's comparison of what was published with what arrived.
 """
 
 import ipaddress

@@ -8,6 +8,10 @@ child exits.
 Each child has its own session, because Linux shares CPU time among sessions (`sched_autogroup`), as
 systemd does among services. In the harness's session, a router was measured to get a tenth of a
 core beside three broker nodes.
+
+Terms:
+
+- journal: the file in which a load process records each message that it sent or received.
 """
 
 import asyncio

@@ -2,6 +2,10 @@
 
 Only the names of headers come from the router's code, so that a bug in how the router writes
 messages cannot be hidden by the same bug in how they are read.
+
+Terms:
+
+- ledger: the bench's comparison of what was published with what arrived.
 """
 
 import re

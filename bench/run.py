@@ -3,6 +3,11 @@
 There are two modes. A backlog is published while the forwarder is down, drained while the senders
 are off, and read afterwards. In a live load, senders, forwarder and recipients run together, and
 each message's latency is measured. Start-up and a run-up (warm-up) precede the measured time.
+
+Terms:
+
+- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
+- journal: the file in which a load process records each message that it sent or received.
 """
 
 import asyncio

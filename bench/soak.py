@@ -2,6 +2,10 @@
 
 The load comes in segments, each with its own ledger, so that the bench's own memory and disk use
 stay bounded.
+
+Terms:
+
+- ledger: the bench's comparison of what was published with what arrived.
 """
 
 import os

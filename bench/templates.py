@@ -7,6 +7,10 @@ A sample is a message with these conventions:
 - `{a|b}` in a string becomes a or b.
 - `{word}`, or any other name in `POOLS`, becomes a random value of that kind.
 - The whole string `{#lat}`, or any other name in `NUMBERS`, becomes a number.
+
+Terms:
+
+- RC-DE: the header inside a message's content, which repeats fields of the envelope.
 """
 
 import re

@@ -1,6 +1,12 @@
 """`hubex demo`: runs a hub on this machine and plays two scenarios through it.
 
 The hub then stays up, so that the user can send messages of their own.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- model: the national schema of one message type.
+- SAMU: the medical call centre of an ambulance service.
 """
 
 import asyncio

@@ -1,6 +1,10 @@
 """`hubex ihm`: serves the web pages, and manages the invitations to them.
 
 IHM is French for user interface.
+
+Terms:
+
+- guest: a person who may use the web pages, by invitation or login.
 """
 
 import shlex

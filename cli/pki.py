@@ -1,4 +1,9 @@
-"""`hubex pki`: manages a private authority, checks certificates, and fetches revocation lists."""
+"""`hubex pki`: manages a private authority, checks certificates, and fetches revocation lists.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+"""
 
 import re
 import stat

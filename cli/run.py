@@ -1,4 +1,9 @@
-"""`hubex run`: runs the hub itself, a supervisor and its workers, until a signal stops it."""
+"""`hubex run`: runs the hub itself, a supervisor and its workers, until a signal stops it.
+
+Terms:
+
+- pack: the schemas of one version of the national data models.
+"""
 
 import os
 from importlib.metadata import version

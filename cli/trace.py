@@ -1,4 +1,9 @@
-"""`hubex trace`: shows where a message is, and what happened to it."""
+"""`hubex trace`: shows where a message is, and what happened to it.
+
+Terms:
+
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+"""
 
 import re
 from itertools import chain

@@ -1,4 +1,10 @@
-"""`hubex validate`: checks message files against a model pack, without a broker."""
+"""`hubex validate`: checks message files against a model pack, without a broker.
+
+Terms:
+
+- pack: the schemas of one version of the national data models.
+- use case: the type of a message's content, or a content of that type without its envelope.
+"""
 
 import sys
 import time

@@ -1,4 +1,10 @@
-"""`hubex watch`: indexes all messages of the hub, and tracks their acknowledgements."""
+"""`hubex watch`: indexes all messages of the hub, and tracks their acknowledgements.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+"""
 
 import asyncio
 

@@ -2,6 +2,11 @@
 
 This is not an AMQP ack, but a message of its own: an RC-REF of kind Ack
 (docs/protocol.md#acknowledgements).
+
+Terms:
+
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
 """
 
 from datetime import datetime

@@ -1,6 +1,10 @@
 """Opens connections to the hub's broker for clients and tools.
 
 Every error of aiormq becomes a `BrokerRefusal`, whose text is one line for the user.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
 """
 
 import asyncio

@@ -1,4 +1,9 @@
-"""Defines the demo's vhosts and clients, and writes the files needed to try a local cluster."""
+"""Defines the demo's vhosts and clients, and writes the files needed to try a local cluster.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+"""
 
 import shutil
 from pathlib import Path
@@ -79,8 +84,7 @@ A client receives in one version of a perimeter, so v2 needs a separate robot.
 
 
 def write_message(folder: Path, recipient: str = SAMPLE_SAMU) -> Path:
-    """Write a sample emergency case from a fire service, unless its file exists; return the path.
-    """
+    """Write a fire service's sample emergency case, unless its file exists; return the path."""
     file = folder / MESSAGE
     if not file.exists():
         file.write_bytes(

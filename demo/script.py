@@ -4,6 +4,12 @@ The story is a rescue that an ambulance service (SAMU) and a fire service handle
 
 Each message is written by hand as its sender's software would write it, and not by the hub's
 conversions, which the story is meant to show. All people and places are invented.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- model: the national schema of one message type.
+- SAMU: the medical call centre of an ambulance service.
 """
 
 from datetime import datetime, timedelta

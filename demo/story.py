@@ -5,6 +5,12 @@ The hub converts each message to its recipient's data models.
 Invariant: a scene (one message of the story) is shown only when its recipient has read valid
 messages of the expected models, and its sender has received an acknowledgement of each. Anything
 else ends the story with an error.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- model: the national schema of one message type.
+- partner hub: the hub of another emergency service, which connects to this hub as a client.
 """
 
 import asyncio

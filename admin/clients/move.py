@@ -1,4 +1,9 @@
-"""Changes the vhost in which a client receives its messages (docs/how-to/move-a-client.md)."""
+"""Changes the vhost in which a client receives its messages (docs/how-to/move-a-client.md).
+
+Terms:
+
+- perimeter: the group of services and message types that a vhost serves.
+"""
 
 from msgspec.structs import replace
 

@@ -1,4 +1,11 @@
-"""Formats the connection sheet: what a client's software vendor (editor) needs to connect."""
+"""Formats the connection sheet: what a client's software vendor (editor) needs to connect.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- pack: the schemas of one version of the national data models.
+- partner hub: the hub of another emergency service, which connects to this hub as a client.
+"""
 
 from datetime import datetime
 

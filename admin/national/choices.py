@@ -1,4 +1,9 @@
-"""The decisions that the operator makes for an import, which the national files leave open."""
+"""The decisions that the operator makes for an import, which the national files leave open.
+
+Terms:
+
+- national hub: the existing French hub for health services, which hubex can replace.
+"""
 
 from msgspec import Struct
 

@@ -2,6 +2,12 @@
 
 Invariant: a file sets only the keys that its format has, so it never erases a value that only
 another format can express. This module does no I/O.
+
+Terms:
+
+- model: the national schema of one message type.
+- national hub: the existing French hub for health services, which hubex can replace.
+- perimeter: the group of services and message types that a vhost serves.
 """
 
 import re

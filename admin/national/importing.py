@@ -1,4 +1,10 @@
-"""Implements `hubex clients import`: merges national files into the directory file, and reports."""
+"""Implements `hubex clients import`: merges national files into the directory file, and reports.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- national hub: the existing French hub for health services, which hubex can replace.
+"""
 
 import json
 from collections.abc import Callable, Iterator, Sequence

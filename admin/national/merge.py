@@ -3,6 +3,16 @@
 Invariant: the files override only the settings that they cover. Everything else stays as the
 operator wrote it, and no client is removed. The rules are in
 docs/reference/national.md#what-the-import-does.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- model: the national schema of one message type.
+- national hub: the existing French hub for health services, which hubex can replace.
+- NexSIS: the national software and hub of the fire services.
+- pack: the schemas of one version of the national data models.
+- partner hub: the hub of another emergency service, which connects to this hub as a client.
+- perimeter: the group of services and message types that a vhost serves.
 """
 
 from collections import defaultdict
@@ -538,7 +548,7 @@ def _with_users(client: Client, users: Iterable[str]) -> Client:
 def _listings(
     before: Sequence[Listing], entries: Mapping[str, Facts], findings: Findings
 ) -> tuple[Listing, ...]:
-    """Return the entries of the public list of clients.
+    """Return the entries of the public list of recipients (the "annuaire").
 
     As on the national hub, a client is listed only if its entry has a table `annuaire`.
     """

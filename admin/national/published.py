@@ -1,4 +1,10 @@
-"""Facts about the national hub that are in its public sources, but not in the imported files."""
+"""Facts about the national hub that are in its public sources, but not in the imported files.
+
+Terms:
+
+- national hub: the existing French hub for health services, which hubex can replace.
+- perimeter: the group of services and message types that a vhost serves.
+"""
 
 from collections.abc import Mapping
 from typing import Final

@@ -1,4 +1,9 @@
-"""Formats the summary that ends an import's report, for the team that approves the migration."""
+"""Formats the summary that ends an import's report, for the team that approves the migration.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+"""
 
 from collections import Counter
 from collections.abc import Iterator

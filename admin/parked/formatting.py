@@ -1,4 +1,9 @@
-"""Formats parked messages for the operator. The text never contains a message's payload."""
+"""Formats parked messages for the operator. The text never contains a message's payload.
+
+Terms:
+
+- parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
+"""
 
 from datetime import UTC, datetime
 

@@ -1,4 +1,4 @@
-"""Blocks and unblocks clients.
+"""Blocks clients from using the hub, and unblocks them.
 
 Blocking has three steps:
 
@@ -7,6 +7,10 @@ Blocking has three steps:
 2. Set the client flag `blocked` in the directory, so that the next `apply` does not restore the
    permissions.
 3. Revoke the permissions once more, in case another command has restored them meanwhile.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
 """
 
 from collections.abc import Callable, Collection

@@ -1,4 +1,10 @@
-"""Handles clients that leave a vhost or the hub, so that their unread messages are not lost."""
+"""Handles clients that leave a vhost or the hub, so that their unread messages are not lost.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- dispatch queue: the queue in which one client's published messages wait for the router.
+"""
 
 import time
 from collections.abc import Callable, Iterable, Sequence

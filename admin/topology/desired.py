@@ -1,6 +1,12 @@
 """Computes the objects that the broker should have from the configuration and the directory.
 
 This module does no I/O.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- dispatch queue: the queue in which one client's published messages wait for the router.
+- naming: the scheme of a client's queue names and routing keys, `in-out` or `flat`.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

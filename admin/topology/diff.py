@@ -11,6 +11,12 @@ The order of the operations ensures that:
 4. Clients are let in: the exchange `hubsante` is created, then its bindings, the users, and last
    their permissions.
 5. Objects that are no longer needed are deleted, but only if the hub created them.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- dispatch queue: the queue in which one client's published messages wait for the router.
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 import re

@@ -1,6 +1,10 @@
 """The operations of a plan, one class for each kind of change to the broker.
 
 `str(operation)` is the line that the operator sees, and `operation.perform` makes the change.
+
+Terms:
+
+- dispatch queue: the queue in which one client's published messages wait for the router.
 """
 
 from typing import ClassVar

@@ -1,6 +1,10 @@
 """Formats a plan for the operator, and shortens a long plan by counting similar operations.
 
 The deletion of a client's queue or user is always listed by name. This module does no I/O.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
 """
 
 from collections import Counter

@@ -8,6 +8,10 @@ order through `dispatch.unknown`. So the new bindings are first made on an alter
 a key reaches at the instant when it loses its old binding.
 
 A command may die after any step. The next command sees what is left, and finishes the move.
+
+Terms:
+
+- dispatch queue: the queue in which one client's published messages wait for the router.
 """
 
 from collections.abc import Iterable, Mapping

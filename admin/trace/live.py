@@ -1,4 +1,9 @@
-"""Implements `hubex trace --follow`: streams a message's new events from `hubex watch`."""
+"""Implements `hubex trace --follow`: streams a message's new events from `hubex watch`.
+
+Terms:
+
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+"""
 
 import time
 from collections.abc import Callable, Iterator

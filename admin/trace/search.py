@@ -1,4 +1,9 @@
-"""Finds messages for `hubex trace` and the operators' page, by id or by parties, state and time."""
+"""Finds messages for `hubex trace` and the operators' page, by id or by parties, state and time.
+
+Terms:
+
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+"""
 
 from collections.abc import Callable
 from pathlib import Path

@@ -2,6 +2,11 @@
 
 The evidence is all logs, the load's journals, and a table of duplicates that arrived without the
 duplicate flag.
+
+Terms:
+
+- duplicate flag: the header by which the hub says that a message may have arrived before.
+- journal: the file in which a load process records each message that it sent or received.
 """
 
 import shutil

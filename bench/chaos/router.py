@@ -1,4 +1,9 @@
-"""The router of a chaos run, with a relay between it and the broker that can be stopped."""
+"""The router of a chaos run, with a relay between it and the broker that can be stopped.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+"""
 
 from pathlib import Path
 from typing import Final, Self

@@ -1,6 +1,10 @@
 """Follows the journals of a running load, to measure outstanding messages and delivery gaps.
 
 A point in time is evaluated only after both journals have been written up to it.
+
+Terms:
+
+- journal: the file in which a load process records each message that it sent or received.
 """
 
 import time

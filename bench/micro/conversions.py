@@ -1,4 +1,10 @@
-"""Prepares the benchmark of a conversion, including validation against the target's models."""
+"""Prepares the benchmark of a conversion, including validation against the target's models.
+
+Terms:
+
+- model: the national schema of one message type.
+- RS-EDA: the health services' message type that describes an emergency case.
+"""
 
 from collections.abc import Callable
 

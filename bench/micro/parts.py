@@ -1,4 +1,9 @@
-"""The parts of the data path, each prepared so that `test_parts.py` can time it alone."""
+"""The parts of the data path, each prepared so that `test_parts.py` can time it alone.
+
+Terms:
+
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+"""
 
 import time
 from collections.abc import Callable

@@ -2,6 +2,10 @@
 
 Each message is validated against the envelope and the schema of the one message type that it names,
 without a `oneOf` over all message types.
+
+Terms:
+
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
 """
 
 from collections.abc import AsyncIterator, Callable

@@ -1,4 +1,10 @@
-"""Helpers that `hubex validate` and `hubex convert` share, to load a pack and read files."""
+"""Helpers that `hubex validate` and `hubex convert` share, to load a pack and read files.
+
+Terms:
+
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
+"""
 
 import errno
 import os

@@ -1,4 +1,10 @@
-"""Writes the starter kit of `hubex clients add --kit`."""
+"""Writes the starter kit of `hubex clients add --kit`.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
+- kit: the files with which a vendor first connects: certificates, samples and example programs.
+"""
 
 import sqlite3
 from contextlib import closing

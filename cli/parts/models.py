@@ -1,4 +1,10 @@
-"""Loads the message models of a pack, for the commands that show them."""
+"""Loads the message models of a pack, for the commands that show them.
+
+Terms:
+
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
+"""
 
 from pathlib import Path
 

@@ -127,6 +127,7 @@ def set_language(
 
 def bind_french_punctuation(app: Sphinx, tree: Any, page: str) -> None:
     """Put a no-break space before a French colon or semicolon, so that no line begins with one.
+
     Code stays as it is."""
     if not is_french(page):
         return

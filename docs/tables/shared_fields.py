@@ -1,6 +1,10 @@
 """Builds the lists of docs/reference/shared-fields.md from the rules that the hub applies.
 
 That page lists the fields of health messages that the hub passes on to the fire service.
+
+Terms:
+
+- model: the national schema of one message type.
 """
 
 from collections.abc import Iterator, Mapping

@@ -2,6 +2,10 @@
 
 The table lists the values that the hub changes when it converts a message. `test_changes.py` checks
 that its rows are complete.
+
+Terms:
+
+- model: the national schema of one message type.
 """
 
 from collections import defaultdict

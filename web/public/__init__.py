@@ -1,4 +1,8 @@
 """The endpoints that need no login: /health, and the list of recipients (the "annuaire").
 
 Both answer in the national hub's format (docs/reference/national.md#annuaire-and-health).
+
+Terms:
+
+- national hub: the existing French hub for health services, which hubex can replace.
 """

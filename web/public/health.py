@@ -4,6 +4,14 @@ The inputs are a router's health report and the broker's figures. Every value in
 status word, so no reason, address or figure is published. An unknown status is never shown as UP.
 The keys are the national hub's: a "dispatcher" is a vhost, the routers are the "converter", and the
 broker is the "persistence".
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- dispatch queue: the queue in which one client's published messages wait for the router.
+- link: the RabbitMQ shovels that connect this hub with a partner hub.
+- national hub: the existing French hub for health services, which hubex can replace.
+- partner hub: the hub of another emergency service, which connects to this hub as a client.
 """
 
 from collections.abc import Collection, Iterable, Mapping

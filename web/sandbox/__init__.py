@@ -7,4 +7,8 @@
 - `recette/` runs acceptance tests, and `case/` finds contradictions between messages.
 - `specs/` generates the specifications and a starter kit for each client.
 - `stories` builds example messages.
+
+Terms:
+
+- kit: the files with which a vendor first connects: certificates, samples and example programs.
 """

@@ -1,4 +1,9 @@
-"""The state that the sandbox's request handlers share."""
+"""The state that the sandbox's request handlers share.
+
+Terms:
+
+- sandbox: the web pages and vhosts with which vendors test their software.
+"""
 
 from msgspec import Struct
 from starlette.requests import Request

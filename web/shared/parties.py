@@ -1,4 +1,11 @@
-"""The clients that guests can view or act as, read from the hub's directory."""
+"""The clients that guests can view or act as, read from the hub's directory.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- guest: a person who may use the web pages, by invitation or login.
+- sandbox: the web pages and vhosts with which vendors test their software.
+"""
 
 import asyncio
 import sqlite3

@@ -1,4 +1,9 @@
-"""The API of one emergency case: its messages, and the state that their contents add up to."""
+"""The API of one emergency case: its messages, and the state that their contents add up to.
+
+Terms:
+
+- pack: the schemas of one version of the national data models.
+"""
 
 import time
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,4 +1,9 @@
-"""Sends server-sent events to a guest until the guest's invitation ends or loses a client."""
+"""Sends server-sent events to a guest until the guest's invitation ends or loses a client.
+
+Terms:
+
+- guest: a person who may use the web pages, by invitation or login.
+"""
 
 import asyncio
 from collections.abc import AsyncGenerator

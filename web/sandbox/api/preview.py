@@ -1,6 +1,11 @@
 """Shows on the compose page ("Écrire") what the recipient of a message would get.
 
 The preview runs the router's own decision code. Nothing is sent or stored.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- model: the national schema of one message type.
 """
 
 from datetime import datetime

@@ -1,4 +1,9 @@
-"""Reads parsed JSON of any shape: a field that is absent or of the wrong type reads as empty."""
+"""Reads parsed JSON of any shape: a field that is absent or of the wrong type reads as empty.
+
+Terms:
+
+- pack: the schemas of one version of the national data models.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -3,6 +3,12 @@
 A later message replaces the fields that it contains, and leaves the others. No contradiction is
 reported if a missing message could explain it: for example, an update whose opening message is not
 among the inputs may mention any patient.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+- pack: the schemas of one version of the national data models.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -278,8 +284,7 @@ class _Fold:
         )
 
     def _stale_after_known_status(self, vehicle: Vehicle, dated: _History) -> Iterator[Field]:
-        """Yield a vehicle's new statuses that should follow its known one, but are dated earlier.
-        """
+        """Yield a vehicle's new statuses that should follow its known one, but predate it."""
         known_seconds = Field(vehicle.status_at).seconds()
         if known_seconds is None or not dated:
             return

@@ -1,6 +1,12 @@
 """The types in which `fold_case` returns the state of a case.
 
 A text that no message provided is "". Times are RFC 3339 strings, as the sender wrote them.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+- model: the national schema of one message type.
 """
 
 import msgspec

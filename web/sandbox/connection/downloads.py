@@ -1,6 +1,11 @@
 """Audits which guest downloaded which certificate with its private key.
 
 Downloads are kept in the audit log, because that log outlives invitations.
+
+Terms:
+
+- guest: a person who may use the web pages, by invitation or login.
+- kit: the files with which a vendor first connects: certificates, samples and example programs.
 """
 
 from typing import Final

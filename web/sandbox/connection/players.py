@@ -2,6 +2,10 @@
 
 The player is the one that consumes the client's inboxes. The choice is always explicit, and is
 never guessed from the broker's connections.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
 """
 
 from enum import StrEnum

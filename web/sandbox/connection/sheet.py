@@ -1,4 +1,10 @@
-"""Builds a client's connection sheet: the values to configure, and a checklist of first steps."""
+"""Builds a client's connection sheet: the values to configure, and a checklist of first steps.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
+- party: one client in one vhost.
+"""
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -1,6 +1,10 @@
 """Asks the broker whether a client's own software is connected.
 
 A connection belongs to the software if it uses one of the client's logins and is not the page's.
+
+Terms:
+
+- the page: a test client's web page, which can send and receive in place of its software.
 """
 
 from typing import Final

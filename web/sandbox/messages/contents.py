@@ -1,4 +1,10 @@
-"""Extracts what the pages show from message bodies. No I/O, and no body makes it raise."""
+"""Extracts what the pages show from message bodies. No I/O, and no body makes it raise.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- the page: a test client's web page, which can send and receive in place of its software.
+"""
 
 import math
 from contextlib import suppress

@@ -2,6 +2,10 @@
 
 Without these copies, the pages could not show a message that a client's own software sent and that
 the hub refused or converted (docs/delivery.md#copies-for-the-pages).
+
+Terms:
+
+- sandbox: the web pages and vhosts with which vendors test their software.
 """
 
 import asyncio

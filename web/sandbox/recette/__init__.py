@@ -9,4 +9,10 @@ and ends with a verdict (docs/reference/acceptance-book.md).
 - `runner` executes runs through the robot, `store` saves them, and `api` serves them.
 - `view` and `report` present the results.
 - `remote` is the API's client, for `hubex recette run` and for the simulated editor in `play`.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
+- robot: an automatic test client that answers messages as another control room would.
+- verdict: the result of a test, such as passed, failed or incomplete.
 """

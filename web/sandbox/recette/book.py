@@ -1,6 +1,14 @@
 """Reads an acceptance book in the public format, and reports all its errors.
 
 The format is described in docs/reference/acceptance-book.md#books.
+
+Terms:
+
+- acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- case: a test case, or the emergency (such as an accident) that its messages are about.
+- editor: a vendor of control-room software (French: éditeur).
+- pack: the schemas of one version of the national data models.
+- robot: an automatic test client that answers messages as another control room would.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence

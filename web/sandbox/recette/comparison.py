@@ -5,6 +5,12 @@ mention, and must then keep it. The editor's ids map one to one to the book's id
 book ignores the field (docs/reference/acceptance-book.md#what-is-compared).
 
 The work is bounded, because it runs on the event loop that serves all guests.
+
+Terms:
+
+- acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- editor: a vendor of control-room software (French: éditeur).
+- guest: a person who may use the web pages, by invitation or login.
 """
 
 from collections import Counter

@@ -4,6 +4,16 @@ Invariant: this code ends a step only on evidence, which is an answer, a message
 never marks a value that only a tester can see on the software's screen.
 
 All times are epoch seconds.
+
+Terms:
+
+- acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- case: a test case, or the emergency (such as an accident) that its messages are about.
+- editor: a vendor of control-room software (French: éditeur).
+- model: the national schema of one message type.
+- robot: an automatic test client that answers messages as another control room would.
+- run: one execution of a test case between a vendor's software and the hub's test client.
+- tester: the person who follows a run in a browser, and checks the software's screen.
 """
 
 from collections.abc import Iterable

@@ -1,1 +1,6 @@
-"""The robots: automatic test clients that answer an editor who has no partner to test with."""
+"""The robots: automatic test clients that answer an editor who has no partner to test with.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
+"""

@@ -1,4 +1,9 @@
-"""The robot's API, for its page and for scripts (docs/how-to/editors/test-with-the-robot.md)."""
+"""The robot's API, for its page and for scripts (docs/how-to/editors/test-with-the-robot.md).
+
+Terms:
+
+- robot: an automatic test client that answers messages as another control room would.
+"""
 
 from typing import Any, Final
 

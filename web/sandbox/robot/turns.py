@@ -5,6 +5,11 @@ Invariant: guests are served in round-robin order, and each guest's messages kee
 All guests share a robot's inbox, so the robot must drain a flood to reach the other guests'
 messages. When too many messages wait, the guest who uses the most capacity loses its newest
 messages (docs/how-to/editors/test-with-the-robot.md).
+
+Terms:
+
+- guest: a person who may use the web pages, by invitation or login.
+- robot: an automatic test client that answers messages as another control room would.
 """
 
 from collections import deque

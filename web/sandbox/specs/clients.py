@@ -1,4 +1,9 @@
-"""Fills the `@NAME@` placeholders of the example programs in `examples/` for one client."""
+"""Fills the `@NAME@` placeholders of the example programs in `examples/` for one client.
+
+Terms:
+
+- RC-REF: the message type with which a recipient acknowledges a message to its sender.
+"""
 
 import re
 from collections.abc import Mapping

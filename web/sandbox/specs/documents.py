@@ -1,4 +1,9 @@
-"""Reads the documents that the hub gives to editors: the protocol, and the French guides."""
+"""Reads the documents that the hub gives to editors: the protocol, and the French guides.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
+"""
 
 import re
 from pathlib import Path

@@ -1,6 +1,11 @@
 """Generates an example of each model in which every field is filled.
 
 Values come from the message templates ("stories") where those have a valid one.
+
+Terms:
+
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+- model: the national schema of one message type.
 """
 
 from collections.abc import Iterator

@@ -1,6 +1,12 @@
 """Presents a pack's models as lists of labelled fields, for people to read, compare and search.
 
 The fields come from the pack's own JSON Schemas, so they show what the hub enforces.
+
+Terms:
+
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
 """
 
 from collections.abc import Iterator, Mapping
@@ -69,8 +75,7 @@ class Models:
 
     @cached_property
     def entries(self) -> dict[str, ModelEntry | UseCase]:
-        """The manifest entries of the envelope, the header and each message type, by root element.
-        """
+        """The manifest entries of envelope, header and each message type, by root element."""
         manifest = self.manifest
         entries: tuple[ModelEntry | UseCase, ...] = (
             manifest.envelope,

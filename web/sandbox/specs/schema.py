@@ -1,4 +1,12 @@
-"""Exports a pack's models for editors' tools, as self-contained JSON Schemas and as tables."""
+"""Exports a pack's models for editors' tools, as self-contained JSON Schemas and as tables.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
+"""
 
 from collections.abc import Iterator
 from pathlib import Path

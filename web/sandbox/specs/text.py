@@ -1,4 +1,10 @@
-"""Formats models and pack comparisons as text for a terminal, or as Markdown."""
+"""Formats models and pack comparisons as text for a terminal, or as Markdown.
+
+Terms:
+
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
+"""
 
 from collections.abc import Iterable, Iterator
 from textwrap import wrap
