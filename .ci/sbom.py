@@ -38,7 +38,7 @@ LOCKS: Final = {
     "requirements/otel.lock": ComponentScope.OPTIONAL,
     "requirements/hub.lock": ComponentScope.REQUIRED,
 }
-"""What an installation has. For a package in both, the later one counts."""
+"""The lock files of an installation. For a package that is in both, the later file counts."""
 _PIN: Final = re.compile(
     r"^([\w.-]+)==(\S+)(?: ; ([^\\]+))?((?:\s*\\\s+--hash=sha256:\w+)+)", re.MULTILINE
 )

@@ -2,6 +2,13 @@
 
 The distributionID of a message is `<senderID>_<number>`. The same seed, times, client and number
 always give the same message.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- pack: the schemas of one version of the national data models.
+- RC-EDA: the message type that describes an emergency case, shared by all services.
 """
 
 import json
@@ -34,7 +41,7 @@ NOBODY: Final = "fr.health.bench.nobody"
 HEADLINE: Final[Mapping[str, float]] = {"rc-eda-road": 1.0, "rc-eda-fire": 1.0, "rc-eda-faint": 1.0}
 """The default mix, with the weight of each sample: cases (RC-EDA) of 3.3 KB on average."""
 FIRST_PACK: Final[Mapping[str, float]] = {**HEADLINE, "rc-ref": 1.5, "rs-error": 0.5}
-"""A mix of cases, acknowledgements and error reports: the use cases of the first model pack."""
+"""A mix of cases, acknowledgements and error reports: the types of the first model pack."""
 MIXES: Final[Mapping[str, Mapping[str, float]]] = {
     "rc-eda": HEADLINE,
     "first": FIRST_PACK,
@@ -64,7 +71,7 @@ _TO = "@TO@"
 _ESCAPED_SHARE: Final = 1 / 8
 """The share of bodies written with spaces and escaped non-ASCII letters, as many libraries do."""
 _TAIL_BYTES: Final = 7
-"""The length of `}}}}}]}`, which ends every body by closing the use case and its wrappers."""
+"""The length of `}}}}}]}`, which ends every body by closing the content and its wrappers."""
 
 
 class LoadMessage(Struct, frozen=True):

@@ -2,6 +2,7 @@
 
 Terms:
 
+- model: the national schema of one message type.
 - pack: the schemas of one version of the national data models.
 """
 
@@ -35,7 +36,7 @@ OLDER: Final = f"{VHOST}-v2"
 DEFAULT_INBOX_MAX_BYTES: Final = TopologyConfig().inbox_max_bytes
 MARKER_INBOX: Final = "fr.health.bench.marker"
 NO_DEADLINES: Final = (Deadline("*", 0),)
-"""Disables acknowledgement deadlines, because a load's recipients send no RC-REF."""
+"""Disables acknowledgement deadlines, because a load's recipients never answer a message."""
 RESTING: Final = (PARKED, PROBE, CASES, CASES_COPY)
 """Queues that may hold messages while the hub has nothing to do."""
 

@@ -4,6 +4,7 @@ Terms:
 
 - forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
 - journal: the file in which a load process records each message that it sent or received.
+- pack: the schemas of one version of the national data models.
 - parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
 """
 

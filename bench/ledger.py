@@ -62,7 +62,7 @@ class LedgerResult(Struct, frozen=True, kw_only=True):
     misdelivered: int
     """Deliveries into an inbox that the publish was not for."""
     wrongly_refused: int
-    """Refusals of valid messages. Reports with the code 500 do not count."""
+    """Refusals of valid messages. Error reports about dead letters do not count."""
     altered: int
     """Deliveries whose body differs from the one published."""
     strangers: int

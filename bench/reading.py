@@ -5,6 +5,7 @@ messages cannot be hidden by the same bug in how they are read.
 
 Terms:
 
+- duplicate flag: the header by which the hub says that a message may have arrived before.
 - ledger: the bench's comparison of what was published with what arrived.
 """
 

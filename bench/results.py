@@ -8,6 +8,7 @@ Terms:
 - forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
 - ledger: the bench's comparison of what was published with what arrived.
 - marker: a message at the front or back of a backlog, whose arrival starts or stops the clock.
+- pack: the schemas of one version of the national data models.
 - run-up: the warm-up messages that are sent before the measured time.
 """
 

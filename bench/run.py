@@ -6,6 +6,7 @@ each message's latency is measured. Start-up and a run-up (warm-up) precede the 
 
 Terms:
 
+- dispatch queue: the queue in which one client's published messages wait for the router.
 - forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
 - journal: the file in which a load process records each message that it sent or received.
 """
@@ -55,7 +56,8 @@ BYTES_PER_MESSAGE: Final = 8 * 1024
 QUOTAS_PER_INBOX: Final = round(1 / CASE_QUOTA_SHARE)
 """The factor by which an inbox must exceed the backlog that it receives.
 
-A backlog must fit into its sender's quota, because nobody reads the inbox during the drain.
+A backlog must fit into its sender's quota (the bytes that one sender may have waiting for one
+recipient), because nobody reads the inbox during the drain.
 """
 ARRIVALS: Final = (RecordKind.RECEIVED, RecordKind.REPORTED)
 

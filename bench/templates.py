@@ -10,6 +10,7 @@ A sample is a message with these conventions:
 
 Terms:
 
+- model: the national schema of one message type.
 - RC-DE: the header inside a message's content, which repeats fields of the envelope.
 """
 

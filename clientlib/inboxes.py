@@ -71,7 +71,7 @@ class Received(Struct, frozen=True):
     """When this process received the message, in seconds since the epoch."""
     publisher: str = ""
     is_notice: bool = False
-    """Whether this is an overdue notice: a report about a message that may still arrive."""
+    """Whether this is an error report about a message that is late, but may still arrive."""
     first_seen_at: float = 0.0
     """When the hub first received the message, in seconds since the epoch."""
 

@@ -12,6 +12,7 @@ Terms:
 - RC-EDA: the message type that describes an emergency case, shared by all services.
 - SAMU: the medical call centre of an ambulance service.
 - SDIS: the fire service of a département (a French district).
+- use case: the type of a message's content, or a content of that type without its envelope.
 """
 
 import codecs
@@ -82,7 +83,10 @@ class Summary(Struct, frozen=True):
     distribution_kind: str = ""
     use_case: str = ""
     about: str = ""
-    """What an RC-REF or RS-ERROR says: its step or error code, then the id that it refers to."""
+    """What an acknowledgement or an error report says.
+
+    That is its step (such as RECU, received) or its error code, then the id that it refers to.
+    """
 
     @property
     def kind(self) -> str | None:

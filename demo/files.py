@@ -3,6 +3,12 @@
 Terms:
 
 - case: one emergency, such as an accident, that control rooms exchange messages about.
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- model: the national schema of one message type.
+- perimeter: the group of services and message types that a vhost serves.
+- robot: an automatic test client that answers messages as another control room would.
+- SAMU: the medical call centre of an ambulance service.
+- sandbox: the web pages and vhosts with which vendors test their software.
 """
 
 import shutil
@@ -25,7 +31,10 @@ MESSAGE: Final = "message.json"
 DIRECTORY: Final = "clients.toml"
 """The name of the directory file, which is the default of the setting `directory.file`."""
 VHOSTS: Final = (Vhost("15-nexsis_v1.9", "v3", FIRE), Vhost("15-15", "v2", HEALTH))
-"""The vhost for exchanges between SAMUs and fire services, then the vhost for SAMUs only.
+"""The demo's two main vhosts.
+
+The first is for exchanges between ambulance services and fire services, and the second for
+exchanges among ambulance services.
 
 Each has the models that it uses in production. The demo's ten steps run in the first.
 """
@@ -45,9 +54,9 @@ _BOTH: Final = tuple(vhost.name for vhost in VHOSTS)
 PAIR: Final = tuple(
     Client(each, "hubex demo", format=Format.JSON, test=True, vhosts=_BOTH) for each in (SDIS, SAMU)
 )
-"""The two test clients that play the ten steps: SDIS 50 and SAMU 50."""
+"""The two test clients of the demo's first scenario: a fire service and an ambulance service."""
 SAMPLE_SAMU: Final = "fr.health.hub.samu050"
-"""The recipient of the sample message, and the SAMU in the documents' example commands.
+"""The recipient of the sample message, which the documents' example commands also use.
 
 This client exists only on a local hub.
 """
@@ -61,13 +70,15 @@ CAST: Final = {
         "fr.health.samu610", "hubex demo", test=True, vhosts=(VHOSTS[1].name,)
     ),
 }
-"""The clients that play the story (`story`). No two share a vhost, so every message is converted.
+"""The clients of the demo's rescue scenario (`demo.story`).
+
+No two share a vhost, so every message is converted.
 """
 _IN_V3: Final = (VHOSTS[0].name, STORY_VHOST.name)
 EDITOR: Final = Client("fr.health.samu940", "hubex demo", test=True, vhosts=_IN_V3)
-"""The client with which a software vendor tries the sandbox: SAMU 94.
+"""The client with which a software vendor tries the sandbox: an ambulance service, SAMU 94.
 
-It uses the v3 models in every vhost, as the acceptance book does.
+It uses the v3 models in every vhost, as the shipped acceptance tests do.
 """
 ROBOTS: Final = tuple(
     Client(each, "hubex demo", format=form, test=True, vhosts=vhosts, notices=False)
@@ -77,7 +88,10 @@ ROBOTS: Final = tuple(
         ("fr.health.robot-v2", None, (VHOSTS[1].name,)),
     )
 )
-"""The clients that answer automatically: a SAMU and an SDIS in v3, and a SAMU in v2.
+"""The test clients that answer automatically.
+
+They are an ambulance service and a fire service on version 3 of the models, and an ambulance
+service on version 2.
 
 A client receives in one version of a perimeter, so v2 needs a separate robot.
 """

@@ -7,6 +7,7 @@ Terms:
 
 - directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
 - link: the RabbitMQ shovels that connect this hub with a partner hub.
+- partner hub: the hub of another emergency service, which connects to this hub as a client.
 """
 
 import fcntl

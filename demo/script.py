@@ -23,7 +23,7 @@ from demo.language import translate
 
 Body = dict[str, Any]
 PATIENT_NAME: Final = "Dupont-Exemple"
-"""The patient's name, which must reach the two SAMUs and never the fire service."""
+"""The patient's name, which must reach both ambulance services and never the fire service."""
 _QUALIFICATION: Final = {
     "whatsHappen": {"code": "C02.00.00", "label": "Atteinte aux personnes"},
     "healthMotive": {"code": "M01.01", "label": "Arrêt cardiaque"},

@@ -3,6 +3,9 @@
 Terms:
 
 - national hub: the existing French hub for health services, which hubex can replace.
+- NexSIS: the national software and hub of the fire services.
+- pack: the schemas of one version of the national data models.
+- RC-RI: the message type that lists a case's vehicles, shared by all services.
 """
 
 from msgspec import Struct
@@ -16,7 +19,12 @@ class Choices(Struct, frozen=True):
     nexsis_pack: str = ""
     """The model pack to give the vhost in which NexSIS receives; "" keeps its current pack."""
     adds_vehicles: bool = False
-    """Whether the 15-nexsis vhosts carry vehicles (RC-RI) even if the supported messages omit them.
+    """Whether the vhosts for exchanges with fire services allow lists of vehicles (RC-RI).
+
+    This applies even if `supported.messages.csv` omits that message type.
     """
     turns_on_notices: bool = False
-    """Whether the imported clients get overdue notices, which the national hub does not send."""
+    """Whether the imported clients are told when a message is not acknowledged in time.
+
+    The national hub sends no such reports.
+    """

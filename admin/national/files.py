@@ -55,7 +55,7 @@ class NationalFiles:
         self.generations: dict[str, str] = {}
         self.partner_vhosts: dict[str, str] = {}
         self.use_cases: dict[str, tuple[str, ...]] = {}
-        """The supported use cases of each vhost, and under `COMMON` those of all vhosts."""
+        """The allowed message types of each vhost, and under `COMMON` those of all vhosts."""
 
     def clients(self) -> dict[str, Facts]:
         """Return each client's settings. A value in one file overrides another file's default."""

@@ -1,4 +1,10 @@
-"""Collects the errors and remarks of an import. Clients with the same finding share one line."""
+"""Collects the errors and remarks of an import. Clients with the same finding share one line.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- national hub: the existing French hub for health services, which hubex can replace.
+"""
 
 from collections.abc import Sequence
 from typing import Final

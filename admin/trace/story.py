@@ -1,6 +1,11 @@
 """Turns a message's events into text: the message's state, and what happened where and when.
 
 This module does no I/O.
+
+Terms:
+
+- dispatch queue: the queue in which one client's published messages wait for the router.
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 import textwrap
@@ -69,7 +74,7 @@ class TracedMessage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     state: str
     outcome: State
     cause: str = ""
-    """Why the message was refused, or the text of a report that was logged as undeliverable.
+    """Why the message was refused, or the text of a report that could not be delivered.
 
     The text is in French, then in English after " / ".
     """

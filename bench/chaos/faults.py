@@ -2,6 +2,10 @@
 
 A seed always gives the same faults, victims and order. Each round has every kind of fault once,
 shuffled.
+
+Terms:
+
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -76,7 +80,11 @@ CUT_SECONDS: Final = 30.0
 """How long the router is cut from the broker: more than two of its heartbeats (20 s)."""
 NODE_LIMIT_SECONDS: Final = 30.0
 LINK_LIMIT_SECONDS: Final = 45.0
-"""The limits for the loss of one node, and of the link between two (docs/delivery.md#delays)."""
+"""The longest allowed pauses in deliveries (docs/delivery.md#delays).
+
+The first limit applies when one node is lost, and the second when the network between two nodes is
+cut.
+"""
 BEYOND_SECONDS: Final = 10.0
 """The time by which a node fault outlasts its limit, to tell a stall from a slow failover."""
 

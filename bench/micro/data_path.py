@@ -3,6 +3,11 @@
 AMQP frames go in. Out come the frames of the publishes and, after their confirms, those of the
 acknowledgements, with the log, the event stream and the metrics. The clocks are counters, so the
 work is the same in every run, however busy the machine is.
+
+Terms:
+
+- pack: the schemas of one version of the national data models.
+- perimeter: the group of services and message types that a vhost serves.
 """
 
 import os

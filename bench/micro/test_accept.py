@@ -1,4 +1,9 @@
-"""Benchmarks the fast path of validation against general validators, on the same bytes."""
+"""Benchmarks the fast path of validation against general validators, on the same bytes.
+
+Terms:
+
+- model: the national schema of one message type.
+"""
 
 from collections.abc import Callable
 from itertools import cycle
@@ -26,8 +31,8 @@ BODIES = 200
 CHECKERS = ("hubex check", "hubex judge", "orjson + fastjsonschema", "orjson + jsonschema-rs")
 """The validators to compare.
 
-`check` only validates. `judge`, which the router calls, also finds codes outside their
-nomenclature.
+`check` only validates. `judge`, which the router calls, also finds codes that are not in their code
+list.
 """
 
 REFUSALS = (ContentFaults, JsonSchemaValueException, ValidationError)

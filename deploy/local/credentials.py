@@ -3,6 +3,10 @@
 With TLS, the cluster has a certificate authority of its own. Everything is created once, and kept
 in files that only their owner can read. No secret appears on a command line or in an environment;
 the broker gets password hashes, in a file.
+
+Terms:
+
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 import base64

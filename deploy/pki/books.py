@@ -59,7 +59,7 @@ class Books(Struct, frozen=True):
     unknown_revoked: tuple[Revocation, ...] = ()
     """Revoked certificates that are missing from `issued`.
 
-    They were issued after the backup from which the books were restored.
+    They were issued after the backup from which the register was restored.
     """
 
     def revocations(self) -> tuple[Revocation, ...]:

@@ -24,7 +24,10 @@ SHAPES: Mapping[str, Shape | None] = {
     "resourcesInfo": CROSSING["RC-RI"].fields,
     "resourcesStatus": None,
 }
-"""For each use case that a health actor may address to another force, the fields that pass."""
+"""The fields that the hub passes on when a health service writes to a fire or other service.
+
+There is one entry for each message type that may be sent that way.
+"""
 
 
 def passes(shape: Shape | None, path: tuple[str, ...]) -> bool:

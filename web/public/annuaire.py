@@ -28,7 +28,7 @@ _LISTED_AS: Final[dict[str, ListedPerimeter]] = {
     FIRE: "15-nexsis",
     **{name: name for name in PERIMETERS},
 }
-"""The annuaire's name for each perimeter, by the lower-case name that a vhost uses."""
+"""The public list's name for each perimeter, by the lower-case name that a vhost uses."""
 
 
 class Entry(Struct, frozen=True):

@@ -2,6 +2,8 @@
 
 Terms:
 
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
 - sandbox: the web pages and vhosts with which vendors test their software.
 """
 

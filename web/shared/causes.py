@@ -62,7 +62,10 @@ NOT_LISTENING = "not_listening"
 """`OVER_QUOTA`, `NOT_LISTENING` and `UNREAD_ANSWERS` are the reasons to telephone a sender."""
 OVER_QUOTA_SECONDS: Final = 60.0
 NOT_LISTENING_SECONDS: Final = 900.0
-"""How long each of these two problems stays listed after its last event, as its alert does."""
+"""How long `OVER_QUOTA` and `NOT_LISTENING` stay listed after their last event.
+
+The alerts for these two problems last equally long.
+"""
 
 
 class Passing(StrEnum):

@@ -4,6 +4,8 @@ Terms:
 
 - directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
 - guest: a person who may use the web pages, by invitation or login.
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
 - sandbox: the web pages and vhosts with which vendors test their software.
 """
 

@@ -34,7 +34,10 @@ from web.shared.parties import Parties, Party
 LINGER_SECONDS: Final = 60.0
 AGAIN_SECONDS: Final = 3.0
 CHECK_SECONDS: Final = 0.5
-"""How often the player is read from the database, where another process may change it."""
+"""How often to look up whether the web page or the software reads a client's inboxes.
+
+Another process may change that choice in the database.
+"""
 
 
 class ReaderState(Struct, frozen=True):

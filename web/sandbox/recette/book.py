@@ -7,6 +7,7 @@ Terms:
 - acceptance book: the test cases that a vendor's software must pass; each step is one message.
 - case: a test case, or the emergency (such as an accident) that its messages are about.
 - editor: a vendor of control-room software (French: éditeur).
+- guest: a person who may use the web pages, by invitation or login.
 - pack: the schemas of one version of the national data models.
 - robot: an automatic test client that answers messages as another control room would.
 """

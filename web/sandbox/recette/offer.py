@@ -43,7 +43,7 @@ class Offer(Struct, frozen=True):
     partner: str = ""
     why: tuple[str, str] = ("", "")
     health_side: tuple[str, ...] = ()
-    """The ids, among the client and the robot, that belong to the health force."""
+    """The ids, among the client and the robot, that belong to a health service."""
 
 
 async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[Stage]:

@@ -70,7 +70,10 @@ _STAYS_IN_THE_FORCE: Final = (
     "$.error.errorCode.statusString",
     "$.error.sourceMessage",
 )
-"""The fields that the hub removes from a message to another force (docs/protocol.md#formats)."""
+"""The fields that the hub removes from a message between different kinds of service.
+
+An example is a message from a health service to a fire service (docs/protocol.md#formats).
+"""
 _NOT_FINAL: Final = 500
 _WITH_OWNER: Final = ("RS-EDA", "RS-EDA-MAJ")
 _OWNER: Final = ("createCaseHealth", "owner")
@@ -189,7 +192,7 @@ class Run(Struct):
     people: list[str] = []
     changed_at: float = 0.0
     health_side: tuple[str, ...] = ()
-    """The ids, among `client` and `partner`, that belong to the health force."""
+    """The ids, among `client` and `partner`, that belong to a health service."""
 
     @property
     def ids(self) -> Ids:

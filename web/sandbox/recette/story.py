@@ -54,7 +54,7 @@ _SUBJECTS: Final = {
     **dict.fromkeys(("resourcesInfo", "resourcesInfoCisu"), "vehicles"),
     "resourcesRequest": "request",
 }
-"""The subject of each use case. Use cases with one subject have the same fields for it."""
+"""What each message type is about. Types with the same subject have the same fields for it."""
 _IDS_OF_ELEMENTS: Final = {
     "patient": ("patientId", "idPat"),
     "medicalNote": ("medicalNoteId", "idObs"),

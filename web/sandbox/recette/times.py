@@ -9,6 +9,7 @@ Terms:
 - editor: a vendor of control-room software (French: éditeur).
 - model: the national schema of one message type.
 - run: one execution of a test case between a vendor's software and the hub's test client.
+- tester: the person who follows a run in a browser, and checks the software's screen.
 """
 
 from collections.abc import Sequence

@@ -8,6 +8,7 @@ Terms:
 
 - acceptance book: the test cases that a vendor's software must pass; each step is one message.
 - case: a test case, or the emergency (such as an accident) that its messages are about.
+- editor: a vendor of control-room software (French: éditeur).
 - run: one execution of a test case between a vendor's software and the hub's test client.
 - tester: the person who follows a run in a browser, and checks the software's screen.
 """

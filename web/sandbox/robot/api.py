@@ -2,6 +2,7 @@
 
 Terms:
 
+- case: one emergency, such as an accident, that control rooms exchange messages about.
 - robot: an automatic test client that answers messages as another control room would.
 """
 
@@ -34,9 +35,9 @@ class _SendRequest(Struct, forbid_unknown_fields=True, rename={"robot": "from"})
 
     story: str
     robot: str = ""
-    """The id of the robot that sends; by default the first robot that can send this story."""
+    """The id of the robot that sends; by default the first robot that can send this template."""
     case: str = ""
-    """The id of the case that the story continues; by default a new one."""
+    """The id of the case that the message continues; by default a new one."""
 
 
 def _robots(request: Request) -> Robots:

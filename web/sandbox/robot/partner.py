@@ -7,6 +7,7 @@ behaviour that one guest chooses therefore changes nothing for another guest.
 Terms:
 
 - acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- case: one emergency, such as an accident, that control rooms exchange messages about.
 - directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
 - guest: a person who may use the web pages, by invitation or login.
 - robot: an automatic test client that answers messages as another control room would.

@@ -9,6 +9,7 @@ Terms:
 - envelope: the outer part of a message, with its id, sender, recipient and expiry.
 - kit: the files with which a vendor first connects: certificates, samples and example programs.
 - model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
 """
 
 from collections.abc import Mapping
@@ -34,14 +35,14 @@ _NAMES_IN_STORIES: Final = {
     "mobilizedResource": "resource",
     "obsDatime": "datetime",
 }
-"""The stories' name for each field of pack v1 that newer packs have renamed."""
+"""The templates' name for each field of pack v1 that newer packs have renamed."""
 _TEXTS_OF_V1: Final = {
     "fileId": "EX2601200118",
     "ressourceFinessGeo": "500000001",
     "ressourceFinessLegal": "500000000",
     "ressourceStructure": "SMUR de l'exercice",
 }
-"""Values for the fields that only pack v1 requires, and that no story therefore has."""
+"""Values for the fields that only pack v1 requires, and that no template therefore has."""
 _TYPES: Final = {
     "text": (str,),
     "boolean": (bool,),
