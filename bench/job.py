@@ -1,4 +1,12 @@
-"""Describes the work of each load process: who sends what to whom, how fast, and the journal."""
+"""Describes the work of each load process: who sends what to whom, how fast, and the journal.
+
+Terms:
+
+- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
+- journal: the file in which a load process records each message that it sent or received.
+- pack: the schemas of one version of the national data models.
+- parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
+"""
 
 from collections.abc import Mapping, Sequence
 
@@ -83,7 +91,7 @@ class ReadJob(Struct, frozen=True):
 
 
 class ForwardJob(Struct, frozen=True):
-    """The job of a rival: the queues to read, and the inbox for each routing key."""
+    """The job of a forwarder from `bench.rivals`: its queues, and each routing key's inbox."""
 
     target: Target
     queues: tuple[str, ...]

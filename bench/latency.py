@@ -3,6 +3,11 @@
 Latency is measured from the time a message was scheduled, not from when it was sent. A stall that
 holds up the senders is therefore included (no coordinated omission). Each message scheduled within
 the measured time counts once, by its first delivery.
+
+Terms:
+
+- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
+- journal: the file in which a load process records each message that it sent or received.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -41,8 +46,8 @@ def measure(
     """Return the latencies of the messages scheduled between `begin` and `end` (ns).
 
     There is one entry for each format, and one for error reports. `formats` has the format of each
-    of the run's inboxes. Reports with the code 500 are left out: they are sent when a message is
-    dead-lettered, not when it is checked.
+    of the run's inboxes. Error reports about dead letters (status code 500) are left out: they are
+    sent when a message is dead-lettered, not when it is checked.
     """
     due = {
         (record.client, record.number): record.nanoseconds

@@ -5,6 +5,11 @@ publish has a number in its body; a resend counts as a separate publish. A confi
 neither arrived nor was reported to its sender is lost. All copies of a publish but one must carry
 the duplicate flag ("marked" in the field names). Order is judged by first arrivals, for each sender
 and inbox.
+
+Terms:
+
+- duplicate flag: the header by which the hub says that a message may have arrived before.
+- parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
 """
 
 from collections import Counter
@@ -57,7 +62,7 @@ class LedgerResult(Struct, frozen=True, kw_only=True):
     misdelivered: int
     """Deliveries into an inbox that the publish was not for."""
     wrongly_refused: int
-    """Refusals of valid messages. Reports with the code 500 do not count."""
+    """Refusals of valid messages. Error reports about dead letters do not count."""
     altered: int
     """Deliveries whose body differs from the one published."""
     strangers: int
@@ -77,7 +82,10 @@ class LedgerResult(Struct, frozen=True, kw_only=True):
 
     @property
     def in_order(self) -> bool:
-        """Whether no message was overtaken, flagged or not. Use it for runs without faults."""
+        """Whether no message was overtaken, with or without the duplicate flag.
+
+        Use this check for runs in which no fault is injected.
+        """
         return not (self.disorder or self.marked_disorder)
 
 
@@ -95,8 +103,8 @@ FAULTS: Final = (
 class _Publish:
     """What is known about one publish.
 
-    `deliveries`, `refusals` and `reports_500` have one item for each copy: whether it had the
-    duplicate flag.
+    `deliveries`, `refusals` and `reports_500` (error reports about a dead letter) have one item for
+    each copy: whether it had the duplicate flag.
     """
 
     __slots__ = (

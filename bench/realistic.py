@@ -2,6 +2,11 @@
 
 All shares are an assumption: we know of no published figures on the national hub's traffic.
 docs/how-to/contributors/measure.md#the-realistic-mix gives the reasoning.
+
+Terms:
+
+- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
+- national hub: the existing French hub for health services, which hubex can replace.
 """
 
 from typing import Final
@@ -23,7 +28,9 @@ OLDER_VERSION_SHARE: Final = 0.1
 
 
 def with_realistic_mix(options: Options) -> Options:
-    """Return the options with the realistic mix, for the router alone: no other forwarder converts.
+    """Return the options with the realistic mix of messages, and the router as only forwarder.
+
+    The mix needs conversions, which only the router makes.
 
     The caller must run them on a cluster with TLS.
     """

@@ -2,6 +2,14 @@
 
 A rate is meaningless if messages were lost, so each round is stored with its ledger's result. Each
 median comes with its range.
+
+Terms:
+
+- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
+- ledger: the bench's comparison of what was published with what arrived.
+- marker: a message at the front or back of a backlog, whose arrival starts or stops the clock.
+- pack: the schemas of one version of the national data models.
+- run-up: the warm-up messages that are sent before the measured time.
 """
 
 import time
@@ -74,7 +82,7 @@ class Options(Struct, frozen=True, kw_only=True):
 
     @property
     def planned(self) -> int:
-        """The number of messages in one round, including the run-up, or 0 if the round is timed."""
+        """The number of messages in one round, with the warm-up; 0 if the round is timed."""
         return self.messages + self.run_up
 
 
@@ -173,7 +181,10 @@ class Result(ResultFile, frozen=True, kw_only=True):
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """The guarantees violated by the router, or by the shovel, which would mean a bench bug."""
+        """The delivery guarantees that the router or RabbitMQ's shovel violated.
+
+        A violation by the shovel would mean that the bench itself has a bug.
+        """
         return tuple(
             fault for each in self.rounds if each.forwarder not in RIVALS for fault in _faults(each)
         )

@@ -1,4 +1,15 @@
-"""`hubex convert`: converts message files as the hub would, without a broker."""
+"""`hubex convert`: converts message files as the hub would, without a broker.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- code map: a table that translates a vhost's own codes to or from the national ones.
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
+- perimeter: the group of services and message types that a vhost serves.
+- use case: the type of a message's content, or a content of that type without its envelope.
+"""
 
 import time
 from collections.abc import Sequence
@@ -105,7 +116,8 @@ def convert(
 class _Wanted(Struct):
     """The target of the conversion, as `--to` names it.
 
-    `fleets` has the vehicles of the files converted so far, by sender, recipient and case.
+    `fleets` has the emergency vehicles of the files converted so far, by sender, recipient and
+    case.
     """
 
     format: Format | None
@@ -194,7 +206,7 @@ def _write_format(file: str, document: Document, form: Format, wanted: _Wanted) 
 def _convert_models(
     file: str, document: Document, conversion: Conversion, fleets: dict[str, Fleet]
 ) -> Sequence[bytes]:
-    """Convert a document to the other version or perimeter, and return the results as JSON.
+    """Convert a message to another model version or perimeter, and return the results as JSON.
 
     There are no results if the conversion is refused.
     """
@@ -218,7 +230,7 @@ def _convert_models(
 
 
 def _add_envelope(use_case: bytes, conversion: Conversion) -> bytes:
-    """Put a bare use case into an envelope between example parties."""
+    """Put a message's bare content into an envelope with an example sender and recipient."""
     sender, recipient = (
         EXAMPLE_SDIS if side.is_fire else EXAMPLE_SAMU
         for side in (conversion.source, conversion.target)

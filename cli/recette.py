@@ -1,6 +1,15 @@
 """`hubex recette`: the commands for the acceptance book ("cahier de recette").
 
 They check a book, play it against an editor's software, or play the editor's side.
+
+Terms:
+
+- acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- case: a test case, or the emergency (such as an accident) that its messages are about.
+- editor: a vendor of control-room software (French: éditeur).
+- guest: a person who may use the web pages, by invitation or login.
+- run: one execution of a test case between a vendor's software and the hub's test client.
+- verdict: the result of a test, such as passed, failed or incomplete.
 """
 
 import asyncio
@@ -242,7 +251,7 @@ def _has(case: dict[str, Any], text: str) -> bool:
 
 
 def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dict[str, Any]:
-    """Return the hub's listing of a book.
+    """Return the hub's entry for an acceptance book, with the book's test cases.
 
     Upload the book first, unless its files are elsewhere and it has been imported already.
     """
@@ -263,7 +272,7 @@ def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dic
 def _play_cases(
     remote: "Remote", cases: list[dict[str, Any]], asked: dict[str, Any]
 ) -> Iterator[dict[str, Any]]:
-    """Play each case, and yield the final state of its run."""
+    """Run each test case, and yield the final state of its run."""
     vhosts = Counter(case["vhost"] for case in cases)
     is_there = {
         vhost: remote.wait_for_software(vhost, asked["timeout_seconds"]) for vhost in vhosts

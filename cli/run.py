@@ -1,4 +1,9 @@
-"""`hubex run`: runs the hub itself, a supervisor and its workers, until a signal stops it."""
+"""`hubex run`: runs the hub itself, a supervisor and its workers, until a signal stops it.
+
+Terms:
+
+- pack: the schemas of one version of the national data models.
+"""
 
 import os
 from importlib.metadata import version
@@ -49,8 +54,9 @@ def run(
 
 
 def check(settings: Config) -> None:
-    """Run the quick checks of what every worker needs, before any is started. Raises SettingsError
-    or typer.Exit.
+    """Run the quick checks of what every worker needs, before any worker is started.
+
+    Raises SettingsError or typer.Exit.
 
     Model packs take longer to check, so the workers report on those.
     """

@@ -1,4 +1,15 @@
-"""`hubex schemas`: list and check model packs, and make one from published models."""
+"""`hubex schemas`: list and check model packs, and make one from published models.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- code map: a table that translates a vhost's own codes to or from the national ones.
+- generation: a major version of the national data models: v1, v2 or v3.
+- model: the national schema of one message type.
+- national hub: the existing French hub for health services, which hubex can replace.
+- pack: the schemas of one version of the national data models.
+- use case: the type of a message's content, or a content of that type without its envelope.
+"""
 
 import re
 import shutil
@@ -292,6 +303,8 @@ def codes(
 def _read_maps(path: Path) -> tuple[CodeMaps, list[str]]:
     """Read a CSV file, or all CSV files of a folder, and return the code maps and the warnings.
 
+    A code map translates a vhost's own codes to or from the national ones.
+
     Raises PackError or OSError.
     """
     if not path.exists():
@@ -360,8 +373,10 @@ def _options(generation: str | None, namespaces: list[str]) -> Options:
 
 
 def _find_files(directory: Path) -> tuple[list[Path], list[Path]]:
-    """Return the JSON Schemas and the XSDs of a release. End the command if it has no JSON
-    Schema."""
+    """Return the JSON Schemas and the XSDs of a release of the national data models.
+
+    End the command if it has no JSON Schema.
+    """
     if not directory.is_dir():
         fail(f"{directory}: is not a folder")
     schemas = _first_found(

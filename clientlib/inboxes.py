@@ -6,6 +6,11 @@ subscribing, and then every second, and no message is returned before the second
 
 Only `Inboxes.done` acknowledges a message. All other messages return to their queues when the
 channel closes.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- duplicate flag: the header by which the hub says that a message may have arrived before.
 """
 
 import asyncio
@@ -66,7 +71,7 @@ class Received(Struct, frozen=True):
     """When this process received the message, in seconds since the epoch."""
     publisher: str = ""
     is_notice: bool = False
-    """Whether this is an overdue notice: a report about a message that may still arrive."""
+    """Whether this is an error report about a message that is late, but may still arrive."""
     first_seen_at: float = 0.0
     """When the hub first received the message, in seconds since the epoch."""
 

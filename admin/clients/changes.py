@@ -2,6 +2,13 @@
 
 Invariant: adding never takes a vhost or a login away from a client. Blocking a client is in
 `admin/topology/blocking.py`.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- editor: a vendor of control-room software (French: éditeur).
+- naming: the scheme of a client's queue names and routing keys, `in-out` or `flat`.
+- perimeter: the group of services and message types that a vhost serves.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -30,8 +37,8 @@ def with_client(content: Content, wanted: Wanted) -> Content:
     """Return the content with a new client added, or with an existing client updated.
 
     An update sets the editor and the format, and adds vhosts and logins. Raises NotPossible for a
-    new client without a vhost, for a change of naming (which would replace the client's queues),
-    and for turning a real client into a test client.
+    new client without a vhost, for a change of the queues' naming scheme (which would replace the
+    client's queues), and for turning a real client into a test client.
     """
     clients = content.clients
     known = next((client for client in clients if client.id == wanted.id), None)

@@ -1,4 +1,11 @@
-"""Formats the connection sheet: what a client's software vendor (editor) needs to connect."""
+"""Formats the connection sheet: what a client's software vendor (editor) needs to connect.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- pack: the schemas of one version of the national data models.
+- partner hub: the hub of another emergency service, which connects to this hub as a client.
+"""
 
 from datetime import datetime
 
@@ -23,7 +30,7 @@ _KINDS = {
 
 
 class Sample(Struct, frozen=True):
-    """A valid message with which a client can test its connection. Its status is Exercise."""
+    """A valid message with which a client can test its connection. It is marked as an exercise."""
 
     kind: str
     body: bytes
@@ -88,7 +95,7 @@ def sheet_with_sample(
     """Format a client's connection sheet, with a sample message that the hub will forward.
 
     The sample is addressed to the client itself. For a partner hub, it is addressed to a client of
-    the emergency service (force) that this hub serves.
+    the kind of emergency service (health, fire, police) that this hub serves.
     """
     client = directory.by_id[client_id]
     own = [other.id for other in directory.clients if other.is_of(directory.force)]

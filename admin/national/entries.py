@@ -2,6 +2,13 @@
 
 Invariant: no key is ignored silently. Each is applied, reported as harmless, or reported as an
 error, because an unknown key might decide who receives which messages. This module does no I/O.
+
+Terms:
+
+- annuaire: the public list of recipients.
+- model: the national schema of one message type.
+- national hub: the existing French hub for health services, which hubex can replace.
+- perimeter: the group of services and message types that a vhost serves.
 """
 
 import re
@@ -35,7 +42,7 @@ class WrongValue(ValueError):
 
 
 def versions_key(perimeter: str) -> str:
-    """Return the key in `Facts` under which a client's versions of a perimeter are stored."""
+    """Return the key in `Facts` for the model versions that a client uses in a perimeter."""
     return VERSIONS + perimeter
 
 
@@ -67,7 +74,7 @@ def texts(value: object) -> tuple[str, ...]:
 
 
 def use_cases(value: object) -> tuple[str, ...]:
-    """Translate a list of the national hub's Java class names into names of use cases."""
+    """Translate the national hub's Java class names for message types into hubex's names."""
     known = {name.lower(): cases for name, cases in CLASSES.items()}
     names = texts(value)
     if unknown := [

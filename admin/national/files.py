@@ -2,6 +2,12 @@
 
 Invariant: a file sets only the keys that its format has, so it never erases a value that only
 another format can express. This module does no I/O.
+
+Terms:
+
+- model: the national schema of one message type.
+- national hub: the existing French hub for health services, which hubex can replace.
+- perimeter: the group of services and message types that a vhost serves.
 """
 
 import re
@@ -49,10 +55,10 @@ class NationalFiles:
         self.generations: dict[str, str] = {}
         self.partner_vhosts: dict[str, str] = {}
         self.use_cases: dict[str, tuple[str, ...]] = {}
-        """The supported use cases of each vhost, and under `COMMON` those of all vhosts."""
+        """The allowed message types of each vhost, and under `COMMON` those of all vhosts."""
 
     def clients(self) -> dict[str, Facts]:
-        """Return each client's facts. A value in one file overrides another file's default."""
+        """Return each client's settings. A value in one file overrides another file's default."""
         return {
             client_id: self._left_out[client_id] | said for client_id, said in self._said.items()
         }
@@ -222,7 +228,7 @@ def _keys_of(top: object) -> Iterable[tuple[str, object]]:
 
 
 def versions_of(facts: Facts) -> dict[str, tuple[str, ...]]:
-    """Return a client's versions for each perimeter that the files cover."""
+    """Return the model versions that a client uses in each perimeter that the files cover."""
     return {
         key.removeprefix(VERSIONS): value
         for key, value in facts.items()

@@ -6,6 +6,12 @@ Invariants: nothing is changed if a check fails, and running a command twice is 
 change is read back, and the command fails if the broker did not keep it. A command may die after
 any step: the hub goes on working, and the next command finishes the work. `diff` explains the order
 of the steps.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- dispatch queue: the queue in which one client's published messages wait for the router.
+- pack: the schemas of one version of the national data models.
 """
 
 import socket
@@ -527,8 +533,8 @@ def _read_packs(
 ) -> tuple[Mapping[str, str], list[object]]:
     """Return the digest of each model pack, and the errors found while loading the packs.
 
-    If the packs load, the errors are use cases that the directory names and no pack defines. Unless
-    `read` is set, the previous version's digests are returned unchecked.
+    If the packs load, the errors are message types that the directory names and no pack defines.
+    Unless `read` is set, the previous version's digests are returned unchecked.
     """
     if before is not None and not read:
         return before.pack_digests, []
@@ -553,7 +559,7 @@ def _read_packs(
 def _with_blocks_kept(
     before: Version | None, wanted: Content, actual: Actual, options: Options
 ) -> tuple[Content, list[str]]:
-    """Return `wanted` with clients blocked again that it may not unblock, and a note for each.
+    """Undo in `wanted` each unblocking that is not allowed; return it with a note for each.
 
     Neither an outdated file nor the loss of the directory may unblock a client.
     """

@@ -1,6 +1,13 @@
 """Computes the objects that the broker should have from the configuration and the directory.
 
 This module does no I/O.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- dispatch queue: the queue in which one client's published messages wait for the router.
+- naming: the scheme of a client's queue names and routing keys, `in-out` or `flat`.
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -55,7 +62,7 @@ class DesiredVhost(Struct, frozen=True):
     """All objects that one vhost should have.
 
     `logins` maps each login to the clients that it acts for. A client whose queue names have
-    changed is listed once more for each earlier naming. No login acts for a blocked client.
+    changed is listed once more for each earlier naming scheme. No login acts for a blocked client.
     """
 
     name: str

@@ -11,6 +11,12 @@ The order of the operations ensures that:
 4. Clients are let in: the exchange `hubsante` is created, then its bindings, the users, and last
    their permissions.
 5. Objects that are no longer needed are deleted, but only if the hub created them.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- dispatch queue: the queue in which one client's published messages wait for the router.
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 import re
@@ -324,7 +330,7 @@ def _uses_disk(operation: Operation) -> bool:
 
 
 def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[operations.LockOut]:
-    """Return a lock-out for each user that has client permissions but no longer serves a client."""
+    """Return a `LockOut` for each user that has client permissions but serves no client now."""
     let_in = {rights.user for rights in desired.rights}
     have = {rights.user for rights in actual.rights if is_client_permission(rights)}
     have |= {rights.user for rights in actual.topic_rights if rights.exchange == names.ENTRANCE}

@@ -4,6 +4,10 @@ Sending shovels move messages from the partner's inboxes on this broker to the p
 `hubsante`. Fetching shovels move messages from this hub's queues on the partner's broker to our
 `hubsante`. Each broker sees the other hub as an ordinary client. The local end needs no secret: the
 broker lets its own shovels log in as any user, and refuses a blocked user. This module does no I/O.
+
+Terms:
+
+- partner hub: the hub of another emergency service, which connects to this hub as a client.
 """
 
 from collections.abc import Iterable
@@ -41,7 +45,7 @@ def link_shovels(hub_id: str, content: Content, vhost: str) -> Iterable[Shovel]:
 
 
 def _shovels(named: LinkShovels, client: Client, there: Client) -> Iterable[Shovel]:
-    """Yield the shovels of a link. `there` is this hub in its role as the partner's client."""
+    """Yield the shovels of a link. `there` is this hub as a client of the partner hub."""
     link = named.link
     here_uri = f"amqp://{quote(client.users[0], safe='')}@/{quote(link.vhost, safe='')}"
     far_uri = _far_uri(link)

@@ -3,6 +3,11 @@
 A login's permissions are the union of those of the clients that it acts for. The patterns name each
 inbox and routing key in full, so that one client can be removed from them without reading the
 directory. This module does no I/O.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- naming: the scheme of a client's queue names and routing keys, `in-out` or `flat`.
 """
 
 import re
@@ -30,7 +35,8 @@ key itself does not contain the client's id.
 def login_rights(login: str, namings: Iterable[Client]) -> Rights:
     """Return a login's permissions: declare nothing, publish to `hubsante`, read its inboxes.
 
-    `namings` are the login's clients, plus their earlier namings whose queues still exist.
+    `namings` are the login's clients, plus a client's entry under an earlier naming scheme if the
+    queues with those names still exist.
     """
     inboxes = dict.fromkeys(inbox for client in namings for inbox in client.inboxes)
     return Rights(login, NOTHING, CLIENT_WRITE, names.exactly(*inboxes))

@@ -8,6 +8,10 @@ order through `dispatch.unknown`. So the new bindings are first made on an alter
 a key reaches at the instant when it loses its old binding.
 
 A command may die after any step. The next command sees what is left, and finishes the move.
+
+Terms:
+
+- dispatch queue: the queue in which one client's published messages wait for the router.
 """
 
 from collections.abc import Iterable, Mapping
@@ -37,7 +41,10 @@ def undrained_queues(
 
 
 def _is_drained(before: Version | None, vhost: ActualVhost, now: datetime) -> bool:
-    """Return whether a vhost's shared queues are empty, and unbound long enough to trust that."""
+    """Return whether a vhost's shared queues are empty and will stay empty.
+
+    They must have been unbound for long enough that their message counts can be trusted.
+    """
     if (
         before is None
         or not before.has_client_queues

@@ -1,4 +1,9 @@
-"""Finds messages for `hubex trace` and the operators' page, by id or by parties, state and time."""
+"""Finds messages for `hubex trace` and the operators' page, by id or by parties, state and time.
+
+Terms:
+
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+"""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -38,8 +43,8 @@ def by_id(
 def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[TracedMessage], str]:
     """Return the messages that match the query, oldest first, and a warning if the list was cut.
 
-    `state` is a `State`, `OVERDUE`, "unreported" for messages whose error report was logged as
-    undeliverable, or "" for any state. Raises EventsError.
+    `state` is a `State`, `OVERDUE`, "unreported" for messages whose error report could not be
+    delivered and was only logged, or "" for any state. Raises EventsError.
     """
     watch = WatchClient(settings.watch)
     events = [

@@ -1,6 +1,11 @@
 """Turns a message's events into text: the message's state, and what happened where and when.
 
 This module does no I/O.
+
+Terms:
+
+- dispatch queue: the queue in which one client's published messages wait for the router.
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 import textwrap
@@ -69,7 +74,7 @@ class TracedMessage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     state: str
     outcome: State
     cause: str = ""
-    """Why the message was refused, or the text of a report that was logged as undeliverable.
+    """Why the message was refused, or the text of a report that could not be delivered.
 
     The text is in French, then in English after " / ".
     """
@@ -408,7 +413,11 @@ def stage_text(stage: Stage) -> str:
 
 
 def client_status_text(status: ClientStatus) -> str:
-    """Format a client's status: what is wrong, where and since when, its backlog, whom to call."""
+    """Format a client's status: whether it is connected, reads and acknowledges.
+
+    The text says what is wrong, where and since when, how many messages wait for the client, and
+    whom to call.
+    """
     who = (
         f"{status.client}{' (test client)' * status.is_test}:",
         CLIENT_STATUS_TEXTS[status.reason],

@@ -2,6 +2,10 @@
 
 A seed always gives the same faults, victims and order. Each round has every kind of fault once,
 shuffled.
+
+Terms:
+
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -62,7 +66,10 @@ class FaultKind(Struct, frozen=True):
 
     @property
     def outlasts_limit(self) -> bool:
-        """Whether the fault lasts longer than the gap limit, so that the hub must fail over."""
+        """Whether the fault outlasts the longest allowed pause in deliveries (the gap limit).
+
+        The hub must then fail over, and cannot just wait for the fault to end.
+        """
         return 0 < self.gap_limit_seconds < self.seconds
 
 
@@ -73,7 +80,11 @@ CUT_SECONDS: Final = 30.0
 """How long the router is cut from the broker: more than two of its heartbeats (20 s)."""
 NODE_LIMIT_SECONDS: Final = 30.0
 LINK_LIMIT_SECONDS: Final = 45.0
-"""The limits for the loss of one node, and of the link between two (docs/delivery.md#delays)."""
+"""The longest allowed pauses in deliveries (docs/delivery.md#delays).
+
+The first limit applies when one node is lost, and the second when the network between two nodes is
+cut.
+"""
 BEYOND_SECONDS: Final = 10.0
 """The time by which a node fault outlasts its limit, to tell a stall from a slow failover."""
 
@@ -111,8 +122,8 @@ def kinds_of(
 ) -> tuple[FaultKind, ...]:
     """Return the kinds of fault that apply to these victims.
 
-    A non-zero duration replaces the default for freezes or partitions. Freezing the only node has
-    no gap limit.
+    A non-zero duration replaces the default for freezes or partitions. When the only node is
+    frozen, deliveries may pause for any time (there is no gap limit).
     """
     seconds = {Act.FREEZE: freeze_seconds, Act.CUT: cut_seconds}
     alone = FaultKind(Act.FREEZE, Victim.LEADER, FREEZE_SECONDS)

@@ -2,6 +2,11 @@
 
 Just before each cut, a command changes the directory. The streams then lose that change and
 everything written after it. See docs/delivery.md#power-cuts.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 import contextlib
@@ -101,7 +106,10 @@ class PowerCuts:
             )
 
     def check_reports(self) -> None:
-        """Check that the watch has sent no notice: no message has a deadline, and none is lost."""
+        """Check that `hubex watch` has not reported any message as overdue or lost.
+
+        Such a report would be false: no message of the load has a deadline, and none is lost.
+        """
         if not wait_until(
             lambda: self._watch.gauge("hubex_watch_active")[0] > 0, CHECK_SECONDS, LOOK_SECONDS
         ):

@@ -2,6 +2,11 @@
 
 Each fault is injected while the router has messages in flight. The next fault comes only after the
 hub has recovered.
+
+Terms:
+
+- journal: the file in which a load process records each message that it sent or received.
+- ledger: the bench's comparison of what was published with what arrived.
 """
 
 import time
@@ -150,7 +155,10 @@ class ChaosRun:
     def _break_all(
         self, router: RouterUnderTest, power: PowerCuts, struck: Callable[[Strike], None]
     ) -> tuple[tuple[Strike, ...], LedgerResult, float, float]:
-        """Run the load under faults; return strikes, ledger result, offered rate and duration."""
+        """Run the load under faults, and return what happened.
+
+        The result has the injected faults, the ledger's counts, the offered rate and the duration.
+        """
         rate = self._options.rate
         victims = Victims(self._cluster, self._hub, router, power)
         burst = max(BURST_MIN, int(rate * BURST_OF_SECONDS))

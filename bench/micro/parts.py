@@ -1,4 +1,9 @@
-"""The parts of the data path, each prepared so that `test_parts.py` can time it alone."""
+"""The parts of the data path, each prepared so that `test_parts.py` can time it alone.
+
+Terms:
+
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+"""
 
 import time
 from collections.abc import Callable
@@ -66,7 +71,7 @@ def deliveries(count: int, in_use: Rules) -> list[Delivery]:
 
 
 def observe(recorder: Recorder, messages: list[Delivery], wall: float) -> None:
-    """Record a batch of messages as received, confirmed and settled, as the flow would."""
+    """Record a batch of messages as received, confirmed and settled, as a worker would."""
     for delivery in messages:
         recorder.received(delivery, wall)
     for delivery in messages:

@@ -1,4 +1,10 @@
-"""Helpers that `hubex validate` and `hubex convert` share, to load a pack and read files."""
+"""Helpers that `hubex validate` and `hubex convert` share, to load a pack and read files.
+
+Terms:
+
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
+"""
 
 import errno
 import os
@@ -38,7 +44,7 @@ ModelName = Annotated[
 
 
 def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, UseCase | None]:
-    """Load a pack, and find the use case of `model` if one is given.
+    """Load a pack, and find the message type that `model` names, if it is given.
 
     End the command if the pack or the model does not exist.
     """

@@ -3,6 +3,10 @@
 With TLS, the cluster has a certificate authority of its own. Everything is created once, and kept
 in files that only their owner can read. No secret appears on a command line or in an environment;
 the broker gets password hashes, in a file.
+
+Terms:
+
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 import base64
@@ -79,8 +83,10 @@ class Certificates:
         """The certificate and key for TLS between the nodes. A single node has no such file."""
 
     def make(self, servers: Mapping[str, tuple[str, ...]]) -> None:
-        """Create the authority if it is missing, and a valid certificate for each server and its
-        host names."""
+        """Create the authority if it is missing, and a valid certificate for each server.
+
+        A server's certificate covers its host names.
+        """
         self.authority.init()
         if len(servers) > 1 and not self.cluster.exists():
             secret = output_of(["sh", str(CLUSTER_SCRIPT)], CLUSTER_SCRIPT.name, SCRIPT_SECONDS)

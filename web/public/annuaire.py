@@ -2,6 +2,13 @@
 
 An entry has the national hub's fields: an id, a name, a type and a flag for each of seven
 perimeters. Nothing else of the directory is published, and test clients are not listed.
+
+Terms:
+
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- national hub: the existing French hub for health services, which hubex can replace.
+- partner hub: the hub of another emergency service, which connects to this hub as a client.
+- perimeter: the group of services and message types that a vhost serves.
 """
 
 from collections.abc import Iterable
@@ -21,11 +28,11 @@ _LISTED_AS: Final[dict[str, ListedPerimeter]] = {
     FIRE: "15-nexsis",
     **{name: name for name in PERIMETERS},
 }
-"""The annuaire's name for each perimeter, by the lower-case name that a vhost uses."""
+"""The public list's name for each perimeter, by the lower-case name that a vhost uses."""
 
 
 class Entry(Struct, frozen=True):
-    """One recipient in the annuaire. Its name and type are "" if the directory gives none."""
+    """One recipient in the public list. Its name and type are "" if the directory gives none."""
 
     client_id: str
     client_name: str
@@ -34,7 +41,10 @@ class Entry(Struct, frozen=True):
 
 
 def entries_of(content: Content, hub_id: str) -> list[Entry]:
-    """Return the annuaire's entries: the directory's listings, or its clients if it has none.
+    """Return the entries of the public list of recipients.
+
+    These are the entries that the directory declares for that list (its "listings"), or the
+    directory's clients if it declares none.
 
     Test clients are left out, and so are the parties reached through a test partner hub.
     """
@@ -47,7 +57,7 @@ def entries_of(content: Content, hub_id: str) -> list[Entry]:
 
 
 def _listings_of_clients(content: Content) -> Iterable[Listing]:
-    """Yield a listing for each client, with the perimeters of the vhosts on which it receives.
+    """Yield each client's entry in the public list, with the perimeters in which it receives.
 
     A route from another vhost does not count, or software that asks for the ambulance services
     (SAMU) would be offered every fire service (SDIS).

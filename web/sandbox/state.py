@@ -1,4 +1,11 @@
-"""The state that the sandbox's request handlers share."""
+"""The state that the sandbox's request handlers share.
+
+Terms:
+
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
+- sandbox: the web pages and vhosts with which vendors test their software.
+"""
 
 from msgspec import Struct
 from starlette.requests import Request

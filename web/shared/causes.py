@@ -3,6 +3,13 @@
 The diagnosis says whether messages pass, what is wrong with the hub, and which senders the
 operators should telephone. Each root cause becomes one row of the overview page. A part of the
 health report that fails only because another part fails gets no row of its own.
+
+Terms:
+
+- dispatch queue: the queue in which one client's published messages wait for the router.
+- link: the RabbitMQ shovels that connect this hub with a partner hub.
+- partner hub: the hub of another emergency service, which connects to this hub as a client.
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -55,7 +62,10 @@ NOT_LISTENING = "not_listening"
 """`OVER_QUOTA`, `NOT_LISTENING` and `UNREAD_ANSWERS` are the reasons to telephone a sender."""
 OVER_QUOTA_SECONDS: Final = 60.0
 NOT_LISTENING_SECONDS: Final = 900.0
-"""How long each of these two problems stays listed after its last event, as its alert does."""
+"""How long `OVER_QUOTA` and `NOT_LISTENING` stay listed after their last event.
+
+The alerts for these two problems last equally long.
+"""
 
 
 class Passing(StrEnum):
@@ -96,7 +106,8 @@ class Cause(Struct, frozen=True):
 class SenderCall(Struct, frozen=True):
     """A sender that the operators should telephone.
 
-    Either its messages are refused for quota, or it does not read its answers or error reports.
+    Either its messages are refused because too many of them wait unread for one recipient (its
+    quota), or it does not read its answers or error reports.
 
     `count` covers the last day: the refused messages or answers, or the reports that the client did
     not get. The last such event was at `last_at`, in epoch seconds. For `OVER_QUOTA`, `recipient`

@@ -1,6 +1,11 @@
 """Shows on the compose page ("Écrire") what the recipient of a message would get.
 
 The preview runs the router's own decision code. Nothing is sent or stored.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- model: the national schema of one message type.
 """
 
 from datetime import datetime
@@ -47,7 +52,11 @@ async def preview(request: Request) -> Response:
 
 
 def preview_of(rules: Rules, client: Client, body: bytes) -> Preview:
-    """Return what the hub would do with a message now, assuming no vehicle state for its case."""
+    """Return what the hub would do with a message now.
+
+    The answer assumes that the hub has stored no vehicles from earlier messages of the same
+    emergency case.
+    """
     if client.blocked:
         return Preview(
             "Ce client est bloqué : il ne peut pas publier. / This client is blocked: "

@@ -1,4 +1,12 @@
-"""Finds the contradictions within one message, without looking at the rest of its case."""
+"""Finds the contradictions within one message, without looking at the rest of its case.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+- pack: the schemas of one version of the national data models.
+- RC-DE: the header inside a message's content, which repeats fields of the envelope.
+"""
 
 import re
 import unicodedata
@@ -96,7 +104,7 @@ def check_header(message_id: str, envelope: Field, header: Field) -> Iterator[Co
 def check_use_case(
     message_id: str, root: str, body: Field, now_seconds: float, packs: Sequence[Pack]
 ) -> Iterator[Contradiction]:
-    """Yield the contradictions in the body of the use case whose root element is `root`.
+    """Yield the contradictions in a message's content, whose root element is `root`.
 
     They are times in the future, impossible positions, and labels that belong to another code.
     """

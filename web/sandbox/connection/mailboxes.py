@@ -3,6 +3,12 @@
 Invariant: this module never reads the inboxes of a client whose player is the editor's software
 (see `players`). It reads another test client's inboxes while one of that client's pages is open,
 and for a minute longer. A message is stored before it is acknowledged to the broker.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
+- party: one client in one vhost.
+- the page: a test client's web page, which can send and receive in place of its software.
 """
 
 import asyncio
@@ -28,7 +34,10 @@ from web.shared.parties import Parties, Party
 LINGER_SECONDS: Final = 60.0
 AGAIN_SECONDS: Final = 3.0
 CHECK_SECONDS: Final = 0.5
-"""How often the player is read from the database, where another process may change it."""
+"""How often to look up whether the web page or the software reads a client's inboxes.
+
+Another process may change that choice in the database.
+"""
 
 
 class ReaderState(Struct, frozen=True):
@@ -84,7 +93,7 @@ class Mailboxes:
 
     @contextmanager
     def looked_at(self, party: Party) -> Iterator[None]:
-        """Count one of a party's pages as open for the duration of the block."""
+        """Count one of a client's web pages as open for the duration of the block."""
         name = party.name
         self._open[name] = self._open.get(name, 0) + 1
         if party.playable and (name not in self._attendants or self._attendants[name].done()):
@@ -98,7 +107,11 @@ class Mailboxes:
         await cancel_all(*self._attendants.values(), *self._readers.values())
 
     async def _attend(self, party: Party) -> None:
-        """Start and stop a party's consumer as its player changes and its pages open or close."""
+        """Start and stop the web page's consumer of a client's inboxes, as needed.
+
+        The need changes when the client's pages open or close, and when the editor's software takes
+        over the inboxes or hands them back.
+        """
         name = party.name
         seen_at = time.monotonic()
         while True:

@@ -2,6 +2,10 @@
 
 The player is the one that consumes the client's inboxes. The choice is always explicit, and is
 never guessed from the broker's connections.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
 """
 
 from enum import StrEnum
@@ -31,12 +35,12 @@ class Players:
         self._database.close()
 
     def get(self, client_id: str) -> Player:
-        """Return a test client's player, which is the page until somebody chooses otherwise."""
+        """Return who reads a test client's inboxes: the web page, until somebody changes that."""
         row = self._database.execute(
             "SELECT player FROM player WHERE client = ?", (client_id,)
         ).fetchone()
         return Player.PAGE if row is None else Player(row[0])
 
     def set(self, client_id: str, player: Player) -> None:
-        """Store who plays a test client. Raises sqlite3.Error."""
+        """Store who reads a test client's inboxes. Raises sqlite3.Error."""
         self._database.execute("INSERT OR REPLACE INTO player VALUES (?, ?)", (client_id, player))

@@ -8,6 +8,16 @@ Invariant: a message is identified by its id together with its publisher, whom t
 authenticated. Anybody can write any id into a body, so an id alone never gives access to another
 client's message. A recipient sees only messages that have reached its inbox, and never the sender's
 copy of a body, unless a robot wrote that body for the recipient.
+
+Terms:
+
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- model: the national schema of one message type.
+- partner hub: the hub of another emergency service, which connects to this hub as a client.
+- robot: an automatic test client that answers messages as another control room would.
+- sandbox: the web pages and vhosts with which vendors test their software.
+- the page: a test client's web page, which can send and receive in place of its software.
+- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
 """
 
 import asyncio
@@ -150,7 +160,10 @@ class Copy(Struct, frozen=True):
 
 
 class Software(Struct, frozen=True):
-    """Which first steps a client's own software has completed, without help from the page."""
+    """What a client's own software has done so far, for the checklist of first steps.
+
+    What the web page did in the client's name does not count.
+    """
 
     has_sent: bool
     has_acknowledged: bool
@@ -330,7 +343,7 @@ class History:
         """Return one page of a client's messages from before a time, newest first.
 
         Acknowledgements and error reports about known messages are left out. `words` must occur in
-        the message's id, case id, sender, recipient, use case or title.
+        the message's id, case id, sender, recipient, message type or title.
         """
         asked = {"vhost": vhost, "client": client, "before": before, "words": words.lower()}
 
@@ -396,7 +409,7 @@ class History:
         return [MessageRow(*row) for row in rows]
 
     def by_software(self, vhost: str, client: str) -> Software:
-        """Return which first steps the client's own software has completed.
+        """Return what the client's own software has done, for the checklist of first steps.
 
         The evidence is the hub's events about messages that the page neither wrote nor read.
         """

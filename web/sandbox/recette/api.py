@@ -6,6 +6,14 @@ confirmation of a report, which is open to anybody who has the report's id
 
 Books and runs may be large. They are therefore read only in the guest's turn, and rendered in a
 thread (`web.shared.fairness`).
+
+Terms:
+
+- acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- case: a test case, or the emergency (such as an accident) that its messages are about.
+- guest: a person who may use the web pages, by invitation or login.
+- run: one execution of a test case between a vendor's software and the hub's test client.
+- tester: the person who follows a run in a browser, and checks the software's screen.
 """
 
 import asyncio
@@ -313,7 +321,10 @@ def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
 
 
 def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
-    """Store a tester's mark on one value, or with "rest" pass all unmarked shown values."""
+    """Store a tester's judgement ("mark") of one value that the software must display.
+
+    With "rest", mark as correct all displayed values that have no mark yet.
+    """
     if asked.action == "rest":
         chosen = [value for value in attempt.values if value.kind is Kind.SHOWN and not value.mark]
     else:

@@ -1,6 +1,15 @@
 """Reads an acceptance book in the public format, and reports all its errors.
 
 The format is described in docs/reference/acceptance-book.md#books.
+
+Terms:
+
+- acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- case: a test case, or the emergency (such as an accident) that its messages are about.
+- editor: a vendor of control-room software (French: éditeur).
+- guest: a person who may use the web pages, by invitation or login.
+- pack: the schemas of one version of the national data models.
+- robot: an automatic test client that answers messages as another control room would.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -346,6 +355,9 @@ def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
 
 @cache
 def own_book(pack: Pack) -> Book | None:
-    """Return the book that hubex ships, or None if a customised pack v3 refuses its files."""
+    """Return the acceptance book that hubex ships.
+
+    Return None if the pack v3 was customised so that it refuses the book's messages.
+    """
     text = OWN_BOOK.read_bytes()
     return read_book("hubex", text, find_files(text, OWN_BOOK.parent), [pack])[0]

@@ -5,6 +5,14 @@ mention, and must then keep it. The editor's ids map one to one to the book's id
 book ignores the field (docs/reference/acceptance-book.md#what-is-compared).
 
 The work is bounded, because it runs on the event loop that serves all guests.
+
+Terms:
+
+- acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- editor: a vendor of control-room software (French: éditeur).
+- guest: a person who may use the web pages, by invitation or login.
+- robot: an automatic test client that answers messages as another control room would.
+- run: one execution of a test case between a vendor's software and the hub's test client.
 """
 
 from collections import Counter
@@ -165,7 +173,7 @@ class Comparison:
         return not all(is_within(inner, ignored) for inner in places)
 
     def _is_judged(self, due: Any, received: Any, place: FieldPath) -> bool:
-        """Return whether a field is compared: it is not ignored, or it is a binding id."""
+        """Return whether a field is compared: it is not ignored, or `is_binding` says so."""
         if not is_within(place, self._ignored):
             return True
         is_known = place in self._fixed or id_key(place, due, "send") in self._ids

@@ -1,4 +1,11 @@
-"""Chooses the vhost and the robot with which a client can run an acceptance test case."""
+"""Chooses the vhost and the robot with which a client can run an acceptance test case.
+
+Terms:
+
+- case: a test case, or the emergency (such as an accident) that its messages are about.
+- perimeter: the group of services and message types that a vhost serves.
+- robot: an automatic test client that answers messages as another control room would.
+"""
 
 import re
 from collections.abc import Sequence
@@ -36,7 +43,7 @@ class Offer(Struct, frozen=True):
     partner: str = ""
     why: tuple[str, str] = ("", "")
     health_side: tuple[str, ...] = ()
-    """The ids, among the client and the robot, that belong to the health force."""
+    """The ids, among the client and the robot, that belong to a health service."""
 
 
 async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[Stage]:

@@ -4,6 +4,16 @@ Invariant: this code ends a step only on evidence, which is an answer, a message
 never marks a value that only a tester can see on the software's screen.
 
 All times are epoch seconds.
+
+Terms:
+
+- acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- case: a test case, or the emergency (such as an accident) that its messages are about.
+- editor: a vendor of control-room software (French: éditeur).
+- model: the national schema of one message type.
+- robot: an automatic test client that answers messages as another control room would.
+- run: one execution of a test case between a vendor's software and the hub's test client.
+- tester: the person who follows a run in a browser, and checks the software's screen.
 """
 
 from collections.abc import Iterable
@@ -60,7 +70,10 @@ _STAYS_IN_THE_FORCE: Final = (
     "$.error.errorCode.statusString",
     "$.error.sourceMessage",
 )
-"""The fields that the hub removes from a message to another force (docs/protocol.md#formats)."""
+"""The fields that the hub removes from a message between different kinds of service.
+
+An example is a message from a health service to a fire service (docs/protocol.md#formats).
+"""
 _NOT_FINAL: Final = 500
 _WITH_OWNER: Final = ("RS-EDA", "RS-EDA-MAJ")
 _OWNER: Final = ("createCaseHealth", "owner")
@@ -179,7 +192,7 @@ class Run(Struct):
     people: list[str] = []
     changed_at: float = 0.0
     health_side: tuple[str, ...] = ()
-    """The ids, among `client` and `partner`, that belong to the health force."""
+    """The ids, among `client` and `partner`, that belong to a health service."""
 
     @property
     def ids(self) -> Ids:
@@ -237,7 +250,11 @@ def verdict_of_value(value: Value, is_attended: bool) -> Verdict:
 
 
 def verdict_of_step(attempt: Attempt, is_attended: bool) -> Verdict:
-    """Return a step's verdict. A step that the page did for the software is incomplete."""
+    """Return a step's verdict.
+
+    The step is incomplete if the web page sent its message or answer in place of the editor's
+    software.
+    """
     ended = Verdict.RIGHT if attempt.ended_at and attempt.supplier != "page" else Verdict.INCOMPLETE
     return worst((ended, *(verdict_of_value(value, is_attended) for value in attempt.values)))
 
@@ -317,6 +334,8 @@ def _fixed(run: Run, at: int) -> dict[FieldPath, str]:
 
 def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
     """Return the expected `owner` field of a step that repeats the case's first owner.
+
+    The owner is the control room in charge of the emergency case.
 
     The book's owner stands for the client or for the robot, whichever owned the case when it was
     opened. The result is empty for any other step.
@@ -547,7 +566,8 @@ def _corrected_step(run: Run, content: dict[str, Any]) -> int | None:
     """Return the index of a failed step that this acknowledgement corrects, or None.
 
     The step must have failed only because an earlier acknowledgement had another `reference.step`.
-    For example, software may send INTEGRE before the CONSULTE that the book expects.
+    For example, software may send INTEGRE (integrated) before the CONSULTE (viewed) that the book
+    expects.
     """
     about = step_that_sent(run, reference_in(content))
     reference_step = content.get("reference", {}).get("step")
@@ -672,7 +692,10 @@ def _take_stray(
 
 
 def _count_early_strays(run: Run, attempt: Attempt) -> None:
-    """Count as surplus the unexpected messages that came before the run knew its case id."""
+    """Count as surplus the unexpected messages that came before the run knew its case id.
+
+    Until then, the run could not tell whether they belonged to its emergency case.
+    """
     for remark in attempt.remarks:
         if remark.case_id and remark.case_id == run.ids.get(CASE):
             _add_surplus(attempt, remark.distribution_id, "message")

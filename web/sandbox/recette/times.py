@@ -2,6 +2,14 @@
 
 Software dates its messages with the real time, so only the order counts. The rules and their
 reasons are in docs/reference/acceptance-book.md#the-story.
+
+Terms:
+
+- acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- editor: a vendor of control-room software (French: éditeur).
+- model: the national schema of one message type.
+- run: one execution of a test case between a vendor's software and the hub's test client.
+- tester: the person who follows a run in a browser, and checks the software's screen.
 """
 
 from collections.abc import Sequence
@@ -43,7 +51,10 @@ class Time(Struct, frozen=True, array_like=True):
 
 
 def time_of(place: FieldPath, in_book: Any, in_run: Any) -> Time | None:
-    """Pair a field's date-times in the book and in the run; None unless they date a past event."""
+    """Pair the date-time that a field has in the acceptance book with the one in the run.
+
+    Return None if either value is no date-time, or if the field may hold a future time.
+    """
     moment = moment_of(place, in_book)
     if (
         moment is None

@@ -3,6 +3,14 @@
 Throughout this package, a "place" is the path of a value, as a tuple of names and list indexes.
 Each id of the book stands for the id that replaced it at its first mention in the run
 (docs/reference/acceptance-book.md#what-is-compared).
+
+Terms:
+
+- acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- case: a test case, or the emergency (such as an accident) that its messages are about.
+- editor: a vendor of control-room software (French: éditeur).
+- run: one execution of a test case between a vendor's software and the hub's test client.
+- tester: the person who follows a run in a browser, and checks the software's screen.
 """
 
 import re
@@ -207,7 +215,7 @@ def id_key(place: FieldPath, value: Any, side: str) -> str:
 
 
 def case_of(content: dict[str, Any]) -> str:
-    """Return the case id of a use case, or "" if it has none."""
+    """Return the id of the emergency case in a message's content, or "" if it has none."""
     bodies = [body for body in content.values() if isinstance(body, dict)]
     parts = [
         part

@@ -3,6 +3,15 @@
 A robot is an ordinary test client (docs/how-to/editors/test-with-the-robot.md). It serves all
 guests at once, and distinguishes them by the publisher that the broker has authenticated. The
 behaviour that one guest chooses therefore changes nothing for another guest.
+
+Terms:
+
+- acceptance book: the test cases that a vendor's software must pass; each step is one message.
+- case: one emergency, such as an accident, that control rooms exchange messages about.
+- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+- guest: a person who may use the web pages, by invitation or login.
+- robot: an automatic test client that answers messages as another control room would.
+- run: one execution of a test case between a vendor's software and the hub's test client.
 """
 
 import asyncio
@@ -156,7 +165,8 @@ class Robots:
     async def partners_of(self, party: Party) -> list[Party]:
         """Return the robots that a client can exchange messages with on its vhost.
 
-        Robots of another force come first. Raises ClientError or SettingsError.
+        For a health client, the robots of other services (such as fire) come first; any other
+        client gets only health robots. Raises ClientError or SettingsError.
         """
         return sorted(
             (
@@ -272,7 +282,7 @@ class Robots:
         )
 
     async def _react(self, robot: Party, received: Received) -> None:
-        """Acknowledge one received message, and start sending vehicles if it calls for them."""
+        """Acknowledge one received message, and start sending vehicle updates if it needs them."""
         pack = self._parties.packs[robot.vhost]
         guest = received.publisher
         if received.first_seen_at < self._parties.removed_at.get(guest, 0):

@@ -1,6 +1,11 @@
 """Generates an example of each model in which every field is filled.
 
 Values come from the message templates ("stories") where those have a valid one.
+
+Terms:
+
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+- model: the national schema of one message type.
 """
 
 from collections.abc import Iterator
@@ -127,7 +132,10 @@ def _story_values_of(field: Field) -> tuple[Any, ...]:
 
 @cache
 def _story_values() -> dict[tuple[str, ...], tuple[Any, ...]]:
-    """Collect the values in all stories, by the last two names of their path and by the last."""
+    """Collect the values in all message templates.
+
+    Each value is indexed twice: by the last two names of its path, and by the last name alone.
+    """
     found: dict[tuple[str, ...], dict[Any, None]] = {}
     for file in sorted(MESSAGES.glob("stories/*.json")):
         if file.name != "index.json":

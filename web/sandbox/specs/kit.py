@@ -2,6 +2,13 @@
 
 A kit has certificates, sample messages, three example programs, a README with the steps to follow,
 and the French documents.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
+- robot: an automatic test client that answers messages as another control room would.
 """
 
 import io
@@ -97,7 +104,7 @@ Si la machine du hub meurt, il écrit `reconnexion` et passe à l'adresse suivan
 def kit(
     config: Config, all_rules: Mapping[str, Rules], vhost: str, client: Client, identity: bytes
 ) -> dict[str, bytes]:
-    """Return the files of a client's kit by name.
+    """Return the files of a client's starter kit by name.
 
     The example programs send on `vhost`, and also read each other vhost of `all_rules` on which the
     client receives. `identity` is the client's certificate and key in PEM, or b"" if another
@@ -182,7 +189,7 @@ def _samples(
     """Yield the name of each model that the hub would deliver for the client, with a sample.
 
     A sample is addressed to the robot if possible. Otherwise a health client writes to itself, and
-    a client of another force writes to a health client.
+    a client of any other service (such as fire) writes to a health client.
     """
     directory = rules.directory
     now = datetime.now().astimezone()

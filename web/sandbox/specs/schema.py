@@ -1,4 +1,12 @@
-"""Exports a pack's models for editors' tools, as self-contained JSON Schemas and as tables."""
+"""Exports a pack's models for editors' tools, as self-contained JSON Schemas and as tables.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
+- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+- model: the national schema of one message type.
+- pack: the schemas of one version of the national data models.
+"""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -46,7 +54,7 @@ class Bundle:
         return {"$ref": f"{self._place}{self.add(file)}"}
 
     def case(self, entry: ModelEntry | UseCase) -> dict[str, Any]:
-        """Return the schema of a use case under its root element."""
+        """Return the schema of a message type under its root element."""
         return {
             "type": "object",
             "required": [entry.root],
@@ -71,7 +79,7 @@ class Bundle:
 
 
 def one_file(models: Models, root: str) -> dict[str, Any]:
-    """Return a self-contained JSON Schema for the use case with this root element.
+    """Return a self-contained JSON Schema for the message type with this root element.
 
     For the envelope's root element, the schema describes whole messages.
     """

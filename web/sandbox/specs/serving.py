@@ -1,4 +1,12 @@
-"""The routes of the public specification pages, and of a client's starter kit for its guests."""
+"""The routes of the public specification pages, and of a client's starter kit for its guests.
+
+Terms:
+
+- editor: a vendor of control-room software (French: éditeur).
+- guest: a person who may use the web pages, by invitation or login.
+- kit: the files with which a vendor first connects: certificates, samples and example programs.
+- the page: a test client's web page, which can send and receive in place of its software.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -33,8 +41,8 @@ async def _to_folder(_: Request) -> Response:
 async def _file(request: Request) -> Response:
     """Serve a file of the specifications.
 
-    These requests wait in a separate turn from the guest's others, because some files take a second
-    to generate the first time.
+    These requests wait in a line of their own, apart from the guest's other requests, because some
+    files take a second to generate the first time.
     """
     async with turn((_file, find_guest(request))):
         return await run_in_threadpool(_read, request)
