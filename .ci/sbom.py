@@ -4,9 +4,7 @@ Names, versions and hashes are those of the lock files. Python's locks have no l
 graph: these come from the installed packages, which must be the locked ones. The same checkout
 gives the same list, but for its date and id.
 
-Terms:
-
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 import base64

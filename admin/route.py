@@ -1,10 +1,6 @@
 """Shows what the hub would do with a message, using the router's own code. Nothing is sent.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
+The glossary (docs/reference/glossary.md) defines: case, envelope, partner hub.
 """
 
 from collections.abc import Iterable

@@ -3,12 +3,7 @@
 The distributionID of a message is `<senderID>_<number>`. The same seed, times, client and number
 always give the same message.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- pack: the schemas of one version of the national data models.
-- RC-EDA: the message type that describes an emergency case, shared by all services.
+The glossary (docs/reference/glossary.md) defines: case, directory, pack, RC-EDA.
 """
 
 import json

@@ -1,8 +1,6 @@
 """`hubex bench compare`: the throughput and latency of each forwarder, as the README's table.
 
-Terms:
-
-- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
+The glossary (docs/reference/glossary.md) defines: forwarder.
 """
 
 from collections.abc import Iterable, Sequence

@@ -2,9 +2,7 @@
 
 Use a forwarder as a context manager; leaving it ends everything that the forwarder started.
 
-Terms:
-
-- dispatch queue: the queue in which one client's published messages wait for the router.
+The glossary (docs/reference/glossary.md) defines: dispatch queue.
 """
 
 import time

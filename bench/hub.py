@@ -1,9 +1,6 @@
 """Sets up the hub that a bench runs on: clients, configuration and topology on a local cluster.
 
-Terms:
-
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: model, pack.
 """
 
 import contextlib

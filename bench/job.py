@@ -1,11 +1,6 @@
 """Describes the work of each load process: who sends what to whom, how fast, and the journal.
 
-Terms:
-
-- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
-- journal: the file in which a load process records each message that it sent or received.
-- pack: the schemas of one version of the national data models.
-- parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
+The glossary (docs/reference/glossary.md) defines: forwarder, journal, pack, parked.
 """
 
 from collections.abc import Mapping, Sequence

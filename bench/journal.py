@@ -3,10 +3,7 @@
 Times are nanoseconds of CLOCK_MONOTONIC, which all processes of a machine share. A journal is
 complete unless its process was killed.
 
-Terms:
-
-- duplicate flag: the header by which the hub says that a message may have arrived before.
-- ledger: the bench's comparison of what was published with what arrived.
+The glossary (docs/reference/glossary.md) defines: duplicate flag, ledger.
 """
 
 import time

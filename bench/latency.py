@@ -4,10 +4,7 @@ Latency is measured from the time a message was scheduled, not from when it was 
 holds up the senders is therefore included (no coordinated omission). Each message scheduled within
 the measured time counts once, by its first delivery.
 
-Terms:
-
-- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
-- journal: the file in which a load process records each message that it sent or received.
+The glossary (docs/reference/glossary.md) defines: forwarder, journal.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

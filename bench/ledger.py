@@ -6,10 +6,7 @@ neither arrived nor was reported to its sender is lost. All copies of a publish 
 the duplicate flag ("marked" in the field names). Order is judged by first arrivals, for each sender
 and inbox.
 
-Terms:
-
-- duplicate flag: the header by which the hub says that a message may have arrived before.
-- parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
+The glossary (docs/reference/glossary.md) defines: duplicate flag, parked.
 """
 
 from collections import Counter

@@ -10,10 +10,7 @@
 The result uses only what senders and recipients have seen. There is no result unless every inbox
 was read to its end.
 
-Terms:
-
-- journal: the file in which a load process records each message that it sent or received.
-- ledger: the bench's comparison of what was published with what arrived.
+The glossary (docs/reference/glossary.md) defines: journal, ledger.
 """
 
 import ipaddress

@@ -6,11 +6,7 @@ during which the forwarder starts and connects. The first front marker to arrive
 and the last back marker stops it. Run-up and markers go to one inbox that is read meanwhile, so the
 number of run-up messages within the measured time is known exactly.
 
-Terms:
-
-- dispatch queue: the queue in which one client's published messages wait for the router.
-- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
-- journal: the file in which a load process records each message that it sent or received.
+The glossary (docs/reference/glossary.md) defines: dispatch queue, forwarder, journal.
 """
 
 import asyncio

@@ -9,9 +9,7 @@ Each child has its own session, because Linux shares CPU time among sessions (`s
 systemd does among services. In the harness's session, a router was measured to get a tenth of a
 core beside three broker nodes.
 
-Terms:
-
-- journal: the file in which a load process records each message that it sent or received.
+The glossary (docs/reference/glossary.md) defines: journal.
 """
 
 import asyncio

@@ -3,10 +3,7 @@
 Only the names of headers come from the router's code, so that a bug in how the router writes
 messages cannot be hidden by the same bug in how they are read.
 
-Terms:
-
-- duplicate flag: the header by which the hub says that a message may have arrived before.
-- ledger: the bench's comparison of what was published with what arrived.
+The glossary (docs/reference/glossary.md) defines: duplicate flag, ledger.
 """
 
 import re

@@ -3,10 +3,7 @@
 All shares are an assumption: we know of no published figures on the national hub's traffic.
 docs/how-to/contributors/measure.md#the-realistic-mix gives the reasoning.
 
-Terms:
-
-- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
-- national hub: the existing French hub for health services, which hubex can replace.
+The glossary (docs/reference/glossary.md) defines: forwarder, national hub.
 """
 
 from typing import Final

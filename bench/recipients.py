@@ -3,10 +3,7 @@
 Every inbox is read to its end: a fence message is published into it and confirmed, and when it
 arrives, everything before it has been read. A returned fence means that the inbox is gone.
 
-Terms:
-
-- journal: the file in which a load process records each message that it sent or received.
-- parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
+The glossary (docs/reference/glossary.md) defines: journal, parked.
 """
 
 import asyncio

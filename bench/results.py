@@ -3,13 +3,7 @@
 A rate is meaningless if messages were lost, so each round is stored with its ledger's result. Each
 median comes with its range.
 
-Terms:
-
-- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
-- ledger: the bench's comparison of what was published with what arrived.
-- marker: a message at the front or back of a backlog, whose arrival starts or stops the clock.
-- pack: the schemas of one version of the national data models.
-- run-up: the warm-up messages that are sent before the measured time.
+The glossary (docs/reference/glossary.md) defines: forwarder, ledger, marker, pack, run-up.
 """
 
 import time

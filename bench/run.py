@@ -4,11 +4,7 @@ There are two modes. A backlog is published while the forwarder is down, drained
 are off, and read afterwards. In a live load, senders, forwarder and recipients run together, and
 each message's latency is measured. Start-up and a run-up (warm-up) precede the measured time.
 
-Terms:
-
-- dispatch queue: the queue in which one client's published messages wait for the router.
-- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
-- journal: the file in which a load process records each message that it sent or received.
+The glossary (docs/reference/glossary.md) defines: dispatch queue, forwarder, journal.
 """
 
 import asyncio

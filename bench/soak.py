@@ -3,9 +3,7 @@
 The load comes in segments, each with its own ledger, so that the bench's own memory and disk use
 stay bounded.
 
-Terms:
-
-- ledger: the bench's comparison of what was published with what arrived.
+The glossary (docs/reference/glossary.md) defines: ledger.
 """
 
 import os

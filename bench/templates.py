@@ -8,10 +8,7 @@ A sample is a message with these conventions:
 - `{word}`, or any other name in `POOLS`, becomes a random value of that kind.
 - The whole string `{#lat}`, or any other name in `NUMBERS`, becomes a number.
 
-Terms:
-
-- model: the national schema of one message type.
-- RC-DE: the header inside a message's content, which repeats fields of the envelope.
+The glossary (docs/reference/glossary.md) defines: model, RC-DE.
 """
 
 import re

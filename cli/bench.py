@@ -1,10 +1,6 @@
 """`hubex bench`: measure the hub on a private broker, and break it on purpose.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- duplicate flag: the header by which the hub says that a message may have arrived before.
-- forwarder: a program that moves messages to inboxes: the router, or one that it is compared with.
+The glossary (docs/reference/glossary.md) defines: case, duplicate flag, forwarder.
 """
 
 import subprocess

@@ -1,13 +1,7 @@
 """`hubex clients`: add, move, block, remove and list the hub's clients.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- editor: a vendor of control-room software (French: éditeur).
-- kit: the files with which a vendor first connects: certificates, samples and example programs.
-- naming: the scheme of a client's queue names and routing keys, `in-out` or `flat`.
-- national hub: the existing French hub for health services, which hubex can replace.
-- perimeter: the group of services and message types that a vhost serves.
+The glossary (docs/reference/glossary.md) defines: directory, editor, kit, naming, national hub,
+perimeter.
 """
 
 import asyncio

@@ -1,14 +1,7 @@
 """`hubex convert`: converts message files as the hub would, without a broker.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- code map: a table that translates a vhost's own codes to or from the national ones.
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
-- perimeter: the group of services and message types that a vhost serves.
-- use case: the type of a message's content, or a content of that type without its envelope.
+The glossary (docs/reference/glossary.md) defines: case, code map, envelope, model, pack, perimeter,
+use case.
 """
 
 import time

@@ -2,11 +2,7 @@
 
 The hub then stays up, so that the user can send messages of their own.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- model: the national schema of one message type.
-- SAMU: the medical call centre of an ambulance service.
+The glossary (docs/reference/glossary.md) defines: case, model, SAMU.
 """
 
 import asyncio

@@ -2,9 +2,7 @@
 
 IHM is French for user interface.
 
-Terms:
-
-- guest: a person who may use the web pages, by invitation or login.
+The glossary (docs/reference/glossary.md) defines: guest.
 """
 
 import shlex

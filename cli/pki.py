@@ -1,8 +1,6 @@
 """`hubex pki`: manages a private authority, checks certificates, and fetches revocation lists.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import re

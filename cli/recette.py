@@ -2,14 +2,8 @@
 
 They check a book, play it against an editor's software, or play the editor's side.
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- case: a test case, or the emergency (such as an accident) that its messages are about.
-- editor: a vendor of control-room software (French: éditeur).
-- guest: a person who may use the web pages, by invitation or login.
-- run: one execution of a test case between a vendor's software and the hub's test client.
-- verdict: the result of a test, such as passed, failed or incomplete.
+The glossary (docs/reference/glossary.md) defines: acceptance book, case, editor, guest, run,
+verdict.
 """
 
 import asyncio

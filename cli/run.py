@@ -1,8 +1,6 @@
 """`hubex run`: runs the hub itself, a supervisor and its workers, until a signal stops it.
 
-Terms:
-
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 import os

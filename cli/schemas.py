@@ -1,14 +1,7 @@
 """`hubex schemas`: list and check model packs, and make one from published models.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- code map: a table that translates a vhost's own codes to or from the national ones.
-- generation: a major version of the national data models: v1, v2 or v3.
-- model: the national schema of one message type.
-- national hub: the existing French hub for health services, which hubex can replace.
-- pack: the schemas of one version of the national data models.
-- use case: the type of a message's content, or a content of that type without its envelope.
+The glossary (docs/reference/glossary.md) defines: case, code map, generation, model, national hub,
+pack, use case.
 """
 
 import re

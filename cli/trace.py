@@ -1,8 +1,6 @@
 """`hubex trace`: shows where a message is, and what happened to it.
 
-Terms:
-
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 import re

@@ -1,9 +1,6 @@
 """`hubex validate`: checks message files against a model pack, without a broker.
 
-Terms:
-
-- pack: the schemas of one version of the national data models.
-- use case: the type of a message's content, or a content of that type without its envelope.
+The glossary (docs/reference/glossary.md) defines: pack, use case.
 """
 
 import sys

@@ -1,9 +1,6 @@
 """`hubex watch`: indexes all messages of the hub, and tracks their acknowledgements.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: case, watch.
 """
 
 import asyncio

@@ -14,7 +14,5 @@ Read `connect`, `send`, `inboxes` and `acknowledge`, in this order. None of them
 The modules `send` and `receive` do the same, and also reconnect after a failure. They implement
 `hubex send` and `hubex recv`.
 
-Terms:
-
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: pack.
 """

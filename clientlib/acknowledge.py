@@ -3,10 +3,7 @@
 This is not an AMQP ack, but a message of its own: an RC-REF of kind Ack
 (docs/protocol.md#acknowledgements).
 
-Terms:
-
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: model, pack.
 """
 
 from datetime import datetime

@@ -2,9 +2,7 @@
 
 Every error of aiormq becomes a `BrokerRefusal`, whose text is one line for the user.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import asyncio

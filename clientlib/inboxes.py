@@ -7,10 +7,7 @@ subscribing, and then every second, and no message is returned before the second
 Only `Inboxes.done` acknowledges a message. All other messages return to their queues when the
 channel closes.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- duplicate flag: the header by which the hub says that a message may have arrived before.
+The glossary (docs/reference/glossary.md) defines: directory, duplicate flag.
 """
 
 import asyncio

@@ -3,16 +3,8 @@
 Reading never fails: a field that cannot be read is empty. Entities in an XML body are never
 expanded. Only `sample_case` does I/O.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- model: the national schema of one message type.
-- RC-DE: the header inside a message's content, which repeats fields of the envelope.
-- RC-EDA: the message type that describes an emergency case, shared by all services.
-- SAMU: the medical call centre of an ambulance service.
-- SDIS: the fire service of a département (a French district).
-- use case: the type of a message's content, or a content of that type without its envelope.
+The glossary (docs/reference/glossary.md) defines: case, envelope, model, RC-DE, RC-EDA, SAMU, SDIS,
+use case.
 """
 
 import codecs

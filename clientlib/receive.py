@@ -6,9 +6,7 @@ Acknowledgements and error reports are never answered.
 Invariant: a message is acknowledged to the broker only after it was shown and its answer was
 confirmed.
 
-Terms:
-
-- RC-REF: the message type with which a recipient acknowledges a message to its sender.
+The glossary (docs/reference/glossary.md) defines: RC-REF.
 """
 
 import asyncio

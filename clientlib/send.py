@@ -3,10 +3,7 @@
 Each publish uses the client's own routing key, is persistent and mandatory, and waits for the
 broker's confirm.
 
-Terms:
-
-- duplicate flag: the header by which the hub says that a message may have arrived before.
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+The glossary (docs/reference/glossary.md) defines: duplicate flag, envelope.
 """
 
 import asyncio

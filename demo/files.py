@@ -1,14 +1,7 @@
 """Defines the demo's vhosts and clients, and writes the files needed to try a local cluster.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- model: the national schema of one message type.
-- perimeter: the group of services and message types that a vhost serves.
-- robot: an automatic test client that answers messages as another control room would.
-- SAMU: the medical call centre of an ambulance service.
-- sandbox: the web pages and vhosts with which vendors test their software.
+The glossary (docs/reference/glossary.md) defines: case, directory, model, perimeter, robot, SAMU,
+sandbox.
 """
 
 import shutil

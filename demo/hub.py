@@ -3,11 +3,7 @@
 Invariant: the demo ends only processes that a demo has started. They have the demo's tag in their
 environment, so the next demo finds and ends those that a killed demo left behind.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- link: the RabbitMQ shovels that connect this hub with a partner hub.
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
+The glossary (docs/reference/glossary.md) defines: directory, link, partner hub.
 """
 
 import fcntl

@@ -4,12 +4,7 @@ The fire hub has the client SDIS 50, and the health hub has the client SAMU 50.
 
 See docs/how-to/link-hubs.md.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
-- SAMU: the medical call centre of an ambulance service.
-- SDIS: the fire service of a département (a French district).
+The glossary (docs/reference/glossary.md) defines: case, partner hub, SAMU, SDIS.
 """
 
 import asyncio

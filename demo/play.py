@@ -6,9 +6,7 @@ Invariant: a step is shown only when there is evidence for it. For the clients' 
 that is a confirm or a delivery from the broker. For the hub's steps (2 to 4, 7 to 9), it is a line
 in the event log. A step without evidence 10 s after the publish ends the demo with an error.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
+The glossary (docs/reference/glossary.md) defines: case.
 """
 
 import asyncio

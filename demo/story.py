@@ -6,11 +6,7 @@ Invariant: a scene (one message of the story) is shown only when its recipient h
 messages of the expected models, and its sender has received an acknowledgement of each. Anything
 else ends the story with an error.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- model: the national schema of one message type.
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
+The glossary (docs/reference/glossary.md) defines: case, model, partner hub.
 """
 
 import asyncio

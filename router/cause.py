@@ -1,8 +1,6 @@
 """The cause of a refusal: one text for the sender's error report, and one for the log.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: directory, model.
 """
 
 from collections.abc import Mapping

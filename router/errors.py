@@ -7,8 +7,7 @@
 A message that breaks a rule is not an exception. It leads to a decision to refuse it, with a code
 from `router/core/protocol/error_codes.py`.
 
-Terms:
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+The glossary (docs/reference/glossary.md) defines: parked.
 """
 
 

@@ -4,24 +4,8 @@ A running hub has queues with these names, so they must not change. The hub trus
 only on deliveries through exchanges that clients cannot publish to (docs/delivery.md#hub-headers).
 Further terms are defined in docs/reference/glossary.md.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *held*: kept unacknowledged in a worker until the next attempt.
-- *naming scheme*: how a client's inboxes are named: `in-out` (`<id>.in.<kind>`) or `flat`
-  (`<id>.<kind>`). The kind is `message`, `ack` or `info`.
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: case, directory, envelope, held, naming scheme,
+notice, pack, parked, partner hub, vehicle state, watch.
 """
 
 import re

@@ -9,9 +9,7 @@ unknown fields of an open class, 1.0 for an integer, integers beyond 64 bits, 29
 The function is generated as Python source without a loop over fields, and checks all date-times at
 once. Checking patterns inside the decoder would cost twice as much.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
-- *nomenclature*: a published list of the codes that a field may hold.
+The glossary (docs/reference/glossary.md) defines: model, nomenclature.
 """
 
 import re

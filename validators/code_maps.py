@@ -3,9 +3,7 @@
 An operator writes the maps as CSV, or uses the national file. A model pack stores them in
 `code_maps.json` (docs/how-to/map-a-sites-codes.md).
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: case, pack.
 """
 
 import csv

@@ -4,8 +4,7 @@ Invariant: an offset is required, `T` and `Z` may be lower case, a leap second (
 0000 are refused, and the day must exist in its month. Digits are ASCII. A fraction may have any
 length; digits beyond the microsecond are dropped.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 import re

@@ -5,11 +5,7 @@ with `<` is XML. An object with a single field is one use case if that field has
 or holds an object; anything else is a whole message. Only JSON may omit the root; the caller then
 names the model.
 
-Terms:
-- *fault*: one error that validation has found.
-- *model*: the nationally defined schema of one type of content.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: fault, model, use case.
 """
 
 from typing import Any, Final, Literal

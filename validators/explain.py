@@ -2,9 +2,7 @@
 
 It finds a fault exactly when `ModelValidator` refuses the value; tests check this.
 
-Terms:
-- *fault*: one error that validation has found.
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: fault, model.
 """
 
 from collections.abc import Callable

@@ -3,8 +3,7 @@
 No fault carries a value of the payload. The names of unknown fields come from the payload too, so
 they appear only in paths, escaped to ASCII and cut to 64 characters.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 import json

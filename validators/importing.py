@@ -6,15 +6,8 @@ beside it (`allOf`) where the use case has the header. The header alone may be a
 the base namespace: if the `oneOf` lists the header, so does the pack. The published folder has no
 nomenclatures. The XML namespaces are in the XSDs beside that folder (`release.py`).
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *fault*: one error that validation has found.
-- *model*: the nationally defined schema of one type of content.
-- *nomenclature*: a published list of the codes that a field may hold.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: envelope, fault, model, nomenclature, pack, use
+case.
 """
 
 import re

@@ -1,7 +1,6 @@
 """Maps the Java class names that national configuration files use to the names of the models.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections.abc import Mapping

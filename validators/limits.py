@@ -2,8 +2,7 @@
 
 A length counts Unicode code points, as JSON Schema and XML Schema do.
 
-Terms:
-- *fault*: one error that validation has found.
+The glossary (docs/reference/glossary.md) defines: fault.
 """
 
 import operator

@@ -1,11 +1,6 @@
 """Loads a model pack from a folder, and reports all faults of all its files at once.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *fault*: one error that validation has found.
-- *model*: the nationally defined schema of one type of content.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: envelope, fault, model, pack.
 """
 
 from pathlib import Path

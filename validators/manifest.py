@@ -1,10 +1,6 @@
 """Reads the manifest that lists a model pack's contents, and reports all its faults at once.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *fault*: one error that validation has found.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: envelope, fault, pack.
 """
 
 from typing import Any, Final

@@ -2,9 +2,7 @@
 
 Fields keep the schema's order. A class that occurs in several places is one shared node.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
-- *nomenclature*: a published list of the codes that a field may hold.
+The glossary (docs/reference/glossary.md) defines: model, nomenclature.
 """
 
 from dataclasses import dataclass, field

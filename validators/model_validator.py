@@ -3,8 +3,7 @@
 Patterns and dates are checked by our own functions (`patterns`, `dates`), registered as formats, so
 that the fast and the slow path agree.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections.abc import Callable, Mapping

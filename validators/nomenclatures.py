@@ -2,10 +2,7 @@
 
 A code that the schema allows but the nomenclature lacks causes a warning, never a refusal.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: envelope, pack.
 """
 
 import re

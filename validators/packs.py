@@ -7,15 +7,8 @@ is refused, even if one of them is valid. The header is required if the use case
 fields are accepted where the models allow them: beside the use case in `message`, and beside
 `message`.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *fault*: one error that validation has found.
-- *model*: the nationally defined schema of one type of content.
-- *nomenclature*: a published list of the codes that a field may hold.
-- *RC-EDA*: the message type that describes an emergency, in the form that all services share.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: envelope, fault, model, nomenclature, RC-EDA, use
+case.
 """
 
 from collections.abc import Iterator, Mapping

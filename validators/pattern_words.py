@@ -1,7 +1,6 @@
 """Describes a regular expression in French or English, with an example, for error messages.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 import re

@@ -3,8 +3,7 @@
 Values are counted before parsing, because the cost grows with their number. The limit is generous:
 the largest published sample has a few hundred values.
 
-Terms:
-- *fault*: one error that validation has found.
+The glossary (docs/reference/glossary.md) defines: fault.
 """
 
 import re

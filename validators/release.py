@@ -5,10 +5,7 @@ guessed from a name or a resemblance. A fact that neither provides is a fault, w
 option to give. An option that contradicts the files is a fault too
 (docs/reference/model-packs.md#importing-a-release).
 
-Terms:
-- *fault*: one error that validation has found.
-- *model*: the nationally defined schema of one type of content.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: fault, model, pack.
 """
 
 from collections.abc import Mapping, Sequence

@@ -6,12 +6,7 @@ Invariant: duplicates are refused wherever the hub bases a decision on a field, 
 might otherwise see another sender, address or use case than the hub did. That covers the envelope,
 its address, the path to `message`, and the use cases in it. Deeper down, the last value wins.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *fault*: one error that validation has found.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: envelope, fault, use case.
 """
 
 import json

@@ -5,11 +5,7 @@ of the pack. All faults of a file are found in one pass. `$ref` may point to a c
 file (`#/definitions/…`) or to a code list in its own file. The only annotation that is read is
 `x-nomenclature`, the name of the code list that a string uses.
 
-Terms:
-- *fault*: one error that validation has found.
-- *model*: the nationally defined schema of one type of content.
-- *nomenclature*: a published list of the codes that a field may hold.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: fault, model, nomenclature, pack.
 """
 
 from collections.abc import Mapping

@@ -1,7 +1,6 @@
 """Turns faults into French or English sentences, and builds an error report's `errorCause`.
 
-Terms:
-- *fault*: one error that validation has found.
+The glossary (docs/reference/glossary.md) defines: fault.
 """
 
 from collections.abc import Callable, Sequence

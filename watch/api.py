@@ -3,14 +3,7 @@
 Other programs read these responses: add fields, never rename them. Each request must carry
 `Authorization: Bearer <watch.token>`.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *SDIS*: the fire service of a French département.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: case, party, SDIS, use case, watch.
 """
 
 from collections.abc import Collection

@@ -4,15 +4,7 @@ The overdue notices, the operators' web page, `hubex trace --late`, the metric a
 alerts all use the result of `judge`, so they always agree. Its rules are in
 docs/delivery.md#the-verdict.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: case, directory, notice, partner hub, watch.
 """
 
 from collections import defaultdict, deque

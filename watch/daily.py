@@ -4,10 +4,7 @@ Counts are summed as events arrive, so neither memory nor query time grows with 
 counts are removed in slots of 15 minutes, so "the last day" is up to 15 minutes longer than 24
 hours. Times are epoch seconds.
 
-Terms:
-- *sharing policy*: the operator's rules on who may send which message types to whom.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: sharing policy, watch.
 """
 
 import math

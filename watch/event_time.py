@@ -6,9 +6,7 @@ events makes no client look late (docs/delivery.md#hub-time).
 The clock follows the monotonic clock of one worker at a time, called the pacer. So a step of a wall
 clock does not move it, and every watch computes the same time at the same stream offset.
 
-Terms:
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 from typing import Final

@@ -4,12 +4,7 @@ Each event is stored once, and event numbers have no gaps. Rows and bytes are li
 events are dropped first, and a metric counts those dropped before 24 hours. `watch.rate_limit`
 keeps one client's flood from evicting the events of all others.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *SAMU*: the medical call centre of an ambulance service.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: directory, party, SAMU, watch.
 """
 
 import json

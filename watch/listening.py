@@ -5,12 +5,7 @@ key. When it reads that barrier back, it has read everything that was in the str
 
 Several watches may run. The active one, which sends the notices, holds a lock: an exclusive queue.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: directory, notice, watch.
 """
 
 import asyncio

@@ -1,8 +1,6 @@
 """The watch's current results in memory, and the Prometheus metrics made from them.
 
-Terms:
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 import time

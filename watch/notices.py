@@ -1,10 +1,6 @@
 """Asks the workers to notify the senders of late or lost messages (docs/delivery.md#overdue).
 
-Terms:
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: notice, watch.
 """
 
 import asyncio

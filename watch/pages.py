@@ -3,13 +3,7 @@
 Every endpoint needs the token of `watch.token_file`, except `OPEN_PATHS`. Those serve Prometheus
 and the probes, and reveal nothing about any single message.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: directory, party, use case, watch.
 """
 
 import asyncio

@@ -8,13 +8,7 @@ The log has all events.
 One client can cause at most 4.9 million kept events a day, answers included. That is less than half
 of the index.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: case, partner hub, party, watch.
 """
 
 from collections.abc import Callable, Iterable

@@ -6,9 +6,7 @@ late messages, and request notices for them.
 The process may be killed at any time. Any number of watches may run, each with its own file. The
 one that holds the lock sends the notices, and the others stand by.
 
-Terms:
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
+The glossary (docs/reference/glossary.md) defines: notice.
 """
 
 import asyncio

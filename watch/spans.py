@@ -4,10 +4,7 @@ This module needs the extra `otel`, so the watch imports it only if `otlp.url` i
 only ids, parties and outcomes. The SDK sends them from its own thread. Spans that the collector
 does not accept are dropped and counted.
 
-Terms:
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: party, watch.
 """
 
 from collections.abc import Iterable, Sequence

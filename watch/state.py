@@ -4,13 +4,7 @@
 events nor on duplicates. `watch.waiting`, which processes events as they arrive, uses the same rule
 `ending_after`. An "answer" is the recipient's acknowledgement or error report.
 
-Terms:
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
+The glossary (docs/reference/glossary.md) defines: notice, parked, partner hub, party.
 """
 
 from collections.abc import Iterable, Sequence

@@ -2,13 +2,7 @@
 
 The file survives kill -9. If it is damaged or missing, the watch rebuilds it from the stream.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: directory, notice, party, watch.
 """
 
 import sqlite3

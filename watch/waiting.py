@@ -9,17 +9,8 @@ time in an event.
 A message beyond the limits of `watch.rate_limit` does not begin to wait. But every event that ends
 a wait is processed, so a flood never makes a recipient that acknowledges look late.
 
-Terms:
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: notice, parked, partner hub, party, use case,
+watch.
 """
 
 import sqlite3

@@ -3,12 +3,7 @@
 This module puts together the pages of three audiences: the hub's operators (`operators/`), software
 editors who test their clients (`sandbox/`), and the public (`public/`).
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- editor: a vendor of control-room software (French: éditeur).
-- pack: the schemas of one version of the national data models.
-- run: one execution of a test case between a vendor's software and the hub's test client.
+The glossary (docs/reference/glossary.md) defines: directory, editor, pack, run.
 """
 
 import asyncio

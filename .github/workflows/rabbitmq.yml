@@ -1,4 +1,4 @@
-# It has not run on a forge yet.
+# Linted by zizmor. It has not run on a forge yet.
 # The Erlang modules of deploy/rabbitmq/hubex call internal functions of RabbitMQ, which any release may change. The other
 # workflows use the pinned RabbitMQ. This one uses the newest release that Debian unstable has packaged.
 name: Newest RabbitMQ

@@ -3,12 +3,7 @@
 Invariant: adding never takes a vhost or a login away from a client. Blocking a client is in
 `admin/topology/blocking.py`.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- editor: a vendor of control-room software (French: éditeur).
-- naming: the scheme of a client's queue names and routing keys, `in-out` or `flat`.
-- perimeter: the group of services and message types that a vhost serves.
+The glossary (docs/reference/glossary.md) defines: directory, editor, naming, perimeter.
 """
 
 from collections.abc import Collection, Iterable, Sequence

@@ -1,8 +1,6 @@
 """Changes the vhost in which a client receives its messages (docs/how-to/move-a-client.md).
 
-Terms:
-
-- perimeter: the group of services and message types that a vhost serves.
+The glossary (docs/reference/glossary.md) defines: perimeter.
 """
 
 from msgspec.structs import replace

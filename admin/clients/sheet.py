@@ -1,10 +1,6 @@
 """Formats the connection sheet: what a client's software vendor (editor) needs to connect.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- pack: the schemas of one version of the national data models.
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
+The glossary (docs/reference/glossary.md) defines: case, pack, partner hub.
 """
 
 from datetime import datetime

@@ -3,10 +3,7 @@
 The figures are as old as the broker's statistics, 10 s at most. If statistics are disabled, only
 the connections and their addresses are known. Only `read_states` does I/O.
 
-Terms:
-
-- link: the RabbitMQ shovels that connect this hub with a partner hub.
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
+The glossary (docs/reference/glossary.md) defines: link, partner hub.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

@@ -2,7 +2,5 @@
 
 See docs/how-to/replace-the-national-hub.md. Start reading at `importing.import_files`.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+The glossary (docs/reference/glossary.md) defines: directory.
 """

@@ -1,11 +1,6 @@
 """The decisions that the operator makes for an import, which the national files leave open.
 
-Terms:
-
-- national hub: the existing French hub for health services, which hubex can replace.
-- NexSIS: the national software and hub of the fire services.
-- pack: the schemas of one version of the national data models.
-- RC-RI: the message type that lists a case's vehicles, shared by all services.
+The glossary (docs/reference/glossary.md) defines: national hub, NexSIS, pack, RC-RI.
 """
 
 from msgspec import Struct

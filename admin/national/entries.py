@@ -3,12 +3,7 @@
 Invariant: no key is ignored silently. Each is applied, reported as harmless, or reported as an
 error, because an unknown key might decide who receives which messages. This module does no I/O.
 
-Terms:
-
-- annuaire: the public list of recipients.
-- model: the national schema of one message type.
-- national hub: the existing French hub for health services, which hubex can replace.
-- perimeter: the group of services and message types that a vhost serves.
+The glossary (docs/reference/glossary.md) defines: annuaire, model, national hub, perimeter.
 """
 
 import re

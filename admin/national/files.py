@@ -3,11 +3,7 @@
 Invariant: a file sets only the keys that its format has, so it never erases a value that only
 another format can express. This module does no I/O.
 
-Terms:
-
-- model: the national schema of one message type.
-- national hub: the existing French hub for health services, which hubex can replace.
-- perimeter: the group of services and message types that a vhost serves.
+The glossary (docs/reference/glossary.md) defines: model, national hub, perimeter.
 """
 
 import re

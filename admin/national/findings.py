@@ -1,9 +1,6 @@
 """Collects the errors and remarks of an import. Clients with the same finding share one line.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- national hub: the existing French hub for health services, which hubex can replace.
+The glossary (docs/reference/glossary.md) defines: directory, national hub.
 """
 
 from collections.abc import Sequence

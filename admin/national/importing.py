@@ -1,9 +1,6 @@
 """Implements `hubex clients import`: merges national files into the directory file, and reports.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- national hub: the existing French hub for health services, which hubex can replace.
+The glossary (docs/reference/glossary.md) defines: directory, national hub.
 """
 
 import json

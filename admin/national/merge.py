@@ -4,15 +4,8 @@ Invariant: the files override only the settings that they cover. Everything else
 operator wrote it, and no client is removed. The rules are in
 docs/reference/national.md#what-the-import-does.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- model: the national schema of one message type.
-- national hub: the existing French hub for health services, which hubex can replace.
-- NexSIS: the national software and hub of the fire services.
-- pack: the schemas of one version of the national data models.
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
-- perimeter: the group of services and message types that a vhost serves.
+The glossary (docs/reference/glossary.md) defines: directory, model, national hub, NexSIS, pack,
+partner hub, perimeter.
 """
 
 from collections import defaultdict

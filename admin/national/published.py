@@ -1,14 +1,7 @@
 """Facts about the national hub that are in its public sources, but not in the imported files.
 
-Terms:
-
-- generation: a major version of the national data models: v1, v2 or v3.
-- model: the national schema of one message type.
-- national hub: the existing French hub for health services, which hubex can replace.
-- NexSIS: the national software and hub of the fire services.
-- pack: the schemas of one version of the national data models.
-- perimeter: the group of services and message types that a vhost serves.
-- RC-RI: the message type that lists a case's vehicles, shared by all services.
+The glossary (docs/reference/glossary.md) defines: generation, model, national hub, NexSIS, pack,
+perimeter, RC-RI.
 """
 
 from collections.abc import Mapping

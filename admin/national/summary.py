@@ -1,8 +1,6 @@
 """Formats the summary that ends an import's report, for the team that approves the migration.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 from collections import Counter

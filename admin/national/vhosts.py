@@ -2,14 +2,8 @@
 
 Invariant: the generation of a vhost's message models is never guessed.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- generation: a major version of the national data models: v1, v2 or v3.
-- model: the national schema of one message type.
-- national hub: the existing French hub for health services, which hubex can replace.
-- pack: the schemas of one version of the national data models.
-- RC-RI: the message type that lists a case's vehicles, shared by all services.
+The glossary (docs/reference/glossary.md) defines: directory, generation, model, national hub, pack,
+RC-RI.
 """
 
 from collections.abc import Mapping

@@ -1,8 +1,6 @@
 """Formats parked messages for the operator. The text never contains a message's payload.
 
-Terms:
-
-- parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
+The glossary (docs/reference/glossary.md) defines: parked.
 """
 
 from datetime import UTC, datetime

@@ -6,9 +6,7 @@ shows a message's count only once it has been delivered.
 Invariant (docs/how-to/replay-parked-messages.md): the queue is read only if its delivery limit is
 too high ever to be reached.
 
-Terms:
-
-- parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
+The glossary (docs/reference/glossary.md) defines: parked.
 """
 
 from collections.abc import Mapping, Sequence

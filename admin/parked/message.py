@@ -3,10 +3,7 @@
 A replay keeps the body, the client's ids and headers, the publisher, the first-seen time and the
 history. Its headers say that it is a replay, and it carries the duplicate flag.
 
-Terms:
-
-- duplicate flag: the header by which the hub says that a message may have arrived before.
-- parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
+The glossary (docs/reference/glossary.md) defines: duplicate flag, parked.
 """
 
 from hashlib import sha256

@@ -4,11 +4,7 @@ Invariant: a parked message is deleted only after the broker has confirmed its r
 (docs/delivery.md#parking). A crash between the two steps leaves two copies, and the replayed copy
 carries the duplicate flag.
 
-Terms:
-
-- dispatch queue: the queue in which one client's published messages wait for the router.
-- duplicate flag: the header by which the hub says that a message may have arrived before.
-- parked: kept in the queue `hub.parked`, because the hub has stopped retrying the message.
+The glossary (docs/reference/glossary.md) defines: dispatch queue, duplicate flag, parked.
 """
 
 import asyncio

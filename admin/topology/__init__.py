@@ -3,7 +3,5 @@
 `desired` computes what the broker should have, `broker_state` reads what it has, `diff` plans the
 operations between the two, and `apply` runs them. Start reading at `apply.change`.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+The glossary (docs/reference/glossary.md) defines: directory.
 """

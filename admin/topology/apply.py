@@ -7,11 +7,7 @@ change is read back, and the command fails if the broker did not keep it. A comm
 any step: the hub goes on working, and the next command finishes the work. `diff` explains the order
 of the steps.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- dispatch queue: the queue in which one client's published messages wait for the router.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, pack.
 """
 
 import socket

@@ -8,9 +8,7 @@ Blocking has three steps:
    permissions.
 3. Revoke the permissions once more, in case another command has restored them meanwhile.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 from collections.abc import Callable, Collection

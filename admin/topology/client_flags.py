@@ -3,10 +3,7 @@
 Both flags keep messages from the wrong reader. The rules are in docs/delivery.md#the-directory, and
 `apply` enforces them. This module does no I/O.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- naming: the scheme of a client's queue names and routing keys, `in-out` or `flat`.
+The glossary (docs/reference/glossary.md) defines: directory, naming.
 """
 
 from collections.abc import Iterable

@@ -1,9 +1,6 @@
 """Handles clients that leave a vhost or the hub, so that their unread messages are not lost.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- dispatch queue: the queue in which one client's published messages wait for the router.
+The glossary (docs/reference/glossary.md) defines: directory, dispatch queue.
 """
 
 import time

@@ -2,12 +2,7 @@
 
 This module does no I/O.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- dispatch queue: the queue in which one client's published messages wait for the router.
-- naming: the scheme of a client's queue names and routing keys, `in-out` or `flat`.
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, naming, watch.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

@@ -12,11 +12,7 @@ The order of the operations ensures that:
    their permissions.
 5. Objects that are no longer needed are deleted, but only if the hub created them.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- dispatch queue: the queue in which one client's published messages wait for the router.
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, watch.
 """
 
 import re

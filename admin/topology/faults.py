@@ -3,10 +3,7 @@
 Examples are objects that cannot be changed in place, and queue limits that do not fit on the disk.
 This module does no I/O.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- link: the RabbitMQ shovels that connect this hub with a partner hub.
+The glossary (docs/reference/glossary.md) defines: directory, link.
 """
 
 from collections.abc import Iterable, Mapping

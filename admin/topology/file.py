@@ -4,9 +4,7 @@ Invariant: an outdated file does not silently undo other operators' changes. The
 number of the directory version that it last agreed with (`version`), so it may be copied, kept in
 git, or exist on several machines.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 from collections.abc import Callable, Collection

@@ -5,9 +5,7 @@ Sending shovels move messages from the partner's inboxes on this broker to the p
 `hubsante`. Each broker sees the other hub as an ordinary client. The local end needs no secret: the
 broker lets its own shovels log in as any user, and refuses a blocked user. This module does no I/O.
 
-Terms:
-
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
+The glossary (docs/reference/glossary.md) defines: partner hub.
 """
 
 from collections.abc import Iterable

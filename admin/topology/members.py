@@ -4,9 +4,7 @@ The management API cannot add a member to a stream, so each node does the work i
 (hubex_members.erl). This is the first step of `apply`, because the directory cannot be read through
 a node that lacks its member of the directory's stream.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import time

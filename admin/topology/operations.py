@@ -2,9 +2,7 @@
 
 `str(operation)` is the line that the operator sees, and `operation.perform` makes the change.
 
-Terms:
-
-- dispatch queue: the queue in which one client's published messages wait for the router.
+The glossary (docs/reference/glossary.md) defines: dispatch queue.
 """
 
 from typing import ClassVar

@@ -4,10 +4,7 @@ A login's permissions are the union of those of the clients that it acts for. Th
 inbox and routing key in full, so that one client can be removed from them without reading the
 directory. This module does no I/O.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- naming: the scheme of a client's queue names and routing keys, `in-out` or `flat`.
+The glossary (docs/reference/glossary.md) defines: directory, naming.
 """
 
 import re

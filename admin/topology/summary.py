@@ -2,9 +2,7 @@
 
 The deletion of a client's queue or user is always listed by name. This module does no I/O.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 from collections import Counter

@@ -9,9 +9,7 @@ a key reaches at the instant when it loses its old binding.
 
 A command may die after any step. The next command sees what is left, and finishes the move.
 
-Terms:
-
-- dispatch queue: the queue in which one client's published messages wait for the router.
+The glossary (docs/reference/glossary.md) defines: dispatch queue.
 """
 
 from collections.abc import Iterable, Mapping

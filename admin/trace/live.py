@@ -1,8 +1,6 @@
 """Implements `hubex trace --follow`: streams a message's new events from `hubex watch`.
 
-Terms:
-
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 import time

@@ -1,8 +1,6 @@
 """Finds messages for `hubex trace` and the operators' page, by id or by parties, state and time.
 
-Terms:
-
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 from collections.abc import Callable

@@ -2,10 +2,7 @@
 
 This module does no I/O.
 
-Terms:
-
-- dispatch queue: the queue in which one client's published messages wait for the router.
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: dispatch queue, watch.
 """
 
 import textwrap

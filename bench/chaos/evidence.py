@@ -3,10 +3,7 @@
 The evidence is all logs, the load's journals, and a table of duplicates that arrived without the
 duplicate flag.
 
-Terms:
-
-- duplicate flag: the header by which the hub says that a message may have arrived before.
-- journal: the file in which a load process records each message that it sent or received.
+The glossary (docs/reference/glossary.md) defines: duplicate flag, journal.
 """
 
 import shutil

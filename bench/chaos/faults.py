@@ -3,9 +3,7 @@
 A seed always gives the same faults, victims and order. Each round has every kind of fault once,
 shuffled.
 
-Terms:
-
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 from collections.abc import Collection, Iterator, Sequence

@@ -3,10 +3,7 @@
 Just before each cut, a command changes the directory. The streams then lose that change and
 everything written after it. See docs/delivery.md#power-cuts.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: directory, watch.
 """
 
 import contextlib

@@ -1,8 +1,6 @@
 """The router of a chaos run, with a relay between it and the broker that can be stopped.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 from pathlib import Path

@@ -3,10 +3,7 @@
 Each fault is injected while the router has messages in flight. The next fault comes only after the
 hub has recovered.
 
-Terms:
-
-- journal: the file in which a load process records each message that it sent or received.
-- ledger: the bench's comparison of what was published with what arrived.
+The glossary (docs/reference/glossary.md) defines: journal, ledger.
 """
 
 import time

@@ -2,9 +2,7 @@
 
 A point in time is evaluated only after both journals have been written up to it.
 
-Terms:
-
-- journal: the file in which a load process records each message that it sent or received.
+The glossary (docs/reference/glossary.md) defines: journal.
 """
 
 import time

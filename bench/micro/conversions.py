@@ -1,9 +1,6 @@
 """Prepares the benchmark of a conversion, including validation against the target's models.
 
-Terms:
-
-- model: the national schema of one message type.
-- RS-EDA: the health services' message type that describes an emergency case.
+The glossary (docs/reference/glossary.md) defines: model, RS-EDA.
 """
 
 from collections.abc import Callable

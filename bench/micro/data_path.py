@@ -4,10 +4,7 @@ AMQP frames go in. Out come the frames of the publishes and, after their confirm
 acknowledgements, with the log, the event stream and the metrics. The clocks are counters, so the
 work is the same in every run, however busy the machine is.
 
-Terms:
-
-- pack: the schemas of one version of the national data models.
-- perimeter: the group of services and message types that a vhost serves.
+The glossary (docs/reference/glossary.md) defines: pack, perimeter.
 """
 
 import os

@@ -1,8 +1,6 @@
 """The parts of the data path, each prepared so that `test_parts.py` can time it alone.
 
-Terms:
-
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+The glossary (docs/reference/glossary.md) defines: envelope.
 """
 
 import time

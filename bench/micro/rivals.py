@@ -3,9 +3,7 @@
 They check the same things as the fast path, using a single schema. They are given the message type
 in advance, which spares them their most expensive step, a `oneOf` over all message types.
 
-Terms:
-
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+The glossary (docs/reference/glossary.md) defines: envelope.
 """
 
 import json

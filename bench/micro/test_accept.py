@@ -1,8 +1,6 @@
 """Benchmarks the fast path of validation against general validators, on the same bytes.
 
-Terms:
-
-- model: the national schema of one message type.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections.abc import Callable

@@ -3,7 +3,5 @@
 Each runs on uvloop, uses publisher confirms and acknowledges the input last. None sends error
 reports or sets the duplicate flag.
 
-Terms:
-
-- duplicate flag: the header by which the hub says that a message may have arrived before.
+The glossary (docs/reference/glossary.md) defines: duplicate flag.
 """

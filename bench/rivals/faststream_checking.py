@@ -3,9 +3,7 @@
 Each message is validated against the envelope and the schema of the one message type that it names,
 without a `oneOf` over all message types.
 
-Terms:
-
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
+The glossary (docs/reference/glossary.md) defines: envelope.
 """
 
 from collections.abc import AsyncIterator, Callable

@@ -1,9 +1,6 @@
 """Helpers that `hubex validate` and `hubex convert` share, to load a pack and read files.
 
-Terms:
-
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: model, pack.
 """
 
 import errno

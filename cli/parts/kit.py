@@ -1,9 +1,6 @@
 """Writes the starter kit of `hubex clients add --kit`.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
-- kit: the files with which a vendor first connects: certificates, samples and example programs.
+The glossary (docs/reference/glossary.md) defines: editor, kit.
 """
 
 import sqlite3

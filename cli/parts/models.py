@@ -1,9 +1,6 @@
 """Loads the message models of a pack, for the commands that show them.
 
-Terms:
-
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: model, pack.
 """
 
 from pathlib import Path

@@ -4,9 +4,7 @@ With TLS, the cluster has a certificate authority of its own. Everything is crea
 in files that only their owner can read. No secret appears on a command line or in an environment;
 the broker gets password hashes, in a file.
 
-Terms:
-
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 import base64

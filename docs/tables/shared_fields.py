@@ -2,9 +2,7 @@
 
 That page lists the fields of health messages that the hub passes on to the fire service.
 
-Terms:
-
-- model: the national schema of one message type.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections.abc import Iterator, Mapping

@@ -3,9 +3,7 @@
 The table lists the values that the hub changes when it converts a message. `test_changes.py` checks
 that its rows are complete.
 
-Terms:
-
-- model: the national schema of one message type.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections import defaultdict

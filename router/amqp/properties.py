@@ -7,8 +7,7 @@ No other property of a client is ever published again.
 The publish number (`x-hub-publish`) is the last header of the table. So the properties are encoded
 once, and the number is inserted when the message is written.
 
-Terms:
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+The glossary (docs/reference/glossary.md) defines: parked.
 """
 
 from collections.abc import Iterable

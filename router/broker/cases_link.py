@@ -5,10 +5,7 @@ The module `router.core.routing.fleets` keeps that state in memory.
 A power cut can lose the stream's newest entries. So each connection also reads their copy in a
 quorum queue, and publishes the missing entries again (docs/delivery.md#power-cuts).
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, vehicle state.
 """
 
 import asyncio

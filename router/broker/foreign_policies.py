@@ -4,8 +4,7 @@ The broker applies to each object the one policy with the highest priority, and 
 (set by a hosting team for every queue). If both set a limit, the lower limit holds; any other key
 is taken from the operator policy.
 
-Terms:
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+The glossary (docs/reference/glossary.md) defines: parked.
 """
 
 import re

@@ -3,9 +3,7 @@
 The queries run as the monitoring user. Each request names the columns that it uses, because with
 300 clients the full list of queues is 1.5 MB. Every method blocks, and may raise ManagementError.
 
-Terms:
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
+The glossary (docs/reference/glossary.md) defines: partner hub.
 """
 
 import time

@@ -1,5 +1,4 @@
 """Converts messages between model versions, between emergency services, and from JSON to XML.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: model.
 """

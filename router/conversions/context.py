@@ -1,11 +1,6 @@
 """Defines the state that the rules of one conversion share, and helpers to access nested fields.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: case, envelope, use case.
 """
 
 import re

@@ -7,22 +7,8 @@ the message's id and time. A conversion goes from one model version to the next 
 step at a time. The step between the health models and the fire service's models is made at version
 v3.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *code map*: a table that translates a vhost's local codes, such as those for kinds of emergency.
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *fit*: to adjust content until the recipient's schema accepts it.
-- *force*: a kind of emergency service, such as health, fire or police.
-- *model*: the nationally defined schema of one type of content.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *perimeter*: the group of services and message types that a vhost serves, such as health with
-  fire.
-- *RC-RI*: the message type that lists a case's vehicles, in the form that the fire service uses.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, code map, envelope, fitting, force, model,
+pack, perimeter, RC-RI, use case, vehicle state.
 """
 
 from collections.abc import Iterable, Iterator, Mapping

@@ -6,15 +6,8 @@ Invariant: a model that is not in `CROSSING` stays among health actors, and a co
 only the fields listed here. The directory, the sharing policy and a model pack can forbid more;
 they cannot allow more.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *force*: a kind of emergency service, such as health, fire or police.
-- *model*: the nationally defined schema of one type of content.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *sharing policy*: the operator's rules on who may send which message types to whom.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: case, directory, force, model, pack, sharing
+policy, use case.
 """
 
 from collections.abc import Mapping

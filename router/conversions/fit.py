@@ -6,11 +6,7 @@ Invariant: the schema decides. A value that the schema refuses is replaced by a 
 moved to free text, and is reported as lost. A field is filled only where the schema requires it. A
 value that cannot be fitted stays unchanged, and validation at the target refuses the message.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *model*: the nationally defined schema of one type of content.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: case, model, use case.
 """
 
 from collections.abc import Callable, Iterator, Mapping

@@ -5,9 +5,7 @@ See docs/concepts/conversions.md#ids.
 Invariant: folding needs no state, and `unfold(fold(id)) == id`. A reply that quotes a folded id
 therefore reaches the original sender with the original id.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: case, model.
 """
 
 import re

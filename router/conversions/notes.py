@@ -2,8 +2,7 @@
 
 See docs/concepts/conversions.md#text.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections.abc import Mapping

@@ -2,8 +2,7 @@
 
 See docs/reference/conversion-rules.md#refusals.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from typing import Final

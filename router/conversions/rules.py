@@ -2,14 +2,7 @@
 
 See docs/reference/conversion-rules.md#rules.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *fit*: to adjust content until the recipient's schema accepts it.
-- *model*: the nationally defined schema of one type of content.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *RC-EDA*: the message type that describes an emergency, in the form that all services share.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: case, fitting, model, pack, RC-EDA, use case.
 """
 
 import re

@@ -5,10 +5,7 @@ See docs/how-to/map-a-sites-codes.md.
 Invariant: a changed code is reported as lost, and its new label quotes what the sender wrote. A
 code that comes back with that label is restored. A code that a map drops is kept as free text.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *RC-EDA*: the message type that describes an emergency, in the form that all services share.
-- *RS-EDA*: the message type that describes an emergency, in the health services' form.
+The glossary (docs/reference/glossary.md) defines: case, RC-EDA, RS-EDA.
 """
 
 from collections.abc import Iterator, Mapping

@@ -1,9 +1,6 @@
 """Writes a valid message as XML, repairing characters and empty lists that XML cannot carry.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: envelope, model.
 """
 
 import re

@@ -11,12 +11,7 @@ is missing from the resulting RC-RI.
 Converting an RC-RI needs no earlier message. Converting an RS-SR needs the stored vehicle state,
 because an RS-SR names neither the vehicle's type nor the case's other vehicles.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *force*: a kind of emergency service, such as health, fire or police.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, force, pack, vehicle state.
 """
 
 from collections.abc import Collection, Sequence

@@ -6,9 +6,7 @@ docs/reference/conversion-rules.md#rules.
 Invariant: a rule that removes a value or makes it less precise adds the field to `Context.lost`. A
 rule that supplies a value adds the field to `Context.filled`.
 
-Terms:
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: use case.
 """
 
 import re

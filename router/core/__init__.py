@@ -16,8 +16,5 @@ These support all the steps:
 
 docs/reference/glossary.md defines the project's terms.
 
-Terms:
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *sharing policy*: the operator's rules on who may send which message types to whom.
+The glossary (docs/reference/glossary.md) defines: notice, sharing policy.
 """

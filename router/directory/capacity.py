@@ -5,8 +5,7 @@ enforces. The whole directory is stored as one message, so the broker's largest 
 size. Adding clients is refused a little below that size, so that an operator can still store a
 version that blocks or removes a client.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 from collections import Counter

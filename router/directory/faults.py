@@ -1,14 +1,7 @@
 """Validates a directory, and finds all its errors rather than the first. No I/O.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *former client*: the old entry of a client that was removed or changed, kept while its messages
-  may still exist.
-- *model*: the nationally defined schema of one type of content.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *perimeter*: the group of services and message types that a vhost serves, such as health with
-  fire.
-- *sharing policy*: the operator's rules on who may send which message types to whom.
+The glossary (docs/reference/glossary.md) defines: directory, former client, model, party,
+perimeter, sharing policy.
 """
 
 from collections import Counter

@@ -4,9 +4,7 @@ A new version takes effect at once, with the packs that are already loaded. A vh
 missing is left out and reported by `faults`; messages for its clients are retried
 (docs/delivery.md#the-directory).
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: directory, pack.
 """
 
 import asyncio

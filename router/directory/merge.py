@@ -4,9 +4,7 @@ As in git, "base" is the version that the file was made from, "mine" is the file
 the version in force. No edit of either side is dropped, and nothing is guessed: what cannot be
 merged with certainty is a conflict (docs/how-to/edit-the-directory.md#several-operators).
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *sharing policy*: the operator's rules on who may send which message types to whom.
+The glossary (docs/reference/glossary.md) defines: directory, sharing policy.
 """
 
 import contextlib

@@ -8,8 +8,7 @@ A power cut can remove the last versions from the stream. So the last confirmed 
 copy in a queue that is synced to disk. A reader looks at that copy first, and accepts no older
 version (docs/delivery.md#power-cuts).
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import asyncio

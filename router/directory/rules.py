@@ -1,8 +1,6 @@
 """Builds the routing rules of each vhost from a version of the directory and the model packs.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: directory, pack.
 """
 
 from collections.abc import Mapping

@@ -4,8 +4,7 @@ A comment directly above a table belongs to that table. (TOML libraries that kee
 to the previous table, and delete it with that table.) The editing is textual, so the caller must
 parse the result and check that it holds the intended content.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import json

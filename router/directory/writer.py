@@ -3,8 +3,7 @@
 Only one command writes at a time. Its connection holds the exclusive queue `hub.directory.lock`,
 which the broker deletes when the connection closes, however the command ends.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import asyncio

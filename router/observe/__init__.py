@@ -3,7 +3,5 @@
 For the path of a message, start at `recorder`: it turns each delivery into events (`events`), which
 `logs` writes and `stream` batches for the watch, and into metrics (`catalogue`).
 
-Terms:
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: watch.
 """

@@ -4,9 +4,7 @@ A metric's name includes its unit. Label values come from the code, the configur
 or the packs, never from a message, so no input can create a series. The number of series therefore
 needs no limit; a limit would hide series from the alerts.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: directory, pack.
 """
 
 from enum import StrEnum

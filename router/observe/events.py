@@ -6,17 +6,8 @@ name. Other programs depend on the keys: add fields, never rename them.
 
 No event holds a body or a payload value, except the ids, the parties and the use case.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *model*: the nationally defined schema of one type of content.
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *sharing policy*: the operator's rules on who may send which message types to whom.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: envelope, model, parked, partner hub, party,
+sharing policy, use case.
 """
 
 import os

@@ -3,10 +3,7 @@
 The other metrics of messages are counted in `recorder.py`. A sender that is not in the directory is
 counted as `other`. Each message costs a lookup and a few additions.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: directory, use case.
 """
 
 import time

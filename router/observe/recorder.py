@@ -10,15 +10,8 @@ A message that is forwarded at its first attempt has only one event, `forwarded`
 event is deferred, and is written only if the message ends otherwise or its confirm is late
 (docs/reference/logs.md#events).
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *held*: kept unacknowledged in a worker until the next attempt.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *sharing policy*: the operator's rules on who may send which message types to whom.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: directory, held, pack, parked, party, sharing
+policy, use case.
 """
 
 import re

@@ -5,9 +5,7 @@ broker has stored it. So batches arrive in order, and the watch detects a duplic
 their numbers. If more than `BUFFER_MAX_BYTES` wait, the oldest events are dropped and counted, and
 a batch number is skipped.
 
-Terms:
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 from collections import deque

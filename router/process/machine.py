@@ -3,8 +3,7 @@
 The limit of a control group (cgroup) also applies to the groups below it. So every group counts,
 from the process's own to the topmost group that the process can see.
 
-Terms:
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 import gc

@@ -3,8 +3,7 @@
 When a worker exits, its counters are kept and its gauges are dropped. All values are in the
 supervisor's memory, so metrics keep working when the disk is full.
 
-Terms:
-- *part*: the health of one component, as an entry of the health report.
+The glossary (docs/reference/glossary.md) defines: part.
 """
 
 import os

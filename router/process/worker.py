@@ -6,8 +6,7 @@ rules between two decisions, and starts a session for each new vhost.
 SIGTERM, SIGINT or the exit of the supervisor starts a drain with a deadline. A second signal closes
 the connections at once.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import argparse

@@ -1,7 +1,6 @@
 """Opens, closes and restarts the consuming and the publishing channel of each pipeline.
 
-Terms:
-- *listing*: the list of a vhost's consumers, as read from the management API.
+The glossary (docs/reference/glossary.md) defines: listing.
 """
 
 import asyncio

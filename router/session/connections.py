@@ -5,11 +5,7 @@ Events from the broker are passed to the flow, and the flow's requests are carri
 Invariant: workers consume and publish on separate connections (docs/delivery.md#settlement). If
 either fails, both are aborted and the broker redelivers the unsettled messages.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *held*: kept unacknowledged in a worker until the next attempt.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, held, vehicle state.
 """
 
 import asyncio

@@ -9,11 +9,7 @@ Invariants:
   first; among the others, the pipeline that has used the least time goes next.
 - A turn ends early enough for the event loop to read its sockets.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *held*: kept unacknowledged in a worker until the next attempt.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, held, vehicle state.
 """
 
 from collections import deque

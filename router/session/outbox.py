@@ -4,10 +4,7 @@ Invariant: publishes and acknowledgements are written in the order in which they
 at most one write for each connection and batch. All other I/O is a `Request`, which is carried out
 after the writes.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, vehicle state.
 """
 
 from collections.abc import Callable

@@ -11,11 +11,7 @@ Invariants (docs/delivery.md#order):
 - Each delivery ends up settled or held.
 - A pipeline fails without affecting the others: the broker redelivers its unsettled inputs.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, parked, vehicle state.
 """
 
 import asyncio

@@ -2,9 +2,7 @@
 
 See docs/delivery.md#assignment.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *held*: kept unacknowledged in a worker until the next attempt.
+The glossary (docs/reference/glossary.md) defines: directory, held.
 """
 
 import asyncio

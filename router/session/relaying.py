@@ -4,11 +4,7 @@ Invariant (docs/delivery.md#other-vhosts): the outputs of one input are publishe
 The converted messages go first, then the new vehicle state, then the error report about what the
 conversion left out. The pipeline settles the input when the last stage is confirmed.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, directory, vehicle state.
 """
 
 from router.core.publishing import outputs

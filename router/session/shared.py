@@ -1,7 +1,6 @@
 """The state and the types that all pipelines of a vhost share while its connections last.
 
-Terms:
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+The glossary (docs/reference/glossary.md) defines: parked.
 """
 
 from collections.abc import Callable, Iterable

@@ -2,6 +2,5 @@
 
 `sections` declares every setting, and `config` loads them from the file and the environment.
 
-Terms:
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: pack.
 """

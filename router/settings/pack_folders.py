@@ -1,7 +1,6 @@
 """Finds the folders of model packs: those shipped with the hub, and those imported later.
 
-Terms:
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 from pathlib import Path

@@ -1,8 +1,6 @@
 """Loads the model packs that the vhosts name, and compiles their validators.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: directory, pack.
 """
 
 from hashlib import sha256

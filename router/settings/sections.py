@@ -6,11 +6,7 @@ Each class is one table of the TOML file, which `router.settings.config` reads. 
 Every key has a default, so the file is optional. No key holds a secret: each secret is in a file of
 its own.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: directory, pack, watch.
 """
 
 import re

@@ -4,8 +4,7 @@ Nothing is guessed or coerced: a string is not a number, and an unknown key is a
 names the key's path and the allowed values. It never repeats a string value, which might be a
 secret. It repeats a number, unless the field expects a string.
 
-Terms:
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 from collections.abc import Iterable, Mapping

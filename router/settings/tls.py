@@ -4,8 +4,7 @@ TLS is mutual, and the CN of the certificate is the user's name on the broker. T
 for each connection, so a renewed certificate needs no signal. While the files do not match (a new
 certificate beside an old key), connections use the last files that did.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import ssl

@@ -4,10 +4,7 @@ Health and metrics show the last result, and never wait for the broker. A slow o
 changes nothing while the last good result is younger than `STALE_SECONDS`. After that, the health
 report says "not known".
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *guard*: the hub's Erlang module on each broker node.
-- *part*: the health of one component, as an entry of the health report.
+The glossary (docs/reference/glossary.md) defines: directory, guard, part.
 """
 
 import re

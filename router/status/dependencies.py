@@ -3,10 +3,7 @@
 A check waits at most `PATIENCE_SECONDS`, and changes nothing. What cannot be checked is reported as
 not known.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *part*: the health of one component, as an entry of the health report.
+The glossary (docs/reference/glossary.md) defines: directory, pack, part.
 """
 
 import os

@@ -4,11 +4,7 @@ The hub is DOWN only if no message can pass. Any lesser problem makes it DEGRADE
 in words. For example, ready workers keep their connections, so messages still pass while the load
 balancer refuses new connections.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *part*: the health of one component, as an entry of the health report.
+The glossary (docs/reference/glossary.md) defines: directory, notice, part.
 """
 
 from collections.abc import Iterable

@@ -1,8 +1,6 @@
 """Checks whether the shovels of each link to a partner hub run (docs/how-to/link-hubs.md).
 
-Terms:
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
+The glossary (docs/reference/glossary.md) defines: partner hub.
 """
 
 from collections.abc import Iterable, Sequence

@@ -3,8 +3,7 @@
 Each node reports the queues that have no member on it (hubex_members.erl). A node that does not run
 gets no part here, because it is already reported as DOWN.
 
-Terms:
-- *part*: the health of one component, as an entry of the health report.
+The glossary (docs/reference/glossary.md) defines: part.
 """
 
 from collections.abc import Collection, Iterable, Sequence

@@ -4,9 +4,7 @@ A queue is stalled ("stands still") if every reading of the last 30 s showed mes
 or unacknowledged, and none was settled in between. One settled message restarts the timer, however
 many still wait.
 
-Terms:
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
+The glossary (docs/reference/glossary.md) defines: notice.
 """
 
 from collections.abc import Iterable

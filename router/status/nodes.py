@@ -3,8 +3,7 @@
 The guard is the hub's Erlang module on each node (deploy/rabbitmq/hubex). In this module, a link is
 the Erlang connection between two nodes.
 
-Terms:
-- *part*: the health of one component, as an entry of the health report.
+The glossary (docs/reference/glossary.md) defines: part.
 """
 
 from collections.abc import Collection, Iterable, Sequence

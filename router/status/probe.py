@@ -3,8 +3,7 @@
 The dependencies are checked when a report is requested, at most every 3 s, and in the background
 for the metrics. The state of the supervisor and its workers is never cached.
 
-Terms:
-- *part*: the health of one component, as an entry of the health report.
+The glossary (docs/reference/glossary.md) defines: part.
 """
 
 import threading

@@ -5,8 +5,7 @@ because it may have been stopped on purpose. Machines are tracked rather than re
 restarted replica has a new name. A machine that a new one has replaced is forgotten at once, as
 happens with each update on Kubernetes.
 
-Terms:
-- *part*: the health of one component, as an entry of the health report.
+The glossary (docs/reference/glossary.md) defines: part.
 """
 
 from collections import Counter

@@ -3,8 +3,7 @@
 The reports come from deploy/rabbitmq/hubex/hubex_tls.erl. If no valid list covers an authority's
 clients, a node refuses all their new connections. Open connections are not affected.
 
-Terms:
-- *part*: the health of one component, as an entry of the health report.
+The glossary (docs/reference/glossary.md) defines: part.
 """
 
 from collections.abc import Iterator, Sequence

@@ -4,13 +4,7 @@ A watch writes its state into the tag of a consumer of `hub.directory`, so every
 from the management API. When the state changes, the watch adds a new consumer. It keeps the
 previous one for a while, because the API lists a new consumer only seconds later.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *part*: the health of one component, as an entry of the health report.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: directory, notice, part, watch.
 """
 
 from collections.abc import Iterable, Sequence

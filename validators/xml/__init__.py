@@ -1,7 +1,6 @@
 """Converts a model pack's messages between XML and JSON, using only the pack's JSON Schemas.
 
-Terms:
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 from validators.xml.form import XmlForm, XmlReading

@@ -4,11 +4,7 @@ Other faults are preserved in the JSON for the pack's checks to find: an invalid
 string, and an element that must not repeat becomes a list. Elements reported as unknown are
 dropped.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *fault*: one error that validation has found.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: envelope, fault, pack.
 """
 
 from collections import Counter

@@ -1,12 +1,6 @@
 """Reads and writes the XML of one pack's messages and bare use cases.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *fault*: one error that validation has found.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: envelope, fault, pack, use case.
 """
 
 from collections.abc import Mapping, Sequence

@@ -7,10 +7,7 @@ An invalid number, boolean or date-time stays a string, so that schema validatio
 space around these types and around envelope texts is removed (`whiteSpace` collapse); every other
 text is kept exactly.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: envelope, model.
 """
 
 import re

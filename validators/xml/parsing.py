@@ -3,10 +3,7 @@
 Comments and processing instructions are dropped, but text that continues after one is reported,
 because many readers stop there. A DOCTYPE is refused before the parser sees it.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: envelope, model.
 """
 
 import re

@@ -1,11 +1,6 @@
 """Turns the JSON paths of faults into XPath, for clients that send XML.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *fault*: one error that validation has found.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: envelope, fault, use case.
 """
 
 import re

@@ -3,8 +3,7 @@
 Anything unexpected raises `Irregular`, and the slow reader (`explaining`) starts over. Tests check
 that the slow reader gives the same value, without faults, for whatever the fast reader accepts.
 
-Terms:
-- *fault*: one error that validation has found.
+The glossary (docs/reference/glossary.md) defines: fault.
 """
 
 from collections.abc import Callable, Iterable

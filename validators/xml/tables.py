@@ -4,12 +4,7 @@ JSON arrays become repeated elements. The envelope differs from its JSON form in
 one level: `content` holds a `contentObject` for each item of the JSON list
 (docs/protocol.md#formats).
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: envelope, pack, use case.
 """
 
 from collections.abc import Callable, Mapping

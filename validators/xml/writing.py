@@ -7,10 +7,7 @@ names, empty lists, and extra fields of open classes.
 Free content (`customContent`, `sourceMessage`) is written whole, but has no types in XML: a number
 is read back as a string, and a list of one item as that item.
 
-Terms:
-- *fault*: one error that validation has found.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: fault, use case.
 """
 
 from collections.abc import Callable, Iterable

@@ -3,9 +3,7 @@
 The figures come from a router's health report, the watch, and the broker's queues. They are cached
 for 2 s, however many pages are open. A broker that answers slowly is queried less often.
 
-Terms:
-
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 import threading

@@ -2,7 +2,5 @@
 
 Both answer in the national hub's format (docs/reference/national.md#annuaire-and-health).
 
-Terms:
-
-- national hub: the existing French hub for health services, which hubex can replace.
+The glossary (docs/reference/glossary.md) defines: national hub.
 """

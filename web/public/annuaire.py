@@ -3,12 +3,7 @@
 An entry has the national hub's fields: an id, a name, a type and a flag for each of seven
 perimeters. Nothing else of the directory is published, and test clients are not listed.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- national hub: the existing French hub for health services, which hubex can replace.
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
-- perimeter: the group of services and message types that a vhost serves.
+The glossary (docs/reference/glossary.md) defines: directory, national hub, partner hub, perimeter.
 """
 
 from collections.abc import Iterable

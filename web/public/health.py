@@ -5,13 +5,8 @@ status word, so no reason, address or figure is published. An unknown status is 
 The keys are the national hub's: a "dispatcher" is a vhost, the routers are the "converter", and the
 broker is the "persistence".
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- dispatch queue: the queue in which one client's published messages wait for the router.
-- link: the RabbitMQ shovels that connect this hub with a partner hub.
-- national hub: the existing French hub for health services, which hubex can replace.
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
+The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, link, national hub,
+partner hub.
 """
 
 from collections.abc import Collection, Iterable, Mapping

@@ -4,9 +4,7 @@ These routes need no login, and any site's scripts may read them. All callers sh
 result, which is computed in dedicated threads. Strangers can therefore neither load the broker nor
 delay the other pages.
 
-Terms:
-
-- national hub: the existing French hub for health services, which hubex can replace.
+The glossary (docs/reference/glossary.md) defines: national hub.
 """
 
 import asyncio

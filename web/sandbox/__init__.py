@@ -8,7 +8,5 @@
 - `specs/` generates the specifications and a starter kit for each client.
 - `stories` builds example messages.
 
-Terms:
-
-- kit: the files with which a vendor first connects: certificates, samples and example programs.
+The glossary (docs/reference/glossary.md) defines: kit.
 """

@@ -1,10 +1,6 @@
 """The state that the sandbox's request handlers share.
 
-Terms:
-
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
-- sandbox: the web pages and vhosts with which vendors test their software.
+The glossary (docs/reference/glossary.md) defines: model, pack, sandbox.
 """
 
 from msgspec import Struct

@@ -7,11 +7,7 @@ case.
 When a story becomes a message, its times are shifted from 15:00 on 12 January 2026 to now, and the
 ids in `_PLACEHOLDERS` are replaced.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- model: the national schema of one message type.
+The glossary (docs/reference/glossary.md) defines: case, envelope, model.
 """
 
 import re

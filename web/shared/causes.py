@@ -4,12 +4,7 @@ The diagnosis says whether messages pass, what is wrong with the hub, and which 
 operators should telephone. Each root cause becomes one row of the overview page. A part of the
 health report that fails only because another part fails gets no row of its own.
 
-Terms:
-
-- dispatch queue: the queue in which one client's published messages wait for the router.
-- link: the RabbitMQ shovels that connect this hub with a partner hub.
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: dispatch queue, link, partner hub, watch.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence

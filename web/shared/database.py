@@ -5,9 +5,7 @@ user_version`) is the number of migration steps applied to it. To change a table
 edit a step. The first step says IF NOT EXISTS, because release 1.0.0 created its tables without a
 version.
 
-Terms:
-
-- robot: an automatic test client that answers messages as another control room would.
+The glossary (docs/reference/glossary.md) defines: robot.
 """
 
 import sqlite3

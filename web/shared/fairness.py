@@ -6,9 +6,7 @@ as long as the last one took (docs/reference/acceptance-book.md#limits).
 Threads alone would not be fair. A thread holds the interpreter's lock, so twenty threads of one
 guest would leave the event loop a twentieth of the time.
 
-Terms:
-
-- guest: a person who may use the web pages, by invitation or login.
+The glossary (docs/reference/glossary.md) defines: guest.
 """
 
 import asyncio

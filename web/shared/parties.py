@@ -1,12 +1,6 @@
 """The clients that guests can view or act as, read from the hub's directory.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- guest: a person who may use the web pages, by invitation or login.
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
-- sandbox: the web pages and vhosts with which vendors test their software.
+The glossary (docs/reference/glossary.md) defines: directory, guest, model, pack, sandbox.
 """
 
 import asyncio

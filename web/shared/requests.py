@@ -3,9 +3,7 @@
 Errors are JSON, with a sentence in French and in English. A guest who is not invited for a client
 gets the same 404 as for a client that does not exist.
 
-Terms:
-
-- guest: a person who may use the web pages, by invitation or login.
+The glossary (docs/reference/glossary.md) defines: guest.
 """
 
 from collections.abc import Callable

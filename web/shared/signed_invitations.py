@@ -5,9 +5,7 @@ Such an invitation stays valid when the machine that created it is lost.
 The token holds the invitation, and a signature with a secret that all machines share
 (docs/how-to/open-the-pages.md).
 
-Terms:
-
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 import hmac

@@ -11,10 +11,5 @@ The package `router.directory` reads, checks and writes these values.
 - `links` names the shovels of each link, and `listing` defines the public list of recipients.
 - `release_2_0` reads directories that release 2.0 wrote.
 
-Terms:
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *perimeter*: the group of services and message types that a vhost serves, such as health with
-  fire.
+The glossary (docs/reference/glossary.md) defines: partner hub, party, perimeter.
 """

@@ -1,17 +1,7 @@
 """A client of the hub, its names on the broker, and the rules for a list of clients.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *force*: a kind of emergency service, such as health, fire or police.
-- *naming scheme*: how a client's inboxes are named: `in-out` (`<id>.in.<kind>`) or `flat`
-  (`<id>.<kind>`). The kind is `message`, `ack` or `info`.
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *RC-REF*: the message with which a recipient's software acknowledges a message (not `basic.ack`).
-- *sharing policy*: the operator's rules on who may send which message types to whom.
+The glossary (docs/reference/glossary.md) defines: directory, force, naming scheme, notice, partner
+hub, party, RC-REF, sharing policy.
 """
 
 import re

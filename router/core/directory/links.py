@@ -2,9 +2,7 @@
 
 `hubex topology apply` creates these shovels, and the health checks expect them to run.
 
-Terms:
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
+The glossary (docs/reference/glossary.md) defines: partner hub.
 """
 
 from collections.abc import Iterable

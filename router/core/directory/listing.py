@@ -1,9 +1,6 @@
 """The public list of recipients, the national hub's "annuaire" (docs/reference/national.md).
 
-Terms:
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
+The glossary (docs/reference/glossary.md) defines: partner hub, party.
 """
 
 from typing import Annotated, Literal

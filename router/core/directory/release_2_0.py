@@ -3,8 +3,7 @@
 In 2.0, clients shared numbered dispatch queues (`shards`) and had a daily budget (`budget_bytes`).
 Both keys may still be in a directory's file, and in the versions on the broker.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
+The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 from typing import Any, Final

@@ -4,13 +4,7 @@ A *party* is a sender or a recipient: either a client, or an organisation behind
 Messages, acknowledgements and the hub's reports all take the route that `Routes.find` returns.
 Every route follows from the directory; this code has no preference of its own among vhosts.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *force*: a kind of emergency service, such as health, fire or police.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *perimeter*: the group of services and message types that a vhost serves, such as health with
-  fire.
+The glossary (docs/reference/glossary.md) defines: directory, force, partner hub, perimeter.
 """
 
 from collections.abc import Iterable, Mapping

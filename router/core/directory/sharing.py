@@ -5,16 +5,8 @@ subject to the protocol's own rule (health actors exchange with each other and w
 A policy is accepted whole or not at all: a misspelt group, client or use case makes the policy
 invalid, instead of giving a rule that silently never matches.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *force*: a kind of emergency service, such as health, fire or police.
-- *model*: the nationally defined schema of one type of content.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *RC-EDA*: the message type that describes an emergency, in the form that all services share.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: directory, force, model, partner hub, party,
+RC-EDA, use case.
 """
 
 from collections.abc import Collection, Iterable, Sequence

@@ -3,11 +3,7 @@
 The stream `hub.directory` in the hub's own vhost holds the versions. Every router applies the
 latest version, and the next version is built from it (docs/delivery.md#the-directory).
 
-Terms:
-- *naming scheme*: how a client's inboxes are named: `in-out` (`<id>.in.<kind>`) or `flat`
-  (`<id>.<kind>`). The kind is `message`, `ack` or `info`.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *sharing policy*: the operator's rules on who may send which message types to whom.
+The glossary (docs/reference/glossary.md) defines: naming scheme, pack, sharing policy.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence

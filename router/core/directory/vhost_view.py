@@ -1,16 +1,7 @@
 """The directory as one vhost sees it: who publishes there, and where messages and reports go.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *force*: a kind of emergency service, such as health, fire or police.
-- *former client*: the old entry of a client that was removed or changed, kept while its messages
-  may still exist.
-- *naming scheme*: how a client's inboxes are named: `in-out` (`<id>.in.<kind>`) or `flat`
-  (`<id>.<kind>`). The kind is `message`, `ack` or `info`.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *party*: a sender or a recipient: a client, or an organisation behind another service's hub.
-- *perimeter*: the group of services and message types that a vhost serves, such as health with
-  fire.
+The glossary (docs/reference/glossary.md) defines: directory, force, former client, naming scheme,
+pack, party, perimeter.
 """
 
 from collections.abc import Callable, Iterable, Mapping

@@ -1,15 +1,7 @@
 """The hub's vhosts, their perimeters (docs/protocol.md#perimeters), and links to partner hubs.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *model*: the nationally defined schema of one type of content.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *perimeter*: the group of services and message types that a vhost serves, such as health with
-  fire.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: directory, model, pack, partner hub, perimeter,
+use case.
 """
 
 from collections.abc import Iterable, Mapping

@@ -3,6 +3,5 @@
 - `quota` bounds what one sender has waiting in an inbox, a retry queue or the parking queue.
 - `backpressure` pauses the dispatch queue of a sender that is faster than its recipient.
 
-Terms:
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+The glossary (docs/reference/glossary.md) defines: parked.
 """

@@ -8,8 +8,7 @@ Invariant: nothing is refused here, and no sender is slowed below `FLOOR_MESSAGE
 a second for one inbox. A recipient that reads more slowly than that does not slow its senders.
 Times are monotonic seconds.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
+The glossary (docs/reference/glossary.md) defines: case.
 """
 
 from math import inf

@@ -7,10 +7,7 @@ One worker publishes all messages of a client in a vhost, so it knows their size
 The broker reports only the total depth of a queue. Queues are first in, first out, so if the depth
 is N, at most the sender's newest N messages are still unread. All times are monotonic seconds.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+The glossary (docs/reference/glossary.md) defines: case, directory, parked.
 """
 
 from collections import Counter, deque

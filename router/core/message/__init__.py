@@ -7,7 +7,5 @@
 - `answers` removes the free text from answers that the sharing policy would otherwise forbid.
 - `report` writes the hub's error reports (RS-ERROR).
 
-Terms:
-- *force*: a kind of emergency service, such as health, fire or police.
-- *sharing policy*: the operator's rules on who may send which message types to whom.
+The glossary (docs/reference/glossary.md) defines: force, sharing policy.
 """

@@ -7,9 +7,7 @@ it may receive. If the policy otherwise forbids that client to write to the send
 the answer as a *bare answer*, with only ids, times and codes. So an answer cannot carry free text
 past the rule.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
-- *sharing policy*: the operator's rules on who may send which message types to whom.
+The glossary (docs/reference/glossary.md) defines: model, sharing policy.
 """
 
 import re

@@ -9,10 +9,7 @@ parsed.
 The checks of the envelope's values (sender, recipient, `distributionID`, expiry) are in
 `decide.py`.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
+The glossary (docs/reference/glossary.md) defines: envelope, pack.
 """
 
 import re

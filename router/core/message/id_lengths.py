@@ -3,10 +3,7 @@
 The national models set no limit on ids, and an answer repeats the ids of the message that it
 answers. Without a limit, a sender could make its recipient's answers as large as it likes.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: envelope, model.
 """
 
 import json

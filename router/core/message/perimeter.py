@@ -4,15 +4,8 @@ Invariant: only the models in `CROSSING` leave the health force. Their unconstra
 content, a quoted message) leave only if they contain no patient field. A refusal says which model
 to send instead.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *force*: a kind of emergency service, such as health, fire or police.
-- *model*: the nationally defined schema of one type of content.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
+The glossary (docs/reference/glossary.md) defines: case, directory, force, model, partner hub, use
+case.
 """
 
 import re

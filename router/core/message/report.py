@@ -2,11 +2,7 @@
 
 A report is an RS-ERROR message in an EDXL-DE envelope.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
+The glossary (docs/reference/glossary.md) defines: envelope, partner hub.
 """
 
 import re

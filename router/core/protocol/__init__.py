@@ -6,7 +6,5 @@
 - `reference` describes the message that an acknowledgement or error report answers.
 - `field_names` masks field names that a sender invented, before they are logged.
 
-Terms:
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
+The glossary (docs/reference/glossary.md) defines: notice.
 """

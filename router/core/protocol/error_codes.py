@@ -3,8 +3,7 @@
 A *cause* is the text in an error report's `errorCause`. It may name fields, queues and rules. It
 never quotes a value from the payload, except ids, which are truncated to `MAX_ID_CHARACTERS`.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 import re

@@ -3,8 +3,7 @@
 Some classes of the models accept arbitrary fields, and such a field's name could identify a
 patient.
 
-Terms:
-- *model*: the nationally defined schema of one type of content.
+The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections.abc import Iterable

@@ -6,8 +6,7 @@ content's JSON text without parsing it.
 Invariant: only a value that looks like an id is logged. Anything else in an id field might describe
 a patient, and is replaced by a digest (`redact`).
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
+The glossary (docs/reference/glossary.md) defines: case.
 """
 
 import re

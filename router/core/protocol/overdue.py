@@ -4,14 +4,7 @@ See docs/delivery.md#overdue. `hubex watch` detects the missed deadline, finds t
 client status, and sends a request (`Overdue`) to a worker. The worker then publishes the notice
 like any other error report. This module has the deadlines, the request and the texts.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *use case*: the type of a message's content, such as an emergency or a vehicle's status; also,
-  content of such a type.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: case, envelope, use case, watch.
 """
 
 from collections.abc import Iterable

@@ -10,9 +10,7 @@ cases:
 A needless flag is harmless, so ids and senders are kept as 64-bit hashes: at most 2.2 MB for each
 client. This state survives reconnects, but is not shared between workers.
 
-Terms:
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
+The glossary (docs/reference/glossary.md) defines: partner hub.
 """
 
 import math

@@ -7,13 +7,7 @@ Invariant: an input (a delivery) is settled only when its last output (a publish
 when its error report has been logged as undeliverable. Every other step replaces the output with
 another, or leaves the input unacknowledged.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, notice, parked, vehicle state.
 """
 
 from enum import Enum, IntEnum, StrEnum, auto

@@ -3,13 +3,7 @@
 A retried or parked copy always has the body of the original delivery (the input), never a converted
 body.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, parked, partner hub, vehicle state.
 """
 
 from functools import lru_cache

@@ -10,16 +10,8 @@ successor was published could not be put back in front. A head that fails is hel
 each second. When the worker stops retrying the head, the messages that wait behind it at that
 moment get the same fallback (usually parking), in order.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *perimeter*: the group of services and message types that a vhost serves, such as health with
-  fire.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, directory, notice, parked, perimeter,
+vehicle state.
 """
 
 from collections import deque

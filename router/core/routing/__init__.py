@@ -8,9 +8,5 @@
 - `parking` handles the messages that the hub cannot deliver and keeps for an operator.
 - `poison` and `crash_markers` detect messages that crash their worker.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: case, parked, watch.
 """

@@ -3,15 +3,7 @@
 Invariant (docs/delivery.md#dead-letters): none of these inputs is forwarded to a recipient. Each
 becomes an error report to the sender of the original message.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *naming scheme*: how a client's inboxes are named: `in-out` (`<id>.in.<kind>`) or `flat`
-  (`<id>.<kind>`). The kind is `message`, `ack` or `info`.
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: directory, naming scheme, notice, parked, watch.
 """
 
 from typing import Final

@@ -16,16 +16,8 @@ consumes it on behalf of its *recipient*. The two of each pair differ only for a
 Invariant: every delivery gets exactly one decision, whatever its bytes. A message is forwarded as
 it came, or converted between JSON and XML if its recipient reads the other format.
 
-Terms:
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *force*: a kind of emergency service, such as health, fire or police.
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *sharing policy*: the operator's rules on who may send which message types to whom.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: envelope, force, parked, partner hub, sharing
+policy, watch.
 """
 
 from collections.abc import Callable, Sequence

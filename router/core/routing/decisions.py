@@ -3,23 +3,8 @@
 Every decision has `client_id`, the client that published the message, and `facts`, the fields of
 the message that may be logged.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *envelope*: the outer part of a message (in the standard EDXL-DE), with its sender, recipient, id
-  and expiry.
-- *model*: the nationally defined schema of one type of content.
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *pack*: the set of message schemas of one version of the national data models (also: model pack).
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *sharing policy*: the operator's rules on who may send which message types to whom.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: case, directory, envelope, model, notice, pack,
+parked, partner hub, sharing policy, vehicle state, watch.
 """
 
 from collections.abc import Mapping, Sequence

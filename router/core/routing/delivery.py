@@ -3,16 +3,8 @@
 The hub's own headers (`x-hub-*`) are read here, once, and only on deliveries where a client cannot
 have written them (docs/delivery.md#hub-headers).
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *held*: kept unacknowledged in a worker until the next attempt.
-- *notice*: an error report that is not final: the message is still stored and may yet arrive. An
-  overdue notice says that no acknowledgement was seen in time.
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
-- *partner hub*: the hub of another kind of emergency service, such as fire. It connects as a
-  client, and sends and receives for the control rooms behind it.
-- *watch*: the process `hubex watch`, which stores the workers' events and finds messages that were
-  not acknowledged in time.
+The glossary (docs/reference/glossary.md) defines: directory, held, notice, parked, partner hub,
+watch.
 """
 
 from enum import Enum, IntEnum, StrEnum, auto

@@ -10,10 +10,7 @@ No client can evict the cases of another. In memory, each client has its own lim
 each new state is written together with about as many bytes of the oldest live states, so that these
 are renewed before the stream's retention drops them.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, vehicle state.
 """
 
 from collections import OrderedDict

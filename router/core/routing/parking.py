@@ -2,9 +2,7 @@
 
 Nothing here decodes a body, because decoding may be the step that failed.
 
-Terms:
-- *directory*: the hub's list of vhosts, clients and routes (not a folder).
-- *parked*: kept in the queue `hub.parked`, from which an operator can replay the message.
+The glossary (docs/reference/glossary.md) defines: directory, parked.
 """
 
 from router import names

@@ -6,14 +6,8 @@ Invariant: a recipient gets nothing that is invalid in its own models, and no mo
 its perimeter allows. The sharing policy is applied twice: to the message as sent (in `decide`), and
 here to the message as delivered.
 
-Terms:
-- *case*: one emergency that the services handle, or the message that describes it.
-- *model*: the nationally defined schema of one type of content.
-- *perimeter*: the group of services and message types that a vhost serves, such as health with
-  fire.
-- *sharing policy*: the operator's rules on who may send which message types to whom.
-- *vehicle state*: the last known vehicles of a case, which the hub keeps to convert messages for
-  the fire service.
+The glossary (docs/reference/glossary.md) defines: case, model, perimeter, sharing policy, vehicle
+state.
 """
 
 from hashlib import blake2b

@@ -1,8 +1,6 @@
 """The API of one emergency case: its messages, and the state that their contents add up to.
 
-Terms:
-
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 import time

@@ -1,9 +1,6 @@
 """The API that validates and converts a message. It needs no login, and stores or logs nothing.
 
-Terms:
-
-- guest: a person who may use the web pages, by invitation or login.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: guest, pack.
 """
 
 import time

@@ -1,12 +1,6 @@
 """The main API of a client's pages: listing, showing and sending its messages.
 
-Terms:
-
-- guest: a person who may use the web pages, by invitation or login.
-- model: the national schema of one message type.
-- party: one client in one vhost.
-- robot: an automatic test client that answers messages as another control room would.
-- the page: a test client's web page, which can send and receive in place of its software.
+The glossary (docs/reference/glossary.md) defines: guest, model, party, robot, web pages.
 """
 
 import asyncio

@@ -1,8 +1,6 @@
 """Sends server-sent events to a guest until the guest's invitation ends or loses a client.
 
-Terms:
-
-- guest: a person who may use the web pages, by invitation or login.
+The glossary (docs/reference/glossary.md) defines: guest.
 """
 
 import asyncio

@@ -2,10 +2,7 @@
 
 The preview runs the router's own decision code. Nothing is sent or stored.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- model: the national schema of one message type.
+The glossary (docs/reference/glossary.md) defines: case, model.
 """
 
 from datetime import datetime

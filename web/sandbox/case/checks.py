@@ -1,11 +1,6 @@
 """Finds the contradictions within one message, without looking at the rest of its case.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- pack: the schemas of one version of the national data models.
-- RC-DE: the header inside a message's content, which repeats fields of the envelope.
+The glossary (docs/reference/glossary.md) defines: case, envelope, pack, RC-DE.
 """
 
 import re

@@ -1,8 +1,6 @@
 """Reads parsed JSON of any shape: a field that is absent or of the wrong type reads as empty.
 
-Terms:
-
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 from collections.abc import Iterator

@@ -4,11 +4,7 @@ A later message replaces the fields that it contains, and leaves the others. No 
 reported if a missing message could explain it: for example, an update whose opening message is not
 among the inputs may mention any patient.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: case, envelope, pack.
 """
 
 from collections.abc import Iterable, Iterator, Sequence

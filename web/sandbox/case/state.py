@@ -2,11 +2,7 @@
 
 A text that no message provided is "". Times are RFC 3339 strings, as the sender wrote them.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- model: the national schema of one message type.
+The glossary (docs/reference/glossary.md) defines: case, envelope, model.
 """
 
 import msgspec

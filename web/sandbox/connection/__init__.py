@@ -1,6 +1,4 @@
 """How a test client connects to the broker: through its web page, or with the editor's software.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
+The glossary (docs/reference/glossary.md) defines: editor.
 """

@@ -2,10 +2,7 @@
 
 Downloads are kept in the audit log, because that log outlives invitations.
 
-Terms:
-
-- guest: a person who may use the web pages, by invitation or login.
-- kit: the files with which a vendor first connects: certificates, samples and example programs.
+The glossary (docs/reference/glossary.md) defines: guest, kit.
 """
 
 from typing import Final

@@ -4,11 +4,7 @@ Invariant: this module never reads the inboxes of a client whose player is the e
 (see `players`). It reads another test client's inboxes while one of that client's pages is open,
 and for a minute longer. A message is stored before it is acknowledged to the broker.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
-- party: one client in one vhost.
-- the page: a test client's web page, which can send and receive in place of its software.
+The glossary (docs/reference/glossary.md) defines: editor, party, web pages.
 """
 
 import asyncio

@@ -3,9 +3,7 @@
 The player is the one that consumes the client's inboxes. The choice is always explicit, and is
 never guessed from the broker's connections.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
+The glossary (docs/reference/glossary.md) defines: editor.
 """
 
 from enum import StrEnum

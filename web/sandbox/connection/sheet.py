@@ -1,9 +1,6 @@
 """Builds a client's connection sheet: the values to configure, and a checklist of first steps.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
-- party: one client in one vhost.
+The glossary (docs/reference/glossary.md) defines: editor, party.
 """
 
 from collections.abc import Mapping, Sequence

@@ -2,9 +2,7 @@
 
 A connection belongs to the software if it uses one of the client's logins and is not the page's.
 
-Terms:
-
-- the page: a test client's web page, which can send and receive in place of its software.
+The glossary (docs/reference/glossary.md) defines: web pages.
 """
 
 from typing import Final

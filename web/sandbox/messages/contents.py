@@ -1,9 +1,6 @@
 """Extracts what the pages show from message bodies. No I/O, and no body makes it raise.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- the page: a test client's web page, which can send and receive in place of its software.
+The glossary (docs/reference/glossary.md) defines: case, web pages.
 """
 
 import math

@@ -3,10 +3,7 @@
 The watch numbers the events of all routers, and the history stores the last number copied. After a
 restart, copying continues from that number, so no event is missed or copied twice.
 
-Terms:
-
-- guest: a person who may use the web pages, by invitation or login.
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: guest, watch.
 """
 
 import asyncio

@@ -9,15 +9,8 @@ authenticated. Anybody can write any id into a body, so an id alone never gives 
 client's message. A recipient sees only messages that have reached its inbox, and never the sender's
 copy of a body, unless a robot wrote that body for the recipient.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- model: the national schema of one message type.
-- partner hub: the hub of another emergency service, which connects to this hub as a client.
-- robot: an automatic test client that answers messages as another control room would.
-- sandbox: the web pages and vhosts with which vendors test their software.
-- the page: a test client's web page, which can send and receive in place of its software.
-- the watch: the process `hubex watch`, which stores the routers' events and finds overdue messages.
+The glossary (docs/reference/glossary.md) defines: case, model, partner hub, robot, sandbox, web
+pages, watch.
 """
 
 import asyncio

@@ -3,9 +3,7 @@
 Without these copies, the pages could not show a message that a client's own software sent and that
 the hub refused or converted (docs/delivery.md#copies-for-the-pages).
 
-Terms:
-
-- sandbox: the web pages and vhosts with which vendors test their software.
+The glossary (docs/reference/glossary.md) defines: sandbox.
 """
 
 import asyncio

@@ -10,9 +10,5 @@ and ends with a verdict (docs/reference/acceptance-book.md).
 - `view` and `report` present the results.
 - `remote` is the API's client, for `hubex recette run` and for the simulated editor in `play`.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
-- robot: an automatic test client that answers messages as another control room would.
-- verdict: the result of a test, such as passed, failed or incomplete.
+The glossary (docs/reference/glossary.md) defines: editor, robot, verdict.
 """

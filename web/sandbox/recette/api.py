@@ -7,13 +7,7 @@ confirmation of a report, which is open to anybody who has the report's id
 Books and runs may be large. They are therefore read only in the guest's turn, and rendered in a
 thread (`web.shared.fairness`).
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- case: a test case, or the emergency (such as an accident) that its messages are about.
-- guest: a person who may use the web pages, by invitation or login.
-- run: one execution of a test case between a vendor's software and the hub's test client.
-- tester: the person who follows a run in a browser, and checks the software's screen.
+The glossary (docs/reference/glossary.md) defines: acceptance book, case, guest, run, tester.
 """
 
 import asyncio

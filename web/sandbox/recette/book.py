@@ -2,14 +2,8 @@
 
 The format is described in docs/reference/acceptance-book.md#books.
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- case: a test case, or the emergency (such as an accident) that its messages are about.
-- editor: a vendor of control-room software (French: éditeur).
-- guest: a person who may use the web pages, by invitation or login.
-- pack: the schemas of one version of the national data models.
-- robot: an automatic test client that answers messages as another control room would.
+The glossary (docs/reference/glossary.md) defines: acceptance book, case, editor, guest, pack,
+robot.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence

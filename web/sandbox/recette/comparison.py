@@ -6,13 +6,7 @@ book ignores the field (docs/reference/acceptance-book.md#what-is-compared).
 
 The work is bounded, because it runs on the event loop that serves all guests.
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- editor: a vendor of control-room software (French: éditeur).
-- guest: a person who may use the web pages, by invitation or login.
-- robot: an automatic test client that answers messages as another control room would.
-- run: one execution of a test case between a vendor's software and the hub's test client.
+The glossary (docs/reference/glossary.md) defines: acceptance book, editor, guest, robot, run.
 """
 
 from collections import Counter

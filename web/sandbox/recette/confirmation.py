@@ -3,10 +3,7 @@
 A report's id is a digest of its runs, whose own ids are random. Nobody can guess the id, and any
 change to a run gives a different id (docs/reference/acceptance-book.md#confirming-a-report).
 
-Terms:
-
-- run: one execution of a test case between a vendor's software and the hub's test client.
-- tester: the person who follows a run in a browser, and checks the software's screen.
+The glossary (docs/reference/glossary.md) defines: run, tester.
 """
 
 from collections.abc import Sequence

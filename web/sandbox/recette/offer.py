@@ -1,10 +1,6 @@
 """Chooses the vhost and the robot with which a client can run an acceptance test case.
 
-Terms:
-
-- case: a test case, or the emergency (such as an accident) that its messages are about.
-- perimeter: the group of services and message types that a vhost serves.
-- robot: an automatic test client that answers messages as another control room would.
+The glossary (docs/reference/glossary.md) defines: case, perimeter, robot.
 """
 
 import re

@@ -3,12 +3,7 @@
 The simulation acknowledges the messages that arrive on the broker, and sends each message that the
 API says the current run expects. On request, it makes one deliberate mistake in each case.
 
-Terms:
-
-- case: a test case, or the emergency (such as an accident) that its messages are about.
-- editor: a vendor of control-room software (French: éditeur).
-- run: one execution of a test case between a vendor's software and the hub's test client.
-- sandbox: the web pages and vhosts with which vendors test their software.
+The glossary (docs/reference/glossary.md) defines: case, editor, run, sandbox.
 """
 
 import asyncio

@@ -1,9 +1,6 @@
 """The blocking HTTP client of the acceptance API, with the loop of `hubex recette run`.
 
-Terms:
-
-- run: one execution of a test case between a vendor's software and the hub's test client.
-- verdict: the result of a test, such as passed, failed or incomplete.
+The glossary (docs/reference/glossary.md) defines: run, verdict.
 """
 
 import time

@@ -1,10 +1,6 @@
 """Renders an acceptance report as one HTML file or as JUnit XML, from `view.summarise`.
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- case: a test case, or the emergency (such as an accident) that its messages are about.
-- tester: the person who follows a run in a browser, and checks the software's screen.
+The glossary (docs/reference/glossary.md) defines: acceptance book, case, tester.
 """
 
 from base64 import b64encode

@@ -5,15 +5,8 @@ never marks a value that only a tester can see on the software's screen.
 
 All times are epoch seconds.
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- case: a test case, or the emergency (such as an accident) that its messages are about.
-- editor: a vendor of control-room software (French: éditeur).
-- model: the national schema of one message type.
-- robot: an automatic test client that answers messages as another control room would.
-- run: one execution of a test case between a vendor's software and the hub's test client.
-- tester: the person who follows a run in a browser, and checks the software's screen.
+The glossary (docs/reference/glossary.md) defines: acceptance book, case, editor, model, robot, run,
+tester.
 """
 
 from collections.abc import Iterable

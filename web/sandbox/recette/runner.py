@@ -3,12 +3,7 @@
 Invariant: a run is read, changed and stored without an `await` in between. A robot's message is
 stored before it is published and until it is confirmed, so a run survives a restart of any process.
 
-Terms:
-
-- case: a test case, or the emergency (such as an accident) that its messages are about.
-- editor: a vendor of control-room software (French: éditeur).
-- robot: an automatic test client that answers messages as another control room would.
-- run: one execution of a test case between a vendor's software and the hub's test client.
+The glossary (docs/reference/glossary.md) defines: case, editor, robot, run.
 """
 
 import asyncio

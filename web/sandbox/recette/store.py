@@ -2,12 +2,7 @@
 
 Use a store from one thread only. A command in another process may open the same file.
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- case: a test case, or the emergency (such as an accident) that its messages are about.
-- run: one execution of a test case between a vendor's software and the hub's test client.
-- verdict: the result of a test, such as passed, failed or incomplete.
+The glossary (docs/reference/glossary.md) defines: acceptance book, case, run, verdict.
 """
 
 import time

@@ -4,13 +4,7 @@
 recipient would, and reports where it contradicts itself or them
 (docs/reference/acceptance-book.md#the-story).
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- case: a test case, or the emergency (such as an accident) that its messages are about.
-- editor: a vendor of control-room software (French: éditeur).
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- run: one execution of a test case between a vendor's software and the hub's test client.
+The glossary (docs/reference/glossary.md) defines: acceptance book, case, editor, envelope, run.
 """
 
 import re

@@ -3,13 +3,7 @@
 Software dates its messages with the real time, so only the order counts. The rules and their
 reasons are in docs/reference/acceptance-book.md#the-story.
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- editor: a vendor of control-room software (French: éditeur).
-- model: the national schema of one message type.
-- run: one execution of a test case between a vendor's software and the hub's test client.
-- tester: the person who follows a run in a browser, and checks the software's screen.
+The glossary (docs/reference/glossary.md) defines: acceptance book, editor, model, run, tester.
 """
 
 from collections.abc import Sequence

@@ -4,13 +4,7 @@ Throughout this package, a "place" is the path of a value, as a tuple of names a
 Each id of the book stands for the id that replaced it at its first mention in the run
 (docs/reference/acceptance-book.md#what-is-compared).
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- case: a test case, or the emergency (such as an accident) that its messages are about.
-- editor: a vendor of control-room software (French: éditeur).
-- run: one execution of a test case between a vendor's software and the hub's test client.
-- tester: the person who follows a run in a browser, and checks the software's screen.
+The glossary (docs/reference/glossary.md) defines: acceptance book, case, editor, run, tester.
 """
 
 import re

@@ -1,9 +1,6 @@
 """Turns runs into JSON with labels in one language, for the page, the terminal and the reports.
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- run: one execution of a test case between a vendor's software and the hub's test client.
+The glossary (docs/reference/glossary.md) defines: acceptance book, run.
 """
 
 import re

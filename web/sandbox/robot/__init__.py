@@ -1,6 +1,4 @@
 """The robots: automatic test clients that answer an editor who has no partner to test with.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
+The glossary (docs/reference/glossary.md) defines: editor.
 """

@@ -1,9 +1,6 @@
 """The robot's API, for its page and for scripts (docs/how-to/editors/test-with-the-robot.md).
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- robot: an automatic test client that answers messages as another control room would.
+The glossary (docs/reference/glossary.md) defines: case, robot.
 """
 
 from typing import Any, Final

@@ -4,14 +4,8 @@ A robot is an ordinary test client (docs/how-to/editors/test-with-the-robot.md).
 guests at once, and distinguishes them by the publisher that the broker has authenticated. The
 behaviour that one guest chooses therefore changes nothing for another guest.
 
-Terms:
-
-- acceptance book: the test cases that a vendor's software must pass; each step is one message.
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- guest: a person who may use the web pages, by invitation or login.
-- robot: an automatic test client that answers messages as another control room would.
-- run: one execution of a test case between a vendor's software and the hub's test client.
+The glossary (docs/reference/glossary.md) defines: acceptance book, case, directory, guest, robot,
+run.
 """
 
 import asyncio

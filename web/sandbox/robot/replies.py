@@ -1,13 +1,6 @@
 """Builds a robot's replies to a case or a request: an answer, then vehicles and their statuses.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
-- RS-DR: the health services' message type that requests resources, such as an ambulance.
-- RS-RR: the health services' message type that answers a request for resources.
-- robot: an automatic test client that answers messages as another control room would.
+The glossary (docs/reference/glossary.md) defines: case, model, pack, RS-DR, RS-RR, robot.
 """
 
 from collections.abc import Iterator

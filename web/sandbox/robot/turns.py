@@ -6,10 +6,7 @@ All guests share a robot's inbox, so the robot must drain a flood to reach the o
 messages. When too many messages wait, the guest who uses the most capacity loses its newest
 messages (docs/how-to/editors/test-with-the-robot.md).
 
-Terms:
-
-- guest: a person who may use the web pages, by invitation or login.
-- robot: an automatic test client that answers messages as another control room would.
+The glossary (docs/reference/glossary.md) defines: guest, robot.
 """
 
 from collections import deque

@@ -1,6 +1,4 @@
 """Derives the hub's specifications from the model packs, for pages, commands and tools.
 
-Terms:
-
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: pack.
 """

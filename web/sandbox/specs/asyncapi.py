@@ -1,10 +1,6 @@
 """Generates the hub's AsyncAPI 3 document from a pack, the configuration and the directory.
 
-Terms:
-
-- directory: the hub's list of vhosts, clients and routes, which the broker stores in versions.
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: directory, envelope, pack.
 """
 
 import re

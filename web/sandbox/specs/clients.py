@@ -1,8 +1,6 @@
 """Fills the `@NAME@` placeholders of the example programs in `examples/` for one client.
 
-Terms:
-
-- RC-REF: the message type with which a recipient acknowledges a message to its sender.
+The glossary (docs/reference/glossary.md) defines: RC-REF.
 """
 
 import re

@@ -4,10 +4,7 @@ A change breaks senders if the new pack refuses a message that the old pack acce
 recipients if the new pack accepts a message that the old pack refuses. So a change that breaks
 senders from A to B breaks recipients from B to A. The only I/O is reading the packs' files.
 
-Terms:
-
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: model, pack.
 """
 
 from collections.abc import Iterator, Mapping

@@ -1,8 +1,6 @@
 """Reads the documents that the hub gives to editors: the protocol, and the French guides.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
+The glossary (docs/reference/glossary.md) defines: editor.
 """
 
 import re

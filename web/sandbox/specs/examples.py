@@ -2,10 +2,7 @@
 
 Values come from the message templates ("stories") where those have a valid one.
 
-Terms:
-
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- model: the national schema of one message type.
+The glossary (docs/reference/glossary.md) defines: envelope, model.
 """
 
 from collections.abc import Iterator

@@ -2,11 +2,7 @@
 
 The fields come from the pack's own JSON Schemas, so they show what the hub enforces.
 
-Terms:
-
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: envelope, model, pack.
 """
 
 from collections.abc import Iterator, Mapping

@@ -3,12 +3,7 @@
 A kit has certificates, sample messages, three example programs, a README with the steps to follow,
 and the French documents.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
-- robot: an automatic test client that answers messages as another control room would.
+The glossary (docs/reference/glossary.md) defines: editor, model, pack, robot.
 """
 
 import io

@@ -3,14 +3,7 @@
 These sentences are this project's interpretation of the models and of their published samples. They
 are not a national rule.
 
-Terms:
-
-- model: the national schema of one message type.
-- RC-EDA: the message type that describes an emergency case, shared by all services.
-- RS-DR: the health services' message type that requests resources, such as an ambulance.
-- RS-EDA: the health services' message type that describes an emergency case.
-- RS-RI: the health services' message type that lists a case's vehicles.
-- RS-RR: the health services' message type that answers a request for resources.
+The glossary (docs/reference/glossary.md) defines: model, RC-EDA, RS-DR, RS-EDA, RS-RI, RS-RR.
 """
 
 from typing import Final

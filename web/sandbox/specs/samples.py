@@ -3,13 +3,7 @@
 The templates ("stories") are those of `web/sandbox/stories.py`, so a sample reads like a real
 exercise. For a message with every field of a model, see `web/sandbox/specs/examples.py`.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- kit: the files with which a vendor first connects: certificates, samples and example programs.
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: case, envelope, kit, model, pack.
 """
 
 from collections.abc import Mapping

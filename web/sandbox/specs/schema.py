@@ -1,11 +1,6 @@
 """Exports a pack's models for editors' tools, as self-contained JSON Schemas and as tables.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: editor, envelope, model, pack.
 """
 
 from collections.abc import Iterator

@@ -1,11 +1,6 @@
 """The routes of the public specification pages, and of a client's starter kit for its guests.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
-- guest: a person who may use the web pages, by invitation or login.
-- kit: the files with which a vendor first connects: certificates, samples and example programs.
-- the page: a test client's web page, which can send and receive in place of its software.
+The glossary (docs/reference/glossary.md) defines: editor, guest, kit, web pages.
 """
 
 import asyncio

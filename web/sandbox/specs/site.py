@@ -3,11 +3,7 @@
 `hubex ihm` serves these files, and `hubex specs build` writes them to disk. Each file is generated
 on first use. All URLs are relative, so that the site works in any folder.
 
-Terms:
-
-- case: one emergency, such as an accident, that control rooms exchange messages about.
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: case, model, pack.
 """
 
 import csv

@@ -1,9 +1,6 @@
 """Formats models and pack comparisons as text for a terminal, or as Markdown.
 
-Terms:
-
-- model: the national schema of one message type.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: model, pack.
 """
 
 from collections.abc import Iterable, Iterator

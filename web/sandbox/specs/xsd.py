@@ -6,11 +6,7 @@ It is derived from the parsed JSON Schemas, and shares nothing else with `valida
 There is one file for each namespace: the envelope's (`main.xsd`), the message's (the base
 namespace), and each message type's.
 
-Terms:
-
-- editor: a vendor of control-room software (French: éditeur).
-- envelope: the outer part of a message, with its id, sender, recipient and expiry.
-- pack: the schemas of one version of the national data models.
+The glossary (docs/reference/glossary.md) defines: editor, envelope, pack.
 """
 
 import re
