@@ -4,8 +4,8 @@ A running hub has queues with these names, so they must not change. The hub trus
 only on deliveries through exchanges that clients cannot publish to (docs/delivery.md#hub-headers).
 Further terms are defined in docs/reference/glossary.md.
 
-The glossary (docs/reference/glossary.md) defines: case, directory, envelope, held, naming scheme,
-notice, pack, parked, partner hub, vehicle state, watch.
+The glossary (docs/reference/glossary.md) defines: case, directory, dispatch queue, duplicate flag,
+envelope, held, naming scheme, notice, pack, parked, partner hub, vehicle state, watch.
 """
 
 import re

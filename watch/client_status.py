@@ -4,7 +4,8 @@ The overdue notices, the operators' web page, `hubex trace --late`, the metric a
 alerts all use the result of `judge`, so they always agree. Its rules are in
 docs/delivery.md#the-verdict.
 
-The glossary (docs/reference/glossary.md) defines: case, directory, notice, partner hub, watch.
+The glossary (docs/reference/glossary.md) defines: case, directory, event time, notice, partner hub,
+watch.
 """
 
 from collections import defaultdict, deque

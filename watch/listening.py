@@ -5,7 +5,7 @@ key. When it reads that barrier back, it has read everything that was in the str
 
 Several watches may run. The active one, which sends the notices, holds a lock: an exclusive queue.
 
-The glossary (docs/reference/glossary.md) defines: directory, notice, watch.
+The glossary (docs/reference/glossary.md) defines: barrier, directory, notice, watch.
 """
 
 import asyncio

@@ -1,6 +1,6 @@
 """The watch's current results in memory, and the Prometheus metrics made from them.
 
-The glossary (docs/reference/glossary.md) defines: watch.
+The glossary (docs/reference/glossary.md) defines: client status, event time, watch.
 """
 
 import time

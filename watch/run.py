@@ -6,7 +6,7 @@ late messages, and request notices for them.
 The process may be killed at any time. Any number of watches may run, each with its own file. The
 one that holds the lock sends the notices, and the others stand by.
 
-The glossary (docs/reference/glossary.md) defines: notice.
+The glossary (docs/reference/glossary.md) defines: client status, event time, notice.
 """
 
 import asyncio
@@ -315,7 +315,10 @@ class Watch:
     async def _judge(
         self, content: Content, seen: dict[ClientKey, ClientObservation], now: float
     ) -> None:
-        """Compute the client statuses at the event time `now`, and request the due notices."""
+        """Judge whether each client is served, and request reports to the senders of late messages.
+
+        `now` is the time up to which the workers' events are complete.
+        """
         findings = self.findings
         table = self._store.waiting
         judgement = judge(content, table.all(), seen, table.acknowledged_at(), now, time.time())

@@ -2,7 +2,7 @@
 
 The file survives kill -9. If it is damaged or missing, the watch rebuilds it from the stream.
 
-The glossary (docs/reference/glossary.md) defines: directory, notice, party, watch.
+The glossary (docs/reference/glossary.md) defines: directory, event time, notice, party, watch.
 """
 
 import sqlite3
@@ -125,7 +125,8 @@ class Store:
     ) -> Taken:
         """Store the entries that are not yet stored, in one transaction.
 
-        Without `client_of`, each party counts as a client of its own.
+        `client_of` maps a sender or recipient to the client that carries its messages. By default,
+        each is its own client.
         """
         with transaction(self.database):
             position = self.position()

@@ -2,7 +2,7 @@
 
 This module does no I/O.
 
-The glossary (docs/reference/glossary.md) defines: dispatch queue, watch.
+The glossary (docs/reference/glossary.md) defines: client status, dispatch queue, watch.
 """
 
 import textwrap

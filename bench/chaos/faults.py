@@ -77,12 +77,9 @@ FREEZE_SECONDS: Final = 20.0
 CUT_SECONDS: Final = 30.0
 """How long the router is cut from the broker: more than two of its heartbeats (20 s)."""
 NODE_LIMIT_SECONDS: Final = 30.0
+"""The longest allowed pause in deliveries when one node is lost (docs/delivery.md#delays)."""
 LINK_LIMIT_SECONDS: Final = 45.0
-"""The longest allowed pauses in deliveries (docs/delivery.md#delays).
-
-The first limit applies when one node is lost, and the second when the network between two nodes is
-cut.
-"""
+"""The longest allowed pause in deliveries when the network between two nodes is cut."""
 BEYOND_SECONDS: Final = 10.0
 """The time by which a node fault outlasts its limit, to tell a stall from a slow failover."""
 

@@ -5,7 +5,7 @@ The module `router.core.routing.fleets` keeps that state in memory.
 A power cut can lose the stream's newest entries. So each connection also reads their copy in a
 quorum queue, and publishes the missing entries again (docs/delivery.md#power-cuts).
 
-The glossary (docs/reference/glossary.md) defines: case, vehicle state.
+The glossary (docs/reference/glossary.md) defines: barrier, case, vehicle state.
 """
 
 import asyncio
@@ -118,7 +118,7 @@ class CasesLink(PersistentLink):
     async def _read_copy(
         self, copy_channel: AbstractChannel, stream_channel: AbstractChannel
     ) -> list[bytes]:
-        """Read the stream and its copy up to the same barrier, and return the copy's messages."""
+        """Read the stream and its copy up to one marker message, and return the copy's messages."""
         bodies = list[bytes]()
         barrier = _new_barrier()
         has_barrier = asyncio.Event()

@@ -2,8 +2,8 @@
 
 See docs/delivery.md#queue-limits.
 
-The glossary (docs/reference/glossary.md) defines: case, directory, notice, parked, partner hub,
-vehicle state, watch.
+The glossary (docs/reference/glossary.md) defines: case, directory, dispatch queue, notice, parked,
+partner hub, vehicle state, watch.
 """
 
 from collections.abc import Iterable

@@ -4,7 +4,7 @@ A metric's name includes its unit. Label values come from the code, the configur
 or the packs, never from a message, so no input can create a series. The number of series therefore
 needs no limit; a limit would hide series from the alerts.
 
-The glossary (docs/reference/glossary.md) defines: directory, pack.
+The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, pack.
 """
 
 from enum import StrEnum

@@ -5,7 +5,7 @@ loop itself sends the heartbeat, so the supervisor notices a loop that hangs. An
 link means that the supervisor is gone: the worker then drains and exits. Sending never blocks the
 loop; if the supervisor does not read, at most one line is buffered.
 
-The glossary (docs/reference/glossary.md) defines: directory.
+The glossary (docs/reference/glossary.md) defines: crash marker, directory.
 """
 
 import asyncio

@@ -9,7 +9,7 @@ Invariants:
   first; among the others, the pipeline that has used the least time goes next.
 - A turn ends early enough for the event loop to read its sockets.
 
-The glossary (docs/reference/glossary.md) defines: case, held, vehicle state.
+The glossary (docs/reference/glossary.md) defines: case, dispatch queue, held, vehicle state.
 """
 
 from collections import deque

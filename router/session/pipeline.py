@@ -11,7 +11,7 @@ Invariants (docs/delivery.md#order):
 - Each delivery ends up settled or held.
 - A pipeline fails without affecting the others: the broker redelivers its unsettled inputs.
 
-The glossary (docs/reference/glossary.md) defines: case, parked, vehicle state.
+The glossary (docs/reference/glossary.md) defines: case, duplicate flag, parked, vehicle state.
 """
 
 import asyncio

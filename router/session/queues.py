@@ -2,7 +2,7 @@
 
 See docs/delivery.md#assignment.
 
-The glossary (docs/reference/glossary.md) defines: directory, held.
+The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, held.
 """
 
 import asyncio

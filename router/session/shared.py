@@ -1,6 +1,6 @@
 """The state and the types that all pipelines of a vhost share while its connections last.
 
-The glossary (docs/reference/glossary.md) defines: parked.
+The glossary (docs/reference/glossary.md) defines: dispatch queue, parked.
 """
 
 from collections.abc import Callable, Iterable

@@ -4,7 +4,7 @@ Health and metrics show the last result, and never wait for the broker. A slow o
 changes nothing while the last good result is younger than `STALE_SECONDS`. After that, the health
 report says "not known".
 
-The glossary (docs/reference/glossary.md) defines: directory, guard, part.
+The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, guard, part.
 """
 
 import re

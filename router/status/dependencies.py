@@ -133,8 +133,8 @@ def _protocol_error(connection: socket.socket, *, by_tls: bool) -> str:
 def log_part(config: Config, lost_lines: int, written_at: float, host: str) -> Part:
     """Check that no log lines were lost recently, and that the log is being shipped.
 
-    Elasticsearch, if configured, must have this machine's last line, written at `written_at` (epoch
-    seconds).
+    If Elasticsearch is configured, its newest line from this machine may be at most `LATE_SECONDS`
+    older than `written_at`, the time of the last line in epoch seconds.
     """
     target = config.log.target
     name = "standard output" if target == STDOUT_TARGET else target

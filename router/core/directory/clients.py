@@ -1,7 +1,7 @@
 """A client of the hub, its names on the broker, and the rules for a list of clients.
 
-The glossary (docs/reference/glossary.md) defines: directory, force, naming scheme, notice, partner
-hub, party, RC-REF, sharing policy.
+The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, force, naming scheme,
+notice, partner hub, party, RC-REF, sharing policy.
 """
 
 import re

@@ -8,7 +8,7 @@ Invariant: nothing is refused here, and no sender is slowed below `FLOOR_MESSAGE
 a second for one inbox. A recipient that reads more slowly than that does not slow its senders.
 Times are monotonic seconds.
 
-The glossary (docs/reference/glossary.md) defines: case.
+The glossary (docs/reference/glossary.md) defines: case, dispatch queue.
 """
 
 from math import inf

@@ -411,7 +411,7 @@ class Quotas:
         self._inboxes: dict[tuple[str, str, str], InboxAccount] = {}
         """The inbox accounts by sender, vhost and inbox. The directory bounds their number."""
         self._stored: dict[tuple[str, str, str, Traffic], _Stored] = {}
-        """The retried and parked messages, by sender, queue, recipient and kind of traffic."""
+        """What the retry and parking queues hold, by sender, queue, recipient and `Traffic`."""
         self._parked_messages = inf
         self._unread_by_sender: Counter[str] = Counter()
 

@@ -143,7 +143,8 @@ _REFERENCE_OVERHEAD_BYTES: Final = 32
 
 
 def read_references(content: Raw) -> list[Reference]:
-    """Return the messages that the acknowledgements and error reports in a content refer to."""
+    """Return a reference to each message that an envelope acknowledges or reports an error
+    about."""
     try:
         elements = _decode(content)
     except msgspec.DecodeError:

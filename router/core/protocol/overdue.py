@@ -4,7 +4,7 @@ See docs/delivery.md#overdue. `hubex watch` detects the missed deadline, finds t
 client status, and sends a request (`Overdue`) to a worker. The worker then publishes the notice
 like any other error report. This module has the deadlines, the request and the texts.
 
-The glossary (docs/reference/glossary.md) defines: case, envelope, use case, watch.
+The glossary (docs/reference/glossary.md) defines: case, client status, envelope, use case, watch.
 """
 
 from collections.abc import Iterable

@@ -10,7 +10,7 @@ cases:
 A needless flag is harmless, so ids and senders are kept as 64-bit hashes: at most 2.2 MB for each
 client. This state survives reconnects, but is not shared between workers.
 
-The glossary (docs/reference/glossary.md) defines: partner hub.
+The glossary (docs/reference/glossary.md) defines: dispatch queue, duplicate flag, partner hub.
 """
 
 import math

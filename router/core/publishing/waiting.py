@@ -10,8 +10,8 @@ successor was published could not be put back in front. A head that fails is hel
 each second. When the worker stops retrying the head, the messages that wait behind it at that
 moment get the same fallback (usually parking), in order.
 
-The glossary (docs/reference/glossary.md) defines: case, directory, notice, parked, perimeter,
-vehicle state.
+The glossary (docs/reference/glossary.md) defines: case, directory, dispatch queue, hold limit,
+notice, parked, perimeter, vehicle state.
 """
 
 from collections import deque

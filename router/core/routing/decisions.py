@@ -3,8 +3,8 @@
 Every decision has `client_id`, the client that published the message, and `facts`, the fields of
 the message that may be logged.
 
-The glossary (docs/reference/glossary.md) defines: case, directory, envelope, model, notice, pack,
-parked, partner hub, sharing policy, vehicle state, watch.
+The glossary (docs/reference/glossary.md) defines: case, directory, dispatch queue, envelope, model,
+notice, pack, parked, partner hub, sharing policy, vehicle state, watch.
 """
 
 from collections.abc import Mapping, Sequence
@@ -252,7 +252,7 @@ class Refuse(Struct, frozen=True):
     is_final: bool = True
     """False if the report is only a notice, because the message may still be delivered."""
     identity: str = ""
-    """If set, the report's distributionID is derived from this text, so repeats get the same id."""
+    """If set, the error report's id is derived from this text, so a resent report keeps its id."""
     is_over_quota: bool = False
     """Whether the client has too much unread in the recipient's inbox (docs/delivery.md#quota)."""
     is_declined: bool = False

@@ -96,7 +96,7 @@ def kit(hub: Hub, original: Kit, tmp_path: Path) -> Kit:
     )
 
 
-def test_an_example_client_reads_both_its_vhosts_and_acknowledges_in_the_schema_of_each(
+def test_an_example_client_reads_two_vhosts_and_sends_ack_messages_in_the_schema_of_each(
     hub: Hub, kit: Kit
 ) -> None:
     assert f"`{FIRE_VHOST}`" in (kit.folder / "LISEZMOI.md").read_text()

@@ -166,7 +166,7 @@ def test_a_message_counts_as_overdue_even_when_no_warning_is_sent_to_its_sender(
     assert (found.requests, of_samu(found).overdue) == ([], 1)
 
 
-def test_a_sender_moved_to_another_vhost_gets_overdue_notices_while_the_old_vhost_exists() -> None:
+def test_a_sender_that_left_a_vhost_is_told_of_its_late_messages_while_that_vhost_exists() -> None:
     moved = replace(HUB, vhosts=("w",))
     assert len(judged(READS, message(70), sender=moved).requests) == 1
     assert judged(READS, message(70, vhost="removed"), sender=moved).requests == []

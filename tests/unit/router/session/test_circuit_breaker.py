@@ -114,7 +114,7 @@ def test_a_report_returned_during_a_half_open_probe_is_logged_as_undeliverable(
     assert stage.unreported == [(SAMU.id, UndeliverableReason.NO_INBOX)]
 
 
-def test_the_report_of_an_unroutable_message_is_sent_as_a_probe_if_its_inbox_breaker_is_open(
+def test_an_error_report_is_sent_as_a_trial_if_the_breaker_of_the_senders_inbox_is_open(
     stage: Stage,
 ) -> None:
     stage.breaker.open.add(INFO)

@@ -82,7 +82,7 @@ def test_a_consumer_without_a_channel_is_not_counted_as_a_running_delivery_watch
     ]
 
 
-def test_a_delivery_watch_with_an_unreadable_state_is_not_reported_as_absent() -> None:
+def test_health_does_not_call_a_watch_process_absent_if_its_consumer_tag_is_unreadable() -> None:
     assert said(consumer("x", EVENTS), consumer(f"{TAG_PREFIX}{{}}")) == [(DEGRADED, SAYS_NOTHING)]
 
 
