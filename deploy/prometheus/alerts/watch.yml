@@ -1,4 +1,4 @@
-# The verdicts of `hubex watch` on the clients (docs/delivery.md#the-verdict). Every watch exports the same ones.
+# The verdicts of `hubex watch` on the clients (docs/delivery.md#client-status). Every watch exports the same ones.
 groups:
   - name: hub-watch
     rules:

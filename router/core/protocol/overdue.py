@@ -76,7 +76,7 @@ def has_deadlines(own: tuple[Deadline, ...]) -> bool:
 class Reason(StrEnum):
     """Why a sender is notified: the recipient's status, or another reason for a report.
 
-    The statuses are listed in docs/delivery.md#the-verdict.
+    The statuses are listed in docs/delivery.md#client-status.
     """
 
     SERVED = "served"
