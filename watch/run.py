@@ -346,7 +346,7 @@ class Watch:
 
 def _least_rest_seconds(content: Content | None) -> float:
     """Return the shortest pause between two rounds that the size of the hub allows."""
-    clients = sum(len(client.vhosts) for client in content.clients) if content else 0
+    clients = content.clients_by_vhost().total() if content else 0
     return min(clients * REST_SECONDS_PER_CLIENT, LARGE_REST_MAX_SECONDS)
 
 

@@ -8,13 +8,12 @@ version that blocks or removes a client.
 The glossary (docs/reference/glossary.md) defines: directory.
 """
 
-from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
 import msgspec
 
-from router.core.directory.version import Content, Version, content_of
+from router.core.directory.version import Version, content_of
 from router.settings.strict import SettingsFault
 
 TESTED_MAX_CLIENTS: Final = 1000
@@ -37,8 +36,8 @@ def capacity_warnings(
     version: Version, before: Version | None, max_message_bytes: int
 ) -> Iterator[str]:
     """Yield a warning for each limit that the hub comes close to, if the version adds clients."""
-    clients = _clients_by_vhost(version.content).total()
-    if clients <= _clients_by_vhost(content_of(before)).total():
+    clients = version.content.clients_by_vhost().total()
+    if clients <= content_of(before).clients_by_vhost().total():
         return
     if clients > TESTED_MAX_CLIENTS:
         yield (
@@ -57,22 +56,19 @@ def capacity_faults(
     version: Version, before: Version | None, max_message_bytes: int
 ) -> Iterator[SettingsFault]:
     """Yield an error for each limit of the broker that the version would exceed."""
-    clients_before = _clients_by_vhost(content_of(before))
-    for vhost, clients in _clients_by_vhost(version.content).items():
+    clients_before = content_of(before).clients_by_vhost()
+    clients_after = version.content.clients_by_vhost()
+    for vhost, clients in clients_after.items():
         if clients > max(VHOST_MAX_CLIENTS, clients_before[vhost]):
             yield SettingsFault(
                 f"vhost {vhost}", f"would have {clients} clients", f"{VHOST_MAX_CLIENTS}; {GUIDE}"
             )
     size_bytes = _size_bytes(version)
-    adds_clients = _clients_by_vhost(version.content).total() > clients_before.total()
+    adds_clients = clients_after.total() > clients_before.total()
     max_bytes = int(DIRECTORY_FULL_RATIO * max_message_bytes) if adds_clients else max_message_bytes
     if size_bytes > max_bytes:
         allowed = f"{max_bytes}, since it is one message on the broker; {GUIDE}"
         yield SettingsFault("the directory", f"would have {size_bytes} bytes", allowed)
-
-
-def _clients_by_vhost(content: Content) -> Counter[str]:
-    return Counter(vhost for client in content.clients for vhost in client.vhosts)
 
 
 def _size_bytes(version: Version) -> int:

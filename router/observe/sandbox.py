@@ -49,7 +49,10 @@ decode_copy: Final = msgspec.msgpack.Decoder(SandboxCopy).decode
 
 
 class CopyBuffer:
-    """The encoded copies that wait to be published. Above `BUFFER_MAX_BYTES`, the oldest go."""
+    """The encoded copies that wait to be published.
+
+    The oldest copies are dropped when the buffer exceeds `BUFFER_MAX_BYTES`.
+    """
 
     def __init__(self) -> None:
         self._waiting: deque[bytes] = deque()

@@ -113,7 +113,7 @@ def test_a_client_that_is_added_under_traffic_is_served_and_no_case_is_lost(
     if hub.process is None:
         restart(hub, 2)
     crowd.start_sending(per_second=15)
-    time.sleep(10)
+    time.sleep(10)  # the sample of waits begins before the change
     assert hub.cluster.certificates is not None
     hub.cluster.certificates.client(NEWCOMER.id)
     hub.write_clients([*CLIENTS, NEWCOMER])
@@ -124,7 +124,7 @@ def test_a_client_that_is_added_under_traffic_is_served_and_no_case_is_lost(
     last.receives(newcomer.send(newcomer.message(last)))
     newcomer.receives(last.send(last.message(newcomer)))
     print(f"applied after {applied_seconds:.0f} s, served after {time.monotonic() - began:.0f} s")
-    time.sleep(20)
+    time.sleep(20)  # and includes the 15 s in which the workers list the consumers
     crowd.stop_sending()
 
     wait_until("every case has arrived", lambda: not crowd.unread())

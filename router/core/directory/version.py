@@ -7,6 +7,7 @@ The glossary (docs/reference/glossary.md) defines: dispatch queue, naming scheme
 policy.
 """
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime
 from enum import StrEnum
@@ -97,6 +98,10 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
 
     def vhost(self, name: str) -> Vhost | None:
         return next((vhost for vhost in self.vhosts if vhost.name == name), None)
+
+    def clients_by_vhost(self) -> Counter[str]:
+        """Return the number of clients on each vhost. The broker's load grows with the total."""
+        return Counter(vhost for client in self.clients for vhost in client.vhosts)
 
     def routes(self, hub_id: str) -> Routes:
         return Routes(self.clients, self.vhosts, force_of(hub_id))

@@ -491,8 +491,8 @@ class History:
         whole = redact(own_id(message.id))
         rows = self._database.execute(
             f"SELECT vhost, content FROM {'robot_copy' if by_robot else 'body'}"
-            " WHERE vhost IN (SELECT vhost FROM message WHERE id = :whole AND publisher "
-            "= :publisher)"
+            " WHERE vhost IN (SELECT vhost FROM message WHERE id = :whole"
+            " AND publisher = :publisher)"
             " AND id >= :whole AND id < :after AND (id = :whole OR id > :parts)"
             " AND publisher = :publisher AND client = :holder ORDER BY length(id), id LIMIT :most",
             # ":" follows the digits.
