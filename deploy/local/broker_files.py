@@ -179,11 +179,20 @@ def erlang_environment(home: Path, addresses: Sequence[str], ports: Ports) -> di
     }
 
 
+NO_BUSY_WAITING: Final = "+sbwt none +sbwtdcpu none +sbwtdio none"
+"""Erlang's flags that RabbitMQ sets for its node, but not for its tools.
+
+An idle Erlang thread otherwise spins and yields the processor, and Linux then serves it last.
+Beside three busy loops on two cores, `rabbitmqctl eval` took 31 s without the flags, and 8 s with.
+"""
+
+
 def node_environment(name: str, address: str, ports: Ports, folder: Path) -> dict[str, str]:
     """Return the variables that keep a node and its tools from reading anything in /etc."""
+    # Also binds the short-lived Erlang processes of the start script to this address.
+    interface = f"-kernel inet_dist_use_interface {{{address.replace('.', ',')}}}"
     return {
-        # Also binds the short-lived Erlang processes of the start script to this address.
-        "ERL_AFLAGS": f"-kernel inet_dist_use_interface {{{address.replace('.', ',')}}}",
+        "ERL_AFLAGS": f"{interface} {NO_BUSY_WAITING}",
         "HUBEX_CHECK_PORT": str(ports.check),
         "RABBITMQ_NODENAME": name,
         "RABBITMQ_USE_LONGNAME": "true",
