@@ -8,14 +8,13 @@ import typer
 
 from cli.parts.fail import fail
 from cli.parts.supervisor import run_and_clean_up
+from deploy.local.broker_command import cache
 from deploy.local.places import checkout
 
 XDIST_OPTIONS: Final = ("--dist", "loadfile", "--no-loadscope-reorder", "--max-worker-restart", "0")
 """The tests of a file run in one worker, and the short unit tests come last to fill the gaps."""
-NIGHTLY: Final = ("--nightly", "-o", "faulthandler_timeout=1800")
-"""Nightly tests may run for a quarter of an hour without counting as hung."""
-DEPLOYED: Final = ("--deployed", "-o", "faulthandler_timeout=1800", "-rP")
-"""With `-rP`, a passing test prints what it has measured."""
+PATIENT: Final = ("-o", "faulthandler_timeout=1800")
+"""Tests outside CI may run for half an hour without counting as hung."""
 
 
 def register(app: typer.Typer) -> None:
@@ -24,19 +23,15 @@ def register(app: typer.Typer) -> None:
 
 def test(
     context: typer.Context,
-    full: Annotated[
-        bool, typer.Option("--full", help="Run the tests that a change must pass to land.")
+    ci: Annotated[
+        bool,
+        typer.Option("--ci", help="Run the tests that .ci/run adds, on RabbitMQ 4.3. Needs root."),
     ] = False,
-    since: Annotated[
-        str,
+    long: Annotated[
+        bool,
         typer.Option(
-            "--since",
-            metavar="COMMIT",
-            help="Run the long tests of what has changed since this commit.",
+            "--long", help="Run the tests that CI leaves out, on RabbitMQ 4.3. Needs root."
         ),
-    ] = "",
-    nightly: Annotated[
-        bool, typer.Option("--nightly", help="Run all tests with larger loads. This takes hours.")
     ] = False,
     deployed: Annotated[
         bool,
@@ -44,6 +39,9 @@ def test(
             "--deployed",
             help="Test deploy/ on real Kubernetes, Docker and Elasticsearch. Needs root.",
         ),
+    ] = False,
+    nightly: Annotated[
+        bool, typer.Option("--nightly", help="Use new random seeds and larger numbers.")
     ] = False,
 ) -> None:
     """Run the quick tests, or all tests in the given paths.
@@ -57,24 +55,30 @@ def test(
             "there are no tests here: hubex was installed from a wheel; "
             "use the ./hubex of a checkout"
         )
-    if full + nightly + deployed + bool(since) > 1:
-        fail("choose one of --full, --since, --nightly and --deployed")
+    if ci + long + deployed > 1:
+        fail("choose one of --ci, --long and --deployed")
+    on_production_broker = ci or long
+    if on_production_broker and os.geteuid() != 0:
+        fail("these tests need root, because RabbitMQ 4.3 runs in a chroot: use sudo")
 
     options = ["--install"]
     # The tests of a file run in one worker, and starting workers takes longer than most files do.
     names_a_file = any(".py" in word for word in context.args)
     if not deployed and not names_a_file:
-        # The tests of --full often wait for timers, so three workers can share two cores.
-        options += ["-n", "3" if full else "2", *XDIST_OPTIONS]
+        # Tests on a broker often wait for timers, so three workers can share two cores.
+        options += ["-n", "3" if on_production_broker else "2", *XDIST_OPTIONS]
+    if on_production_broker:
+        options.append("--tier=ci" if ci else "--tier=long")
     if deployed:
-        options += DEPLOYED
-    elif nightly:
-        options += NIGHTLY
-    elif since:
-        options.append(f"--since={since}")
-    elif full:
-        options.append("--full")
+        # With -rP, a passing test prints what it has measured.
+        options += ["--deployed", "-rP"]
+    if nightly:
+        options.append("--nightly")
+    if long or deployed or nightly:
+        options += PATIENT
 
     os.chdir(folder)
     command = [sys.executable, "-P", "-m", "pytest", *options, *context.args]
+    if on_production_broker:
+        command = ["/bin/sh", "tests/support/unstable.sh", str(cache() / "unstable"), *command]
     raise typer.Exit(run_and_clean_up(command))

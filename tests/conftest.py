@@ -1,10 +1,12 @@
-"""Choose the tests of a run, and start the brokers that they share. docs/contributing.md describes
-the suite."""
+"""Choose the tests of a run, and start the brokers that they share.
+
+docs/how-to/contributors/run-the-tests.md describes the suite.
+"""
 
 import os
 import signal
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -16,16 +18,14 @@ from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from router.core.directory.clients import Client
 from tests.support import needs, selection
 from tests.support.hub import CLIENTS, Hub
-from tests.support.needs import RABBITMQ, need
+from tests.support.needs import RABBITMQ, RABBITMQ_4_2, need
 from tests.support.scale import Scale
+from tests.support.selection import Tier
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--full", action="store_true", help="the tests that a change must pass")
-    parser.addoption(
-        "--since", metavar="COMMIT", help="the long tests of what has changed since this commit"
-    )
-    parser.addoption("--nightly", action="store_true", help="all tests, with bigger numbers")
+    parser.addoption("--tier", choices=list(Tier), help="run only the tests of this tier")
+    parser.addoption("--nightly", action="store_true", help="new random seeds and larger numbers")
     parser.addoption(
         "--deployed",
         action="store_true",
@@ -36,9 +36,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
     parser.addoption("--model-minutes", type=float, help="how long the model test tries new seeds")
     parser.addoption("--model-seed", type=int, help="the one seed that it tries instead")
-    parser.addoption(
-        "--flood-seconds", type=float, default=120.0, help="how long a client floods its neighbours"
-    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -53,7 +50,11 @@ def pytest_configure(config: pytest.Config) -> None:
     # would only measure how busy the machine is.
     hypothesis.settings.register_profile(
         "hubex",
-        max_examples=2000 if config.option.nightly else 25 if _is_quick_run(config) else 100,
+        max_examples=2000
+        if config.option.nightly
+        else 25
+        if selection.chosen_tier(config) is Tier.QUICK
+        else 100,
         derandomize=not config.option.nightly,
         deadline=None,
         suppress_health_check=[hypothesis.HealthCheck.too_slow],
@@ -76,32 +77,34 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             getattr(item, "fixturenames", ())
         ):
             raise pytest.UsageError(f"{item.nodeid} starts a broker: move it to tests/broker")
-    option = config.option
-    if option.since:
-        changed = selection.changed_since(option.since)
-        items[:] = [item for item in items if selection.covers_any(item, changed)]
-    elif not (option.file_or_dir or option.nightly or option.deployed):
-        items[:] = filter(selection.is_for_landing if option.full else selection.is_quick, items)
+    tier = selection.chosen_tier(config)
+    if tier is not None:
+        items[:] = [item for item in items if selection.tier_of(item) is tier]
 
 
 def pytest_terminal_summary(
     terminalreporter: pytest.TerminalReporter, config: pytest.Config
 ) -> None:
     if "skipped" in terminalreporter.stats and not terminalreporter.hasopt("s"):
+        terminalreporter.write_line("Some tests were skipped: -rs says what they lack.")
+    if selection.chosen_tier(config) is Tier.QUICK:
         terminalreporter.write_line(
-            "Some tests need a tool or reference files that are not here: -rs lists them."
-        )
-    if _is_quick_run(config):
-        terminalreporter.write_line(
-            "These were the quick tests. `./hubex test --full` also tests loss and the pages."
+            "These were the quick tests. `bash .ci/run` also tests loss and the pages."
         )
 
 
-def _is_quick_run(config: pytest.Config) -> bool:
-    option = config.option
-    return not (
-        option.file_or_dir or option.nightly or option.since or option.full or option.deployed
-    )
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(
+    item: pytest.Item,
+) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Fail a test of a tier that would be skipped, so that a green run has really run it."""
+    report = yield
+    if report.skipped and selection.chosen_tier(item.config) is not None:
+        reason = report.longrepr[2].removeprefix("Skipped: ")
+        if not reason.startswith(needs.OPTIONAL):
+            report.outcome = "failed"
+            report.longrepr = f"This test must not be skipped, but {reason}"
+    return report
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
@@ -132,6 +135,18 @@ def tls_cluster() -> Iterator[LocalCluster]:
     """As `cluster`, with certificates on both sides, for the tests that are about them."""
     need(RABBITMQ)
     with temporary_cluster(state_root(), "test-tls", Shape(tls=True)) as running:
+        yield running
+
+
+@pytest.fixture
+def demo_cluster(monkeypatch: pytest.MonkeyPatch) -> Iterator[LocalCluster]:
+    """A broker of the test's own with the demo's RabbitMQ 4.2, whichever version the run has.
+
+    Ask for it before `make_hub`, so that it outlives the hub.
+    """
+    monkeypatch.delenv("HUBEX_RABBITMQ", raising=False)
+    need(RABBITMQ_4_2)
+    with temporary_cluster(state_root(), "test-demo") as running:
         yield running
 
 

@@ -13,7 +13,7 @@ from router.directory.file import read_directory_file
 from router.settings.pack_folders import pack_folders
 from tests.support.scale import Scale
 
-pytestmark = pytest.mark.covers("bench")
+pytestmark = pytest.mark.long
 
 MESSAGES = 1500
 

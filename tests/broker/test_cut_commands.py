@@ -259,7 +259,7 @@ COMMANDS: dict[str, Callable[[str], Sequence[str]]] = {
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-@pytest.mark.covers("admin/topology", "admin/clients")
+@pytest.mark.long
 def test_an_interrupted_client_command_harms_no_other_client_and_can_be_completed(
     stage: Stage, cuts: Cuts, name: str
 ) -> None:
@@ -351,7 +351,7 @@ class Fresh:
         }
 
 
-@pytest.mark.covers("admin/topology", "admin/clients")
+@pytest.mark.long
 def test_an_interrupted_first_topology_apply_is_completed_by_the_next(
     cluster: LocalCluster, tmp_path: Path, cuts: Cuts
 ) -> None:

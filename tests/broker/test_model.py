@@ -80,9 +80,7 @@ def test_a_fixed_simulation_that_uses_every_kind_of_action_keeps_the_delivery_in
     ), world.outcomes
 
 
-@pytest.mark.covers(
-    "router", "admin/topology", "admin/clients", "admin/parked", "watch", "tests/support/model"
-)
+@pytest.mark.long
 def test_random_scenarios_from_new_seeds_keep_the_delivery_invariants(
     make_world: MakeWorld,
     pytestconfig: pytest.Config,
@@ -106,7 +104,7 @@ def test_random_scenarios_from_new_seeds_keep_the_delivery_invariants(
         print(f"\nsteps: {dict(played.most_common())}\nread: {dict(world.outcomes.most_common())}")
 
 
-@pytest.mark.covers("tests/support/model")
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("sabotage", "invariants"),
     [
@@ -161,7 +159,7 @@ def play(world: World, attack: str) -> None:
     world.end()
 
 
-@pytest.mark.covers("router", "tests/support/model")
+@pytest.mark.long
 def test_well_behaved_clients_are_still_served_during_each_attack_by_a_hostile_client(
     make_world: MakeWorld,
 ) -> None:
@@ -173,7 +171,7 @@ def test_well_behaved_clients_are_still_served_during_each_attack_by_a_hostile_c
     assert world.outcomes["worker died"] >= POISON_CRASHES
 
 
-@pytest.mark.covers("tests/support/model")
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("sabotage", "attack", "invariants"),
     [
@@ -214,9 +212,7 @@ def play_silences(world: World) -> None:
     world.end()
 
 
-@pytest.mark.covers(
-    "watch", "admin/trace", "router/core/protocol/overdue.py", "tests/support/model"
-)
+@pytest.mark.long
 def test_warnings_and_traces_about_unresponsive_clients_agree_with_the_reference_model(
     make_world: MakeWorld,
 ) -> None:
@@ -229,7 +225,7 @@ def test_warnings_and_traces_about_unresponsive_clients_agree_with_the_reference
     )
 
 
-@pytest.mark.covers("watch", "router/core", "router/broker", "tests/support/model")
+@pytest.mark.long
 def test_one_way_rules_and_multi_message_acknowledgements_still_work_after_a_power_cut(
     make_world: MakeWorld,
 ) -> None:
@@ -261,7 +257,7 @@ def test_one_way_rules_and_multi_message_acknowledgements_still_work_after_a_pow
     assert world.outcomes["501"] == 1 and not world.outcomes["loss reported"]
 
 
-@pytest.mark.covers("tests/support/model")
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("sabotage", "invariants"),
     [

@@ -142,7 +142,7 @@ def test_a_sender_gets_one_warning_with_the_correct_reason_for_each_unacknowledg
     assert hub.events("notice", level="error") == []
 
 
-@pytest.mark.covers("watch", "router/observe")
+@pytest.mark.long
 @pytest.mark.parametrize("away", ("router", "watch"))
 def test_the_sender_gets_no_overdue_notice_while_the_acknowledgement_is_queued_in_the_hub(
     hub: Hub, watch: Watch, away: str

@@ -33,7 +33,7 @@ from tests.unit.deploy.monitoring.deployed import needs_monitoring
 pytestmark = [
     needs_monitoring,
     pytest.mark.needs(RABBITMQ_4),
-    pytest.mark.covers("router/directory/capacity.py"),
+    pytest.mark.long,
 ]
 
 _PLAIN: Final = [

@@ -87,9 +87,6 @@ def own_site(tmp_path: Path) -> Iterator[Site]:
         yield from run_site(cluster, tmp_path)
 
 
-long = pytest.mark.covers("watch", "router/observe", "router/status/watches.py")
-
-
 # ---- clocks --------------------------------------------------------------------------------------
 
 
@@ -98,7 +95,7 @@ long = pytest.mark.covers("watch", "router/observe", "router/status/watches.py")
     [
         (1, -1),
         *(
-            pytest.param(*hours, marks=long)
+            pytest.param(*hours, marks=pytest.mark.long)
             for hours in ((-1, 1), (1, 1), (-1, -1), (0, -1), (-1, 0))
         ),
     ],
@@ -156,7 +153,8 @@ DAMAGES: dict[str, Callable[[Path], None]] = {
 
 
 @pytest.mark.parametrize(
-    "damage", [each if "later" in each else pytest.param(each, marks=long) for each in DAMAGES]
+    "damage",
+    [each if "later" in each else pytest.param(each, marks=pytest.mark.long) for each in DAMAGES],
 )
 def test_a_delivery_watch_with_a_damaged_database_sends_due_warnings_and_repeats_none(
     site: Site, damage: str
@@ -174,7 +172,7 @@ def test_a_delivery_watch_with_a_damaged_database_sends_due_warnings_and_repeats
     wait_until("health has the watch", lambda: health_of(site.hub, "watch") == "UP")
 
 
-@long
+@pytest.mark.long
 def test_a_running_delivery_watch_rebuilds_its_database_after_the_file_is_deleted(
     site: Site,
 ) -> None:
@@ -253,7 +251,7 @@ def test_after_the_loss_of_all_vhosts_each_unacknowledged_emergency_case_is_repo
     lose_and_check(site, delete_vhosts)
 
 
-@long
+@pytest.mark.long
 @pytest.mark.needs(RABBITMQ)
 def test_after_the_loss_of_the_brokers_disk_each_unacknowledged_emergency_case_is_reported(
     own_site: Site,

@@ -24,7 +24,7 @@ from tests.support.messages import inner
 from tests.support.pages import Guest
 from web.sandbox.messages.history import id_of_digest
 
-pytestmark = pytest.mark.covers("web", "watch/index.py")
+pytestmark = pytest.mark.long
 
 OWN, PEER, ABSENT, LISTED = (f"fr.health.samu{code}" for code in ("140", "010", "100", "76A"))
 HEALTH, FIRE = "cases", "cases-fire"

@@ -11,9 +11,7 @@ from tests.support.browser import SIDEWAYS, SIZES, serious_violations, window
 from tests.support.hub import CHECKOUT
 from tests.support.needs import SPHINX, need
 
-pytestmark = pytest.mark.covers(
-    "docs/fr", "docs/conf.py", "docs/tables", "docs/site.css", "web/sandbox/specs/documents.py"
-)
+pytestmark = pytest.mark.long
 
 
 @pytest.fixture(scope="module")

@@ -38,13 +38,7 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
         yield made
 
 
-@pytest.mark.covers(
-    "examples",
-    "web/sandbox/specs/kit.py",
-    "web/sandbox/robot",
-    "web/sandbox/connection/mailboxes.py",
-    "web/sandbox/connection/sheet.py",
-)
+@pytest.mark.long
 @pytest.mark.parametrize("install", EDITORS)
 def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_message(
     site: Site, browser: Browser, install: Install, tmp_path: Path

@@ -17,7 +17,7 @@ from validators import load_pack
 from validators.documents import judge
 from web.sandbox import stories
 
-pytestmark = pytest.mark.covers("web/pages", "schemas")
+pytestmark = pytest.mark.long
 
 ROOT: Final = Path(__file__).parents[2]
 REFERENCE: Final = ROOT.parent / "shared" / "reference" / "samples" / "examples"

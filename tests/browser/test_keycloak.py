@@ -20,7 +20,7 @@ from tests.support.listening import free_port
 from tests.support.needs import installed
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.covers("web/shared/provider.py", "web/shared/login.py", "docs/login.md")
+pytestmark = pytest.mark.long
 
 VERSION: Final = "26.5.6"
 CACHE: Final = Path.home() / ".cache" / "hubex" / f"keycloak-{VERSION}"

@@ -15,7 +15,7 @@ from tests.support.browser import look, window
 from tests.support.hub import A, B, S
 from tests.support.ihm import CLIENTS, NEW, ROBOTS, Site, enter, go_to, running_site, send_story
 
-pytestmark = pytest.mark.covers("web")
+pytestmark = pytest.mark.long
 
 FIRST_PAGE_BYTES: Final = 60 * 1024
 WRITING_BYTES: Final = 220 * 1024

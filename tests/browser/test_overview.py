@@ -283,7 +283,7 @@ def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(
         )
 
 
-@pytest.mark.covers("web", "router/status")
+@pytest.mark.long
 def test_the_overview_page_shows_a_broker_outage_as_one_row(
     production: Site, browser: Browser
 ) -> None:

@@ -167,9 +167,7 @@ def test_an_acceptance_run_reports_that_the_client_software_is_not_connected(
         )
 
 
-@pytest.mark.covers(
-    "web/sandbox/recette", "examples/messages/book", "web/sandbox/robot", "cli/recette.py"
-)
+@pytest.mark.long
 @pytest.mark.parametrize("step", [f"0{number}" for number in range(1, 9)])
 def test_one_wrong_value_fails_only_its_acceptance_step_and_is_named_by_path(
     site: Site, tmp_path: Path, step: str
@@ -199,9 +197,7 @@ def test_one_wrong_value_fails_only_its_acceptance_step_and_is_named_by_path(
     assert code == 1 and all(path in said for path in made_wrong)
 
 
-@pytest.mark.covers(
-    "web/sandbox/recette", "examples/messages/book", "web/sandbox/robot", "cli/recette.py"
-)
+@pytest.mark.long
 def test_an_acceptance_run_survives_a_restart_of_router_web_ui_and_broker(
     site: Site, tmp_path: Path
 ) -> None:

@@ -18,7 +18,7 @@ from tests.support.messages import inner, message
 from tests.unit.validators.support import pack
 from validators.documents import judge
 
-pytestmark = pytest.mark.covers("web/pages", "web/sandbox/api/preview.py", "web/sandbox/specs")
+pytestmark = pytest.mark.long
 
 
 @pytest.fixture(scope="module")

@@ -77,7 +77,7 @@ def first_message(hub: Hub, client_id: str) -> None:
     party.receives(payload)
 
 
-@pytest.mark.covers("admin/topology", "router/broker")
+@pytest.mark.long
 def test_a_newly_added_client_is_known_to_all_router_replicas_at_once(
     three: LocalCluster, operator: Hub, replicas: list[Hub], tmp_path: Path
 ) -> None:
@@ -104,7 +104,7 @@ def test_no_directory_change_is_lost_when_the_leader_of_the_directory_stream_die
         first_message(operator, client_id)
 
 
-@pytest.mark.covers("admin/topology", "router/broker")
+@pytest.mark.long
 def test_a_router_starts_while_one_broker_node_is_down(
     three: LocalCluster, operator: Hub, tmp_path: Path
 ) -> None:

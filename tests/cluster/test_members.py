@@ -15,11 +15,7 @@ from tests.support.needs import RABBITMQ_4
 
 pytestmark = [
     pytest.mark.needs(RABBITMQ_4),
-    pytest.mark.covers(
-        "deploy/rabbitmq/hubex/hubex_members.erl",
-        "admin/topology/members.py",
-        "router/status/members.py",
-    ),
+    pytest.mark.long,
 ]
 VHOST = "members"
 CLIENTS = [Client(f"fr.health.samu{number}") for number in range(3)]

@@ -68,7 +68,7 @@ def test_an_emergency_case_its_acknowledgement_and_an_error_report_cross_two_lin
         assert told.returncode == 0 and inbox in told.stdout, told
 
 
-@pytest.mark.covers("admin/topology", "router/core", "router/status")
+@pytest.mark.long
 def test_a_refused_error_report_starts_no_report_loop_between_linked_hubs(mesh: Mesh) -> None:
     """The one that the far hub refuses, and the far hub's own about somebody whom nobody knows."""
     sdis, as_fire = mesh.fire.party(SDIS), mesh.health.party(FIRE)
@@ -95,7 +95,7 @@ def test_the_possible_duplicate_header_is_trusted_only_from_a_partner_hub(mesh: 
         samu.receives(sender.send(body, headers={"x-hub-possible-duplicate": True}), marked=marked)
 
 
-@pytest.mark.covers("admin/topology", "router/core", "router/status")
+@pytest.mark.long
 def test_a_message_above_the_size_limit_of_a_partner_hub_is_refused_and_blocks_no_link(
     mesh: Mesh,
 ) -> None:
@@ -136,7 +136,7 @@ def test_the_health_check_explains_that_the_partner_hub_refuses_the_link_certifi
     wait_until("the new one is taken", lambda: link(mesh)["health"] == "UP")
 
 
-@pytest.mark.covers("admin/topology", "router/core", "router/status")
+@pytest.mark.long
 def test_applying_a_hub_link_is_idempotent_and_removing_it_deletes_all_its_shovels(
     mesh: Mesh,
 ) -> None:
@@ -150,7 +150,7 @@ def test_applying_a_hub_link_is_idempotent_and_removing_it_deletes_all_its_shove
         apply_links(mesh.health, *links)
 
 
-@pytest.mark.covers("admin/topology", "router/core", "router/status")
+@pytest.mark.long
 def test_blocking_the_partner_on_either_hub_closes_the_link(mesh: Mesh) -> None:
     def connections(hub: Hub, partner: str) -> int:
         return len(hub.management.get("connections", "username", partner))

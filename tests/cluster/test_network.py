@@ -15,7 +15,7 @@ from deploy.local.network import Network
 from tests.support.needs import need_namespaces
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.covers("deploy/local/network.py")
+pytestmark = pytest.mark.long
 
 PORT = 7000
 SHAPE = Shape(3, lb=True, netns=True)

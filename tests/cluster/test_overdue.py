@@ -28,7 +28,7 @@ from tests.support.watch import Watch, health_of
 
 pytestmark = [
     pytest.mark.needs(RABBITMQ),
-    pytest.mark.covers("watch", "router/core/protocol/overdue.py", "router/observe"),
+    pytest.mark.long,
 ]
 
 HEALTH, FIRE = "overdue-15-15", "overdue-15-18"

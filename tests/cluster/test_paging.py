@@ -24,9 +24,7 @@ from tests.unit.deploy.monitoring.deployed import DEPLOY, needs_monitoring
 pytestmark = [
     needs_monitoring,
     pytest.mark.needs(RABBITMQ_4),
-    pytest.mark.covers(
-        "deploy/prometheus", "deploy/alertmanager", "deploy/commands.sh", "docs/alerts.md"
-    ),
+    pytest.mark.long,
 ]
 VHOST = "paging"
 PATIENCE_SECONDS = 180

@@ -22,9 +22,7 @@ from tests.support.messages import encoded
 from tests.support.party import Party
 from tests.support.tls import context, secret_of
 
-pytestmark = pytest.mark.covers(
-    "deploy/local", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "admin/topology"
-)
+pytestmark = pytest.mark.long
 
 VHOST = "three"
 MESSAGE_SECONDS = 60.0

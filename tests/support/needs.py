@@ -1,6 +1,8 @@
-"""What not every machine has. `./hubex test` installs it for the first test that needs it, where it
-may (root, or sudo without a password). Without it that test is skipped, with a line that says what
-is missing.
+"""Finds and installs the tools that not every machine has.
+
+`./hubex test` installs a tool for the first test that needs it, if it may (root, or sudo without a
+password). Without the tool, that test is skipped with a line that says what is missing. In the run
+of a whole tier, tests/conftest.py turns such a skip into a failure.
 """
 
 import shutil
@@ -19,6 +21,16 @@ from deploy.local.broker_command import find_broker
 from deploy.local.network import check_namespaces
 
 ROOT: Final = Path(__file__).parents[2]
+OPTIONAL: Final = "optional: "
+"""The beginning of the reason for a skip that is allowed in a tier.
+
+It is only for what nobody can install: data from outside the project, or a feature of the kernel.
+"""
+
+
+def optional(is_there: bool, what: str) -> pytest.MarkDecorator:
+    """Return a marker that skips the test, even in a tier, unless `what` is there."""
+    return pytest.mark.skipif(not is_there, reason=f"{OPTIONAL}needs {what}")
 
 
 def _has(*commands: str) -> bool:
@@ -45,10 +57,8 @@ class Need(NamedTuple):
 
 RABBITMQ: Final = Need("RabbitMQ", "", lambda: _finds(find_broker))
 RABBITMQ_4: Final = Need("RabbitMQ 4", "", lambda: not find_broker().version().startswith("3."))
-RABBITMQ_4_3: Final = Need("RabbitMQ 4.3", "", lambda: find_broker().version().startswith("4.3."))
-RABBITMQ_4_0_TO_4_2: Final = Need(
-    "RabbitMQ 4.0 to 4.2", "", lambda: "4." < find_broker().version() < "4.3."
-)
+RABBITMQ_4_2: Final = Need("RabbitMQ 4.2", "", lambda: find_broker().version().startswith("4.2."))
+RABBITMQ_4_3: Final = Need("RabbitMQ 4.3", "", lambda: find_broker().version() >= "4.3.")
 HAPROXY: Final = Need("the balancer HAProxy", "haproxy", lambda: _finds(haproxy))
 NETWORK_TOOLS: Final = Need("the command ip", "iproute2", lambda: _has("ip"))
 MONITORING: Final = Need(
@@ -66,6 +76,8 @@ KUSTOMIZE: Final = Need(
     "sigs.k8s.io/kustomize/kustomize/v5@v5.8.1",
     lambda: _has(f"{sys.prefix}/bin/kustomize"),
 )
+OPENSSL: Final = Need("the command openssl", "openssl", lambda: _has("openssl"))
+SYSTEMD: Final = Need("the command systemd-analyze", "systemd", lambda: _has("systemd-analyze"))
 COMPILER: Final = Need("a C compiler", "gcc libc6-dev", lambda: _has("cc"))
 NODE: Final = Need("Node and npm", "nodejs npm", lambda: _has("node", "npm"))
 FUZZER: Final = Need(

@@ -1,6 +1,10 @@
-"""Which tests a run takes (docs/how-to/contributors/run-the-tests.md)."""
+"""Which command runs a test (docs/how-to/contributors/run-the-tests.md).
 
-import subprocess
+Each test outside tests/deployed belongs to exactly one tier. So the three commands together run
+every test, and they run none twice.
+"""
+
+from enum import StrEnum
 from pathlib import Path
 
 import pytest
@@ -10,37 +14,37 @@ UNIT = ROOT / "tests" / "unit"
 DEPLOYED = ROOT / "tests" / "deployed"
 
 
-def is_quick(item: pytest.Item) -> bool:
-    """Return whether plain `./hubex test` runs it. That run installs no tool but the broker."""
-    if UNIT in item.path.parents:
-        return is_for_landing(item) and not (
-            item.get_closest_marker("slow") or item.get_closest_marker("needs")
-        )
-    return bool(item.get_closest_marker("quick"))
+class Tier(StrEnum):
+    """The tests of one command. The value is also the name of the marker that asks for the tier."""
+
+    QUICK = "quick"
+    CI = "ci"
+    LONG = "long"
 
 
-def is_for_landing(item: pytest.Item) -> bool:
-    return not item.get_closest_marker("covers")
+def tier_of(item: pytest.Item) -> Tier:
+    """Return the slowest tier whose marker the test has, or else the tier of its folder.
+
+    A test that needs a tool is never quick, because the quick tests install nothing as root.
+    """
+    markers = {marker.name for marker in item.iter_markers()}
+    if Tier.LONG in markers:
+        return Tier.LONG
+    if Tier.CI in markers or "needs" in markers:
+        return Tier.CI
+    if Tier.QUICK in markers or UNIT in item.path.parents:
+        return Tier.QUICK
+    return Tier.CI
 
 
-def covers_any(item: pytest.Item, changed: list[Path]) -> bool:
-    """Return whether it is a long test, and its own file or a path that it covers has changed."""
-    covered = [ROOT / path for mark in item.iter_markers("covers") for path in mark.args]
-    return bool(covered) and any(
-        file.is_relative_to(path) for file in changed for path in (*covered, item.path)
-    )
+def chosen_tier(config: pytest.Config) -> Tier | None:
+    """Return the tier that the command line asks for.
 
-
-def changed_since(commit: str, root: Path = ROOT) -> list[Path]:
-    """Return the files changed since the checkout branched from `commit`, uncommitted and new ones
-    included."""
-    names: list[str] = []
-    for command in (
-        ("diff", "-z", "--name-only", "--no-renames", "--merge-base", commit, "--"),
-        ("ls-files", "-z", "--others", "--exclude-standard"),
-    ):
-        done = subprocess.run(["git", *command], cwd=root, capture_output=True, text=True)
-        if done.returncode:
-            raise pytest.UsageError(f"--since {commit}: {done.stderr.strip()}")
-        names += done.stdout.split("\0")[:-1]
-    return [root / name for name in names]
+    The result is None if the run takes every test in its paths, or the deployed tests.
+    """
+    option = config.option
+    if option.tier:
+        return Tier(option.tier)
+    if option.file_or_dir or option.deployed:
+        return None
+    return Tier.QUICK

@@ -1,10 +1,12 @@
 #!/bin/sh
 # unstable.sh FOLDER [COMMAND…]: makes a root of Debian unstable with its RabbitMQ, the series that its makers support,
-# unless FOLDER has one. The local brokers of COMMAND then run that RabbitMQ. Needs root and debootstrap.
+# unless FOLDER has one. The local brokers of COMMAND then run that RabbitMQ. Needs root.
 set -eu
 root=$(realpath -m "$1")
 shift
 if [ ! -e "$root/complete" ]; then
+    echo "hubex: installing Debian unstable's RabbitMQ into $root (once)" >&2
+    command -v debootstrap >/dev/null || sh "$(dirname "$0")/../../deploy/local/apt_install.sh" debootstrap
     debootstrap --variant=minbase sid "$root"
     # The package must not start its broker.
     printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root/usr/sbin/policy-rc.d"

@@ -1,15 +1,13 @@
 """Rules of the suite itself."""
 
 import ast
-import shutil
+import re
 import subprocess
 import sys
 from functools import cache
 from pathlib import Path
 
 import pytest
-
-from tests.support.selection import changed_since, covers_any, is_for_landing, is_quick
 
 TESTS = Path(__file__).parents[1]
 
@@ -29,50 +27,60 @@ def test_no_file_imports_a_test_file_or_a_conftest() -> None:
     assert found == [], "move what they share to tests/support"
 
 
-def test_every_path_that_a_test_declares_to_cover_exists() -> None:
-    marks = [
-        (file.name, ast.literal_eval(path))
-        for file in TESTS.rglob("test_*.py")
-        for node in ast.walk(_parsed(file))
-        if isinstance(node, ast.Call) and ast.unparse(node.func) == "pytest.mark.covers"
-        for path in node.args
-    ]
-    assert (
-        marks and [(file, path) for file, path in marks if not (TESTS.parent / path).exists()] == []
-    )
+SAMPLE_TESTS = """
+import pytest
+from tests.support.needs import Need, optional
+
+TOOL = Need("a tool", "no-such-package", lambda: False)
+
+@pytest.mark.quick
+def test_quick(): ...
+
+@pytest.mark.quick
+@pytest.mark.long
+def test_long(): ...
+
+def test_without_a_marker(): ...
+
+@pytest.mark.quick
+@pytest.mark.needs(TOOL)
+def test_without_its_tool(): ...
+
+@optional(False, "published files")
+def test_without_optional_data(): ...
+"""
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
-    ("changed", "runs"),
+    ("tier", "outcomes"),
     [
-        ("router/amqp/reader.py", True),
-        ("router/amqp2.py", False),
-        ("tests/unit/test_suite.py", True),
+        ("quick", {"quick": "PASSED"}),
+        ("long", {"long": "PASSED"}),
+        (
+            "ci",
+            {
+                "without_a_marker": "PASSED",
+                "without_its_tool": "ERROR",
+                "without_optional_data": "SKIPPED",
+            },
+        ),
     ],
 )
-def test_a_long_test_is_selected_when_its_covered_paths_or_its_own_file_change(
-    request: pytest.FixtureRequest, changed: str, runs: bool
+def test_a_tier_runs_only_its_own_tests_and_fails_a_test_whose_tool_is_missing(
+    tmp_path: Path, tier: str, outcomes: dict[str, str]
 ) -> None:
-    assert is_quick(request.node) and not covers_any(request.node, [TESTS.parent / changed])
-    request.node.add_marker(pytest.mark.covers("router/amqp"))
-    assert (
-        not is_for_landing(request.node)
-        and covers_any(request.node, [TESTS.parent / changed]) is runs
+    sample = tmp_path / "test_sample.py"
+    sample.write_text(SAMPLE_TESTS)
+    options = ["-vv", "-p", "tests.conftest", "-c", "pyproject.toml", f"--tier={tier}"]
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", *options, sample],
+        cwd=TESTS.parent,
+        capture_output=True,
+        text=True,
     )
-
-
-@pytest.mark.skipif(not shutil.which("git"), reason="there is no git")
-def test_the_since_option_finds_committed_edited_and_untracked_files(tmp_path: Path) -> None:
-    script = """git init; touch same edited; git add .; git commit -m 1; git tag base
-        touch committed; git add .; git commit -m 2; echo more >edited; touch new"""
-    git = (
-        "git() { command git -c user.name=a -c user.email=a@example.org -c "
-        'commit.gpgsign=false "$@"; }; '
-    )
-    subprocess.run(["sh", "-ec", git + script], cwd=tmp_path, check=True, capture_output=True)
-    assert {file.name for file in changed_since("base", tmp_path)} == {"committed", "edited", "new"}
-    with pytest.raises(pytest.UsageError, match="--since nowhere"):
-        changed_since("nowhere", tmp_path)
+    assert dict(re.findall(r"::test_(\w+) (?:<- \S+ )?([A-Z]+) ", done.stdout)) == outcomes
+    assert done.returncode == int("ERROR" in outcomes.values())
 
 
 def test_subprocesses_of_the_test_suite_have_the_default_sigint_handler() -> None:

@@ -15,7 +15,7 @@ import pytest
 
 from tests.support.needs import RABBITMQ
 
-pytestmark = pytest.mark.covers("cli/test.py", "cli/parts/supervisor.py", "deploy/local")
+pytestmark = pytest.mark.long
 
 WITH_BROKER = """
 import pathlib, time

@@ -20,7 +20,7 @@ from deploy.local.ports import free_base_port
 from tests.support.listening import listeners
 from tests.support.needs import RABBITMQ
 
-pytestmark = [pytest.mark.needs(RABBITMQ), pytest.mark.covers("deploy/local")]
+pytestmark = [pytest.mark.needs(RABBITMQ), pytest.mark.long]
 
 ROOT = Path(__file__).parents[3]
 MARK = "survivor"

@@ -105,7 +105,7 @@ def test_a_single_demo_run_works_beside_another_hub_and_leaves_no_process_behind
     assert cluster.status() == before
 
 
-@pytest.mark.covers("demo", "cli/demo.py", "deploy/local")
+@pytest.mark.long
 def test_the_two_hub_demo_exchanges_messages_between_the_hubs_and_leaves_no_process_behind(
     tmp_path: Path,
 ) -> None:
@@ -122,7 +122,7 @@ def test_the_two_hub_demo_exchanges_messages_between_the_hubs_and_leaves_no_proc
     assert not [found for name in ("demo-fire", "demo-health") for found in left_of(tmp_path, name)]
 
 
-@pytest.mark.covers("demo", "cli/demo.py", "deploy/local")
+@pytest.mark.long
 def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
     config = root.resolve() / "demo" / "hubex.toml"
     with started("demo", "--root", str(root)) as running:
@@ -171,7 +171,7 @@ def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@pytest.mark.covers("demo", "cli/demo.py", "deploy/local")
+@pytest.mark.long
 def test_a_signal_stops_all_processes_of_the_demo(root: Path, number: signal.Signals) -> None:
     with started("demo", "--root", str(root)) as running:
         until(running, "Ctrl-C")
@@ -181,7 +181,7 @@ def test_a_signal_stops_all_processes_of_the_demo(root: Path, number: signal.Sig
     assert left_of(root) == []
 
 
-@pytest.mark.covers("demo", "cli/demo.py", "deploy/local")
+@pytest.mark.long
 def test_a_signal_during_demo_startup_stops_all_its_processes(root: Path) -> None:
     with started("demo", "--root", str(root)) as running:
         until(running, "The private broker starts")

@@ -22,9 +22,7 @@ from tests.support.hub import CHECKOUT, FENCE, A, Hub, S, removed_afterwards
 from tests.support.messages import encoded, message
 from tests.support.needs import in_node
 
-pytestmark = pytest.mark.covers(
-    "router/amqp", "router/core/publishing/outputs.py", "tests/support/editors"
-)
+pytestmark = pytest.mark.long
 
 PROGRAMS: Final = CHECKOUT / "tests" / "support" / "editors"
 CLIENTS: Final = (Client(S, format=Format.JSON), Client(A), Client(FENCE))

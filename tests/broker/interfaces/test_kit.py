@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
 import pytest
 from cryptography import x509
@@ -66,9 +66,6 @@ def folder(hub: Hub) -> Path:
     return written(hub, NEW)
 
 
-LONG: Final = pytest.mark.covers("examples", "tests/unit/validators/forms.py")
-
-
 class Kit(NamedTuple):
     id: str
     folder: Path
@@ -84,7 +81,9 @@ class Kit(NamedTuple):
 @pytest.fixture(
     scope="module",
     params=[
-        pytest.param((install, age), id=f"{install.__name__}-{age}", marks=LONG if long else ())
+        pytest.param(
+            (install, age), id=f"{install.__name__}-{age}", marks=pytest.mark.long if long else ()
+        )
         for install in (python, node, java)
         for age, long in (("newest", install is not python), ("oldest", True))
     ],
@@ -138,7 +137,7 @@ def test_each_sample_message_that_an_example_client_sends_is_delivered_and_ackno
         wait_until("nothing is left to acknowledge", lambda: kit.count("sans-acquittement") == 0)
 
 
-@LONG
+@pytest.mark.long
 def test_the_java_client_tries_the_next_address_within_five_seconds_when_the_first_is_silent(
     hub: Hub,
 ) -> None:
@@ -256,7 +255,7 @@ def test_an_example_client_parses_every_json_and_xml_variant_that_the_hub_delive
         wait_acknowledged(hub.party(SENDER.id), cases)
 
 
-@pytest.mark.parametrize("resource", ["disk", pytest.param("memory", marks=LONG)])
+@pytest.mark.parametrize("resource", ["disk", pytest.param("memory", marks=pytest.mark.long)])
 def test_an_example_client_keeps_consuming_during_a_broker_alarm_and_publishes_after_it(
     hub: Hub, kit: Kit, resource: str
 ) -> None:
@@ -276,7 +275,7 @@ def test_an_example_client_keeps_consuming_during_a_broker_alarm_and_publishes_a
         program.wait(f"acquitté {program.wait('envoyé')[0]}")
 
 
-@LONG
+@pytest.mark.long
 def test_each_example_client_processes_200_messages_once_across_a_broker_restart(hub: Hub) -> None:
     """With the oldest libraries."""
     ids = {f"fr.health.{each.__name__}": each for each in (python, node, java)}

@@ -14,7 +14,6 @@ import pytest
 
 from clientlib.send import with_recipient
 from deploy.local import LocalCluster
-from deploy.local.broker_command import find_broker
 from deploy.pki.authority import Authority
 from deploy.pki.stores import key_store, split, trust_store
 from router.core.directory.clients import Client, Format
@@ -25,12 +24,7 @@ from tests.support.needs import installed, need_mounts
 from tests.support.relay import Relay
 from web.sandbox.specs.kit import COMMANDS
 
-pytestmark = pytest.mark.covers(
-    "examples",
-    "web/sandbox/specs/kit.py",
-    "web/sandbox/specs/clients.py",
-    "docs/fr/premier-jour.md",
-)
+pytestmark = pytest.mark.long
 
 HEALTH_VHOST, FIRE_VHOST = "kit-15-15", "kit-15-18"
 FIRE: Final = "fr.fire.kit"
@@ -222,14 +216,21 @@ SECTION_OF_MISTAKE: Final = {
 }
 
 
-@pytest.mark.parametrize("mistake", SECTION_OF_MISTAKE)
+@pytest.mark.parametrize(
+    ("original", "mistake"),
+    [
+        (install, mistake)
+        for install in (python, node, java)
+        for mistake in SECTION_OF_MISTAKE
+        # Only amqplib asks for frames that are too small.
+        if mistake != "frame_max" or install is node
+    ],
+    indirect=["original"],
+    scope="module",
+)
 def test_the_getting_started_guide_quotes_the_real_error_output_of_an_example_client(
     hub: Hub, kit: Kit, mistake: str
 ) -> None:
-    if mistake == "frame_max" and (kit.command[0] != "node" or find_broker().version() < "4.1"):
-        pytest.skip(
-            "only amqplib asks for small frames, and only RabbitMQ 4.1 and later refuse them"
-        )
     page = (CHECKOUT / "docs/fr/premier-jour.md").read_text("utf-8")
     first_paragraph = page.partition(f"## {SECTION_OF_MISTAKE[mistake]}")[2].split("\n\n")[1]
     quoted = re.findall("`([^`]+)`", first_paragraph)

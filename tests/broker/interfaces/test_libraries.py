@@ -20,9 +20,7 @@ from tests.support.tls import secret_of
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 pytest_plugins = ("tests.support.acceptance",)
-pytestmark = pytest.mark.covers(
-    "router/amqp", "router/core/publishing/outputs.py", "tests/support/readers"
-)
+pytestmark = pytest.mark.long
 
 READERS = CHECKOUT / "tests" / "support" / "readers"
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"

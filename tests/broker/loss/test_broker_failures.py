@@ -20,7 +20,7 @@ from router.core.publishing.outcomes import Failure
 from router.names import DEAD_SHARD
 from tests.support.hub import Hub
 from tests.support.loss import broken
-from tests.support.needs import RABBITMQ_4_0_TO_4_2, RABBITMQ_4_3
+from tests.support.needs import RABBITMQ_4_3
 from tests.support.waiting import PATIENCE_SECONDS
 
 CLIENTS = 8
@@ -135,13 +135,13 @@ def test_a_worker_keeps_its_deliveries_and_their_order_beyond_the_consumer_timeo
     assert verdict.delivered == verdict.confirmed
 
 
-@pytest.mark.needs(RABBITMQ_4_0_TO_4_2)
+@pytest.mark.long
 def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(
-    make_hub: Callable[[int], Hub],
+    demo_cluster: LocalCluster, make_hub: Callable[..., Hub]
 ) -> None:
-    """The broker takes back deliveries that are held longer than `consumer_timeout`: half an hour,
-    here 5 s."""
-    hub = make_hub(CLIENTS)
+    """RabbitMQ 4.2 takes back deliveries that are held longer than `consumer_timeout`: half an
+    hour, here 5 s."""
+    hub = make_hub(CLIENTS, on=demo_cluster)
     with (
         told(hub.cluster, consumer_timeout=5000, channel_tick_interval=1000),
         RouterUnderTest(hub.bench, hub.folder) as under_test,

@@ -62,14 +62,14 @@ def test_the_loss_check_catches_a_router_that_acks_before_the_confirm(
     assert run(make_hub(CLIENTS), "early_ack").lost > 0
 
 
-@pytest.mark.covers("bench/ledger.py", "bench/load.py", "tests/support/sabotage")
+@pytest.mark.long
 def test_the_loss_check_catches_a_router_that_omits_the_possible_duplicate_header(
     make_hub: Callable[[int], Hub],
 ) -> None:
     assert run(make_hub(CLIENTS), "unmarked").unmarked_duplicates > 0
 
 
-@pytest.mark.covers("bench/ledger.py", "bench/load.py", "tests/support/sabotage")
+@pytest.mark.long
 def test_the_loss_check_catches_a_router_that_reorders_two_messages(
     make_hub: Callable[[int], Hub],
 ) -> None:

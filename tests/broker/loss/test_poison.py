@@ -92,9 +92,7 @@ def test_only_the_poison_messages_among_heavy_traffic_are_parked(
     assert told == {(names.REASON_POISON, poison["distributionID"]) for poison in poisons}, headers
 
 
-@pytest.mark.covers(
-    "router/session", "router/core/routing/crash_markers.py", "router/core/routing/poison.py"
-)
+@pytest.mark.long
 @pytest.mark.parametrize("killers", ("inputs", "dead letters"))
 def test_dead_letters_are_reported_after_a_long_run_of_crashes(
     make_hub: Callable[..., Hub], killers: str

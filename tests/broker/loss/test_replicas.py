@@ -68,7 +68,7 @@ def test_message_order_survives_killing_one_router_replica_and_adding_another(
     assert verdict.disorder == 0
 
 
-@pytest.mark.covers("router/session", "router/core/assignment.py")
+@pytest.mark.long
 def test_a_new_router_replica_takes_over_queues_under_load_without_reordering(
     make_hub: Callable[[int], Hub],
 ) -> None:

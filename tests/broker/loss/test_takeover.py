@@ -40,7 +40,7 @@ from tests.support.waiting import wait_until
 
 pytestmark = [
     pytest.mark.needs(RABBITMQ_4),
-    pytest.mark.covers("admin/national", "admin/topology/links.py"),
+    pytest.mark.long,
 ]
 
 FIRST, SECOND, DIRECT, SDIS = (

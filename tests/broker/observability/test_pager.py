@@ -19,7 +19,7 @@ from tests.unit.deploy.monitoring.deployed import needs_monitoring
 
 pytestmark = [
     needs_monitoring,
-    pytest.mark.covers("deploy/prometheus", "deploy/alertmanager", "watch"),
+    pytest.mark.long,
 ]
 VHOST: Final = "pager"
 CASES: Final = 3

@@ -21,9 +21,7 @@ from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load, needs_monito
 
 pytestmark = [
     needs_monitoring,
-    pytest.mark.covers(
-        "deploy/prometheus", "deploy/alertmanager", "router/observe", "router/status"
-    ),
+    pytest.mark.long,
 ]
 RUNBOOKS = load(PROMETHEUS / "prometheus.yml")["global"]["external_labels"]["runbooks"]
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))

@@ -1,7 +1,7 @@
 """While one client floods, its neighbours are served, and the hub calms down by itself
 (docs/delivery.md#quota).
 
-The long test has the default limits. `-rP` shows its figures, and `--flood-seconds` shortens it.
+The long test has the default limits, and `-rP` shows its figures.
 """
 
 import json
@@ -41,6 +41,7 @@ from tests.support.flood import (
 )
 from tests.support.hub import MIB, SMALL_LIMITS, Hub, budget_for
 from tests.support.messages import encoded, inner, message
+from tests.support.scale import Scale
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch
 from tests.unit.router.core.making import pack
@@ -245,19 +246,14 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
     return fates
 
 
-@pytest.mark.covers(
-    "deploy/rabbitmq/hubex",
-    "router/core/limits/quota.py",
-    "router/core/limits/backpressure.py",
-    "watch",
-)
+@pytest.mark.long
 @pytest.mark.parametrize("kind", FLOODS, ids=str)
 def test_other_clients_are_served_while_one_client_floods(
-    make_hub: Callable[..., Hub], pytestconfig: pytest.Config, kind: Flood
+    make_hub: Callable[..., Hub], scale: Scale, kind: Flood
 ) -> None:
     limits = {name: getattr(TopologyConfig(), name) for name in SMALL_LIMITS}
     hub = make_hub((Client(FLOODER), *NEIGHBOURS), topology=limits, deadlines=())
-    endure(hub, kind, pytestconfig.getoption("--flood-seconds"))
+    endure(hub, kind, scale(20, 120))
 
 
 def test_a_client_that_floods_invalid_messages_and_reads_no_reports_blocks_no_other_client(

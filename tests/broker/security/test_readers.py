@@ -4,7 +4,8 @@ never acknowledges (docs/concepts/broker.md, "Consumers" and "Pinned logs").
 
 import json
 from collections.abc import Iterator
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
 
 import pytest
 
@@ -16,12 +17,10 @@ from router.names import DEAD_INBOX, INBOX_EXCHANGE, KINDS
 from router.settings.sections import GIB, MIB
 from tests.support.amqp import Amqp, Arrived, Closed, Lost, Properties
 from tests.support.hub import A, B, Hub, wait_until
-from tests.support.needs import RABBITMQ_4, RABBITMQ_4_0_TO_4_2, RABBITMQ_4_3
+from tests.support.needs import RABBITMQ_4, RABBITMQ_4_3
 from tests.support.watch import Watch
 
 pytestmark = pytest.mark.needs(RABBITMQ_4)
-pins_logs = pytest.mark.needs(RABBITMQ_4_0_TO_4_2)
-is_long = pytest.mark.covers("deploy/rabbitmq/hubex/hubex_pinned.erl", "deploy/rabbitmq/conda.lock")
 
 LEAKS, HOLDS, SLOW, SKIPS, REJECTS = (
     f"fr.health.{name}" for name in ("leaks", "holds", "slow", "skips", "rejects")
@@ -31,12 +30,12 @@ MEGABYTE = bytes(1_000_000)
 PERSISTENT = Properties(delivery_mode=2)
 
 
-@pytest.fixture(scope="module")
-def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+@contextmanager
+def readers_hub(cluster: LocalCluster, folder: Path) -> Iterator[Hub]:
     clients = [Client(each) for each in (A, B, LEAKS, HOLDS, SLOW, SKIPS, REJECTS)]
     with Hub(
         cluster,
-        tmp_path_factory.mktemp("hub"),
+        folder,
         clients,
         vhost="readers",
         deadlines=[Deadline("RC-EDA", 600)],
@@ -47,6 +46,19 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
         running.start()
         yield running
         running.remove()
+
+
+@pytest.fixture(scope="module")
+def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+    with readers_hub(cluster, tmp_path_factory.mktemp("hub")) as running:
+        yield running
+
+
+@pytest.fixture
+def pinning_hub(demo_cluster: LocalCluster, tmp_path: Path) -> Iterator[Hub]:
+    """A hub on RabbitMQ 4.2, which keeps a queue's whole log behind one unacknowledged message."""
+    with readers_hub(demo_cluster, tmp_path) as running:
+        yield running
 
 
 # ---- consumers -----------------------------------------------------------------------------------
@@ -138,10 +150,11 @@ def test_an_inbox_raft_log_is_compacted_although_each_segment_has_an_unacked_mes
     assert [each.body for each in hub.admin.take_many(inbox, 16)] == [MEGABYTE] * 16
 
 
-@pins_logs
+@pytest.mark.long
 def test_the_health_check_flags_a_client_that_never_acks_one_message_but_not_a_slow_consumer(
-    hub: Hub,
+    pinning_hub: Hub,
 ) -> None:
+    hub = pinning_hub
     holds, slow = hub.party(HOLDS), hub.party(SLOW)
     fill(hub, slow.inbox("message"), 100)
     for _ in range(30):
@@ -168,11 +181,11 @@ def test_the_health_check_flags_a_client_that_never_acks_one_message_but_not_a_s
     wait_until("the disk is free", lambda: disk_bytes(hub, holds.inbox("message")) < 80 * MIB)
 
 
-@is_long
-@pins_logs
+@pytest.mark.long
 def test_a_consumer_pinning_too_much_disk_is_disconnected_until_the_message_is_dead_lettered(
-    hub: Hub,
+    pinning_hub: Hub,
 ) -> None:
+    hub = pinning_hub
     sender, skips = hub.party(A), hub.party(SKIPS)
     inbox = skips.inbox("message")
     sender.send(skipped := sender.message(SKIPS))
@@ -201,11 +214,11 @@ def test_a_consumer_pinning_too_much_disk_is_disconnected_until_the_message_is_d
     assert hub.metric("hubex_guard_closed_seconds", client=hub.bench.config.broker.user) == 0
 
 
-@is_long
-@pins_logs
+@pytest.mark.long
 def test_the_health_check_does_not_blame_a_consumer_for_disk_pinned_by_a_stuck_dead_letter(
-    hub: Hub,
+    pinning_hub: Hub,
 ) -> None:
+    hub = pinning_hub
     sender, rejects = hub.party(A), hub.party(REJECTS)
     hub.admin.call("queue_unbind", queue=DEAD_INBOX, exchange=DEAD_INBOX, routing_key="")
     try:

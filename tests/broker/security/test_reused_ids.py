@@ -16,7 +16,7 @@ TESTER, PARTNER = "fr.health.editor-test", "fr.fire.testhub"
 IDS, PARTIES = 60, 64
 
 
-@pytest.mark.covers("watch", "router/observe")
+@pytest.mark.long
 def test_reused_message_ids_neither_slow_the_delivery_watch_nor_delay_overdue_notices(
     make_hub: Callable[..., Hub],
 ) -> None:

@@ -42,8 +42,6 @@ from tests.support.revocation import (
 )
 from tests.support.waiting import PATIENCE_SECONDS
 
-long = pytest.mark.covers("deploy/pki", "deploy/rabbitmq/hubex/hubex_tls.erl", "router/status")
-
 
 class Site:
     """The shared broker, with further authorities and their distribution point."""
@@ -299,7 +297,7 @@ def test_the_expiry_shown_for_node_and_hub_user_certificates_is_the_earliest_in_
     site.wait_health("DOWN", NOT_TRIED)
 
 
-@long
+@pytest.mark.long
 def test_the_newest_revocation_list_applies_and_survives_file_damage_and_a_restart(
     site: Site,
 ) -> None:
@@ -329,7 +327,7 @@ def test_an_older_revocation_list_copied_over_a_newer_one_does_not_let_a_revoked
     assert site.gets_in(good) and not site.gets_in(stolen)
 
 
-@long
+@pytest.mark.long
 def test_the_health_check_fails_on_an_expired_revocation_list_until_a_fresh_one_is_fetched(
     site: Site, make_hub: Callable[..., Hub]
 ) -> None:

@@ -14,7 +14,7 @@ from playwright.sync_api import Browser, Page, Request, expect
 
 from tests.support.browser import ARTEFACTS
 from tests.support.needs import PDF_READER, need
-from tests.unit.validators.support import PACK_FOLDER, REFERENCE
+from tests.unit.validators.support import PACK_FOLDER, needs_reference
 from tests.unit.web.sandbox.specs.facts import facts
 from web.sandbox.specs.fields import Models
 
@@ -87,11 +87,9 @@ def place_of(pack: str, *parts: str) -> str:
     return f"#/{'/'.join(parts)}{'' if pack == 'v3' else f'?{pack}'}"
 
 
-@pytest.mark.skipif(
-    not REFERENCE.is_dir(), reason="the reference facts are not beside this checkout"
-)
+@needs_reference
 @pytest.mark.parametrize("pack", NAMES)
-@pytest.mark.covers("web/sandbox/specs", "schemas")
+@pytest.mark.long
 def test_the_specification_pages_show_every_field_of_the_schemas(
     tab: Tab, files: Path, pack: str
 ) -> None:
@@ -136,7 +134,7 @@ def times(required: str, repeats: str, low: str, high: str) -> str:
 
 
 @pytest.mark.parametrize("pack", NAMES)
-@pytest.mark.covers("web/sandbox/specs", "schemas")
+@pytest.mark.long
 def test_the_specification_search_finds_every_field_by_its_label(tab: Tab, pack: str) -> None:
     page = tab.open(place_of(pack))
     page.keyboard.press("/")
@@ -181,7 +179,7 @@ def test_the_specification_search_tree_and_version_comparison_work_by_keyboard(t
     assert "devient obligatoire" in page.locator("article").inner_text()
 
 
-@pytest.mark.covers("web/sandbox/specs", "schemas")
+@pytest.mark.long
 def test_the_specification_tree_can_be_filtered_to_required_fields(tab: Tab) -> None:
     page = tab.open("#/RC-EDA/qualification.victims")
     times = page.locator(".tree li > span:nth-of-type(1)")
@@ -214,7 +212,7 @@ def test_the_protocol_page_shows_the_summary_and_the_rules_in_french(tab: Tab) -
     expect(page.locator("details[open] code", has_text="hubsante")).to_be_visible()
 
 
-@pytest.mark.covers("web/sandbox/specs", "schemas")
+@pytest.mark.long
 def test_the_specification_pages_stay_within_their_download_size_limit(
     tab: Tab, files: Path
 ) -> None:
@@ -239,7 +237,7 @@ PLACES = [
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("width", [1280, 390])
-@pytest.mark.covers("web/sandbox/specs", "schemas")
+@pytest.mark.long
 def test_the_specification_pages_have_no_serious_accessibility_violation(
     tab: Tab, scheme: Literal["light", "dark"], width: int
 ) -> None:
@@ -264,7 +262,7 @@ def look(page: Page, name: str, width: int) -> None:
     assert [(each["id"], each["nodes"][0]["html"]) for each in serious] == [], name
 
 
-@pytest.mark.covers("web/sandbox/specs", "schemas")
+@pytest.mark.long
 def test_a_printed_specification_has_its_heading_on_each_page(tab: Tab) -> None:
     """The test saves the printed document in the artefacts' folder, for a person to review."""
     need(PDF_READER)
@@ -296,7 +294,7 @@ def test_a_printed_specification_has_its_heading_on_each_page(tab: Tab) -> None:
         ("#/comparer/v2/v33", "v3", "#/comparer/v2/v3"),
     ],
 )
-@pytest.mark.covers("web/sandbox/specs", "schemas")
+@pytest.mark.long
 def test_an_unknown_specification_address_suggests_the_nearest_names(
     tab: Tab, place: str, near: str, leads_to: str
 ) -> None:
@@ -311,7 +309,7 @@ def test_an_unknown_specification_address_suggests_the_nearest_names(
     assert page.url.endswith(leads_to)
 
 
-@pytest.mark.covers("web/sandbox/specs", "schemas")
+@pytest.mark.long
 def test_specification_pages_show_field_notes_and_labels_and_survive_a_window_resize(
     tab: Tab,
 ) -> None:
@@ -330,7 +328,7 @@ def test_specification_pages_show_field_notes_and_labels_and_survive_a_window_re
     assert "casse les" in page.inner_text("main") and "\\d" not in page.inner_text("main")
 
 
-@pytest.mark.covers("web/sandbox/specs", "schemas")
+@pytest.mark.long
 def test_a_code_found_by_the_specification_search_opens_in_its_code_list(
     tab: Tab, files: Path
 ) -> None:
@@ -342,7 +340,7 @@ def test_a_code_found_by_the_specification_search_opens_in_its_code_list(
     expect(page.locator("main .code-list code").first).to_have_text(last)
 
 
-@pytest.mark.covers("web/sandbox/specs", "schemas")
+@pytest.mark.long
 def test_the_protocol_page_shows_no_example_program_for_an_unused_model_pack(tab: Tab) -> None:
     page = tab.open("#/protocole?v2")
     expect(page.get_by_text("Aucun vhost de ce hub n'utilise ces modèles.")).to_be_visible()

@@ -27,10 +27,6 @@ from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 from tests.support.watch import Watch, everything
 
-long = pytest.mark.covers(
-    "bench/chaos", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "router/session"
-)
-
 CLIENTS = 12
 RATE = 200.0
 CUT_CLIENTS, CUT_RATE = 6, 30.0
@@ -39,15 +35,11 @@ REDELIVERIES_MAX = 2
 
 @pytest.fixture(scope="module")
 def trio() -> Iterator[LocalCluster]:
-    """Whole at the beginning of each test. Its wires can be cut where this machine lets us."""
+    """Three nodes whose links can be cut. They are all up at the beginning of each test."""
     need(RABBITMQ)
     need(HAPROXY)
-    try:
-        need_namespaces()
-        netns = True
-    except pytest.skip.Exception:
-        netns = False
-    with temporary_cluster(state_root(), "trio", Shape(3, lb=True, netns=netns)) as running:
+    need_namespaces()
+    with temporary_cluster(state_root(), "trio", Shape(3, lb=True, netns=True)) as running:
         yield running
 
 
@@ -56,7 +48,7 @@ def hub(trio: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
     return make_hub(CLIENTS, on=trio)
 
 
-@long
+@pytest.mark.long
 def test_a_three_node_cluster_loses_no_message_under_each_kind_of_injected_fault(
     trio: LocalCluster,
     tmp_path: Path,
@@ -104,7 +96,7 @@ def test_a_three_node_cluster_loses_no_message_under_each_kind_of_injected_fault
 @pytest.mark.needs(RABBITMQ_4)
 @pytest.mark.parametrize(
     ("cut_from", "out"),
-    [((2, 3), {1}), pytest.param((2,), {1, 2}, marks=long)],
+    [((2, 3), {1}), pytest.param((2,), {1, 2}, marks=pytest.mark.long)],
     ids=["one node", "one link"],
 )
 def test_the_hub_keeps_delivering_during_a_network_partition(
@@ -112,7 +104,6 @@ def test_the_hub_keeps_delivering_during_a_network_partition(
 ) -> None:
     """The cut is mended only after the verdict, so a stall cannot pass, however slow or fast the
     machine is."""
-    need_namespaces()
     network, balancer = trio.network, trio.balancer
     assert network is not None and balancer is not None
     trio.up()
@@ -155,7 +146,7 @@ def test_the_hub_keeps_delivering_during_a_network_partition(
         wait_until("health names it no more", lambda: said not in hub.get("/health")[1], 120.0)
 
 
-@long
+@pytest.mark.long
 def test_rolling_restarts_of_nodes_and_routers_under_load_cause_no_loss_or_nack(
     hub: Hub, trio: LocalCluster
 ) -> None:
@@ -192,7 +183,7 @@ def test_rolling_restarts_of_nodes_and_routers_under_load_cause_no_loss_or_nack(
     assert not any(record.kind == RecordKind.NACKED for record in records(load.journals[0]))
 
 
-@pytest.mark.covers("watch", "router/observe")
+@pytest.mark.long
 def test_the_delivery_watch_loses_no_event_while_it_restarts_and_each_node_is_killed(
     hub: Hub, trio: LocalCluster
 ) -> None:
@@ -230,7 +221,7 @@ def test_the_delivery_watch_loses_no_event_while_it_restarts_and_each_node_is_ki
             watch.kill()
 
 
-@long
+@pytest.mark.long
 def test_the_hub_is_unready_without_a_quorum_and_resumes_without_loss(
     hub: Hub, trio: LocalCluster, scale: Scale
 ) -> None:

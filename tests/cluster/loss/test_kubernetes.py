@@ -22,7 +22,7 @@ from tests.support.hub import Hub
 from tests.support.loss import kill_all
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.covers("deploy/kubernetes", "router/process")
+pytestmark = pytest.mark.long
 
 CLIENTS: Final = 12
 RATE: Final = 200.0

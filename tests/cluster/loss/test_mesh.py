@@ -109,7 +109,7 @@ def test_killing_the_broker_of_the_partner_hub_loses_and_reorders_nothing(
 
 
 @pytest.mark.parametrize("mesh", [Ordering.STRICT], indirect=True)
-@pytest.mark.covers("admin/topology", "router/session", "deploy/rabbitmq")
+@pytest.mark.long
 def test_a_full_dispatch_queue_at_the_partner_hub_loses_and_reorders_nothing(mesh: Mesh) -> None:
     """Its router is away, until the dispatch queue refuses what comes."""
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci
 
 HUBEX = (sys.executable, "-c", "from cli.app import main; main()", "bench")
 

@@ -4,7 +4,7 @@ import pytest
 
 from bench.micro.parts import PARTS, deliveries, rules
 
-pytestmark = pytest.mark.covers("bench/micro")
+pytestmark = pytest.mark.long
 
 
 @pytest.mark.parametrize("part", PARTS)

@@ -13,14 +13,21 @@ import pytest
 
 from cli import app as command_line
 from tests.unit.router.conversions.making import use_case_in
-from tests.unit.validators.support import OWN, REFERENCE, own_bodies, own_message, pack, wrapped
+from tests.unit.validators.support import (
+    OWN,
+    REFERENCE,
+    needs_reference,
+    own_bodies,
+    own_message,
+    pack,
+    wrapped,
+)
 from validators.documents import judge
 from web.sandbox import stories
 
 Shell = Callable[..., tuple[int, str, str]]
 SAMPLES = REFERENCE / "samples"
 BODIES = json.loads((OWN / "conversions.json").read_text("utf-8"))
-needs_samples = pytest.mark.skipif(not SAMPLES.is_dir(), reason="no ../shared here")
 
 
 @pytest.fixture
@@ -386,7 +393,7 @@ def test_hubex_convert_replaces_and_reports_a_character_that_xml_cannot_carry(
 # ---- the published samples -----------------------------------------------------------------------
 
 
-@needs_samples
+@needs_reference
 def test_hubex_validate_accepts_every_valid_published_sample(shell: Shell) -> None:
     files = [
         path for folder in ("valid", "examples") for path in sorted((SAMPLES / folder).rglob("*.*"))
@@ -418,7 +425,7 @@ FAULTS_OF_SAMPLES = {
 """How many things are wrong with each failing sample, by its stem."""
 
 
-@needs_samples
+@needs_reference
 def test_hubex_validate_finds_all_errors_in_each_invalid_published_sample(shell: Shell) -> None:
     found = {}
     for folder, model in (("EDXL-DE", ()), ("TECHNICAL_NOREQ", ("--model", "TECHNICAL_NOREQ"))):

@@ -11,7 +11,7 @@ import pytest
 from router.settings.pack_folders import shipped_packs
 from tests.support.shell import Shell
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci
 
 
 def test_schemas_show_prints_the_fields_of_a_message_type_with_their_labels(shell: Shell) -> None:

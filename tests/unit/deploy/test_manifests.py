@@ -20,13 +20,7 @@ from tests.support.needs import KUSTOMIZE, need
 from tests.support.network_policies import may_reach
 from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load
 
-pytestmark = pytest.mark.covers(
-    "deploy/kubernetes",
-    "deploy/compose.yaml",
-    "deploy/rabbitmq",
-    "deploy/prometheus",
-    "router/settings",
-)
+pytestmark = pytest.mark.long
 
 VERSION: Final = tomllib.loads((DEPLOY.parent / "pyproject.toml").read_text())["project"]["version"]
 KUBERNETES: Final = "1.37"

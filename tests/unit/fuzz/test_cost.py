@@ -22,7 +22,7 @@ from validators.model import Array, Node, Object, Text
 from validators.patterns import matcher
 from validators.reading import MAX_VALUES, is_crowded_json, is_crowded_xml
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci
 
 MAX_BYTES = 1024 * 1024
 PACKS = Path(schemas.__path__[0])

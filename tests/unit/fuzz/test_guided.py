@@ -10,7 +10,7 @@ import pytest
 from tests.support.needs import FUZZER, need
 from tests.support.scale import Scale
 
-pytestmark = pytest.mark.covers("router/amqp", "router/core", "validators")
+pytestmark = pytest.mark.long
 
 MAX_BYTES = 20_000
 """Longer than the longest input that it begins with: what is large is `test_cost`'s."""

@@ -24,7 +24,7 @@ from tests.support.scale import Scale
 from tests.support.waiting import no_stall
 from tests.unit.router.core.making import CLIENTS, pack
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci
 
 PARTS = 10
 """So that a million takes no test as long as pytest waits before it tells where it hangs (5

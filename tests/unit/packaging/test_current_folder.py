@@ -17,7 +17,7 @@ ROOT = Path(__file__).parents[3]
 UNSAFE = re.compile(r"""(python[\d.]*|sys\.executable)[\s"',}]+(-[^PI\s][\s"',]+)*-[mc]?[\s"',]""")
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_the_router_and_its_worker_run_no_module_of_the_current_folder(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -11,6 +11,7 @@ import pytest
 
 from cli.app import groups
 from router.settings.config import Config
+from tests.support.needs import SYSTEMD
 
 DEPLOY = Path(__file__).parents[3] / "deploy"
 COMMANDS = (DEPLOY / "commands.sh").read_text(encoding="utf-8")
@@ -20,9 +21,7 @@ UNITS = {
 EXPOSURE_MAX = 20
 """Of 100, systemd's own measure; a service without any of it has 96."""
 
-needs_systemd = pytest.mark.skipif(
-    not shutil.which("systemd-analyze"), reason="there is no systemd here"
-)
+needs_systemd = pytest.mark.needs(SYSTEMD)
 
 
 def analyze(*arguments: str | Path) -> None:

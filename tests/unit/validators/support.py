@@ -9,12 +9,16 @@ import orjson
 
 import schemas
 from examples import MESSAGES
+from tests.support.needs import optional
 from validators import ContentFaults, Fault, Pack, load_pack
 
 PACKS = ("v1", "v2", "v3")
 PACK_FOLDER = Path(schemas.__file__).parent / "v3"
 OWN = MESSAGES / "tests"
 REFERENCE = Path(__file__).parents[4] / "shared" / "reference"
+needs_reference = optional(
+    REFERENCE.is_dir(), f"the national team's published files in {REFERENCE}"
+)
 
 
 @cache

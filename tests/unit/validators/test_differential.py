@@ -35,7 +35,7 @@ from validators import Fault
 from validators.manifest import UseCase
 from validators.reading import parse
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci
 
 Scale = Callable[[int, int], int]
 

@@ -13,6 +13,7 @@ from tests.unit.validators.support import (
     content_bytes,
     dumped,
     envelope_of,
+    needs_reference,
     pack,
     read,
     wrapped,
@@ -42,9 +43,7 @@ RENAMED = {
     "CISU-Code_Risque-Menace-Sensibilité": "HubSante.risque",
 }
 """The v3 names of v2 code lists that no row assigns to a field; v3 uses the same fields as v2."""
-pytestmark = pytest.mark.skipif(
-    not MODELS.is_dir(), reason="the reference facts are not beside this checkout"
-)
+pytestmark = needs_reference
 
 
 @cache

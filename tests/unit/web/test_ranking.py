@@ -10,10 +10,12 @@ from typing import Any, Final
 import pytest
 
 from router.settings.pack_folders import shipped_packs
-from tests.support.needs import NODE, need
+from tests.support.needs import NODE
 from web.sandbox.specs.fields import Models
 from web.sandbox.specs.site import _lists
 from web.server import PAGES
+
+pytestmark = pytest.mark.needs(NODE)
 
 Evaluate = Callable[[str, object], Any]
 PRELUDE: Final = """
@@ -78,7 +80,6 @@ def lists_of(pack: str) -> dict[str, list[list[str]]]:
 
 @pytest.fixture(scope="module")
 def evaluate(tmp_path_factory: pytest.TempPathFactory) -> Evaluate:
-    need(NODE)
     folder = shutil.copytree(PAGES, tmp_path_factory.mktemp("search") / "pages")
     (folder / "package.json").write_text('{"type": "module"}')
 

@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.needs import NODE
 
-pytestmark = pytest.mark.covers("web/vendor")
+pytestmark = pytest.mark.long
 
 VENDOR = Path(__file__).parents[3] / "web" / "vendor"
 

@@ -1,7 +1,6 @@
 """Lists are fetched from where certificates say, and a bad one never takes the place of the present
 one."""
 
-import shutil
 import subprocess
 import threading
 from collections.abc import Callable, Iterator
@@ -18,6 +17,7 @@ from deploy.pki import fetching, making
 from deploy.pki.fetching import FAILED, SOURCE, fetch_lists
 from deploy.pki.list_stores import update_folder
 from deploy.pki.making import Signer
+from tests.support.needs import OPENSSL
 from tests.support.revocation import Answer, distribution_point, made_list, signed
 
 NOW, YEAR = datetime.now(UTC), timedelta(days=365)
@@ -229,7 +229,7 @@ def test_revocation_list_fetching_reports_when_no_certificate_has_a_distribution
     assert b"no certificate names a distribution point" in site.fetch()[FAILED]
 
 
-@pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl here")
+@pytest.mark.needs(OPENSSL)
 @pytest.mark.parametrize(
     "subject", ["CN=AC  IGC-SANTÉ Élémentaire,OU=0002 1875,C=FR", f"O={'x' * 200},DC=Example"]
 )

@@ -19,7 +19,7 @@ from tests.unit.router.conversions.making import (
     use_case_in,
     whole,
 )
-from tests.unit.validators.support import REFERENCE
+from tests.unit.validators.support import REFERENCE, needs_reference
 
 FIRE = Side("v3", PERIMETERS[1])
 SIDES = (Side("v1"), Side("v2"), Side("v3"), FIRE)
@@ -65,7 +65,7 @@ def test_each_sample_message_converts_to_a_message_that_is_valid_in_schema_versi
     assert "v3 15-15 -> v2 15-15" in reached or "v3 15-18 -> v2 15-15" in reached
 
 
-@pytest.mark.skipif(not PUBLISHED, reason="the published samples are not on this machine")
+@needs_reference
 def test_every_published_sample_converts_to_a_valid_message_or_is_refused_for_a_known_reason() -> (
     None
 ):

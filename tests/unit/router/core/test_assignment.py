@@ -247,7 +247,7 @@ class Play:
     st.lists(st.booleans(), min_size=1, max_size=4),
     st.randoms(use_true_random=False),
 )
-@pytest.mark.slow
+@pytest.mark.ci
 def test_queue_assignment_converges_with_few_handovers_when_workers_join_or_leave(
     workers: int, changes: list[bool], chance: Random
 ) -> None:

@@ -52,7 +52,6 @@ def test_an_unwritable_audit_log_raises_an_audit_error(tmp_path: Path) -> None:
         Audit(tmp_path / "missing" / "audit.log").note("drop")
 
 
-@pytest.mark.skipif(not os.path.exists("/dev/full"), reason="the machine has no /dev/full")
 def test_writing_the_audit_log_to_a_full_disk_raises_an_audit_error() -> None:
     with pytest.raises(AuditError, match="cannot be written"):
         Audit(Path("/dev/full")).note("drop")

@@ -11,6 +11,7 @@ import pytest
 from router.process.machine import _groups, cpu_limits, given_bytes, memory_limits, needed_bytes
 from router.settings.sections import MIB
 from tests.support.machine import Machine
+from tests.support.needs import OPTIONAL
 
 UNLIMITED = 9_223_372_036_854_771_712
 
@@ -104,24 +105,25 @@ def limited() -> Iterator[Path]:
         (group for group in _groups("cpu", Path("/proc")) if (group / "cpu.stat").exists()), None
     )
     if parent is None:
-        pytest.skip("no control group for CPU time is mounted here")
+        pytest.skip(f"{OPTIONAL}needs a control group for CPU time")
     group = parent / f"hubex-test-{os.getpid()}"
     try:
         group.mkdir()
     except OSError as error:
-        pytest.skip(f"no control group can be made here: {error.strerror}")
+        pytest.skip(f"{OPTIONAL}needs to make a control group: {error.strerror}")
     try:
         if (group / "cpu.max").exists():
             (group / "cpu.max").write_text("150000 100000")
         elif (group / "cpu.cfs_quota_us").exists():
             (group / "cpu.cfs_quota_us").write_text("150000")
         else:
-            pytest.skip("the control group above this process shares out no CPU time")
+            pytest.skip(f"{OPTIONAL}needs a parent control group that shares out CPU time")
         yield group
     finally:
         group.rmdir()
 
 
+@pytest.mark.ci
 def test_the_cpu_quota_of_a_real_cgroup_is_detected(limited: Path) -> None:
     count = "from router.process.machine import cpu_limits; print(*cpu_limits())"
     enter = 'echo $$ > "$0" && exec "$@"'

@@ -179,11 +179,7 @@ def test_an_hour_of_normal_traffic_with_an_outage_triggers_neither_quota_nor_bac
     simulate(sender, busiest_inbox, 3600)
 
 
-@pytest.mark.covers(
-    "router/core/limits/quota.py",
-    "router/core/limits/backpressure.py",
-    "router/session/measuring.py",
-)
+@pytest.mark.long
 @SENDERS
 def test_a_week_of_normal_traffic_with_outages_triggers_neither_quota_nor_backpressure(
     sender: Callable[[random.Random], Seconds], busiest_inbox: str

@@ -13,6 +13,7 @@ from deploy.pki.authority import Authority
 from router.settings.tls import TlsFiles
 from router.status.dependencies import balancer_part
 from router.status.health import Health
+from tests.support.needs import optional
 
 HEADER = b"AMQP\x00\x00\x09\x01"
 METHOD = b"\x01\x00\x00"
@@ -117,7 +118,7 @@ def test_the_load_balancer_health_check_works_over_tls(authority: Authority) -> 
     assert balancer_part(HOST, port, files(authority)).why == "no connection (Connection refused)"
 
 
-@pytest.mark.skipif(not socket.has_dualstack_ipv6(), reason="no IPv6 here")
+@optional(socket.has_dualstack_ipv6(), "IPv6")
 def test_the_load_balancer_health_check_works_with_an_ipv6_address(authority: Authority) -> None:
     port = listening(by_tls(authority), "::1")
     part = balancer_part("::1", port, files(authority))

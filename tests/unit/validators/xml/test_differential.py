@@ -18,7 +18,7 @@ from validators.xml.explaining import explain
 from validators.xml.parsing import parse
 from validators.xml.reading import Irregular
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci
 
 
 def some_xml(pack: Pack, rnd: Random) -> bytes | None:

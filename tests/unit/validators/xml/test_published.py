@@ -16,17 +16,15 @@ from hypothesis import strategies as st
 from lxml import etree
 
 from tests.unit.validators.generate import DATES, DATES_WITHOUT_PATTERN
-from tests.unit.validators.support import REFERENCE, dumped, message_of, pack
+from tests.unit.validators.support import REFERENCE, dumped, message_of, needs_reference, pack
 from tests.unit.validators.xml.mutations import mutate
 from tests.unit.validators.xml.support import some_message, xml_faults
 from validators import Fault, Unwritable, parse_date_time
 
 FOLDER = REFERENCE / "xsd" / "v3"
 pytestmark = [
-    pytest.mark.skipif(
-        not FOLDER.is_dir(), reason=f"the published XML schemas are not here ({FOLDER})"
-    ),
-    pytest.mark.slow,
+    needs_reference,
+    pytest.mark.ci,
 ]
 EDXL = "{urn:oasis:names:tc:emergency:EDXL:DE:2.0}"
 TIMES = [

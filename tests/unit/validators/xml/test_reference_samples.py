@@ -6,14 +6,14 @@ import orjson
 import pytest
 from lxml import etree
 
-from tests.unit.validators.support import REFERENCE, message_of, pack
+from tests.unit.validators.support import REFERENCE, message_of, needs_reference, pack
 from tests.unit.validators.xml.support import canonical, is_whole, xml_faults
 
 SAMPLES = REFERENCE / "samples"
 PAIRS = [path for path in sorted(SAMPLES.rglob("*.xml")) if "failing" not in path.parts]
 ALIAS = b"urn:emergency:cisu:3.0"
 
-pytestmark = pytest.mark.skipif(not SAMPLES.is_dir(), reason="../shared/reference is not there")
+pytestmark = needs_reference
 
 
 def _told(path: Path) -> bytes:

@@ -31,7 +31,7 @@ def test_the_vehicle_state_of_a_case_expires_after_a_day() -> None:
     assert [fleets.get("samu", "k", now + KEPT_SECONDS) for now in (99.0, 101.0)] == [FIRST, None]
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 def test_a_client_that_floods_the_vehicle_store_evicts_only_its_own_oldest_cases() -> None:
     writer, reader = Fleets(), Fleets()
     records = [writer.put("quiet", "k", FIRST, 0.0, MIB)]

@@ -14,7 +14,7 @@ from clientlib.messages import date_time
 from examples import MESSAGES
 from router.settings.pack_folders import shipped_packs
 from tests.support.recette import EDITOR, NOW, PACK, envelope_of, header_of
-from tests.unit.validators.support import REFERENCE
+from tests.unit.validators.support import REFERENCE, needs_reference
 from validators import load_pack
 from validators.documents import judge
 from web.sandbox import stories
@@ -367,7 +367,7 @@ def test_no_shipped_example_message_contradicts_itself() -> None:
     assert warned_files(MESSAGES) == set()
 
 
-@pytest.mark.skipif(not (REFERENCE / "samples").is_dir(), reason="no ../shared here")
+@needs_reference
 def test_the_published_samples_get_warnings_only_for_their_two_real_mistakes() -> None:
     assert warned_files(REFERENCE / "samples") == {
         ("RC-EDA-DouleurThoracique-PierreLegrand", "label_of_another_code"),  # M02.01 is an injury

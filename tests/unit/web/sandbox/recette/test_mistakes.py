@@ -23,6 +23,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from clientlib.messages import date_time
+from tests.support.needs import optional
 from tests.support.recette import (
     EDITOR,
     NOW,
@@ -56,9 +57,7 @@ PUBLISHED: Final = os.environ.get("HUBEX_PUBLISHED_BOOK", "")
 BOOKS: Final = (
     "ours",
     "ours, with its ids ignored",
-    pytest.param(
-        "published", marks=pytest.mark.skipif(not PUBLISHED, reason="no HUBEX_PUBLISHED_BOOK")
-    ),
+    pytest.param("published", marks=optional(bool(PUBLISHED), "HUBEX_PUBLISHED_BOOK")),
 )
 WORDS: Final = {
     "patient": "patient",

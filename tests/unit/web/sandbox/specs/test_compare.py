@@ -4,13 +4,19 @@ from functools import cache
 
 import pytest
 
-from tests.unit.validators.support import PACK_FOLDER, REFERENCE, dumped, own_message, pack
+from tests.unit.validators.support import (
+    PACK_FOLDER,
+    dumped,
+    needs_reference,
+    own_message,
+    pack,
+)
 from tests.unit.web.sandbox.specs.facts import facts
 from tests.unit.web.sandbox.specs.proof import bodies, faults
 from web.sandbox.specs.compare import Change, compare
 from web.sandbox.specs.fields import Models
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci
 
 RULES = {
     "removed": {"unknown", "required"},
@@ -163,9 +169,7 @@ def differences(old: str, new: str) -> set[tuple[str, str, str]]:
     return found
 
 
-@pytest.mark.skipif(
-    not REFERENCE.is_dir(), reason="the reference facts are not beside this checkout"
-)
+@needs_reference
 @pytest.mark.parametrize(("old", "new"), PAIRS)
 def test_the_schema_diff_matches_the_reference_tables(old: str, new: str) -> None:
     found = {

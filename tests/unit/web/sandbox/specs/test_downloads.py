@@ -14,14 +14,14 @@ from router.core.directory.clients import Client, Format, Naming
 from router.core.protocol.error_codes import Code
 from router.settings.config import Config
 from tests.support.specs import VHOSTS
-from tests.unit.validators.support import PACK_FOLDER, REFERENCE, pack
+from tests.unit.validators.support import PACK_FOLDER, REFERENCE, needs_reference, pack
 from web.sandbox.specs.asyncapi import document
 from web.sandbox.specs.error_codes import ERROR_CODES
 from web.sandbox.specs.fields import Models
 from web.sandbox.specs.site import Site
 from web.sandbox.specs.xsd import files
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci
 
 NAMES = ["v1", "v2", "v3"]
 
@@ -88,7 +88,7 @@ def test_downloadable_csv_files_have_a_byte_order_mark_and_semicolons(config: Co
 SAMPLES = sorted((REFERENCE / "samples" / "examples").rglob("*.xml"))
 
 
-@pytest.mark.skipif(not SAMPLES, reason="the published samples are not beside this checkout")
+@needs_reference
 def test_published_xml_samples_are_valid_against_the_generated_xml_schemas(tmp_path: Path) -> None:
     for name, text in files(pack()).items():
         (tmp_path / name).write_text(text)

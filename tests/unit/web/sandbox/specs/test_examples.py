@@ -7,7 +7,7 @@ from tests.unit.validators.support import PACK_FOLDER, pack
 from web.sandbox.specs.examples import example
 from web.sandbox.specs.fields import Models
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.ci
 
 
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])

@@ -14,9 +14,7 @@ from tests.unit.validators.support import PACK_FOLDER, PACKS
 from web.sandbox.specs.asyncapi import document
 from web.sandbox.specs.fields import Models
 
-pytestmark = pytest.mark.covers(
-    "web/sandbox/specs/asyncapi.py", "web/sandbox/specs/schema.py", "schemas"
-)
+pytestmark = pytest.mark.long
 
 JACKSON = ("jackson-databind", "jackson-core", "jackson-annotations")
 JARS = (

@@ -38,7 +38,7 @@ def rules_in(config: Config, here: Vhost, *clients: Client) -> dict[str, Rules]:
     return rules_of(config, version, {"here": pack(here.pack), "there": pack()})
 
 
-@pytest.mark.slow
+@pytest.mark.ci
 @pytest.mark.parametrize("name", PACKS)
 def test_the_starter_kit_has_a_routable_sample_for_each_message_type_of_its_vhost(
     config: Config, name: str

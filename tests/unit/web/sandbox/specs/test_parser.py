@@ -19,7 +19,7 @@ from web.sandbox.specs.asyncapi import document
 from web.sandbox.specs.fields import Models
 from web.sandbox.specs.site import Site
 
-pytestmark = pytest.mark.covers("web/sandbox/specs", "schemas")
+pytestmark = pytest.mark.long
 
 PARSE = """
 const { Parser } = require('@asyncapi/parser');
