@@ -10,14 +10,14 @@ permissions:
   contents: read
 
 jobs:
-  long:
-    name: All of tests/${{ matrix.folder }}
+  seeds:
+    name: New seeds ${{ matrix.tier }}
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
-        folder: [unit, broker, cluster, browser]
+        tier: ["", --ci, --long]
     container:
       image: python:3.11-bookworm
       options: --privileged --init --shm-size 1g # as in ci.yml
@@ -25,8 +25,8 @@ jobs:
       - uses: actions/checkout@v7
         with: {persist-credentials: false}
       - uses: ./.github/actions/tools
-      - run: ./hubex test --nightly -rsfE "tests/$FOLDER"
+      - run: ./hubex test --nightly ${TIER:+"$TIER"}
         env:
-          FOLDER: ${{ matrix.folder }}
+          TIER: ${{ matrix.tier }}
       - run: bash .ci/audit # a vulnerability becomes known without a change of ours
-        if: ${{ !cancelled() && matrix.folder == 'unit' }}
+        if: ${{ !cancelled() && matrix.tier == '' }}

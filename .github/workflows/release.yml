@@ -13,6 +13,19 @@ jobs:
     name: Check
     uses: ./.github/workflows/ci.yml
 
+  long:
+    name: Long tests
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: python:3.11-bookworm
+      options: --privileged --init --shm-size 1g # as in ci.yml
+    steps:
+      - uses: actions/checkout@v7
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/tools
+      - run: ./hubex test --long
+
   build:
     name: Build wheel, image and site
     runs-on: ubuntu-24.04
@@ -42,7 +55,7 @@ jobs:
   # The jobs that may write run no code of the project or of its packages.
   publish:
     name: Publish the files
-    needs: [check, build]
+    needs: [check, long, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

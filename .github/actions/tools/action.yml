@@ -1,5 +1,5 @@
 name: Tools of the tests
-description: Give a container of Python what the tests do not install themselves. Without it some would be skipped.
+description: Give a container of Python what the tests do not install themselves. Without it some would fail.
 
 runs:
   using: composite
@@ -11,5 +11,5 @@ runs:
     - shell: bash
       run: |
         git config --global --add safe.directory "$PWD"
-        sh deploy/local/apt_install.sh default-jdk-headless maven systemd
+        sh deploy/local/apt_install.sh default-jdk-headless maven
         HUBEX_PYTHON=/usr/local/bin/python3 ./hubex test --version
