@@ -89,21 +89,20 @@ def _connect_again(login: Login) -> _Line:
         time.sleep(0.1)
 
 
-def flood(
-    login: Login, body: bytes, style: Style, seconds: float, most: int
-) -> tuple[set[int], int]:
-    """Publish as fast as a loop can, for so long or so many, and connect again whenever the broker
-    hangs up.
+def flood(login: Login, body: bytes, style: Style, enough: Path, most: int) -> tuple[set[int], int]:
+    """Publish as fast as a loop can, until the file `enough` exists or `most` messages are sent.
 
-    Return the confirmed numbers, and the count of all others.
+    Connect again whenever the broker hangs up. Return the confirmed numbers, and the count of all
+    others.
     """
     properties = Properties(
         "application/json", delivery_mode=2, expiration=style.expiration, priority=style.priority
     )
     key, parts = Client(FLOODER).publish_keys[0], body.split(NUMBERED.encode())
     lines = [_Line(login) for _ in range(style.connections)]
-    ends_at, number, confirmed = time.monotonic() + seconds, 0, set[int]()
-    while time.monotonic() < ends_at and number < most:
+    number = 0
+    confirmed = set[int]()
+    while number < most and not enough.exists():
         number += 1
         line = lines[number % len(lines)]
         line.numbers.append(number)

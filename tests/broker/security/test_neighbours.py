@@ -5,12 +5,15 @@ The long test has the default limits, and `-rP` shows its figures.
 """
 
 import json
+import os
+import signal
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from importlib import import_module
 from multiprocessing import get_context
+from pathlib import Path
 from threading import Event
 from typing import NamedTuple
 
@@ -49,7 +52,12 @@ from validators.reading import MAX_VALUES
 from watch.client_status import UNREAD_SECONDS
 
 MISTYPED = "fr.health.nobody"
+UNLIMITED = 10**8 - 1
+"""The highest number that fits into the id of a flood's message."""
+SERVED_CASES = 5
+"""How many cases of each neighbour must be done before the flood may end."""
 SERVED_SECONDS = 5.0
+"""The longest wait of a neighbour on a quiet machine. Only `--nightly` judges waits."""
 NOTICED_SECONDS = 15.0
 """What docs/delivery.md#delays allows for the death of a node. It holds for a notice, after its
 time has come."""
@@ -173,11 +181,36 @@ def check_who_is_named(hub: Hub) -> None:
     assert hub.metric("hubex_sender_bytes_total", sender=RECIPIENT) < flooded_bytes / 100
 
 
-def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict[str, set[int]]:
-    """Flood a hub while the neighbours work, and assert that they are served, that it calms down
-    and that nothing is lost. Return the numbers of the flooder's messages by what became of them.
+def wait_served_during_the_flood(hub: Hub, errands: Iterable[Errand], seconds: float) -> None:
+    """Return when the flood has lasted `seconds`, and each neighbour has been served meanwhile.
+
+    The flood ends only afterwards, so a neighbour that waits for its end fails the test, however
+    slow or fast the machine is.
+    """
+    wait_until("the flood begins", lambda: hub.metric("hubex_sender_bytes_total", sender=FLOODER))
+    ends_at = time.monotonic() + seconds
+    wanted = {each: len(each.waits_seconds) + SERVED_CASES for each in errands}
+    wait_until(
+        "each neighbour is served while the flood goes on",
+        lambda: all(len(each.waits_seconds) >= count for each, count in wanted.items()),
+    )
+    time.sleep(max(0.0, ends_at - time.monotonic()))
+
+
+class Endured(NamedTuple):
+    fates: dict[str, set[int]]
+    """The numbers of the flooder's messages, by what became of them."""
+    longest_waits_seconds: dict[str, float]
+    """The longest wait of each neighbour."""
+
+
+def endure(hub: Hub, kind: Flood, seconds: float = 0, count: int = UNLIMITED) -> Endured:
+    """Flood a hub while the neighbours work, for at least `seconds` or with `count` messages.
+
+    Assert that the neighbours are served, that the hub calms down and that nothing is lost.
     """
     hub.start()
+    enough = hub.folder / "enough"
     stop = hub.folder / "stop"
     errands = {
         "to another recipient": Errand(hub, BYSTANDER, READER, READER, MESSAGE),
@@ -196,9 +229,13 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
         )
         reading = read, (login_of(hub, FLOODER), INFO, stop)
         reported = processes.apply_async(*reading) if kind.reads else None
-        job = login_of(hub, FLOODER), BODIES[kind.body](), kind.style, seconds, most
+        job = login_of(hub, FLOODER), BODIES[kind.body](), kind.style, enough, count
         with at_work(*errands.values()):
-            confirmed, nacks = processes.apply_async(flood, job).get(seconds + PATIENCE_SECONDS)
+            flooding = processes.apply_async(flood, job)
+            if count == UNLIMITED:
+                wait_served_during_the_flood(hub, errands.values(), seconds)
+                enough.touch()
+            confirmed, nacks = flooding.get(CALM_SECONDS)
             ended_at = time.monotonic()
             check_who_is_named(hub)
             wait_until("all is calm", lambda: is_calm(hub, watch), CALM_SECONDS)
@@ -213,11 +250,9 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
                 "the neighbours' cases are done",
                 lambda: not any(each.due_at for each in errands.values()),
             )
-        for name, each in errands.items():
-            print(
-                f"longest wait {name}: {max(each.waits_seconds):.1f} s, "
-                f"of {len(each.waits_seconds)}"
-            )
+        longest_waits_seconds = {name: max(each.waits_seconds) for name, each in errands.items()}
+        for name, wait_seconds in longest_waits_seconds.items():
+            print(f"longest wait {name}: {wait_seconds:.1f} s")
         stop.touch()
         told = (reported or processes.apply_async(*reading)).get(10 * PATIENCE_SECONDS)
         unread = processes.apply_async(read, (login_of(hub, ABSENT), MESSAGE, stop)).get(
@@ -239,21 +274,48 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
     assert hub.metric("hubex_broker_failures_total") == 0, (
         "the broker raised an alarm, or cut off a worker"
     )
-    for name, each in errands.items():
-        assert max(each.waits_seconds) < (
-            NOTICED_SECONDS if name == FOR_A_NOTICE else SERVED_SECONDS
-        ), name
-    return fates
+    return Endured(fates, longest_waits_seconds)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("kind", FLOODS, ids=str)
 def test_other_clients_are_served_while_one_client_floods(
-    make_hub: Callable[..., Hub], scale: Scale, kind: Flood
+    make_hub: Callable[..., Hub], scale: Scale, nightly: bool, kind: Flood
 ) -> None:
     limits = {name: getattr(TopologyConfig(), name) for name in SMALL_LIMITS}
     hub = make_hub((Client(FLOODER), *NEIGHBOURS), topology=limits, deadlines=())
-    endure(hub, kind, scale(20, 120))
+    endured = endure(hub, kind, seconds=scale(10, 120))
+    if nightly:
+        for name, wait_seconds in endured.longest_waits_seconds.items():
+            limit_seconds = NOTICED_SECONDS if name == FOR_A_NOTICE else SERVED_SECONDS
+            assert wait_seconds < limit_seconds, name
+
+
+def test_a_case_overtakes_the_backlog_that_another_client_has_published_before_it(
+    make_hub: Callable[..., Hub], tmp_path: Path
+) -> None:
+    """The only worker stands still until both are confirmed, so the order depends on no speed."""
+    backlog = 2000
+    hub = make_hub(
+        (Client(FLOODER), *NEIGHBOURS), workers={"count": 1, "heartbeat_timeout_seconds": 60}
+    )
+    hub.start()
+    neighbour = hub.party(SAME_RECIPIENT)
+    recipient = hub.party(RECIPIENT)
+    # The first publish of a channel to a queue is slow, so it comes before the test.
+    recipient.receives(neighbour.send(neighbour.message(recipient)))
+
+    os.killpg(hub.running_pid, signal.SIGSTOP)
+    login = login_of(hub, FLOODER)
+    confirmed, _ = flood(login, case_to(RECIPIENT), Style(), tmp_path / "enough", backlog)
+    case = neighbour.send(neighbour.message(recipient))
+    os.killpg(hub.running_pid, signal.SIGCONT)
+
+    bodies = [arrived.body for arrived in recipient.take_many(MESSAGE, backlog + 1)]
+    assert len(confirmed) == backlog
+    assert bodies.index(case) < backlog // 2
+    bodies.remove(case)
+    assert [int(NUMBER.search(body)[1]) for body in bodies] == sorted(confirmed)
 
 
 def test_a_client_that_floods_invalid_messages_and_reads_no_reports_blocks_no_other_client(
@@ -269,12 +331,8 @@ def test_a_client_that_floods_invalid_messages_and_reads_no_reports_blocks_no_ot
         deadlines=(),
         workers={"count": 1},
     )
-    fates = endure(
-        hub,
-        Flood("invalid-small", style=Style(waits_for_confirms=True)),
-        5 * PATIENCE_SECONDS,
-        count,
-    )
+    kind = Flood("invalid-small", style=Style(waits_for_confirms=True))
+    fates = endure(hub, kind, count=count).fates
     assert fates["reported"] and fates["recorded"] == set(range(1, count + 1)) - fates["reported"]
     assert {each["unreported"] for each in hub.events("refused") if "unreported" in each} == {
         UndeliverableReason.INBOX_FULL
