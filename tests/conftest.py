@@ -15,6 +15,7 @@ import pytest
 
 from bench.hub import make_clients
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
+from deploy.local.broker_command import find_broker
 from router.core.directory.clients import Client
 from tests.support import needs, selection
 from tests.support.hub import CLIENTS, Hub
@@ -87,10 +88,12 @@ def pytest_terminal_summary(
 ) -> None:
     if "skipped" in terminalreporter.stats and not terminalreporter.hasopt("s"):
         terminalreporter.write_line("Some tests were skipped: -rs says what they lack.")
-    if selection.chosen_tier(config) is Tier.QUICK:
-        terminalreporter.write_line(
-            "These were the quick tests. `bash .ci/run` also tests loss and the pages."
-        )
+    tier = selection.chosen_tier(config)
+    if tier is not None and RABBITMQ.is_there():
+        version = find_broker().version()
+        terminalreporter.write_line(f"These were the {tier} tests, on RabbitMQ {version}.")
+    if tier is Tier.QUICK:
+        terminalreporter.write_line("`bash .ci/run` also tests loss and the pages.")
 
 
 @pytest.hookimpl(wrapper=True)

@@ -51,7 +51,7 @@ def pinned_packages() -> list[Package]:
 
 
 def pinned_version() -> str:
-    """Return the version of RabbitMQ that the demo and CI run."""
+    """Return the version of RabbitMQ that the demo and the quick tests run."""
     return next(
         package.version for package in pinned_packages() if package.name == "rabbitmq-server"
     )
