@@ -19,10 +19,12 @@ def wait_until(
     what: str, test: Callable[[], _T | None], patience_seconds: float = PATIENCE_SECONDS
 ) -> _T:
     """The first true value of `test`; an AssertionError that names `what` after the patience."""
-    deadline = time.monotonic() + patience_seconds
+    began = time.monotonic()
     while not (value := test()):
-        assert time.monotonic() < deadline, f"not within {patience_seconds} s: {what}"
-        time.sleep(0.02)
+        waited_seconds = time.monotonic() - began
+        assert waited_seconds < patience_seconds, f"not within {patience_seconds} s: {what}"
+        # The pause grows, because asking takes the processor from what the test waits for.
+        time.sleep(min(0.02 + waited_seconds / 10, 0.25))
     return value
 
 
