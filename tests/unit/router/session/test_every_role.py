@@ -62,6 +62,8 @@ ANSWERS = (
     Outcome.FAILED,
     Outcome.RETURNED,
 )
+Place = tuple[int, int]
+"""The channel and the tag of a delivery."""
 
 
 class Witness(Stage):
@@ -70,6 +72,7 @@ class Witness(Stage):
     def __init__(self) -> None:
         super().__init__(rules_between(HERE, THERE), pending_max_bytes=40_000)
         self.stored: set[Delivery] = set()
+        self.settled_places: set[Place] = set()
 
     def open_outputs(self) -> list[Output]:
         here = [
@@ -85,6 +88,7 @@ class Witness(Stage):
             delivery.unreported != (SAMU.id, UndeliverableReason.INBOX_FULL)
             or INFO not in self.not_running
         )
+        self.settled_places.add((self.flow.pipelines[delivery.queue].consume_number, delivery.tag))
         super().settled(delivery, latency_seconds)
 
 
@@ -95,7 +99,10 @@ class EveryRole(RuleBasedStateMachine):
         stage.pipeline(prefetch=PREFETCH)
         for queue, (role, _, _) in OTHER_QUEUES.items():
             stage.pipeline(queue, role, PREFETCH)
-        self.unacknowledged: dict[tuple[int, int], Content] = {}
+        self.unacknowledged: dict[Place, Content] = {}
+        self.left_to_broker: set[Place] = set()
+        """The deliveries that were pending at a hand-over. The worker forgets them at once, and
+        they stay unacknowledged until their channel closes."""
 
     # ---- what comes ------------------------------------------------------------------------------
 
@@ -205,7 +212,11 @@ class EveryRole(RuleBasedStateMachine):
     @rule(which=st.integers(0, len(OTHER_QUEUES)), failing=st.sets(st.sampled_from(OutputKind)))
     def a_queue_is_handed_over(self, which: int, failing: set[OutputKind]) -> None:
         """Check that the queue drains without time passing, whatever the broker answers."""
-        self.stage.leave(pipeline := self.stage.pipelines[which])
+        pipeline = self.stage.pipelines[which]
+        self.left_to_broker = {
+            (pipeline.consume_number, each.tag) for each in pipeline.inputs.pending
+        }
+        self.stage.leave(pipeline)
         self.the_broker_answers_everything_while_the_clock_stands(failing)
         assert len(pipeline.inputs) == 0
         self.reopen(pipeline)
@@ -219,6 +230,7 @@ class EveryRole(RuleBasedStateMachine):
         places = [place for place in self.unacknowledged if place[0] == pipeline.consume_number]
         self.stage.abandon(pipeline)
         self.stage.reopen(pipeline)
+        self.left_to_broker = set()
         contents, channel = (
             [self.unacknowledged.pop(place) for place in places],
             pipeline.consume_number,
@@ -237,17 +249,21 @@ class EveryRole(RuleBasedStateMachine):
         stage = self.stage
         assert (stage.bugs, stage.broken, stage.failures) == ([], [], [])
         for channel, tag, multiple in stage.acked:
-            del self.unacknowledged[channel, tag]  # a second acknowledgement would cost the channel
             earlier = [
                 place
                 for place in self.unacknowledged
                 if multiple and place[0] == channel and place[1] < tag
             ]
-            for place in earlier:
-                del self.unacknowledged[place]
+            for place in (*earlier, (channel, tag)):
+                assert place in stage.settled_places, "only what is settled is acknowledged"
+                del self.unacknowledged[place]  # a second acknowledgement would cost the channel
         stage.acked.clear()
-        open_places = [each.state for pipeline in stage.pipelines for each in in_hand(pipeline)]
-        assert len(open_places) == len(self.unacknowledged), "only what is settled is acknowledged"
+        in_worker = {
+            (pipeline.consume_number, each.tag)
+            for pipeline in stage.pipelines
+            for each in in_hand(pipeline)
+        }
+        assert in_worker | self.left_to_broker == self.unacknowledged.keys(), "none is forgotten"
 
     @invariant()
     def bytes_and_held_messages_are_counted(self) -> None:
@@ -304,3 +320,17 @@ def in_hand(pipeline: Pipeline) -> list[Delivery]:
 TestEveryRole = EveryRole.TestCase
 # Shrinking takes minutes.
 TestEveryRole.settings = settings(stateful_step_count=30, phases=(Phase.generate,))
+
+
+def test_a_paused_queue_is_handed_over_without_acknowledging_its_pending_deliveries() -> None:
+    machine = EveryRole()
+    machine.the_client_has_an_ordering(Ordering.RELAXED, SMALL_LIMITS)
+    machine.the_recipients_inbox_changes(is_read=True, answer_seconds=2.0)
+    machine.the_client_publishes([a_case("5")] * 4)
+    pipeline = machine.stage.pipelines[0]
+    assert pipeline.is_paused and pipeline.inputs.pending
+
+    machine.a_queue_is_handed_over(0, failing=set())
+
+    assert machine.unacknowledged, "the broker delivers them again"
+    machine.teardown()
