@@ -10,8 +10,8 @@ from starlette.routing import Route
 
 from router.settings.http_client import opener
 from router.status.http import HttpServer
+from tests.support.waiting import PATIENCE_SECONDS
 
-PAGE_SECONDS = 5.0
 GUEST_SECONDS: Final = 60.0
 WATCH_TOKEN: Final = "the-token-of-a-test"
 
@@ -21,7 +21,7 @@ def page(port: int, path: str, token: str = "") -> tuple[int, str]:
     headers = {"Authorization": f"Bearer {token}"} if token else {}
     try:
         with opener().open(
-            Request(f"http://127.0.0.1:{port}{path}", headers=headers), timeout=PAGE_SECONDS
+            Request(f"http://127.0.0.1:{port}{path}", headers=headers), timeout=PATIENCE_SECONDS
         ) as answer:
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as error:

@@ -32,10 +32,12 @@ class RunningHub:
         self.folder = folder
         self.journal = folder / "journal"
         self.log = folder / "log"
+        # A test shortens the timeout that it is about. No other may expire on a busy machine.
         times = {
-            "startup_seconds": 20.0,
-            "heartbeat_timeout_seconds": 2.0,
-            "drain_seconds": 5.0,
+            "startup_seconds": PATIENCE_SECONDS,
+            "heartbeat_timeout_seconds": PATIENCE_SECONDS,
+            "drain_seconds": PATIENCE_SECONDS,
+            "close_seconds": PATIENCE_SECONDS,
             "grace_seconds": 0.5,
         }
         self.plan = Supervision(

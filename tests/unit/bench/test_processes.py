@@ -2,7 +2,6 @@
 
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -15,6 +14,7 @@ from bench.hub import make_clients
 from bench.job import SendJob, Target, inboxes_of, ring, routes_of
 from bench.load import LoadRun
 from bench.processes import FENCE, STOP, ChildProcess, LoadError
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 TARGET = Target(Address("127.0.0.1", 1, "v"), "", "", "")
 
@@ -39,24 +39,17 @@ def start(tmp_path: Path) -> Iterator[Callable[..., ChildProcess]]:
         process.end()
 
 
-def until(test: Callable[[], Any]) -> None:
-    deadline = time.monotonic() + 15
-    while not test():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
-
-
 def test_a_load_process_receives_a_large_job_and_the_commands_that_follow_it(
     start: Callable[..., ChildProcess],
 ) -> None:
     process = start(clients=500)
-    until(lambda: process.counts["published"] == 4)
+    wait_until("published", lambda: process.counts["published"] == 4)
     assert process.counts["connected"] == 500
     process.send(FENCE)
-    until(lambda: process.counts["fenced"])
+    wait_until("fenced", lambda: process.counts["fenced"])
     assert process.why == "still busy"
     process.send(STOP)
-    assert process.wait_done(15) and process.done
+    assert process.wait_done(PATIENCE_SECONDS) and process.done
 
 
 def test_a_stop_command_sent_right_after_the_start_reaches_the_load_process(
@@ -64,14 +57,14 @@ def test_a_stop_command_sent_right_after_the_start_reaches_the_load_process(
 ) -> None:
     process = start()
     process.send(STOP)
-    assert process.wait_done(15)
+    assert process.wait_done(PATIENCE_SECONDS)
 
 
 def test_a_terminated_load_process_is_not_reported_as_done(
     start: Callable[..., ChildProcess],
 ) -> None:
     process = start()
-    until(lambda: process.counts["published"])
+    wait_until("published", lambda: process.counts["published"])
     process.end()
     assert not process.done
     process.send(STOP)
@@ -89,7 +82,7 @@ def test_a_crashed_load_process_raises_an_error_with_its_exception(
     with pytest.raises(
         LoadError, match="tests.unit.bench.obedient ended with 1: ValueError: an unlucky seed"
     ):
-        process.wait_done(15)
+        process.wait_done(PATIENCE_SECONDS)
 
 
 def test_a_load_process_exits_when_its_parent_closes_standard_input(tmp_path: Path) -> None:
@@ -103,7 +96,7 @@ def test_a_load_process_exits_when_its_parent_closes_standard_input(tmp_path: Pa
         process.stdin.flush()
         assert process.stdout.readline()
         process.stdin.close()
-        assert process.wait(15) == 0
+        assert process.wait(PATIENCE_SECONDS) == 0
 
 
 def test_the_load_generator_refuses_a_broker_that_is_not_on_loopback(tmp_path: Path) -> None:

@@ -3,7 +3,6 @@
 import os
 import subprocess
 import sys
-import time
 
 from bench.procstat import (
     cpu_seconds,
@@ -42,9 +41,7 @@ def test_the_process_tree_includes_a_running_child() -> None:
     with subprocess.Popen(
         [sys.executable, "-c", "import sys; sys.stdin.read()"], stdin=subprocess.PIPE
     ) as child:
-        deadline = time.monotonic() + 5
-        while child.pid not in [process.pid for process in tree(os.getpid())]:
-            assert time.monotonic() < deadline
+        assert child.pid in [process.pid for process in tree(os.getpid())]
         me = tree(os.getpid())[0]
         assert me.rss_bytes > 1_000_000
 

@@ -20,6 +20,7 @@ from bench.processes import BURST, END, STOP, Commands
 from bench.senders import Load, Note, Sender
 from clientlib.send import CONFIRM_TIMEOUT_SECONDS
 from router.errors import BrokerError
+from tests.support.virtual_time import run_in_virtual_time
 from validators.dates import parse_date_time
 
 FIRST = 1000
@@ -104,7 +105,7 @@ def play(load: Load, act: Callable[[Load, Commands], Coroutine[Any, Any, None]])
         finally:
             running.cancel()
 
-    asyncio.run(both())
+    run_in_virtual_time(both())
     return list(records(Path(load.job.journal)))
 
 

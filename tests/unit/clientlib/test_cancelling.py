@@ -3,6 +3,7 @@ import time
 
 from clientlib.connect import run_within
 from router.broker.connection import cancel_all
+from tests.support.virtual_time import run_in_virtual_time
 
 
 async def deaf(cancels: int) -> None:
@@ -28,7 +29,7 @@ def test_cancelling_tasks_also_stops_those_that_swallow_the_first_cancellation()
         await cancel_all(*tasks)
         return [task.cancelled() for task in tasks]
 
-    assert asyncio.run(work()) == [True, True, False, False]
+    assert run_in_virtual_time(work()) == [True, True, False, False]
 
 
 def test_a_time_limited_task_returns_at_its_timeout_or_as_soon_as_it_ends() -> None:
@@ -39,4 +40,4 @@ def test_a_time_limited_task_returns_at_its_timeout_or_as_soon_as_it_ends() -> N
         await run_within(asyncio.sleep(0), 60)
         return time.monotonic() - started
 
-    assert 0.05 <= asyncio.run(work()) < 30
+    assert 0.05 <= run_in_virtual_time(work()) < 5

@@ -8,6 +8,7 @@ from demo.language import translate
 from demo.log_tail import LogTail
 from demo.play import SDIS, StepMissing, format_step
 from deploy.local.hubex_process import without_settings
+from tests.support.virtual_time import run_in_virtual_time
 
 TAKEN = frozenset({"received"})
 
@@ -17,7 +18,7 @@ def found(log: LogTail, identifier: str, seconds: float = 0.2) -> str:
         async with asyncio.timeout(seconds):
             return (await log.find(identifier, TAKEN)).queue
 
-    return asyncio.run(look())
+    return run_in_virtual_time(look())
 
 
 def line(identifier: str, event: str = "received", queue: str = "dispatch.a") -> str:

@@ -17,6 +17,7 @@ import yaml
 from deploy.ansible.filter_plugins import monitoring
 from deploy.ansible.hubex.files import check_network
 from router.settings.config import Config
+from tests.support.waiting import PATIENCE_SECONDS
 
 DEPLOY = Path(__file__).parents[3] / "deploy"
 ROLE = DEPLOY / "ansible" / "hubex"
@@ -73,7 +74,9 @@ def listening(*ranges: str) -> dict[str, list[int]]:
         "0",
         *ranges,
     ]
-    ports: dict[str, list[int]] = json.loads(subprocess.check_output(command, timeout=20))
+    ports: dict[str, list[int]] = json.loads(
+        subprocess.check_output(command, timeout=PATIENCE_SECONDS)
+    )
     return ports
 
 

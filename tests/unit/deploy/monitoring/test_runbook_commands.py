@@ -12,6 +12,7 @@ import pytest
 from router.core.protocol.error_codes import Code
 from router.observe import events
 from router.observe.logs import EventLog
+from tests.support.waiting import PATIENCE_SECONDS
 from tests.unit.deploy.monitoring.deployed import DEPLOY
 
 RUNBOOKS = (DEPLOY.parent / "docs" / "alerts.md").read_text(encoding="utf-8")
@@ -61,7 +62,10 @@ def test_every_runbook_diagnostic_command_exists_on_each_platform(platform: str)
     }
     script = f". {DEPLOY}/commands.sh {platform} && declare -F {' '.join(begun - installed)}"
     assert (
-        subprocess.run(["bash", "-c", script], capture_output=True, timeout=20).returncode == 0
+        subprocess.run(
+            ["bash", "-c", script], capture_output=True, timeout=PATIENCE_SECONDS
+        ).returncode
+        == 0
     ), begun
 
 
@@ -90,11 +94,15 @@ def test_each_runbook_log_search_matches_its_sample_line_and_no_other(
     look = LOOKS[alert].replace("SENDER", SENDER).replace("QUEUE", QUEUE)
     command = ["bash", "-o", "pipefail", "-c", f"logs() {{ cat hub.log; }}; {look}"]
     written(tmp_path / "hub.log", events.message_event("forwarded", **COMMON), LINES[alert])
-    found = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=20)
+    found = subprocess.run(
+        command, cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE_SECONDS
+    )
     assert found.returncode == 0 and found.stdout.strip() and not found.stderr, found
     (tmp_path / "hub.log").unlink()
     written(tmp_path / "hub.log", events.message_event("forwarded", **COMMON))
     assert (
-        subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=20).stdout
+        subprocess.run(
+            command, cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE_SECONDS
+        ).stdout
         == ""
     )

@@ -19,6 +19,7 @@ from deploy.pki.list_stores import update_folder
 from deploy.pki.making import Signer
 from tests.support.needs import OPENSSL
 from tests.support.revocation import Answer, distribution_point, made_list, signed
+from tests.support.waiting import PATIENCE_SECONDS
 
 NOW, YEAR = datetime.now(UTC), timedelta(days=365)
 ROOT, OTHER = (making.new_signer(name, NOW, YEAR) for name in ("root", "other"))
@@ -239,6 +240,10 @@ def test_the_issuer_hash_in_revocation_list_file_names_matches_that_of_openssl(
     certificate = signed(ROOT, subject).certificate
     command = ["openssl", "x509", "-noout", "-subject_hash"]
     said = subprocess.run(
-        command, input=making.pem(certificate), capture_output=True, timeout=20, check=True
+        command,
+        input=making.pem(certificate),
+        capture_output=True,
+        timeout=PATIENCE_SECONDS,
+        check=True,
     )
     assert making.issuer_hash(certificate.subject) == said.stdout.decode().strip()

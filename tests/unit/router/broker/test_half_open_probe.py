@@ -16,6 +16,7 @@ from router.core.publishing.outcomes import Outcome, OutputKind
 from router.core.publishing.outputs import Output
 from router.core.routing.delivery import Delivery
 from router.errors import BrokerError
+from tests.support.virtual_time import run_in_virtual_time
 from tests.unit.router.core.making import delivery
 from tests.unit.router.session.stage import Channel, Publish, publishes
 
@@ -83,7 +84,7 @@ def tried(
     monkeypatch.setattr(module, "Link", FakeLink)
     monkeypatch.setattr(FakeLink, "made", [])
     monkeypatch.setattr(FakeLink, "refuses", False)
-    asyncio.run(work(ProbeLink(URL("amqp://x"), 1000, timeout)))  # type: ignore[arg-type]
+    run_in_virtual_time(work(ProbeLink(URL("amqp://x"), 1000, timeout)))  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from router.observe import logs
 from router.observe.events import Event, Notice, message_event
 from router.observe.logs import EventLog
 from tests.support import log_lines
-from tests.support.waiting import wait_until
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 AT = datetime(2026, 1, 2, tzinfo=UTC)
 ROOT = Path(__file__).parents[4]
@@ -37,7 +37,7 @@ def test_closing_the_log_writes_all_lines_in_order(tmp_path: Path) -> None:
         log.event(received(number))
         if number % 7 == 0:
             log.flush()
-    assert log.close() and log.lost_lines == 0
+    assert log.close(PATIENCE_SECONDS) and log.lost_lines == 0
     assert [line["distribution_id"] for line in read(tmp_path / "log")] == [
         f"a_{n}" for n in range(5000)
     ]
@@ -57,7 +57,7 @@ def test_an_event_logged_by_another_thread_during_a_flush_is_not_lost(
     monkeypatch.setattr(EventLog, "_encoded", and_another)
     log.event(first := received(0))
     log.flush()
-    assert log.close()
+    assert log.close(PATIENCE_SECONDS)
     assert [line["distribution_id"] for line in read(tmp_path / "log")] == ["a_0", "a_1"]
 
 
@@ -70,7 +70,7 @@ def test_flushed_log_lines_are_written_while_the_log_stays_open(tmp_path: Path) 
         wait_until("the line", lambda want=number + 1: path.exists() and len(read(path)) == want)
     # The writer counts a line off after it wrote it: the file is ahead of the count for a moment.
     wait_until("nothing left to write", lambda: log.backlog_size_bytes == 0)
-    log.close()
+    log.close(PATIENCE_SECONDS)
 
 
 def test_logging_to_a_full_disk_counts_the_lost_lines_and_warns_once() -> None:
@@ -81,7 +81,7 @@ def test_logging_to_a_full_disk_counts_the_lost_lines_and_warns_once() -> None:
         log.flush()
         time.sleep(0.001)
     wait_until("losses", lambda: log.lost_lines > 0)
-    assert log.close() and log.lost_lines == 300
+    assert log.close(PATIENCE_SECONDS) and log.lost_lines == 300
     assert complaints == ["log /dev/full: No space left on device; lines are being lost"]
 
 
@@ -103,7 +103,7 @@ def test_the_log_resumes_after_a_write_failure_and_reports_how_many_lines_were_l
         return target.exists() and any(line["event"] == "notice" for line in read(target))
 
     wait_until("the gap in the log", back)
-    log.close()
+    log.close(PATIENCE_SECONDS)
     gap = next(line for line in read(target) if line["event"] == "notice")
     assert (gap["name"], gap["worker"], gap["facts"]) == (
         "log_lines_lost",
@@ -143,7 +143,7 @@ def test_a_lone_surrogate_in_an_event_is_escaped_and_other_log_lines_are_kept(
     log = EventLog(str(tmp_path / "log"))
     for event in (received(1), received(2, "bad \ud800 text"), received(3)):
         log.event(event)
-    log.close()
+    log.close(PATIENCE_SECONDS)
     lines = read(tmp_path / "log")
     assert [line["distribution_id"] for line in lines] == ["a_1", "a_2", "a_3"]
     assert lines[1]["event"] == "received" and lines[1]["client"] == "bad \\ud800 text"
@@ -156,13 +156,13 @@ def test_a_log_event_that_cannot_be_encoded_is_counted_as_lost_without_raising(
     broken: Event = Notice(at=AT, facts={"x": object()})  # type: ignore[dict-item]
     for event in (received(1), broken, received(2)):
         log.event(event)
-    log.close()
+    log.close(PATIENCE_SECONDS)
     assert log.lost_lines == 1 and len(read(tmp_path / "log")) == 2
 
 
 def test_events_logged_after_close_are_counted_as_lost(tmp_path: Path) -> None:
     log = EventLog(str(tmp_path / "log"))
-    log.close()
+    log.close(PATIENCE_SECONDS)
     log.event(received(1))
     log.flush()
     assert log.lost_lines == 1
@@ -219,7 +219,7 @@ def test_the_log_reopens_its_file_after_rotation(
     wait_until("its end", lambda: log.backlog_size_bytes == 0)
     path.rename(tmp_path / "log.1")
     log.event(received(2))
-    log.close()
+    log.close(PATIENCE_SECONDS)
     assert [line["distribution_id"] for line in read(path)] == ["a_2"]
 
 
@@ -260,14 +260,15 @@ def test_a_busy_event_loop_does_not_starve_the_log_writer_thread(target: str) ->
 
 
 def test_a_synchronous_log_write_returns_only_when_the_lines_are_in_the_file(
-    tmp_path: Path,
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(logs, "WRITE_NOW_SECONDS", PATIENCE_SECONDS)
     log = EventLog(str(tmp_path / "log"), backlog_bytes=1000, gather_seconds=60.0)
     for number in range(200):
         log.event(received(number))
         log.write_now()
         assert (tmp_path / "log").read_bytes().count(b"\n") == number + 1
-    assert log.close() and log.lost_lines == 0
+    assert log.close(PATIENCE_SECONDS) and log.lost_lines == 0
 
 
 def test_a_synchronous_log_write_waits_only_once_for_a_blocked_pipe_until_it_recovers(
@@ -284,7 +285,7 @@ def test_a_synchronous_log_write_waits_only_once_for_a_blocked_pipe_until_it_rec
         log.event(received(2))
         log.write_now()
         assert reader.read(65536).count(b"\n") == 3
-        assert log.close() and log.lost_lines == 0
+        assert log.close(PATIENCE_SECONDS) and log.lost_lines == 0
 
 
 def test_a_synchronous_log_write_does_not_wait_for_retries_on_a_full_disk(
@@ -296,4 +297,4 @@ def test_a_synchronous_log_write_does_not_wait_for_retries_on_a_full_disk(
     for number in range(3):
         log.event(received(number))
         log.write_now()
-    assert log.close() and log.lost_lines == 3
+    assert log.close(PATIENCE_SECONDS) and log.lost_lines == 3

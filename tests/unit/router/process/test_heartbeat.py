@@ -9,6 +9,7 @@ import pytest
 
 from router.observe.metrics import Counts
 from router.process.heartbeat import SupervisorLink, supervised_workers
+from tests.support.virtual_time import run_in_virtual_time
 from tests.support.waiting import PATIENCE_SECONDS
 
 
@@ -16,7 +17,7 @@ from tests.support.waiting import PATIENCE_SECONDS
 def ends() -> Iterator[tuple[socket.socket, int]]:
     """Create a link: the supervisor's socket, and the descriptor that a worker would inherit."""
     ours, theirs = socket.socketpair()
-    ours.settimeout(2.0)
+    ours.settimeout(PATIENCE_SECONDS)
     with ours:
         yield ours, theirs.detach()
 
@@ -47,7 +48,7 @@ def test_worker_heartbeats_stop_while_the_event_loop_is_blocked(
         assert len(lines(ours)) == 1, "missed beats are not made up for"
         link.close()
 
-    asyncio.run(live())
+    run_in_virtual_time(live())
 
 
 def test_a_worker_reports_each_readiness_change_to_its_supervisor_once(
@@ -77,7 +78,7 @@ def test_a_worker_is_notified_once_when_its_supervisor_exits(
         link.close()
         return told
 
-    assert asyncio.run(live()) == ["gone"]
+    assert run_in_virtual_time(live()) == ["gone"]
 
 
 def test_a_worker_that_closes_its_connection_to_the_supervisor_does_not_treat_it_as_dead(
@@ -89,7 +90,7 @@ def test_a_worker_that_closes_its_connection_to_the_supervisor_does_not_treat_it
         link.close()
         await asyncio.sleep(0.1)
 
-    asyncio.run(live())
+    run_in_virtual_time(live())
     assert b"beat" in ends[0].recv(100) and ends[0].recv(100) == b""
 
 
@@ -117,7 +118,7 @@ def test_readiness_reports_do_not_block_on_a_stalled_supervisor_and_the_latest_a
                     break
         link.close()
 
-    asyncio.run(live())
+    run_in_virtual_time(live())
     heard = [json.loads(line) for line in said.splitlines()]
     assert [line for line in heard if "ready" in line][-1]["why"] == "reason 19999"
     assert any("beat" in line for line in heard)
@@ -168,14 +169,15 @@ def test_a_worker_heartbeat_is_not_queued_behind_a_backlog_of_metric_updates(
         link.start(lambda: None)
         link.close()
 
-    asyncio.run(live())
+    run_in_virtual_time(live())
     said += ours.recv(1 << 20)
     assert json.loads(said.splitlines()[-1]) == {"beat": 1} and told(said) < 4000
 
 
 def test_an_exiting_worker_sends_all_its_remaining_metrics_to_the_supervisor(
-    ends: tuple[socket.socket, int],
+    ends: tuple[socket.socket, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("router.process.heartbeat.LAST_METRICS_SECONDS", PATIENCE_SECONDS)
     ours, fd = ends
     said = bytearray()
 
@@ -208,6 +210,6 @@ def test_reporting_to_the_supervisor_does_nothing_when_a_worker_runs_unsupervise
         link.close()
         link.finish(counted(1).changes())
 
-    asyncio.run(live())
+    run_in_virtual_time(live())
     assert supervised_workers({}) == 1
     assert supervised_workers({"HUBEX_WORKERS": "4"}) == 4

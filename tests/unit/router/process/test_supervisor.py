@@ -12,6 +12,7 @@ import pytest
 from router.observe.logs import EventLog
 from router.process.child import Supervision
 from router.process.supervisor import SignalQueue, Supervisor
+from router.status.health import WorkerStatus
 from tests.support.fake_worker import WHY_REFUSED
 from tests.support.running_hub import RunningHub, lives, wait_until
 
@@ -53,6 +54,7 @@ def test_a_worker_that_crashes_at_boot_is_restarted_with_back_off(tmp_path: Path
         assert [n["facts"]["exit_code"] for n in ended] == [3, 3, 3]
         assert [n["facts"]["restart_in_seconds"] for n in ended] == [0, 0.4, 0.8]
         assert "knows of a kill" not in hub.words(1)
+        wait_until("the steady worker", lambda: hub.ready()["workers"][0]["ready"])
         answer = hub.ready()
         assert not answer["ready"] and answer["why"][0].startswith("worker 1: ")
         hub.signal(signal.SIGTERM)
@@ -97,9 +99,12 @@ def test_a_worker_that_sends_no_heartbeat_is_killed_after_the_startup_timeout(
     tmp_path: Path,
 ) -> None:
     with RunningHub(tmp_path, "silent", workers=1, startup_seconds=1.5) as hub:
-        wait_until("the restart", lambda: len(hub.pids(0)) >= 2)
+        # On a busy machine the worker is killed before it has written to the journal.
+        wait_until("the restart", lambda: len(hub.notices("worker_started")) >= 2)
         assert hub.notices("worker_ended")[0]["facts"]["alive_seconds"] >= 1.5
-        assert hub.ready()["why"] == ["worker 0: is starting"]
+        wait_until("its reason", lambda: hub.ready()["why"] == ["worker 0: is starting"])
+        hub.signal(signal.SIGTERM)
+        hub.wait()
 
 
 def test_a_worker_that_ignores_sigterm_is_killed_at_the_deadline(tmp_path: Path) -> None:
@@ -114,7 +119,7 @@ def test_a_worker_that_ignores_sigterm_is_killed_at_the_deadline(tmp_path: Path)
 
 
 def test_a_second_sigint_stops_the_workers_without_waiting_for_the_drain(tmp_path: Path) -> None:
-    with RunningHub(tmp_path, "slow", workers=1, drain_seconds=60.0) as hub:
+    with RunningHub(tmp_path, "slow", workers=1) as hub:
         hub.wait_ready()
         hub.signal(signal.SIGINT)
         wait_until("the first", lambda: "term1" in hub.words(0))
@@ -195,7 +200,7 @@ def test_the_metrics_endpoint_sums_the_metrics_of_all_workers(tmp_path: Path) ->
 def test_the_final_counts_of_a_worker_are_exported_before_its_exit_is_logged(
     tmp_path: Path,
 ) -> None:
-    with RunningHub(tmp_path, "steady,stubborn", drain_seconds=5.0) as hub:
+    with RunningHub(tmp_path, "steady,stubborn") as hub:
         hub.wait_ready()
         assert hub.metric('hubex_messages_forwarded_total{vhost="v"}') is None
         hub.signal(signal.SIGTERM)
@@ -219,19 +224,38 @@ def test_the_metrics_endpoint_keeps_the_counters_of_a_dead_worker_but_drops_its_
 
 
 def test_a_supervisor_resumed_after_a_pause_does_not_kill_its_workers_as_hung(
-    tmp_path: Path,
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with RunningHub(tmp_path, "steady", workers=1, heartbeat_timeout_seconds=1.0) as hub:
-        hub.wait_ready()
-        pid = hub.pids(0)[0]
-        os.kill(pid, signal.SIGSTOP)
-        hub.signal(signal.SIGSTOP)
-        time.sleep(2.5)
-        hub.signal(signal.SIGCONT)
-        time.sleep(0.3)
-        os.kill(pid, signal.SIGCONT)
-        time.sleep(1.0)
-        assert hub.pids(0) == [pid] and not hub.notices("worker_hangs")
+    """The test turns the supervisor's loop itself, and the pause is a jump of the clock."""
+    monkeypatch.setenv("FAKE_WORKER", "steady")
+    monkeypatch.setenv("FAKE_JOURNAL", str(tmp_path / "journal"))
+    rules, now = Supervision(workers=1, worker_module=FAKE), 0.0
+    log = EventLog(str(tmp_path / "log"))
+    supervisor = Supervisor(rules, log, clock=lambda: now)
+    (worker,) = supervisor._children
+
+    def turn(seconds: float) -> WorkerStatus:
+        nonlocal now
+        began, now = now, now + seconds
+        supervisor._check_workers(supervisor._next_turn(began))
+        return supervisor.status.workers[0]
+
+    try:
+        wait_until("a heartbeat", lambda: turn(0.0).live)
+        worker.signal(signal.SIGSTOP)
+        os.waitpid(worker.status().pid, os.WUNTRACED)
+        turn(1.0)  # reads the last heartbeats
+
+        assert turn(3600.0).live
+        for _ in range(int(rules.heartbeat_timeout_seconds)):
+            if not turn(1.0).live:
+                break
+        assert worker.hung, "a silence counts while the supervisor runs"
+    finally:
+        worker.process.kill()
+        worker.process.wait()
+        worker.close_link()
+        log.close()
 
 
 def test_the_signal_queue_keeps_signals_in_order_and_restores_the_previous_handlers() -> None:

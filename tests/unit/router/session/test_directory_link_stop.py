@@ -8,6 +8,7 @@ import pytest
 from yarl import URL
 
 from router.directory.reader import DirectoryLink
+from tests.support.virtual_time import run_in_virtual_time
 
 
 def test_the_directory_reader_stops_on_cancel_even_if_a_closing_connection_swallows_it(
@@ -30,4 +31,4 @@ def test_the_directory_reader_stops_on_cancel_even_if_a_closing_connection_swall
         task.cancel()
         assert done == {task}
 
-    asyncio.run(play())
+    run_in_virtual_time(play())

@@ -29,6 +29,7 @@ from router.session.queues import Queues, may_hand_over
 from router.session.scope import ConnectionScope
 from router.session.shared import SourceQueue, sources_of
 from router.session.vhost import VhostSession
+from tests.support.virtual_time import run_in_virtual_time
 from tests.unit.router.core.making import CLIENTS, SAMU, EasyPack, delivery, rules
 from tests.unit.router.session.stage import QUEUE, Stage, message
 
@@ -86,7 +87,7 @@ def run(play: Callable[[ConnectionScope], Awaitable[None]]) -> dict[Failure, int
         finally:
             await scope.cancel_tasks()
 
-    asyncio.run(live())
+    run_in_virtual_time(live())
     return broken
 
 
@@ -409,7 +410,7 @@ def test_a_session_becomes_ready_when_it_is_the_active_consumer_or_after_a_timeo
         "_wanted",
         lambda now: {queue: type(each)("me", "other") for queue, each in owner(now).items()},
     )
-    asyncio.run(play())
+    run_in_virtual_time(play())
     ready, after = said[0]
     assert ready and (after == 4 if comes else after > 4)
 

@@ -12,6 +12,7 @@ from router.settings.config import load_config
 from router.settings.http_client import opener
 from router.settings.sections import ConfigError
 from tests.support.collector import Collector
+from tests.support.waiting import PATIENCE_SECONDS
 
 NOWHERE = "http://127.0.0.1:9"
 AWAY = "http://logs.example.invalid"
@@ -33,7 +34,7 @@ def test_http_requests_ignore_proxy_environment_variables(
         monkeypatch.setenv(name, value)
     with Collector() as collector:
         request = urllib.request.Request(collector.url, b"[]")
-        with opener().open(request, timeout=5) as answer:
+        with opener().open(request, timeout=PATIENCE_SECONDS) as answer:
             assert answer.status == 200
         config = load_config(None, {"HUBEX_ELASTICSEARCH__URL": collector.url})
         with pytest.raises(ElasticsearchError):  # a collector of spans finds no lines
@@ -79,7 +80,7 @@ def test_the_http_client_does_not_follow_redirects() -> None:
         thread = Thread(target=server.handle_request)
         thread.start()
         with pytest.raises(urllib.error.HTTPError) as raised:
-            opener().open(f"http://127.0.0.1:{server.server_address[1]}/", timeout=5)
+            opener().open(f"http://127.0.0.1:{server.server_address[1]}/", timeout=PATIENCE_SECONDS)
         raised.value.close()
         thread.join()
         assert raised.value.code == 302

@@ -17,6 +17,7 @@ from router.status.health import HubStatus, Phase, WorkerStatus, report
 from router.status.http import HttpServer
 from router.status.pages import router_routes
 from tests.support.pages import page, served
+from tests.support.waiting import PATIENCE_SECONDS
 
 
 def worker(index: int = 0, **changes: Any) -> WorkerStatus:
@@ -111,7 +112,7 @@ def test_the_status_server_fails_at_once_when_its_port_is_in_use(server: HttpSer
 
 def test_the_status_server_answers_a_head_request_without_a_body(server: HttpServer) -> None:
     request = urllib.request.Request(f"http://127.0.0.1:{server.port}/livez", method="HEAD")
-    with opener().open(request, timeout=5) as answer:
+    with opener().open(request, timeout=PATIENCE_SECONDS) as answer:
         assert answer.status == 200 and answer.read() == b""
 
 
