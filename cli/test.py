@@ -1,6 +1,7 @@
 """`hubex test`: runs the tests of the checkout that hubex runs from."""
 
 import os
+import secrets
 import sys
 from typing import Annotated, Final
 
@@ -76,6 +77,11 @@ def test(
         options.append("--nightly")
     if long or deployed or nightly:
         options += PATIENT
+
+    # The order of a set of strings depends on this seed. tests/support/seeds.py uses it too.
+    seed = os.environ.setdefault("PYTHONHASHSEED", str(secrets.randbits(32)) if nightly else "0")
+    if nightly:
+        typer.echo(f"To repeat the seeds of this run, set PYTHONHASHSEED={seed}.")
 
     os.chdir(folder)
     command = [sys.executable, "-P", "-m", "pytest", *options, *context.args]

@@ -10,14 +10,13 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-import hypothesis
 import pytest
 
 from bench.hub import make_clients
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from deploy.local.broker_command import find_broker
 from router.core.directory.clients import Client
-from tests.support import needs, selection
+from tests.support import needs, seeds, selection
 from tests.support.hub import CLIENTS, Hub
 from tests.support.needs import RABBITMQ, RABBITMQ_4_2, need
 from tests.support.scale import Scale
@@ -47,21 +46,7 @@ def pytest_configure(config: pytest.Config) -> None:
         signal.signal(signal.SIGINT, lambda *_: None)
     # A terminated run still ends its broker.
     signal.signal(signal.SIGTERM, lambda *_: pytest.exit("terminated", 143))
-    # Only the nightly run tries new examples: a find must not refuse an unrelated change. Deadlines
-    # would only measure how busy the machine is.
-    hypothesis.settings.register_profile(
-        "hubex",
-        max_examples=2000
-        if config.option.nightly
-        else 25
-        if selection.chosen_tier(config) is Tier.QUICK
-        else 100,
-        derandomize=not config.option.nightly,
-        deadline=None,
-        suppress_health_check=[hypothesis.HealthCheck.too_slow],
-        print_blob=True,
-    )
-    hypothesis.settings.load_profile("hubex")
+    seeds.configure(config)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from tests.support import seeds
 from tests.support.waiting import no_stall
 from tests.unit.validators.support import (
     accept,
@@ -334,14 +335,14 @@ def test_validation_lists_at_most_500_errors_and_counts_the_rest() -> None:
 
 
 def test_randomly_corrupted_messages_never_crash_validation(scale: Any) -> None:
-    rnd = Random(11)
-    seeds = [
+    rnd = seeds.chance(11)
+    originals = [
         dumped(own_message()),
         *(dumped(wrapped(root, body)) for root, body in own_bodies().items()),
     ]
     accepted = 0
     for _ in range(scale(4_000, 200_000)):
-        body = bytearray(rnd.choice(seeds))
+        body = bytearray(rnd.choice(originals))
         for _ in range(rnd.randrange(1, 4)):
             _spoil(body, rnd)
         raw = bytes(body)

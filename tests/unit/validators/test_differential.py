@@ -17,6 +17,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from examples import MESSAGES
+from tests.support import seeds
 from tests.unit.validators.generate import DATES, mutate, mutated, value_of
 from tests.unit.validators.published_strategy import strategy_of
 from tests.unit.validators.reference import reference
@@ -99,7 +100,7 @@ def test_both_validators_agree_with_the_jsonschema_library_on_each_message_type(
         bases = samples(name, case.root)
         seen: Counter[str] = Counter()
         for seed in range(count):
-            rnd = Random(f"{name} {family} {seed}")
+            rnd = seeds.chance(f"{name} {family} {seed}")
             base = (
                 copy.deepcopy(rnd.choice(bases))
                 if bases and rnd.random() < 0.3
@@ -133,15 +134,8 @@ def test_both_validators_agree_with_jsonschema_on_values_generated_from_the_sche
 
 def suggested(name: str, case: UseCase, count: int) -> Counter[str]:
     seen: Counter[str] = Counter()
-    health = list(HealthCheck)
 
-    @settings(
-        max_examples=count,
-        deadline=None,
-        database=None,
-        derandomize=True,
-        suppress_health_check=health,
-    )
+    @settings(max_examples=count, suppress_health_check=list(HealthCheck))
     @given(strategy_of(name, case.file), st.integers(0, 2**32), st.integers(0, 2))
     def one(value: Any, seed: int, times: int) -> None:
         seen[judge(name, case, mutated(copy.deepcopy(value), Random(seed), times))] += 1
@@ -207,7 +201,7 @@ def test_both_validators_agree_with_the_jsonschema_library_on_whole_messages(
 ) -> None:
     seen: Counter[str] = Counter()
 
-    @settings(max_examples=scale(600, 60_000), deadline=None, database=None, derandomize=True)
+    @settings(max_examples=scale(600, 60_000))
     @given(st.integers(0, 2**64 - 1))
     def one(seed: int) -> None:
         agree(name, some_message(name, Random(seed)), seen)

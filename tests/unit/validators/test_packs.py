@@ -1,5 +1,4 @@
 import json
-import random
 import shutil
 from collections.abc import Callable
 from pathlib import Path
@@ -7,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from tests.support import seeds
 from tests.unit.validators.support import PACK_FOLDER, content_bytes, own_message, pack
 from validators import ContentFaults, PackError, load_pack
 
@@ -254,7 +254,7 @@ def test_a_randomly_corrupted_model_pack_either_loads_or_raises_the_expected_err
     copied: Path,
 ) -> None:
     """Only PackError may be raised, so that a hub that reloads can keep its current pack."""
-    chance = random.Random(3)
+    chance = seeds.chance(3)
     refused = 0
     files = [
         copied / name

@@ -2,10 +2,10 @@
 
 import json
 import re
-from random import Random
 
 import pytest
 
+from tests.support import seeds
 from tests.support.waiting import no_stall
 from tests.unit.validators.generate import text_of
 from tests.unit.validators.reference import ecma_search
@@ -98,7 +98,7 @@ def test_schema_patterns_follow_the_semantics_of_javascript_regular_expressions(
 
 @pytest.mark.parametrize("pattern", PACK_PATTERNS + OTHER_PATTERNS)
 def test_the_pattern_matcher_agrees_with_a_reference_regex_on_random_strings(pattern: str) -> None:
-    rnd, match = Random(3), matcher(pattern)
+    rnd, match = seeds.chance(3), matcher(pattern)
     hits = 0
     for _ in range(2_000):
         text = "".join(rnd.choice("aabcZ09.-_+@:TfrPR\né") for _ in range(rnd.randrange(12)))

@@ -3,7 +3,7 @@
 from collections import Counter
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from router.observe.stream import ENDED
@@ -123,7 +123,6 @@ def test_event_batch_routing_keys_of_this_and_the_previous_release_are_parsed() 
     st.lists(st.tuples(st.integers(0, 5), st.booleans()), max_size=80),
     st.sets(st.integers(0, 5), min_size=1),
 )
-@settings(deadline=None)
 @example([(worker, False) for worker in (0, 1, 2)] * 3, {1, 2})
 def test_the_event_watermark_keeps_advancing_with_the_remaining_workers(
     past: list[tuple[int, bool]], left: set[int]

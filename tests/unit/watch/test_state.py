@@ -10,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from router.observe.events import ACTIONS, MessageEvent, message_event
+from tests.support import seeds
 from tests.unit.admin.trace.making import SAMU, SDIS, at, common, passed
 from watch.state import State, statuses
 from web.sandbox.messages.history import History
@@ -175,7 +176,7 @@ def test_message_state_does_not_depend_on_event_order_or_duplicates(
     assert statuses(both[0]) == statuses(both[1])
 
 
-@settings(max_examples=40, deadline=None)
+@settings(max_examples=seeds.examples(40))
 @given(reordered())
 def test_the_web_ui_history_reaches_the_same_state_for_any_event_order_and_batching(
     both: tuple[list[MessageEvent], list[MessageEvent]],

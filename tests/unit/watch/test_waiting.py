@@ -10,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from router.observe.events import MessageEvent
+from tests.support import seeds
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, waiting_ids
 from watch import waiting
 from watch.state import State, statuses
@@ -218,7 +219,7 @@ STEPS = st.sampled_from(
 )
 
 
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=seeds.examples(150))
 @given(st.lists(STEPS, max_size=7))
 def test_overdue_tracking_and_the_trace_command_agree_on_whether_a_message_is_unacknowledged(
     steps: list[Any],

@@ -4,12 +4,12 @@ import shutil
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
-from random import Random
 from tempfile import TemporaryDirectory
 from typing import Any
 
 import orjson
 
+from tests.support import seeds
 from tests.unit.router.conversions.making import SCHEMAS
 from validators import Pack, load_pack
 
@@ -55,7 +55,7 @@ def alter_by_chance(generation: str, seed: int) -> tuple[Pack, dict[str, str]]:
     Each use case loses an optional field or half of a field's codes, or requires one more field.
     Only a changed required field may make a conversion's result invalid.
     """
-    chance, required = Random(seed), {}
+    chance, required = seeds.chance(seed), {}
 
     def alter(root: str, schema: Schema) -> None:
         choices = list(_list_changes(generation, schema))

@@ -7,13 +7,13 @@ from datetime import datetime, timedelta
 from functools import cache
 from itertools import count
 from pathlib import Path
-from random import Random
 from typing import Any, NamedTuple
 
 from router.conversions.convert import FIRE_PERIMETER, Conversion, Side
 from router.conversions.ids import KINDS
 from router.conversions.refusals import SENTENCES, NotConvertible
 from router.conversions.vehicles import Fleet
+from tests.support import seeds
 from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, use_case_in, whole
 from tests.unit.validators.generate import text_of
 from validators.model import Array, Boolean, Node, Number, Object, Text
@@ -68,7 +68,7 @@ class Generator:
         self._number, self._chance, self._random, self._serial = (
             number,
             chance,
-            Random(number),
+            seeds.chance(number),
             count(1000),
         )
 

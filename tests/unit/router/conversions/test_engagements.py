@@ -20,6 +20,7 @@ import pytest
 
 from router.conversions.convert import GENERATIONS, PERIMETERS, Side
 from router.conversions.refusals import NotConvertible
+from tests.support import seeds
 from tests.support.scale import Scale
 from tests.unit.router.conversions.making import SAMU_A, SDIS, conversion, pack, use_case_in, whole
 
@@ -298,7 +299,7 @@ def test_the_fire_service_gets_only_vehicle_statuses_really_sent_and_omissions_a
 ) -> None:
     way, seen = conversion(Side(generation), Side("v3", PERIMETERS[1])), Counter[str]()
     for seed in range(scale(100, 3000)):
-        sender, fleet = Sender(Random(f"{generation} {seed}")), None
+        sender, fleet = Sender(seeds.chance(f"{generation} {seed}")), None
         judge = Judge(sender, seen)
         for now, message in tell_story(sender):
             try:

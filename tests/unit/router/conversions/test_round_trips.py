@@ -21,6 +21,7 @@ import pytest
 from router.conversions.convert import FIRE_PERIMETER, Conversion, Side
 from router.conversions.refusals import NotConvertible
 from router.conversions.vehicles import Fleet
+from tests.support import seeds
 from tests.support.scale import Scale
 from tests.unit.router.conversions.altering import alter_by_chance, like_release
 from tests.unit.router.conversions.generating import (
@@ -400,7 +401,7 @@ def travel(there: Way, back: Way, root: str, body: Any, chance: Random) -> str:
 def try_route(
     source: Vhost, target: Vhost, with_all_fields: int, by_chance: int, seed: int
 ) -> Counter[str]:
-    there, back, chance = Way(source, target), Way(target, source), Random(seed)
+    there, back, chance = Way(source, target), Way(target, source), seeds.chance(seed)
     outcomes: Counter[str] = Counter()
     for root, model in source.pack.classes()[2].items():
         for body in generate(model, with_all_fields, by_chance, seed):

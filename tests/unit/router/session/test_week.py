@@ -10,6 +10,7 @@ import pytest
 from router.core.limits.backpressure import Backpressure
 from router.core.limits.quota import BATCH_MESSAGES, Admission, InboxAccount, Quotas, Traffic
 from router.session.measuring import Measuring
+from tests.support import seeds
 from tests.unit.router.core.making import DAY_SECONDS, EasyPack, rules
 from tests.unit.router.session.simulated import Broker, Inbox, Tasks
 from tests.unit.router.session.stage import Stage
@@ -141,7 +142,7 @@ class Simulation:
 def simulate(sender: Callable[[random.Random], Seconds], busiest_inbox: str, seconds: int) -> None:
     """Each hour a recipient fails for up to half an hour, and twice a day the busiest one for a
     whole half hour."""
-    chance, simulation = random.Random(53), Simulation()
+    chance, simulation = seeds.chance(53), Simulation()
     for second, messages in zip(range(seconds), sender(chance), strict=False):
         if second % (DAY_SECONDS // 2) == 600:
             simulation.begin_outage(

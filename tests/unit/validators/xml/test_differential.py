@@ -56,7 +56,7 @@ def test_xml_validation_agrees_with_the_generated_xsd_on_random_messages(
     pack = PACKS[version]()
     seen: Counter[str] = Counter()
 
-    @settings(max_examples=scale(250, 5_000), deadline=None, database=None, derandomize=True)
+    @settings(max_examples=scale(250, 5_000))
     @given(st.integers(0, 2**64 - 1))
     def one(seed: int) -> None:
         rnd = Random(seed)

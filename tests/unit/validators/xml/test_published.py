@@ -110,7 +110,7 @@ def test_xml_written_from_random_json_messages_is_valid_against_the_published_xs
 ) -> None:
     seen: Counter[str] = Counter()
 
-    @settings(max_examples=scale(600, 20_000), deadline=None, database=None, derandomize=True)
+    @settings(max_examples=scale(600, 20_000))
     @given(st.integers(0, 2**64 - 1))
     def one(seed: int) -> None:
         value = drawn(seed)
@@ -193,7 +193,7 @@ def test_xml_valid_against_the_published_xsds_is_accepted_except_for_known_diffe
 ) -> None:
     seen: Counter[str] = Counter()
 
-    @settings(max_examples=scale(600, 20_000), deadline=None, database=None, derandomize=True)
+    @settings(max_examples=scale(600, 20_000))
     @given(st.integers(0, 2**64 - 1))
     def one(seed: int) -> None:
         rnd = Random(seed)

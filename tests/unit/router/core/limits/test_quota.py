@@ -20,6 +20,7 @@ from router.core.limits.quota import (
     Quotas,
     Traffic,
 )
+from tests.support import seeds
 
 KIB, MIB = 1 << 10, 1 << 20
 LIMITS = QueueLimits()
@@ -239,7 +240,7 @@ def test_no_sender_is_refused_for_its_quota_while_the_recipient_keeps_up_with_it
         inbox.now += seconds
 
 
-@settings(max_examples=25)
+@settings(max_examples=seeds.examples(25))
 @given(st.lists(bursts, min_size=30, max_size=120))
 def test_the_estimate_of_each_senders_unread_bytes_is_exact_when_nobody_reads_the_inbox(
     sent: list[tuple[str, Traffic, int, int]],

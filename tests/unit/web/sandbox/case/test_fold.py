@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 from clientlib.messages import date_time
 from examples import MESSAGES
 from router.settings.pack_folders import shipped_packs
+from tests.support import seeds
 from tests.support.recette import EDITOR, NOW, PACK, envelope_of, header_of
 from tests.unit.validators.support import REFERENCE, needs_reference
 from validators import load_pack
@@ -327,7 +328,7 @@ def test_a_header_that_disagrees_with_its_envelope_gets_a_warning(
     ]
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=seeds.examples(200))
 @given(st.sampled_from(sorted(stories.cards())), st.data())
 def test_computing_the_case_state_never_raises_on_a_malformed_value(
     name: str, data: st.DataObject

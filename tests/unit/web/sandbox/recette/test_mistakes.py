@@ -362,7 +362,7 @@ def test_correct_client_software_passes_every_acceptance_step_in_any_writing_sty
 def test_an_injected_mistake_fails_exactly_its_acceptance_step(
     book: str, mistake: Mistake, scale: Callable[[int, int], int]
 ) -> None:
-    @settings(max_examples=scale(60, 5000), deadline=None)
+    @settings(max_examples=scale(60, 5000))
     @given(st.sampled_from(all_of(book, mistake)), st.sets(st.sampled_from(HABITS)))
     def is_found(seeded: tuple[int, int, Content], habits: set[str]) -> None:
         number, at, wrong = seeded
@@ -403,7 +403,7 @@ def test_an_injected_contradiction_of_earlier_messages_fails_exactly_its_accepta
         if not PACK.check_case(root, body, "$")
     ]
 
-    @settings(max_examples=scale(60, 5000), deadline=None)
+    @settings(max_examples=scale(60, 5000))
     @given(st.sampled_from(valid), st.sets(st.sampled_from(HABITS)))
     def is_found(seeded: tuple[int, int, Content], habits: set[str]) -> None:
         number, at, wrong = seeded
@@ -416,7 +416,7 @@ def test_an_injected_contradiction_of_earlier_messages_fails_exactly_its_accepta
 def test_an_injected_surplus_message_fails_its_acceptance_run(
     book: str, scale: Callable[[int, int], int]
 ) -> None:
-    @settings(max_examples=scale(60, 2000), deadline=None)
+    @settings(max_examples=scale(60, 2000))
     @given(st.sampled_from(sent_steps(book)), st.data())
     def is_found(seeded: tuple[int, int, Content], data: st.DataObject) -> None:
         number, at, surplus = seeded
@@ -452,7 +452,7 @@ def test_an_injected_wrong_envelope_fails_exactly_its_acceptance_step(
         (number, at) for number, case in enumerate(cases_of(book)) for at in range(len(case.steps))
     ]
 
-    @settings(max_examples=scale(60, 2000), deadline=None)
+    @settings(max_examples=scale(60, 2000))
     @given(st.sampled_from(steps), st.sampled_from(sorted(WRONG_HEADERS)))
     def is_found(seeded: tuple[int, int], field: str) -> None:
         number, at = seeded
