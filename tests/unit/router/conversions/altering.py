@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
+from typing import Any, NamedTuple
 
 import orjson
 
@@ -49,13 +49,31 @@ def like_release(release: str) -> Pack:
     return alter_pack("v3", f"r{release}", alter)
 
 
-def alter_by_chance(generation: str, seed: int) -> tuple[Pack, dict[str, str]]:
-    """Return a randomly altered pack, and the changed required field of each root element.
+class Altered(NamedTuple):
+    """An altered pack, and by root element the changes that a test must allow for."""
+
+    pack: Pack
+    required: dict[str, str]
+    """A changed required field, for which the hub may have no value."""
+    removed: dict[str, str]
+
+
+def without_field(generation: str, root: str, definition: str, field: str) -> Altered:
+    """Return a pack that lacks one field of a definition, or of the root element if that is ""."""
+
+    def alter(each: str, schema: Schema) -> None:
+        if each == root:
+            del (schema["definitions"][definition] if definition else schema)["properties"][field]
+
+    return Altered(alter_pack(generation, f"{generation}-less", alter), {}, {root: field})
+
+
+def alter_by_chance(generation: str, seed: int) -> Altered:
+    """Return a randomly altered pack.
 
     Each use case loses an optional field or half of a field's codes, or requires one more field.
-    Only a changed required field may make a conversion's result invalid.
     """
-    chance, required = seeds.chance(seed), {}
+    chance, required, removed = seeds.chance(seed), {}, {}
 
     def alter(root: str, schema: Schema) -> None:
         choices = list(_list_changes(generation, schema))
@@ -68,6 +86,7 @@ def alter_by_chance(generation: str, seed: int) -> tuple[Pack, dict[str, str]]:
         )
         if kind == "remove":
             del holder["properties"][field]
+            removed[root] = field
         elif kind == "require":
             holder["required"] = [*holder.get("required", ()), field]
         else:
@@ -78,7 +97,7 @@ def alter_by_chance(generation: str, seed: int) -> tuple[Pack, dict[str, str]]:
         if field in holder.get("required", ()):
             required[root] = field
 
-    return alter_pack(generation, f"{generation}-{seed}", alter), required
+    return Altered(alter_pack(generation, f"{generation}-{seed}", alter), required, removed)
 
 
 def _list_changes(generation: str, schema: Schema) -> Iterator[tuple[str, Schema, str, list[str]]]:

@@ -23,7 +23,7 @@ from router.conversions.refusals import NotConvertible
 from router.conversions.vehicles import Fleet
 from tests.support import seeds
 from tests.support.scale import Scale
-from tests.unit.router.conversions.altering import alter_by_chance, like_release
+from tests.unit.router.conversions.altering import alter_by_chance, like_release, without_field
 from tests.unit.router.conversions.generating import (
     FIRE,
     address,
@@ -72,6 +72,17 @@ UNKNOWN_OR_OTHER = {
 }
 MADE_UP_IDS = ("location.locID.", "initialAlert.id.", "medicalNote.medicalNoteId.")
 """The ids that the hub generates for a place, a call and a note. They carry no information."""
+CARRIED_BY_LINES = (
+    "location.country.",
+    "initialAlert.location.",
+    "initialAlert.qualification.",
+    "initialAlert.reporting.",
+    "owner.",
+)
+"""The required fields that cross a perimeter as a line of text. If the line does not come back, the
+hub fills them in as `schemas/conversions/fit.toml` says."""
+HOLDERS_OF_LINES = ("freetext", "notes", "initialAlert")
+"""Without one of these fields, a pack may have no place for such a line."""
 READINGS = {
     "refused": {"refused.": {True}, "step.": {"ERREUR"}, "response.answer.": {"REFUSEE"}},
     "urgent": {
@@ -109,6 +120,8 @@ class Vhost(NamedTuple):
     pack: Pack
     may_refuse: dict[str, str] | None = None
     """For each root element, an altered required field for which the hub may have no value."""
+    removed: dict[str, str] | None = None
+    """For each root element, a field that was removed from the shipped pack."""
 
 
 VHOSTS = {
@@ -202,6 +215,7 @@ class Way:
     def __init__(self, source: Vhost, target: Vhost) -> None:
         self.conversion = Conversion(rules(), source.side, target.side, target.pack, source.pack)
         self._target, self.models = target, target.pack.classes()[2]
+        self.removed = target.removed or {}
         self.fleet: Fleet | None = None
 
     def convert(self, text: bytes, lost: set[str], filled: set[str]) -> list[bytes]:
@@ -238,8 +252,11 @@ class Way:
             for fault in self._target.pack.check_case(root, body, root)
         ]
         if paths:
+            # Text about a patient goes only to a medical note. Without one, the hub cannot fit it.
+            lacks_notes = self.removed.get(root) == "medicalNote"
             is_due = any(altered in path.split(".") for path in paths) or all(
-                map(is_documented, paths)
+                is_documented(path) or (lacks_notes and path.startswith(f"{root}.patient."))
+                for path in paths
             )
             assert is_due, f"{paths} is not valid, and no document says why"
             raise Refused(paths[0])
@@ -251,8 +268,11 @@ class Comparison:
     `lost` and `filled` are the paths that were reported in either direction.
     """
 
-    def __init__(self, body: Any, lost: set[str], filled: set[str], has_vehicle_text: bool) -> None:
+    def __init__(
+        self, body: Any, lost: set[str], filled: set[str], has_vehicle_text: bool, has_lines: bool
+    ) -> None:
         self._has_vehicle_text = has_vehicle_text
+        self._has_lines = has_lines
         self._sent = collect_values(body, defaultdict(list))
         self._all = "\n".join(str(value) for values in self._sent.values() for value in values)
         # What the first call only repeats is told under the case's own field.
@@ -313,6 +333,8 @@ class Comparison:
             return is_filled
         if path.endswith(MADE_UP_IDS):
             return is_filled
+        if not self._has_lines and path.startswith(CARRIED_BY_LINES) and is_filled:
+            return is_lost or not sent
         if any(value in list_more_general(path, own) for own in sent):
             return is_lost
         if path == "resource.resourceType." and not self._has_vehicle_text:
@@ -388,9 +410,13 @@ def travel(there: Way, back: Way, root: str, body: Any, chance: Random) -> str:
             returned += back.convert(answer(status), lost, filled)
     results = list(map(read_use_case, returned))
     bodies = [result for name, result in results if name == root] or [results[0][1]]
-    on_the_way = there.models[read_use_case(delivered[0])[0]]
+    on_the_way, _ = read_use_case(delivered[0])
     comparison = Comparison(
-        body, lost, filled, find_node(on_the_way, "resource.freetext.") is not None
+        body,
+        lost,
+        filled,
+        has_vehicle_text=find_node(there.models[on_the_way], "resource.freetext.") is not None,
+        has_lines=there.removed.get(on_the_way) not in HOLDERS_OF_LINES,
     )
     comparison.check_nothing_is_dropped_untold(bodies[0])
     for each in bodies:
@@ -452,3 +478,21 @@ def test_conversion_to_a_randomly_altered_schema_gives_valid_messages_of_the_sam
             seed,
         )
         assert outcomes["back"] > 0
+
+
+@pytest.mark.parametrize(
+    ("source", "target", "root", "definition", "field"),
+    [
+        ("fire", "v2", "createCaseHealth", "location", "freetext"),
+        ("fire", "v3", "createCaseHealth", "notes", "freetext"),
+        ("v2", "fire", "createCase", "", "freetext"),
+        ("v1", "v2", "createCaseHealth", "", "medicalNote"),
+    ],
+)
+def test_conversion_to_a_schema_without_a_field_for_text_reports_the_loss_or_refuses(
+    source: str, target: str, root: str, definition: str, field: str
+) -> None:
+    """Chance seldom removes one of the fields into which the hub writes."""
+    side = vhost(target).side
+    altered = Vhost(side, *without_field(side.generation, root, definition, field))
+    assert try_route(vhost(source), altered, 2, 3, seed=0)["back"] > 0
