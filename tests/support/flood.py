@@ -5,6 +5,7 @@ each other down, and the neighbours' waits would measure the test.
 """
 
 import json
+import math
 import re
 import time
 from contextlib import suppress
@@ -163,8 +164,10 @@ class Errand:
         reader: str,
         kind: str,
         after_seconds: float = 0,
+        most_cases: float = math.inf,
     ) -> None:
         """Subscribe. A wait counts from `after_seconds` after the publish."""
+        self._cases_left = most_cases
         self._after_seconds = after_seconds
         self._sender, self._recipient, self._reader = (
             hub.party(sender),
@@ -181,7 +184,9 @@ class Errand:
     def run(self, stop: Event) -> None:
         next_at = 0.0
         while not stop.is_set():
-            if self.is_sending and (now := time.monotonic()) >= next_at:
+            now = time.monotonic()
+            if self.is_sending and self._cases_left > 0 and now >= next_at:
+                self._cases_left -= 1
                 next_at = now + _ERRAND_SECONDS
                 self._send(now)
             if (arrived := self._reader.amqp.next(0.05)) is not None:

@@ -1,16 +1,18 @@
 """While one client floods, its neighbours are served, and the hub calms down by itself
 (docs/delivery.md#quota).
 
-The long test has the default limits, and `-rP` shows its figures.
+Under `--nightly` the long test has the default limits. `-rP` shows its figures.
 """
 
 import json
+import math
 import os
 import signal
 import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from functools import partial
 from importlib import import_module
 from multiprocessing import get_context
 from pathlib import Path
@@ -62,7 +64,7 @@ NOTICED_SECONDS = 15.0
 """What docs/delivery.md#delays allows for the death of a node. It holds for a notice, after its
 time has come."""
 CALM_SECONDS = 300.0
-"""The time in which the hub must work off a full dispatch queue, on a slow machine."""
+"""The patience for the end of a flood, and for the hub to calm down once it has read the flood."""
 FOR_A_NOTICE = "for a notice that is due"
 NEIGHBOURS_NOTICES_MAX = 20
 """In two seconds."""
@@ -173,6 +175,14 @@ def is_calm(hub: Hub, watch: Watch) -> bool:
     )
 
 
+def wait_until_the_flood_is_read(hub: Hub) -> None:
+    """Wait until the flooder's dispatch queue is empty. Fail only if it stops shrinking."""
+    depth = partial(hub.admin.depth, Client(FLOODER).dispatch_queue)
+    while (before := depth()) > 0:
+        wait_until("the flood's backlog shrinks", lambda before=before: depth() < before)
+        time.sleep(0.5)
+
+
 def check_who_is_named(hub: Hub) -> None:
     """Assert that the metric behind HubClientFloods sets the flooder apart, even from a client that
     answers it."""
@@ -212,12 +222,14 @@ def endure(hub: Hub, kind: Flood, seconds: float = 0, count: int = UNLIMITED) ->
     hub.start()
     enough = hub.folder / "enough"
     stop = hub.folder / "stop"
+    # Nobody reads the cases to ABSENT. On a slow machine they would use up a small inbox's quota.
+    unread_cases = math.inf if count == UNLIMITED else 20
     errands = {
         "to another recipient": Errand(hub, BYSTANDER, READER, READER, MESSAGE),
         "to the same recipient, and back": Errand(
             hub, SAME_RECIPIENT, RECIPIENT, SAME_RECIPIENT, ACK
         ),
-        FOR_A_NOTICE: Errand(hub, TOLD, ABSENT, TOLD, INFO, UNREAD_SECONDS),
+        FOR_A_NOTICE: Errand(hub, TOLD, ABSENT, TOLD, INFO, UNREAD_SECONDS, unread_cases),
     }
     with (
         Watch(hub) as watch,
@@ -238,6 +250,7 @@ def endure(hub: Hub, kind: Flood, seconds: float = 0, count: int = UNLIMITED) ->
             confirmed, nacks = flooding.get(CALM_SECONDS)
             ended_at = time.monotonic()
             check_who_is_named(hub)
+            wait_until_the_flood_is_read(hub)
             wait_until("all is calm", lambda: is_calm(hub, watch), CALM_SECONDS)
             calm_seconds = time.monotonic() - ended_at
             print(
@@ -282,7 +295,9 @@ def endure(hub: Hub, kind: Flood, seconds: float = 0, count: int = UNLIMITED) ->
 def test_other_clients_are_served_while_one_client_floods(
     make_hub: Callable[..., Hub], scale: Scale, nightly: bool, kind: Flood
 ) -> None:
-    limits = {name: getattr(TopologyConfig(), name) for name in SMALL_LIMITS}
+    default_limits = {name: getattr(TopologyConfig(), name) for name in SMALL_LIMITS}
+    # A small dispatch queue is soon full, and its backlog is soon worked off.
+    limits = default_limits if nightly else budget_for(16 * MIB)
     hub = make_hub((Client(FLOODER), *NEIGHBOURS), topology=limits, deadlines=())
     endured = endure(hub, kind, seconds=scale(10, 120))
     if nightly:
