@@ -87,12 +87,13 @@ def test_an_expiring_revocation_list_fires_an_alert_that_its_runbook_command_res
     assert hub.cluster.certificates is not None
     authority = hub.cluster.certificates.authority
     (file,), signer = authority.crl_folder.glob("*.r0"), signer_of(authority)
-    write_atomically(file, made_list(signer, -144, 9))
+    # Each list is issued now, because a node and the fetch refuse one that is older than theirs.
+    write_atomically(file, made_list(signer, 0, 9))
     alert = paged(receivers, "HubRevocationListDay", "firing")
     assert "hubex CA 1" in alert["annotations"]["summary"]
     unit = (DEPLOY / "systemd" / "hubex-revocation-lists.service").read_text()
     (fetch,) = re.findall(r"^ExecStart=/opt/hubex/bin/(.*)$", unit, re.MULTILINE)
-    with distribution_point({"/list": made_list(signer, -1, 167)}) as url:
+    with distribution_point({"/list": made_list(signer, 0, 168)}) as url:
         (authority.folder / "sources").mkdir()
         (authority.folder / "sources" / "urls").write_text(f"{url}/list\n")
         fetch = fetch.replace("/etc/rabbitmq/tls", str(authority.folder))

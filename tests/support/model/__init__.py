@@ -3,5 +3,5 @@
 
 `oracle` and `ledger` are the model. They are written from docs/ and import nothing of the hub.
 `machine` lets Hypothesis choose steps, and `world` plays them on a `stage`: the hub's `site`, its
-`clients` and its `hub_log`.
+`clients` and its `hub_log`. A test gets its world from `fixtures`.
 """

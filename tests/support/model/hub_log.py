@@ -10,6 +10,8 @@ from tests.support.model.clients import outcome_of
 from tests.support.model.ledger import UNDELIVERED, Ledger, Sent
 from tests.support.model.words import Words
 
+_NO_ROOM = "publish_nacked", "report_failed"
+
 
 class HubLog:
     """Reads a log as it grows. `outcomes` counts the records in it, and the deaths of workers."""
@@ -39,6 +41,8 @@ class HubLog:
 
     def _tell(self, ledger: Ledger, sent: Sent, event: dict[str, Any]) -> None:
         sent.is_settled |= event["event"] in ("forwarded", "refused", "parked", "discarded")
+        is_put_off = event["action"] in ("retried", "held")
+        sent.found_no_room |= is_put_off and event.get("reason") in _NO_ROOM
         why, action = event.get("unreported"), event["event"]
         if not why:
             return

@@ -78,6 +78,8 @@ class Sent:
     is_settled: bool = False
     """The log says that the hub is done with it. Only what clients read, or a record, makes it
     `is_done`."""
+    found_no_room: bool = False
+    """The log says that the hub has put it off, because an inbox did not take it or its report."""
     is_resent: bool = False
     is_done: bool = False
     parts: dict[tuple[Inbox, int], str] = field(default_factory=dict)

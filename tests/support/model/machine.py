@@ -552,7 +552,7 @@ Tour = type("Tour", (Story,), {f"once_{name}": _once(name) for name in RULES})
 rest."""
 
 
-def explore(world: World, seed: int, *, tour: bool) -> Counter[str]:
+def explore(world: World, seed: int, *, tour: bool, shrinks: bool = True) -> Counter[str]:
     """Play the tour of a seed, or its other stories, and return how often each step was played.
 
     Raises Violation with the seed and the shortest steps that were found to break the same
@@ -581,7 +581,8 @@ def explore(world: World, seed: int, *, tour: bool) -> Counter[str]:
     if isinstance(error, pytest.exit.Exception):
         raise error
     log, length = world.hub.tail(), len(steps)
-    steps, error = shrink(world, steps, error)
+    if shrinks:
+        steps, error = shrink(world, steps, error)
     story = "\n".join(f"    {step}" for step in (Step("begin"), *steps, Step("end")))
     violation = Violation(
         _invariant(error), f"seed {seed}, {len(steps)} of its {length} steps\n{story}\n{error}"

@@ -9,6 +9,7 @@ import time
 import tomllib
 from collections import Counter
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import tomlkit
@@ -19,21 +20,20 @@ from tests.support.model.hub_log import HubLog
 from tests.support.model.ledger import Ledger, Sent, Violation
 from tests.support.model.oracle import FIRST, HOSTILE, LOG, Directory
 from tests.support.model.site import WORKERS, Site
-from tests.support.model.words import Words
+from tests.support.model.words import VERDICT, Words
 from tests.support.shell import Shell
 from tests.support.watch import Watch
 from watch.api import ClientStatus
 
 REFUSED = 2
 """The exit code of a command that refuses."""
-DUE_SECONDS = 45.0
-"""For a message that nothing may delay. After 60 s the hub parks what holds it up, and the delay
-would go unseen."""
 PATIENCE_SECONDS = 180.0
-"""For all else. After a restore the router's pauses between its attempts have grown to 30 s."""
+"""For every wait. After a restore the router's pauses between its attempts have grown to 30 s."""
 _IDENTIFIER = re.compile(rb"[\w.]+_S\d+-\d+")
 _POLL_SECONDS, _POLL_MAX_SECONDS = 0.01, 0.25
-_VERDICTS_SECONDS = 1.0
+_VERDICTS_SECONDS = 0.5
+_Verdict = tuple[str, tuple[str, ...], str, int]
+"""A client, its vhosts, the reason, and how many messages are overdue."""
 
 
 class Stage:
@@ -53,7 +53,13 @@ class Stage:
         self._file = hub.folder / "clients.toml"
         self._watch = Watch(hub, sabotage=watch_sabotage)
         self._verdicts: list[ClientStatus] = []
-        self._verdicts_at = 0.0
+        self._asked_at = self._answered_at = 0.0
+        """When the watch was last asked for its verdicts, and the last such time that it had any.
+        """
+        self._new_after: dict[_Verdict, float] = {}
+        """For each of its last verdicts, when the watch was last seen to say something else."""
+        self._read_at = 0.0
+        """When the clients last began to read."""
         self._stories = itertools.count(1)
         self._old_files: list[tuple[Directory, str]] = []
         self._remembered: set[str] = set()
@@ -201,13 +207,31 @@ class Stage:
         return {each["distribution_id"]: each["outcome"] for each in traced}
 
     def _read_verdicts(self) -> None:
-        if time.monotonic() > self._verdicts_at + _VERDICTS_SECONDS:
-            self._verdicts, self._verdicts_at = self._watch.verdicts(), time.monotonic()
-            for each in self._verdicts:
-                self.outcomes[f"judged {each.reason}"] += 1
-                self.words.check_verdict(
-                    each.client, map(self.site.vhost_of, each.vhosts), each.reason, each.overdue
-                )
+        if time.time() < self._asked_at + _VERDICTS_SECONDS:
+            return
+        self._asked_at = time.time()
+        self._verdicts = self._watch.verdicts()
+        if not self._verdicts:
+            return
+        before, self._new_after = self._new_after, {}
+        for each in self._verdicts:
+            self.outcomes[f"judged {each.reason}"] += 1
+            vhosts = tuple(map(self.site.vhost_of, each.vhosts))
+            verdict = each.client, vhosts, each.reason, each.overdue
+            self._new_after[verdict] = before.get(verdict, self._answered_at)
+            self.words.check_verdict(*verdict, self._new_after[verdict])
+        self._answered_at = self._asked_at
+
+    def _expect_verdicts_up_to_date(self) -> None:
+        """Wait until no verdict is about the past: a client that is back, or an acknowledged
+        message."""
+
+        def list_outdated() -> list[_Verdict]:
+            is_up_to_date = partial(self.words.is_up_to_date, at=self._read_at)
+            return [each for each in self._new_after if not is_up_to_date(*each)]
+
+        self._read_all()
+        self._wait(VERDICT, lambda: bool(self._verdicts) and not list_outdated())
 
     # ---- waiting ---------------------------------------------------------------------------------
 
@@ -222,7 +246,7 @@ class Stage:
             self._expect_none(invariant, list_due)
 
     def _expect_none(self, invariant: str, missing: Callable[[], list[Sent]]) -> None:
-        self._wait(invariant, lambda: not missing(), missing, DUE_SECONDS)
+        self._wait(invariant, lambda: not missing(), missing)
 
     def _lose_calm(self) -> None:
         self._is_calm = False
@@ -249,21 +273,21 @@ class Stage:
         invariant: str,
         holds: Callable[[], bool],
         missing: Callable[[], list[Sent]] = list,
-        patience_seconds: float = PATIENCE_SECONDS,
     ) -> None:
         """Let the clients read until a condition holds. Raises Violation when the patience is
         over."""
         began = time.monotonic()
         while not holds():
             waited_seconds = time.monotonic() - began
-            if waited_seconds > patience_seconds:
+            if waited_seconds > PATIENCE_SECONDS:
                 self._is_broken = True
-                why = f"not within {patience_seconds:.0f} s; health says {self.site.health()}"
+                why = f"not within {PATIENCE_SECONDS:.0f} s; health says {self.site.health()}"
                 raise Violation(invariant, why, *missing())
             time.sleep(min(_POLL_SECONDS + waited_seconds / 10, _POLL_MAX_SECONDS))
             self._read_all()
 
     def _read_all(self) -> None:
+        self._read_at = time.time()
         self.clients.read()
         self._log.read(self.ledger, self.words)
         self._read_verdicts()

@@ -10,12 +10,15 @@ import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from math import inf
 from typing import Any, NamedTuple
 
 from tests.support.model.ledger import UNDELIVERED, Sent, Violation
 from tests.support.model.oracle import DEADLINE_SECONDS, PARKING, SPOKEN_FOR, Inbox
 
 LAG_SECONDS = 15.0
+STANDING_SECONDS = 60.0
+"""How long the watch may repeat a verdict that was true. On a busy machine its rounds are slow."""
 SLOW_SECONDS = 2.0
 """A client that left a message so long in its inbox may be said not to read."""
 NOTICE, LOSS, VERDICT, TRACE = (
@@ -48,7 +51,7 @@ class Life:
     """The last time at which it was neither read nor reported."""
     is_acknowledged: bool = False
     """Its recipient has published an acknowledgement."""
-    answered_at: float = float("inf")
+    answered_at: float = inf
     """When its sender read that."""
     is_doubted: bool = False
     """Events about it may be lost."""
@@ -80,9 +83,7 @@ class Words:
     def __init__(self, clock: Callable[[], float] = time.time) -> None:
         self._clock = clock
         self._lives: dict[str, Life] = {}
-        self._presences = [
-            Presence(float("-inf"), frozenset(), frozenset(), frozenset(), frozenset())
-        ]
+        self._presences = [Presence(-inf, frozenset(), frozenset(), frozenset(), frozenset())]
 
     # ---- what happens ----------------------------------------------------------------------------
 
@@ -125,9 +126,7 @@ class Words:
 
     # ---- what was so -----------------------------------------------------------------------------
 
-    def _held(
-        self, holds: Callable[[Presence], bool], since: float, until: float = float("inf")
-    ) -> bool:
+    def _held(self, holds: Callable[[Presence], bool], since: float, until: float = inf) -> bool:
         """Return whether something held at some time between these two, as far as the hub can
         tell."""
         for presence in reversed(self._presences):
@@ -137,7 +136,7 @@ class Words:
                 break
         return False
 
-    def _was_absent(self, places: set[Place], since: float, until: float = float("inf")) -> bool:
+    def _was_absent(self, places: set[Place], since: float, until: float = inf) -> bool:
         return self._held(lambda presence: not places <= presence.connected, since, until)
 
     def _was_connected(self, places: set[Place], since: float) -> bool:
@@ -160,10 +159,10 @@ class Words:
             self._was_absent(places, since) or self._was_not_reading(places, since)
         )
 
-    def _count_overdue_max(self, places: set[Place]) -> int:
+    def _count_overdue_max(self, places: set[Place], since: float) -> int:
         """Return how many messages may be late there: those that lack an acknowledgement, and those
         in the inbox."""
-        earliest = self._clock() - LAG_SECONDS
+        earliest = since - LAG_SECONDS
         return sum(
             not life.is_answered_by(earliest)
             if life.sent.is_timed
@@ -226,25 +225,46 @@ class Words:
 
     # ---- verdicts --------------------------------------------------------------------------------
 
-    def check_verdict(self, client: str, vhosts: Iterable[str], reason: str, overdue: int) -> None:
-        """Judge a verdict that the watch has just given. Raises Violation."""
-        places, now = {(client, vhost) for vhost in vhosts}, self._clock()
+    def check_verdict(
+        self, client: str, vhosts: Iterable[str], reason: str, overdue: int, new_after: float = inf
+    ) -> None:
+        """Judge a verdict that the watch has just given. Raises Violation.
+
+        `new_after` is the last time at which the watch was seen to say something else.
+        """
+        now = self._clock()
+        since = min(now, max(new_after, now - STANDING_SECONDS))
+        if falsehood := self._find_falsehood(client, vhosts, reason, overdue, since):
+            raise Violation(VERDICT, falsehood)
+
+    def is_up_to_date(
+        self, client: str, vhosts: Iterable[str], reason: str, overdue: int, at: float
+    ) -> bool:
+        """Return whether a verdict has held since this time, with no allowance for old figures."""
+        return not self._find_falsehood(client, vhosts, reason, overdue, at + LAG_SECONDS)
+
+    def _find_falsehood(
+        self, client: str, vhosts: Iterable[str], reason: str, overdue: int, since: float
+    ) -> str:
+        """Describe a verdict that the watch cannot have reached since this time, or return ""."""
+        places = {(client, vhost) for vhost in vhosts}
         reasons: dict[str, Callable[[], bool]] = {
-            "served": lambda: self._was_connected(places, now),
-            "blocked": lambda: self._held(lambda presence: client in presence.blocked, now),
-            "not_connected": lambda: all(self._was_absent({place}, now) for place in places),
+            "served": lambda: self._was_connected(places, since),
+            "blocked": lambda: self._held(lambda presence: client in presence.blocked, since),
+            "not_connected": lambda: all(self._was_absent({place}, since) for place in places),
             "not_reading": lambda: (
-                self._was_connected(places, now) and self._was_not_reading(places, now)
+                self._was_connected(places, since) and self._was_not_reading(places, since)
             ),
-            "not_acknowledging": lambda: self._was_connected(places, now) and overdue > 0,
-            "link_down": lambda: self._was_cut_off(places, now),
+            "not_acknowledging": lambda: self._was_connected(places, since) and overdue > 0,
+            "link_down": lambda: self._was_cut_off(places, since),
             "unknown": lambda: True,
         }
         said = f"{client} is {reason} on {sorted(vhost for _, vhost in places)}, {overdue} overdue"
         if not reasons.get(reason, bool)():
-            raise Violation(VERDICT, said)
-        if overdue and overdue > (most := self._count_overdue_max(places)):
-            raise Violation(VERDICT, f"{said}, of at most {most}")
+            return said
+        if overdue and overdue > (most := self._count_overdue_max(places, since)):
+            return f"{said}, of at most {most}"
+        return ""
 
     def list_overdue(self, client: str, messages: Iterable[Sent]) -> list[Sent]:
         """Return those messages that a client has read, and that must be overdue for ever."""

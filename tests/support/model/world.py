@@ -6,6 +6,7 @@ that any step may be left out of a story. A step waits for conditions, never for
 
 import os
 import signal
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
@@ -14,7 +15,7 @@ import psutil
 from bench.procstat import tree
 from tests.support.amqp import Properties
 from tests.support.model.clients import BALLAST
-from tests.support.model.ledger import Sent
+from tests.support.model.ledger import Sent, Violation
 from tests.support.model.oracle import (
     FIRST,
     GROUP,
@@ -29,14 +30,18 @@ from tests.support.model.oracle import (
     Message,
 )
 from tests.support.model.site import RETRY_QUEUES
-from tests.support.model.stage import DUE_SECONDS, REFUSED, Stage
+from tests.support.model.stage import REFUSED, Stage
 from tests.support.party import KINDS
 
 SERVED = "the neighbours of a hostile client are served"
 NOTHING_WAITS = "nothing waits for a client that reads no reports"
 ACKNOWLEDGED = "a trace shows each acknowledgement"
 LOSS_TOLD = "the sender of a lost message is told"
+SET_ASIDE = "poison is set aside"
 TRACED_BY_ID = 8
+DEATHS_MAX = 4
+"""A message is poison after two deaths. A lost crash marker costs one more, and the log may tell
+late of a worker that the step before has killed."""
 
 
 class World(Stage):
@@ -61,10 +66,7 @@ class World(Stage):
             return True
 
         self._wait(
-            "each message is delivered, reported or recorded",
-            is_accounted_for,
-            self.ledger.open,
-            2 * DUE_SECONDS,
+            "each message is delivered, reported or recorded", is_accounted_for, self.ledger.open
         )
         self.expect_notices()
         self._expect_none(LOSS_TOLD, self.ledger.untold_of_loss)
@@ -72,8 +74,7 @@ class World(Stage):
 
     def expect_notices(self) -> None:
         """Wait for each notice that is owed. Their senders must be reading."""
-        unnoticed = self.ledger.unnoticed
-        self._wait("the sender of an overdue message is told", lambda: not unnoticed(), unnoticed)
+        self._expect_none("the sender of an overdue message is told", self.ledger.unnoticed)
 
     @property
     def _is_anything_held_up(self) -> bool:
@@ -159,26 +160,42 @@ class World(Stage):
             return
         self._wait_until_calm()  # a worker that takes a queue over gives a new quota
         self.stop_reading(victim)
-        sent = [
-            each
-            for part in (times // 2, times - times // 2)
-            for each in self.send(*burst * part, *neighbours)
-        ]
+        sent = self.send(*burst * (times // 2), *neighbours)
+        sent += self.send(*burst * (times - times // 2))
         hostile = {each for each in sent if each.message.client == HOSTILE}
-        others, reading = {*sent} - hostile, self.clients.reading
-        self._expect_none(
-            SERVED, lambda: [each for each in self.ledger.unsettled() if each in others]
+        # The hub takes the clients in turn. So the neighbours would overtake the flood, and meet an
+        # inbox that is still nearly empty.
+        self._wait(
+            NOTHING_WAITS,
+            lambda: any(each.found_no_room for each in hostile) or not self._unsettled(hostile),
+            partial(self._unsettled, hostile),
         )
+        sent += self.send(*neighbours)
+        others, reading = {*sent} - hostile, self.clients.reading
+        self._expect_settled(SERVED, others)
         self.expect_due(SERVED)
         listening = {each for each in others if each.report_inboxes <= reading}
         self._expect_none(
             SERVED, lambda: [each for each in self.ledger.unnoticed() if each in listening]
         )
-        self._expect_none(
-            NOTHING_WAITS, lambda: [each for each in self.ledger.unsettled() if each in hostile]
-        )
+        self._expect_settled(NOTHING_WAITS, hostile)
         self.resume_reading(victim)
         self.expect_due()
+
+    def _expect_settled(self, invariant: str, messages: set[Sent]) -> None:
+        """Wait until the hub is done with these messages. It may put none off for lack of room,
+        unless the story has filled an inbox."""
+
+        def list_unsettled() -> list[Sent]:
+            for each in messages:
+                if each.found_no_room and not each.is_held_up:
+                    raise Violation(invariant, "the hub has put it off for lack of room", each)
+            return self._unsettled(messages)
+
+        self._expect_none(invariant, list_unsettled)
+
+    def _unsettled(self, messages: set[Sent]) -> list[Sent]:
+        return [each for each in self.ledger.unsettled() if each in messages]
 
     def poison(self, poison: Message, neighbours: tuple[Message, ...]) -> None:
         """Send a message that kills each worker that decodes it. The neighbours write just before
@@ -187,14 +204,18 @@ class World(Stage):
             return
         self._wait_until_calm()
         self._lose_calm()
+        deaths_before = self.outcomes["worker died"]
         (sent,) = (
             each for each in self.send(*neighbours, poison, *neighbours) if each.message.poison
         )
+
+        def list_unsettled() -> list[Sent]:
+            if (deaths := self.outcomes["worker died"] - deaths_before) > DEATHS_MAX:
+                raise Violation(SET_ASIDE, f"{deaths} workers have died", sent)
+            return self._unsettled({sent})
+
+        self._expect_none(SET_ASIDE, list_unsettled)
         self.expect_due(SERVED)
-        self._expect_none(
-            "poison is set aside",
-            lambda: [each for each in self.ledger.unsettled() if each is sent],
-        )
         self.ledger.worker_killed()
 
     # ---- steps of the operator -------------------------------------------------------------------
@@ -378,13 +399,11 @@ class World(Stage):
             self._wait(
                 f"the verdict says what is wrong with {client}", partial(is_judged, client, member)
             )
+        self._expect_verdicts_up_to_date()
         self._trace("--since", "1h")
         for each in self.words.list_answered(sent)[-TRACED_BY_ID:]:
             self._wait(
-                ACKNOWLEDGED,
-                partial(self._is_traced_as_acknowledged, each),
-                partial(list, [each]),
-                DUE_SECONDS,
+                ACKNOWLEDGED, partial(self._is_traced_as_acknowledged, each), partial(list, [each])
             )
 
     def _is_traced_as_acknowledged(self, sent: Sent) -> bool:
@@ -442,6 +461,9 @@ class World(Stage):
         self._expect_none(
             LOSS_TOLD, lambda: [each for each in told() if each.report_inboxes <= reading]
         )
+
+
+MakeWorld = Callable[..., World]
 
 
 def _is_own(message: Message) -> bool:

@@ -19,7 +19,7 @@ def _find_absent(inbox: verdict._Inbox) -> tuple[Reason, float]:
 
 FAULTS = {
     "hung_is_absent": mock.patch.object(verdict._Inbox, "_cause", _find_absent),
-    "deaf": mock.patch.object(waiting.WaitingTable, "_answer", return_value=[]),
+    "deaf": mock.patch.object(waiting.WaitingTable, "_answer", return_value=False),
     "silent_about_loss": mock.patch.object(waiting.WaitingTable, "set_lost", return_value=0),
 }
 
