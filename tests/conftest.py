@@ -34,8 +34,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--install", action="store_true", help="install what a test needs and the machine lacks"
     )
-    parser.addoption("--model-minutes", type=float, help="how long the model test tries new seeds")
-    parser.addoption("--model-seed", type=int, help="the one seed that it tries instead")
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -5,10 +5,12 @@ import subprocess
 import sys
 from collections.abc import Callable
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
 from tests.support.model.ledger import CANARY, Ledger, Sent, Violation
+from tests.support.model.machine import Step, shrink
 from tests.support.model.oracle import (
     FIRST,
     HOSTILE,
@@ -25,7 +27,16 @@ from tests.support.model.oracle import (
     Inbox,
     Message,
 )
-from tests.support.model.words import IN_TIME, LAG_SECONDS, LOSS, NOTICE, TRACE, VERDICT, Words
+from tests.support.model.words import (
+    IN_TIME,
+    LAG_SECONDS,
+    LOSS,
+    NOTICE,
+    STANDING_SECONDS,
+    TRACE,
+    VERDICT,
+    Words,
+)
 from tests.support.selection import ROOT
 
 INBOX_OF_B, INBOX_OF_SDIS = Inbox(B, "v3", "message"), Inbox(SDIS, "fire", "message")
@@ -375,6 +386,19 @@ def test_the_test_oracle_rejects_a_hub_statement_that_is_long_out_of_date(
         say(changed)
 
 
+def test_the_test_oracle_lets_a_slow_watch_repeat_a_verdict_but_not_for_ever() -> None:
+    scene = Scene()
+    served, given_at = (B, ["v3"], "served", 0), scene.now
+    assert scene.words.is_up_to_date(*served, at=scene.now)
+    scene.hang_up()
+    assert not scene.words.is_up_to_date(*served, at=scene.now + 1)
+    scene.now += STANDING_SECONDS
+    scene.words.check_verdict(*served, new_after=given_at)
+    scene.now += LAG_SECONDS + 1
+    with pytest.raises(Violation, match=VERDICT):
+        scene.words.check_verdict(*served, new_after=given_at)
+
+
 def test_the_test_oracle_rejects_a_warning_to_a_sender_with_a_wrong_time_or_unknown_sentence() -> (
     None
 ):
@@ -384,3 +408,28 @@ def test_the_test_oracle_rejects_a_warning_to_a_sender_with_a_wrong_time_or_unkn
     for sentence in (f"{AWAY}0:30 UTC", f"The message was taken for {B}"):
         with pytest.raises(Violation, match=NOTICE):
             scene.notice(sentence)
+
+
+# ---- shrinking -----------------------------------------------------------------------------------
+
+
+class BreaksAfterTwoSteps:
+    """Plays any step. A story breaks one invariant if it has `block` and `replay`, and another one
+    if it has only `block`."""
+
+    def begin(self) -> None:
+        self._played: set[str] = set()
+
+    def __getattr__(self, name: str) -> Callable[[], None]:
+        return lambda: self._played.add(name)
+
+    def end(self) -> None:
+        if "block" in self._played:
+            raise Violation("first" if "replay" in self._played else "second", "")
+
+
+def test_shrinking_keeps_only_the_steps_that_break_the_same_invariant() -> None:
+    world: Any = BreaksAfterTwoSteps()
+    steps = [*map(Step, ("ask_hub", "block", "expect_due", "cut_power", "replay", "expect_due"))]
+    kept, _ = shrink(world, steps, Violation("first", ""))
+    assert kept == [Step("block"), Step("replay")]
