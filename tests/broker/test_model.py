@@ -15,7 +15,7 @@ from tests.support.model.world import MakeWorld
 
 pytest_plugins = ("tests.support.model.fixtures",)
 
-TOUR_SEED, STORIES_SEED, LONG_SEED = 4, 1, 2
+TOUR_SEED, STORY_SEED, LONG_SEED = 4, 1, 2
 NIGHTLY_SECONDS = 20 * 60
 WRONG_INBOX = "a message goes where its recipient reads"
 WRONG_REPORT_INBOX = "a report goes where its sender reads"
@@ -32,10 +32,10 @@ def test_a_fixed_simulation_that_uses_every_kind_of_action_keeps_the_delivery_in
     ), world.outcomes
 
 
-def test_the_random_stories_of_a_fixed_seed_keep_the_delivery_invariants(
+def test_the_random_story_of_a_fixed_seed_keeps_the_delivery_invariants(
     make_world: MakeWorld,
 ) -> None:
-    explore(make_world(), STORIES_SEED, tour=False)
+    explore(make_world(), STORY_SEED, tour=False)
 
 
 def test_one_way_rules_and_multi_message_acknowledgements_still_work_after_a_power_cut(

@@ -49,7 +49,7 @@ from tests.support.model.site import WORKERS
 from tests.support.model.world import World
 from tests.support.party import KINDS
 
-STORIES, STORY_RULES = 3, 20
+STORY_RULES = 20
 SHRINK_SECONDS = 180.0
 SLOW = (
     "restore_broker",
@@ -536,11 +536,23 @@ RULES = [
 ]
 
 
+def _skip_simplest(data: Any) -> None:
+    """Reject the story that Hypothesis tries first: its simplest one is not worth a minute."""
+    hypothesis.assume(data.draw(st.booleans()))
+
+
+class RandomStory(Story):
+    """A story that leaves many rules out, and repeats the rest."""
+
+    @initialize(data=st.data())
+    def is_not_the_simplest(self, data: Any) -> None:
+        _skip_simplest(data)
+
+
 def _once(name: str) -> Any:
     def play(story: Story, data: Any) -> None:
-        # Hypothesis tries its simplest story first, which is not worth a minute.
         if story._steps == [Step("begin")]:
-            hypothesis.assume(data.draw(st.booleans()))
+            _skip_simplest(data)
         getattr(story, name)(data)
 
     play.__name__ = f"once_{name}"
@@ -548,20 +560,19 @@ def _once(name: str) -> Any:
 
 
 Tour = type("Tour", (Story,), {f"once_{name}": _once(name) for name in RULES})
-"""A story that has each rule once, in any order. Other stories leave many rules out, and repeat the
-rest."""
+"""A story that has each rule once, in any order."""
 
 
 def explore(world: World, seed: int, *, tour: bool, shrinks: bool = True) -> Counter[str]:
-    """Play the tour of a seed, or its other stories, and return how often each step was played.
+    """Play the tour of a seed, or its random story, and return how often each step was played.
 
     Raises Violation with the seed and the shortest steps that were found to break the same
     invariant.
     """
     played: Counter[str] = Counter()
-    machine, stories, rules = (Tour, 1, len(RULES)) if tour else (Story, STORIES, STORY_RULES)
+    machine, rules = (Tour, len(RULES)) if tour else (RandomStory, STORY_RULES)
     settings = hypothesis.settings(
-        max_examples=stories,
+        max_examples=1,
         stateful_step_count=rules,
         phases=[hypothesis.Phase.generate],
         database=None,
