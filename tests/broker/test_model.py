@@ -76,7 +76,7 @@ def draw_seeds() -> Iterator[int]:
 
 
 @pytest.mark.long
-def test_the_tours_and_random_stories_of_other_seeds_keep_the_delivery_invariants(
+def test_the_stories_of_other_seeds_keep_the_delivery_invariants(
     make_world: MakeWorld,
     pytestconfig: pytest.Config,
     capsys: pytest.CaptureFixture[str],
@@ -84,11 +84,15 @@ def test_the_tours_and_random_stories_of_other_seeds_keep_the_delivery_invariant
 ) -> None:
     world, played = make_world(), Counter[str]()
     given = pytestconfig.getoption("--hypothesis-seed")
-    for seed in [int(given)] if given else draw_seeds() if nightly else [LONG_SEED]:
+    if given or nightly:
+        seeds = [int(given)] if given else draw_seeds()
+        stories = ((seed, tour) for seed in seeds for tour in (False, True))
+    else:
+        stories = iter([(LONG_SEED, True)])
+    for seed, tour in stories:
         with capsys.disabled():
-            print(f"\nseed {seed}", end="", flush=True)
-        for tour in (False, True):
-            played += explore(world, seed, tour=tour)
+            print(f"\nseed {seed}{', each rule once' if tour else ''}", end="", flush=True)
+        played += explore(world, seed, tour=tour)
     with capsys.disabled():
         print(f"\nsteps: {dict(played.most_common())}\nread: {dict(world.outcomes.most_common())}")
 

@@ -55,6 +55,7 @@ def test_warnings_and_traces_about_unresponsive_clients_agree_with_the_reference
         ("deaf", {IN_TIME, VERDICT}, f"{E}_S1|{C} .* overdue, of at most"),
         ("silent_about_loss", {LOSS_TOLD}, "health says UP"),
     ],
+    ids=["trace_says_delivered", "says_taken", "hung_is_absent", "deaf", "silent_about_loss"],
 )
 def test_the_model_checker_detects_a_false_statement_in_a_sender_warning_or_message_trace(
     make_world: MakeWorld,

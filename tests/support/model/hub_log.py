@@ -34,6 +34,10 @@ class HubLog:
             elif event.get("name") == "worker_ended" and event["level"] == "error":
                 self._outcomes["worker died"] += 1
                 words.worker_died()
+            elif event.get("name") == "held":
+                facts = event["facts"]
+                if (sent := ledger.sent.get(facts["distribution_id"])) is not None:
+                    sent.found_no_room |= facts["reason"] in _NO_ROOM
             elif (
                 sent := ledger.sent.get(event.get("distribution_id", "").partition(":hub-")[0])
             ) is not None:
@@ -41,8 +45,7 @@ class HubLog:
 
     def _tell(self, ledger: Ledger, sent: Sent, event: dict[str, Any]) -> None:
         sent.is_settled |= event["event"] in ("forwarded", "refused", "parked", "discarded")
-        is_put_off = event["action"] in ("retried", "held")
-        sent.found_no_room |= is_put_off and event.get("reason") in _NO_ROOM
+        sent.found_no_room |= event["event"] == "retried" and event["reason"] in _NO_ROOM
         why, action = event.get("unreported"), event["event"]
         if not why:
             return
