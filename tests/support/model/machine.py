@@ -579,8 +579,8 @@ def explore(world: World, seed: int, *, tour: bool, shrinks: bool = True) -> Cou
         suppress_health_check=list(hypothesis.HealthCheck),
     )
     try:
-        # Hypothesis also draws the constants of every imported module. Then any change would give a
-        # seed other stories.
+        # With --nightly, Hypothesis also draws the constants of every imported module. A seed that
+        # fails there must give the same story in any other run.
         with mock.patch.object(providers, "_get_local_constants", Constants):
             run_state_machine_as_test(
                 hypothesis.seed(seed)(lambda: machine(world, played)), settings=settings
