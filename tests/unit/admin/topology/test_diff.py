@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
 from admin.topology.desired import OWN_VHOST_READ, desired_vhost
-from admin.topology.diff import Plan, plan
+from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.operations import (
     Bind,
     CreateQueue,
@@ -597,3 +597,44 @@ def test_the_disk_budget_is_checked_only_when_hub_queues_or_limits_change(config
     assert result.operations == (CreateQueue(VHOST, Queue(names.PARKED)),) and result.faults
     raised = repaired(config_in(inbox_max_bytes=2 * GIB), poor, A)
     assert [type(o) for o in raised.operations] == [PutPolicy] and raised.faults
+
+
+def test_the_first_directory_is_refused_with_every_client_that_it_omits(config: Config) -> None:
+    faults = plan(config, version(), None, applied(config, version(A, B))).faults
+    assert [fault.path for fault in faults] == [f"[v] client {B.id}", f"[v] client {A.id}"]
+
+
+def test_a_vhost_can_be_removed_from_the_directory_while_other_vhosts_have_clients(
+    config: Config,
+) -> None:
+    elsewhere = replace(A, vhosts=("w",))
+    now = version(elsewhere, vhosts=TWO)
+    after = version(elsewhere, after=now, vhosts=["w"])
+    assert plan(config, after, now, applied(config, now)) == Plan()
+
+
+def test_a_directory_counts_as_written_once_the_router_may_read_it(config: Config) -> None:
+    own = applied(config, version(A)).vhosts[config.hub.vhost]
+    others = frozenset(each for each in own.rights if each.user != config.broker.user)
+    assert has_directory(own) and not has_directory(replace(own, rights=others))
+
+
+@pytest.mark.parametrize("left", ["rights", "topic_rights"])
+def test_a_blocked_client_is_locked_out_while_either_of_its_permissions_is_left(
+    config: Config, left: str
+) -> None:
+    blocked = replace(A, blocked=True)
+    before = getattr(applied(config, version(A)).vhosts[VHOST], left)
+    actual = changed(applied(config, version(blocked)), **{left: before})
+    assert repaired(config, actual, blocked).operations == (LockOut(A.id, VHOST),)
+
+
+@pytest.mark.parametrize("pattern", [".*", "(?unreadable", names.exactly(*A.inboxes, *B.inboxes)])
+def test_a_login_that_may_read_the_inboxes_of_another_client_is_disconnected_first(
+    config: Config, pattern: str
+) -> None:
+    actual = applied(config, version(A, B))
+    rights = actual.vhosts[VHOST].rights
+    wide = frozenset(replace(each, read=pattern) if each.user == A.id else each for each in rights)
+    (narrow,) = repaired(config, changed(actual, rights=wide), A, B).lock_out
+    assert narrow.rights == login_rights(A.id, [A]) and set(narrow.lost) >= set(B.inboxes)

@@ -161,3 +161,22 @@ def test_inboxes_of_partner_hubs_have_no_delivery_limit(config: Config) -> None:
     assert not any(
         each.name == "hub-partner" for each in desired_vhost(config, VHOST, linked(A)).policies
     )
+
+
+def test_a_link_uses_the_key_file_and_server_name_that_it_is_given(config: Config) -> None:
+    for keys, wanted in (
+        ({}, (["/link.pem"], [LINK.host])),
+        ({"key_file": "/key.pem", "tls_name": "name"}, (["/key.pem"], ["name"])),
+    ):
+        value = shovels(config, **keys)["hub-link-to-fr.fire.hub-ack"].value
+        options = parse_qs(urlsplit(str(value["dest-uri"])).query)
+        assert (options["keyfile"], options["server_name_indication"]) == wanted
+
+
+def test_every_shovel_acknowledges_a_message_only_after_its_confirm(config: Config) -> None:
+    for shovel in shovels(config).values():
+        assert shovel.value["ack-mode"] == "on-confirm" and "src-predeclared" not in shovel.value
+
+
+def test_a_vhost_that_the_partner_hub_is_not_on_gets_no_shovels(config: Config) -> None:
+    assert shovels(config, replace(FIRE, vhosts=("w",))) == {}
