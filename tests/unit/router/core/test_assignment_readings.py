@@ -1,7 +1,13 @@
 """Tests how one worker's assignment reacts to successive, stale or failed consumer listings."""
 
+import pytest
+from msgspec.structs import replace
+
 from router.core.assignment import (
     AWAY_SECONDS,
+    CALM_INTERVAL_SECONDS,
+    EAGER_SECONDS,
+    RESTLESS_INTERVAL_SECONDS,
     YOUNG_SECONDS,
     Assignment,
     Move,
@@ -218,3 +224,40 @@ def test_workers_of_a_large_hub_list_consumers_less_often_unless_a_client_was_ad
 
     assignment.regroup(([*queues, "dispatch.new"],), 2.0)
     assert assignment.needs_listing(2.0)
+
+
+def as_assigned() -> dict[str, QueueConsumers]:
+    return {queue: QueueConsumers(PAIR, each.owner) for queue, each in wanted(*PAIR).items()}
+
+
+@pytest.mark.parametrize(
+    ("changed", "seconds"),
+    [
+        pytest.param({}, 2 * CALM_INTERVAL_SECONDS, id="as assigned"),
+        pytest.param({"active": None}, RESTLESS_INTERVAL_SECONDS, id="no active consumer"),
+        pytest.param({"workers": frozenset(["a-0"])}, RESTLESS_INTERVAL_SECONDS, id="no stand-by"),
+    ],
+)
+def test_consumers_are_listed_seldom_only_while_every_queue_has_its_owner_and_stand_by(
+    changed: dict, seconds: float
+) -> None:
+    made, seen, queue = share(), as_assigned(), min(owned_by("a-0", *PAIR))
+    seen[queue] = replace(seen[queue], **changed)
+    made.moves(seen, EVERYTHING, 200.0)
+    assert [made.needs_listing(200.0 + seconds + more) for more in (-1, 0)] == [False, True]
+    assert {each for each in EVERYTHING if made.owns(each)} == owned_by("a-0", *PAIR)
+
+
+def test_consumers_are_listed_each_second_after_a_change_or_a_failed_listing() -> None:
+    made = share()
+    made.moves(as_assigned(), EVERYTHING, 200.0)
+    made.note_change(200.0)
+    assert [made.needs_listing(200.0 + EAGER_SECONDS + more) for more in (-1, 0)] == [True, False]
+    made.moves(None, EVERYTHING, 250.0)
+    assert made.needs_listing(251.0)
+
+
+def test_the_owner_of_the_queue_without_a_single_active_consumer_counts_as_active_on_it() -> None:
+    made = share(wanted(*PAIR)["dispatch.unknown"].owner)
+    made.moves(as_assigned() | {"dispatch.unknown": QueueConsumers(PAIR)}, EVERYTHING, 200.0)
+    assert made.settled and made.is_calm

@@ -1,6 +1,7 @@
 """Tests the quota accounts against a simulated first-in, first-out inbox."""
 
 from collections import deque
+from math import inf
 
 import pytest
 from hypothesis import given, settings
@@ -356,3 +357,89 @@ def test_a_flood_to_many_absent_recipients_is_capped_but_each_keeps_a_small_quot
         inbox.measure()
     inboxes[-1].now += 1
     assert inboxes[-1].flood() > 100
+
+
+# ---- what the measurements show ------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("added", "consumers", "admission"),
+    [
+        (1, 0, Admission.REFUSE),
+        (0, 1, Admission.REFUSE),
+        (1, 1, Admission.PASS),
+        (-1, 0, Admission.PASS),
+    ],
+)
+def test_an_inbox_that_other_senders_fill_counts_as_being_read_only_if_it_has_a_consumer(
+    spent: Inbox, added: int, consumers: int, admission: Admission
+) -> None:
+    account = spent.account()
+    depth = QueueMeasurement(len(spent.sizes) + added, consumers)
+    account.measured(account.snapshot(), depth, spent.now)
+    assert account.admit(Traffic.CASE, 1, spent.now, was_measured=True) is admission
+
+
+@pytest.mark.parametrize(
+    ("depth", "is_trusted"), [((0, 0), False), ((0, 1), True), ((1, 0), True)], ids=str
+)
+def test_an_empty_inbox_without_consumers_is_measured_again_before_that_is_trusted(
+    spent: Inbox, depth: tuple[int, int], is_trusted: bool
+) -> None:
+    account = spent.account()
+    account.measured(account.snapshot(), QueueMeasurement(*depth), spent.now)
+    assert account.is_being_read(spent.now) is is_trusted is not account.is_in_doubt
+    assert is_trusted or spent.quotas.accounts_to_measure(LIMITS) == [account]
+
+
+def test_an_inbox_is_measured_regularly_only_while_a_sender_has_a_backlog_in_it() -> None:
+    inbox = Inbox()
+    for sender, size_bytes in (("small", MIB), ("large", 2 * MIB)):
+        inbox.send(KIB, sender=sender)
+        inbox.send(size_bytes, sender=sender)
+    for read in (0, 1):
+        inbox.read(read)
+        for sender in ("small", "large"):
+            inbox.measure(sender)
+        assert inbox.quotas.accounts_to_measure(LIMITS) == [inbox.account("large")]
+
+
+def test_the_unread_bytes_of_a_sender_fall_as_the_recipient_reads() -> None:
+    inbox = Inbox()
+    for size_bytes in (KIB, 3 * KIB):
+        for _ in range(10):
+            inbox.send(size_bytes)
+        inbox.measure()
+    account = inbox.account()
+    for read, messages, unread_kib in ((4, 16, 36), (11, 5, 15), (5, 0, 0)):
+        inbox.read(read)
+        inbox.measure()
+        assert (account.unread_messages, account.unread_bytes) == (messages, unread_kib * KIB)
+    assert account.read_messages == 20
+
+
+def test_the_quota_record_of_a_sender_is_kept_for_two_days_after_its_last_message() -> None:
+    inbox = Inbox()
+    account = inbox.account()
+    inbox.now += 86_400
+    inbox.send(1)
+    for days, is_kept in ((1.9, True), (2.0, False)):
+        inbox.quotas.forget_idle(inbox.now + days * 86_400)
+        assert (inbox.account() is account) is is_kept
+
+
+def test_a_depth_from_before_parking_was_emptied_does_not_free_the_quota_of_new_messages() -> None:
+    quotas = Quotas()
+    quotas.parking_measured(QueueMeasurement(0, 0), 0.0)
+    quotas.forget_idle(inf)
+    fill(quotas, names.PARKED)
+    quotas.parking_measured(QueueMeasurement(0, 0), 1.0)
+    assert quotas.has_parked and fill(quotas, names.PARKED) == 0
+
+
+def test_an_empty_parking_queue_frees_no_quota_in_a_retry_queue() -> None:
+    quotas = Quotas()
+    fill(quotas, RETRY_QUEUE.name)
+    for _ in range(2):
+        quotas.parking_measured(QueueMeasurement(0, 0), 1.0)
+    assert not quotas.has_parked and fill(quotas, RETRY_QUEUE.name) == 0

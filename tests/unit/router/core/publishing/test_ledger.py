@@ -11,7 +11,7 @@ from pamqp.commands import Basic
 from router.core.publishing.ledger import TARGETS_KEPT, Inputs, Sizes, UnconfirmedOutputs
 from router.core.publishing.outcomes import OutputKind
 from router.core.publishing.outputs import Output
-from router.core.routing.delivery import DeliveryState
+from router.core.routing.delivery import Delivery, DeliveryState
 from router.errors import FrameError
 from tests.unit.router.core.making import delivery
 
@@ -238,3 +238,71 @@ def test_the_cache_of_publish_method_frames_stays_within_its_size_limit() -> Non
     for at in range(3 * TARGETS_KEPT):
         assert publish_to(made, f"q{at}")[1].routing_key == f"q{at}"
         assert len(made._methods) <= TARGETS_KEPT
+
+
+# ---- which inputs are acknowledged ---------------------------------------------------------------
+
+HELD, UNSETTLED, SETTLED = DeliveryState.HELD, DeliveryState.UNSETTLED, DeliveryState.SETTLED
+
+
+def inputs_in(*states: DeliveryState, pending: int = 0) -> tuple[Inputs, list[Delivery]]:
+    """Return a ledger with a delivery of 10 bytes in each state, and more that are pending."""
+    ledger = Inputs(Sizes())
+    deliveries = [delivery(bytes(10), tag=1 + at) for at in range(len(states) + pending)]
+    for each in deliveries:
+        ledger.arrive(each)
+    for state in states:
+        ledger.move(ledger.take(), state)
+    return ledger, deliveries
+
+
+@pytest.mark.parametrize(
+    ("states", "acks"),
+    [
+        ((SETTLED, SETTLED), [(2, True)]),
+        ((SETTLED, UNSETTLED, SETTLED), [(1, True)]),
+        ((UNSETTLED, SETTLED), []),
+        ((SETTLED, HELD, UNSETTLED, SETTLED), [(1, False), (4, False)]),
+    ],
+)
+def test_no_acknowledgement_covers_an_input_that_is_unconfirmed_or_held(
+    states: tuple[DeliveryState, ...], acks: list[tuple[int, bool]]
+) -> None:
+    ledger, _ = inputs_in(*states)
+    assert (ledger.take_acks(), ledger.take_acks()) == (acks, [])
+
+
+def test_acknowledgements_are_cumulative_again_once_no_input_is_held() -> None:
+    ledger, (held, _, unsettled) = inputs_in(HELD, SETTLED, UNSETTLED)
+    assert (ledger.take_acks(), len(ledger), ledger.unsettled()) == ([(2, False)], 1, [unsettled])
+    for each in (held, unsettled):
+        ledger.move(each, SETTLED)
+    assert (ledger.take_acks(), len(ledger)) == ([(3, True)], 0)
+
+
+def test_inputs_that_are_left_to_the_broker_are_never_acknowledged() -> None:
+    ledger, (_, unsettled, _, _) = inputs_in(HELD, UNSETTLED, SETTLED, pending=1)
+    ledger.leave_to_broker(HELD)
+    assert (len(ledger), ledger.sizes.pending_bytes, len(ledger.pending)) == (2, 0, 0)
+    ledger.move(unsettled, SETTLED)
+    assert ledger.take_acks() == [(2, False), (3, False)]
+
+
+def test_a_requeued_input_is_listed_for_requeueing_and_no_longer_counted() -> None:
+    ledger, (first, second) = inputs_in(pending=2)
+    ledger.requeue()
+    assert (ledger.to_requeue, first.state) == ([1], DeliveryState.BROKER)
+    assert (ledger.sizes.pending_bytes, ledger.take(), second.ledger) == (10, second, ledger)
+
+
+def test_the_memory_of_an_input_and_its_new_bodies_is_counted_until_it_is_settled() -> None:
+    ledger, (held, unsettled, _) = inputs_in(HELD, UNSETTLED, pending=1)
+    sizes = ledger.sizes
+    ledger.move(unsettled, UNSETTLED, more_bytes=5)
+    assert (sizes.pending_bytes, sizes.held_bytes, sizes.unsettled_bytes) == (20, 10, 15)
+    ledger.move(unsettled, HELD)
+    ledger.move(held, HELD)
+    assert (ledger.held, sizes.held_bytes, sizes.unsettled_bytes) == (2, 20, 0)
+    ledger.move(held, SETTLED)
+    ledger.move(unsettled, DeliveryState.BROKER)
+    assert (ledger.held, sum(sizes.by_state), held.counted_bytes) == (0, 10, 0)

@@ -6,6 +6,7 @@ import hypothesis
 import orjson
 import pytest
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from router import names
 from router.amqp.headers import MAX_HEADER_BYTES, entry
@@ -14,12 +15,12 @@ from router.conversions.convert import Side
 from router.core.directory.clients import Client, Format
 from router.core.protocol.error_codes import Code
 from router.core.publishing import outputs
-from router.core.publishing.outcomes import OutputKind
+from router.core.publishing.outcomes import Outcome, OutputKind
 from router.core.publishing.outputs import MAX_HISTORY_CHARACTERS, Output
 from router.core.routing.decide import decide
-from router.core.routing.decisions import Facts, Forward, Refuse, Relay
+from router.core.routing.decisions import Discard, Facts, Forward, Refuse, Relay
 from router.core.routing.delivery import Delivery, Role
-from router.core.routing.parking import park
+from router.core.routing.parking import park, park_refused_report
 from tests.unit.router.core.making import (
     DAY_SECONDS,
     FLAT,
@@ -526,3 +527,123 @@ def test_headers_of_forwarded_and_converted_messages_fit_in_the_smallest_frame_m
             headers(output).items()
             >= {name: table[name] for name in list(table)[:2] if len(table[name]) <= 512}.items()
         )
+
+
+# ---- relaying ------------------------------------------------------------------------------------
+
+
+def relayed(given: Delivery, *bodies: bytes, **changes: Any) -> list[Output]:
+    way = Relay("there", "inbox", 5, bodies, Format.XML, "v3 to v2", (), SAMU, SAMU.id, Facts())
+    return outputs.relay(given, replace(way, **changes), RULES, NOW)
+
+
+def test_a_relayed_message_goes_to_the_other_vhost_and_names_its_origin_and_conversion() -> None:
+    (output,) = relayed(delivery(b"x"), b"converted", lost=("a", "b"), filled=("c",))
+    assert (output.vhost, output.queue, output.body) == ("there", "inbox", b"converted")
+    read = decoded(output.first, output.last)
+    assert (read.content_type, read.expiration, output.unit) == ("application/xml", "5", None)
+    assert read.headers[names.HEADER_VHOST] == "test"
+    assert read.headers[names.HEADER_CONVERSION] == "v3 to v2; lost: a, b; filled: c"
+
+
+@pytest.mark.parametrize("drops", [False, True])
+def test_a_message_that_must_lose_its_properties_keeps_no_id_or_header_of_its_client(
+    drops: bool,
+) -> None:
+    given = delivery(b"x", headers={"traceparent": "p"}, **CLIENTS_OWN)
+    (output,) = relayed(given, b"converted", drops_properties=drops)
+    read = decoded(output.first, output.last)
+    kept = (read.message_id, read.headers.get("traceparent"))
+    assert kept == ((None, None) if drops else ("m", "p"))
+
+
+@pytest.mark.parametrize("failing", [None, 0, 1])
+@pytest.mark.parametrize("order", [(0, 1), (1, 0)], ids=str)
+def test_a_message_that_became_two_counts_as_confirmed_only_once_both_are_confirmed(
+    failing: int | None, order: tuple[int, int]
+) -> None:
+    made = tuple(relayed(delivery(b"x"), b"first", b"second"))
+    early, late = (
+        outputs.collect(made[at], Outcome.NACKED if at == failing else Outcome.CONFIRMED)
+        for at in order
+    )
+    assert early is None
+    if failing is None:
+        assert late == (made[order[1]], Outcome.CONFIRMED)
+    else:
+        assert late == (made[failing], Outcome.NACKED)
+
+
+# ---- what a later attempt needs to know ----------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("role", "sequence", "queue"),
+    [
+        (Role.DISPATCH, "", names.UNKNOWN_QUEUE),
+        (Role.DISPATCH, "a case", "own"),
+        (Role.DEAD_SHARD, "", "own"),
+    ],
+)
+def test_a_retried_message_returns_to_its_own_dispatch_queue_only_if_it_must_keep_its_order(
+    role: Role, sequence: str, queue: str
+) -> None:
+    given = delivery(body(), role=role, queue="own")
+    given.sequence = sequence
+    assert outputs.retry(given, "publish_nacked", NOW).queue == queue
+
+
+def test_a_message_whose_error_report_fails_is_retried_without_end() -> None:
+    for attempt in (len(names.RETRY_QUEUES), 99):
+        given = from_hub(body(), headers={names.HEADER_ATTEMPT: attempt})
+        again = outputs.retry(given, names.REASON_REPORT_FAILED, NOW)
+        assert again.exchange == names.RETRY_QUEUES[-1].name
+
+
+def test_a_poison_message_is_not_retried_because_it_would_return_without_its_count() -> None:
+    given = delivery(body(), redelivered=True, headers={"x-delivery-count": 8})
+    assert outputs.retry(given, "publish_nacked", NOW) is None
+
+
+def test_a_retried_copy_names_the_vhost_and_the_id_of_the_client_that_published_it() -> None:
+    given = from_hub(body(), "fr.health.key.out.message", headers={names.HEADER_VHOST: "there"})
+    given.decision = Discard("any", SAMU.id, Facts())
+    found = headers(outputs.retry(given, "publish_nacked", NOW))
+    assert (found[names.HEADER_VHOST], found[names.HEADER_CLIENT]) == ("there", SAMU.id)
+    assert found[names.HEADER_ORIGIN] == names.ORIGIN_CLIENT
+
+
+def test_a_refused_error_report_stays_parked_for_the_operator_even_if_it_has_expired() -> None:
+    refused = Refuse(Code.EXPIRED_MESSAGE_BEFORE_ROUTING, "c / c", "id", None, SAMU.id, Facts())
+    given = delivery(body(dateTimeExpires=when(-5)))
+    copy = outputs.build_parked_copy(given, park_refused_report(refused), RULES, NOW)
+    assert decoded(copy.first, copy.last).expiration is None
+
+
+@pytest.mark.parametrize("is_partner", [False, True])
+@pytest.mark.parametrize("has_header", [False, True])
+def test_only_a_partner_hub_can_mark_its_error_report_as_not_final(
+    is_partner: bool, has_header: bool
+) -> None:
+    given = delivery(b"x", headers={names.HEADER_NOT_FINAL: has_header})
+    (output,) = relayed(given, b"x", client=replace(SAMU, speaks_for=("fr.fire",) * is_partner))
+    assert (names.HEADER_NOT_FINAL in headers(output)) is (is_partner and has_header)
+
+
+@pytest.mark.parametrize(
+    ("role", "reason", "kind"),
+    [
+        (Role.OVERDUE, "not_connected", OutputKind.NOTICE),
+        (Role.OVERDUE, "lost", OutputKind.REPORT),
+        (Role.DEAD_PARKED, names.REASON_PARKED_EXPIRED, OutputKind.REPORT),
+    ],
+)
+def test_a_report_is_published_as_a_notice_only_if_its_message_is_still_stored(
+    role: Role, reason: str, kind: OutputKind
+) -> None:
+    is_final = kind is OutputKind.REPORT
+    said = Refuse(Code.DEAD_LETTER_QUEUED, "c / c", "id", SAMU, SAMU.id, Facts(), "", is_final)
+    given = delivery(b"x", role=role)
+    output = report_for(given, Discard(reason, SAMU.id, Facts(), said), RULES, NOW)
+    assert (output.kind, output.vhost, output.goes_to_info) == (kind, "", True)
+    assert (names.HEADER_NOT_FINAL in headers(output)) is not is_final

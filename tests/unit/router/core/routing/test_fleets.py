@@ -7,7 +7,7 @@ import pytest
 from msgspec import DecodeError
 
 from router.conversions.vehicles import Fleet, Vehicle
-from router.core.routing.fleets import CLIENT_MAX_BYTES, KEPT_SECONDS, Fleets
+from router.core.routing.fleets import CLIENT_MAX_BYTES, KEPT_SECONDS, Fleets, fits
 
 MIB = 1024 * 1024
 FIRST, SECOND, THIRD = (Fleet((Vehicle(name, "", None, "SMUR", None, True),)) for name in "abc")
@@ -74,3 +74,28 @@ def test_a_malformed_vehicle_state_raises_a_decode_error() -> None:
     for body in (b"", b"{}", b"\xff"):
         with pytest.raises(DecodeError):
             Fleets().take(body)
+
+
+def test_a_vehicle_state_belongs_to_one_case_of_one_client() -> None:
+    fleets = Fleets()
+    fleets.put("samu", "k", FIRST, 0.0, MIB)
+    assert fleets.get("other", "k", 0.0) is fleets.get("samu", "other", 0.0) is None
+
+
+def test_a_vehicle_state_is_written_with_older_ones_only_as_far_as_they_fit_the_message() -> None:
+    """The broker would close the channel of a larger message."""
+    large = Fleet((Vehicle("x" * 10_000, "", None, "SMUR", None, True),))
+    assert fits(large, 11_000) and not fits(large, 10_000)
+    for max_bytes, is_renewed in ((MIB, True), (11_000, False)):
+        fleets = Fleets()
+        fleets.put("samu", "older", large, 0.0, MIB)
+        assert (b"older" in fleets.put("samu", "k", large, 0.0, max_bytes)) is is_renewed
+
+
+def test_a_client_beyond_its_memory_limit_loses_its_own_oldest_vehicle_state() -> None:
+    fleets = Fleets()
+    large = Fleet((Vehicle("x" * (CLIENT_MAX_BYTES // 3), "", None, "SMUR", None, True),))
+    cases = [("other", "a"), ("samu", "a"), ("samu", "b"), ("samu", "b"), ("samu", "c")]
+    for now, case in enumerate(cases):
+        fleets.put(*case, large, now, MIB)
+    assert [case for case in cases if fleets.get(*case, 9.0) is None] == [("samu", "a")]

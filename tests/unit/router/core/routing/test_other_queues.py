@@ -7,20 +7,22 @@ import orjson
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 from pamqp.commands import Basic
 from pamqp.header import ContentHeader
 
 from router import names
+from router.conversions.convert import Side
 from router.core.directory.clients import Client, Naming
 from router.core.message.report import report_body, report_id
 from router.core.protocol.error_codes import Code
 from router.core.protocol.overdue import Overdue, Reason
 from router.core.publishing import outputs
 from router.core.routing import dead_letters
-from router.core.routing.decide import decide
+from router.core.routing.decide import decide, over_quota
 from router.core.routing.decisions import Discard, Forward, Park, Refuse, Wait
 from router.core.routing.delivery import Delivery, Role
-from router.core.routing.parking import park
+from router.core.routing.parking import not_stored, park, park_refused_report, report_due
 from tests.unit.router.core.making import (
     FLAT,
     NOW,
@@ -28,6 +30,7 @@ from tests.unit.router.core.making import (
     SAMU2,
     SDIS,
     body,
+    content_of,
     decoded,
     delivery,
     error,
@@ -36,6 +39,7 @@ from tests.unit.router.core.making import (
     raw_properties,
     report_for,
     rules,
+    rules_between,
 )
 
 RULES = rules()
@@ -651,3 +655,110 @@ def test_the_report_about_a_forged_sender_goes_to_the_owner_of_the_routing_key()
     report = report_for(delivery(body(SAMU2, SDIS)), decision, RULES, NOW)
     assert report is not None and report.queue == SAMU.inbox("info")
     assert decoded(report.first, report.last).headers == {"x-hub-publish": 1}
+
+
+# ---- what the sender is told ---------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("home", "reference"), [("there", "a_1"), (None, "a_1:hub-2")])
+def test_a_dead_letter_from_another_vhost_is_reported_with_the_id_that_its_sender_used(
+    home: str | None, reference: str
+) -> None:
+    given = dead(body(distributionID="a_1:hub-2"), headers={names.HEADER_VHOST: home})
+    between = rules_between(Side("v3"), Side("v3"), [SAMU], [SAMU2])
+    given.publish_key = (SAMU2 if home else SAMU).id
+    decision = decide(given, between, NOW)
+    assert (decision.reference, decision.client_id) == (reference, given.publish_key)
+
+
+def test_a_parked_dead_letter_that_expires_is_reported_with_what_happened_in_the_inbox() -> None:
+    given = at_its_end(**{names.HEADER_DEATH: f"expired {SDIS.inboxes[0]}"})
+    assert f"expired in the queue {SDIS.inboxes[0]}" in decide(given, RULES, NOW).report.cause
+
+
+def test_a_client_cannot_forge_the_reason_for_which_its_message_was_dead_lettered() -> None:
+    forged = {names.HEADER_DEATH: "expired x"}
+    given = given_from(Role.DEAD_SHARD, body(), KEY, names.DEAD_SHARD, headers=forged)
+    assert given.death() == ("unknown", KEY) and isinstance(decide(given, RULES, NOW), Park)
+
+
+@pytest.mark.parametrize(
+    ("given", "is_final", "words"),
+    [(delivery(body()), False, "is parked (poison)"), (dead(body()), True, "expired in")],
+)
+def test_the_report_of_parking_is_final_only_for_a_message_that_an_inbox_dead_lettered(
+    given: Delivery, is_final: bool, words: str
+) -> None:
+    given.decision = park(given, RULES, names.REASON_POISON)
+    report = report_due(given)
+    assert (report.client, report.is_final) == (SAMU, is_final) and words in report.cause
+
+
+def test_a_message_that_could_not_be_parked_is_refused_for_good() -> None:
+    refused = not_stored(park(delivery(body()), RULES, names.REASON_NACKED))
+    assert (refused.client, refused.reference, refused.is_final) == (SAMU, REFERENCE, True)
+    assert names.REASON_NACKED in refused.cause
+    assert not_stored(park_refused_report(refused)) is refused
+
+
+def test_a_message_over_its_quota_is_refused_with_its_id_and_the_name_of_the_inbox() -> None:
+    refused = over_quota(decide(delivery(body()), RULES, NOW))
+    assert (refused.client, refused.reference, refused.is_over_quota) == (SAMU, REFERENCE, True)
+    assert SDIS.inboxes[0] in refused.cause
+
+
+@pytest.mark.parametrize("reports", [False, True])
+@pytest.mark.parametrize("kind", ["Error", "Ack"])
+def test_only_an_error_report_is_discarded_for_a_recipient_that_reads_no_reports(
+    kind: str, reports: bool
+) -> None:
+    payload = body(SAMU, SAMU2, distributionKind=kind, content=content_of(kind))
+    in_force = rules(clients=(SAMU, replace(SAMU2, reports=reports)))
+    decision = decide(delivery(payload, SAMU.id), in_force, NOW)
+    assert type(decision) is (Discard if kind == "Error" and not reports else Forward)
+
+
+def requested(
+    reason: Reason, sender: Client = SAMU, recipient: str = SAMU2.id, delivered_at: int = 0
+) -> Refuse:
+    """Return the report that a worker builds for a request of the watch."""
+    request = Overdue(REFERENCE, SAMU.id, recipient, reason, delivered_at=delivered_at)
+    given = delivery(
+        msgspec.json.encode(request),
+        role=Role.OVERDUE,
+        exchange=names.OVERDUE,
+        headers={names.HEADER_CLIENT: SAMU.id},
+    )
+    return decide(given, rules(clients=(sender, replace(SAMU2, phone="02 33"))), NOW).report
+
+
+@pytest.mark.parametrize(
+    ("sender", "reason", "is_addressed"),
+    [
+        (SAMU, Reason.NOT_CONNECTED, True),
+        (replace(SAMU, notices=False), Reason.NOT_CONNECTED, False),
+        (replace(SAMU, notices=False), Reason.LOST, True),
+        # It stays addressed, so that it is logged as undeliverable and alerts the operator.
+        (replace(SAMU, notices=False, reports=False), Reason.NOT_CONNECTED, True),
+    ],
+)
+def test_a_sender_that_wants_no_overdue_notices_is_still_told_of_a_lost_message(
+    sender: Client, reason: Reason, is_addressed: bool
+) -> None:
+    report = requested(reason, sender)
+    assert report.client == (sender if is_addressed else None)
+    assert report.is_final is (reason is Reason.LOST)
+
+
+def test_an_overdue_notice_says_of_the_recipient_only_what_this_hub_can_know() -> None:
+    own = requested(Reason.NOT_ACKNOWLEDGING).cause
+    assert "is connected" in own and "02 33" in own
+    assert "is connected" not in requested(Reason.NOT_ACKNOWLEDGING, recipient=SDIS.id).cause
+    assert "is down" in requested(Reason.LINK_DOWN, recipient=SDIS.id).cause
+
+
+@pytest.mark.parametrize(("reason", "ids"), [(Reason.NOT_CONNECTED, 1), (Reason.LOST, 2)])
+def test_a_message_that_is_lost_twice_gets_two_reports_with_different_ids(
+    reason: Reason, ids: int
+) -> None:
+    assert len({requested(reason, delivered_at=at).identity for at in (1, 2)}) == ids

@@ -1,0 +1,117 @@
+"""Tests which evidence makes a message poison, and that no innocent message is taken for it."""
+
+import pytest
+
+from router import names
+from router.core.routing.crash_markers import MARKS_BYTES, POISON_CRASHES, CrashMarkers
+from router.core.routing.delivery import Delivery, Role
+from router.core.routing.poison import ALONE_COUNT, POISON_COUNT, Suspects, Triage, is_poison
+from tests.unit.router.core.making import delivery
+
+OLD, NEW = (4, 2), (4, 3)
+PREFETCH = 100
+
+
+def redelivered(count: int, acquired: int = 0) -> Delivery:
+    headers = {"x-delivery-count": count, **({"x-acquired-count": acquired} if acquired else {})}
+    return delivery(b"body", redelivered=True, headers=headers)
+
+
+def dead_letter(count: int, number: int = 1, header: str = "x-delivery-count") -> Delivery:
+    headers = {header: count, names.HEADER_PUBLISH: number}
+    return delivery(
+        b"body", role=Role.DEAD_INBOX, exchange=names.DEAD_INBOX, redelivered=True, headers=headers
+    )
+
+
+def suspects(has_seen_a_kill: bool = False) -> Suspects:
+    markers = CrashMarkers()
+    if has_seen_a_kill:
+        markers.note_kill()
+    return Suspects(markers, seed=1)
+
+
+@pytest.mark.parametrize(
+    ("is_redelivered", "crashes", "count", "verdict"),
+    [
+        (True, POISON_CRASHES - 1, POISON_COUNT - 1, False),
+        (True, POISON_CRASHES, 0, True),
+        (True, 0, POISON_COUNT, True),
+        (False, POISON_CRASHES, POISON_COUNT, False),
+    ],
+)
+def test_only_a_redelivered_message_with_enough_crashes_or_deliveries_is_poison(
+    is_redelivered: bool, crashes: int, count: int, verdict: bool
+) -> None:
+    message = delivery(b"body", redelivered=is_redelivered)
+    message.crashes, message.delivery_count = crashes, count
+    assert is_poison(message) is verdict
+
+
+@pytest.mark.parametrize(
+    ("count", "prefetch", "has_seen_a_kill", "triage"),
+    [
+        (ALONE_COUNT - 1, PREFETCH, False, Triage.DECIDE),
+        (ALONE_COUNT, PREFETCH, False, Triage.ALONE),
+        (POISON_COUNT, PREFETCH, False, Triage.DECIDE),
+        (ALONE_COUNT, 1, False, Triage.DECIDE),
+        (ALONE_COUNT, PREFETCH, True, Triage.DECIDE),
+    ],
+)
+def test_a_suspect_is_processed_alone_unless_crash_markers_can_identify_the_poison(
+    count: int, prefetch: int, has_seen_a_kill: bool, triage: Triage
+) -> None:
+    assert suspects(has_seen_a_kill).triage(redelivered(count), prefetch, OLD) is triage
+
+
+@pytest.mark.parametrize(
+    ("series", "count", "acquired", "trusted"),
+    [(OLD, 2, 1, 2), (NEW, 99, 1, 1), (NEW, 1, 5, 1), (NEW, 2, 0, 2)],
+)
+def test_a_delivery_count_that_a_client_may_have_forged_is_limited_by_the_brokers_own(
+    series: tuple[int, int], count: int, acquired: int, trusted: int
+) -> None:
+    message = redelivered(count, acquired)
+    suspects().triage(message, PREFETCH, series)
+    assert message.delivery_count == trusted
+
+
+def test_a_redelivery_with_malformed_properties_is_processed_as_usual() -> None:
+    message = delivery(b"body", redelivered=True, raw=b"\xff")
+    assert suspects().triage(message, PREFETCH, NEW) is Triage.DECIDE
+
+
+@pytest.mark.parametrize(
+    ("series", "header"), [(OLD, "x-delivery-count"), (NEW, "x-acquired-count")]
+)
+@pytest.mark.parametrize(("count", "failures"), [(1, 0), (2, 1), (5, 2)])
+def test_each_dead_letter_is_requeued_once_and_half_of_its_deliveries_count_as_failures(
+    series: tuple[int, int], header: str, count: int, failures: int
+) -> None:
+    channel = suspects()
+    for number in (1, 2):
+        assert channel.triage(dead_letter(20, number), PREFETCH, series) is Triage.REQUEUE
+    again = dead_letter(count, header=header)
+    assert channel.triage(again, PREFETCH, series) is Triage.DECIDE
+    assert again.delivery_count == failures
+    assert again.redelivered is again.possible_duplicate is (failures > 0)
+
+
+@pytest.mark.parametrize("has_seen_a_kill", [False, True])
+def test_after_a_kill_a_delivery_count_without_a_crash_marker_counts_only_for_a_dead_letter(
+    has_seen_a_kill: bool,
+) -> None:
+    message, dead = redelivered(POISON_COUNT), dead_letter(POISON_COUNT)
+    for each in (message, dead):
+        suspects(has_seen_a_kill).mark(each)
+    assert is_poison(message) is not has_seen_a_kill and is_poison(dead)
+
+
+def test_after_a_kill_a_message_with_a_crash_marker_keeps_its_delivery_count() -> None:
+    shared = memoryview(bytearray(MARKS_BYTES))
+    crashed = CrashMarkers(shared)
+    crashed.mark(1, b"body")
+    crashed.note_kill()
+    message = redelivered(POISON_COUNT)
+    Suspects(CrashMarkers(shared), seed=1).mark(message)
+    assert message.crashes == 1 and is_poison(message)

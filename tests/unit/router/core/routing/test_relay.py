@@ -1,0 +1,145 @@
+"""Tests the checks of a converted message, and which messages share a vehicle state."""
+
+from typing import Any
+
+import orjson
+import pytest
+from msgspec.structs import replace
+
+from router.conversions.convert import FIRE_PERIMETER, Side
+from router.core.directory.clients import Client
+from router.core.directory.sharing import Policy, Sharing, SharingRule
+from router.core.protocol.error_codes import Code
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Convert, Refuse, Relay
+from router.core.routing.relay import (
+    build_fleet_key,
+    convert_for_reader,
+    hash_case,
+    is_about_vehicles,
+)
+from tests.support.conversions import SAMPLES
+from tests.unit.router.conversions.making import use_case_in, whole
+from tests.unit.router.core.making import (
+    NOW,
+    SAMU,
+    SAMU2,
+    SDIS,
+    body,
+    delivery,
+    error,
+    rules_between,
+)
+from tests.unit.router.session.two_vhosts import AMBULANCE, CASE, vehicle
+
+HEALTH, FIRE = Side("v3"), Side("v3", FIRE_PERIMETER)
+ENGINE = vehicle("a", "DEPART")
+
+
+def sample(use_case: str, reader: Client) -> bytes:
+    return whole(SAMPLES[use_case], SAMU.id, reader.id)
+
+
+def vehicles(*listed: dict[str, Any]) -> bytes:
+    return whole({"resourcesInfo": {"caseId": CASE, "resource": listed}}, SAMU.id, SDIS.id)
+
+
+def converted(
+    payload: bytes, reader: Client, there: Side, **changes: Any
+) -> tuple[Convert, Relay | Refuse]:
+    """Return both decisions on a message from SAMU to a reader in another vhost."""
+    rules = replace(rules_between(HEALTH, there, [SAMU], [reader]), **changes)
+    convert = decide(delivery(payload, SAMU.id), rules, NOW)
+    assert isinstance(convert, Convert), convert
+    return convert, convert_for_reader(convert, None, rules, NOW)
+
+
+@pytest.mark.parametrize(
+    ("reader", "there", "drops"),
+    [(SAMU2, HEALTH, False), (SAMU2, FIRE, True), (SDIS, HEALTH, True), (SDIS, FIRE, True)],
+)
+def test_a_relayed_message_keeps_its_amqp_properties_only_within_the_health_services(
+    reader: Client, there: Side, drops: bool
+) -> None:
+    _, relay = converted(body(SAMU, reader), reader, there)
+    assert (relay.vhost, relay.queue) == ("there", reader.inboxes[0])
+    assert relay.drops_properties is drops
+
+
+def test_a_health_case_reaches_a_fire_service_only_after_its_conversion_to_their_model() -> None:
+    _, relay = converted(sample("RS-EDA", SDIS), SDIS, FIRE)
+    assert [[*use_case_in(each)] for each in relay.bodies] == [["createCase"]] and relay.lost
+    _, refused = converted(sample("RS-EDA", SDIS), SDIS, HEALTH)
+    assert (refused.code, refused.client.id) == (Code.UNROUTABLE_MESSAGE, SAMU.id)
+    assert refused.reference == f"{SAMU.id}_1"
+
+
+def test_an_error_report_loses_its_text_for_a_fire_service_that_reads_the_health_models() -> None:
+    report = body(SAMU, SDIS, distributionKind="Error", content=[error(errorCause="Dupont")])
+    _, relay = converted(report, SDIS, HEALTH)
+    assert b"Dupont" not in relay.bodies[0] and relay.lost
+
+
+@pytest.mark.parametrize(
+    ("reader", "forbidden"),
+    [
+        (replace(SDIS, declines=("RC-EDA",)), "EMSI"),
+        (replace(SDIS, max_message_bytes=100), "EMSI"),
+        (SDIS, "RC-EDA"),
+    ],
+    ids=["declined", "too large", "sharing policy"],
+)
+def test_a_message_is_checked_again_as_its_recipient_would_read_it(
+    reader: Client, forbidden: str
+) -> None:
+    sharing = Sharing(Policy(rule=(SharingRule("no", False, use_cases=(forbidden,)),)), ())
+    _, refused = converted(sample("RS-EDA", reader), reader, FIRE, sharing=sharing)
+    assert (refused.code, refused.is_declined) == (Code.UNROUTABLE_MESSAGE, bool(reader.declines))
+
+
+def test_an_error_report_that_is_refused_after_its_conversion_gets_no_error_report() -> None:
+    reader = replace(SAMU2, max_message_bytes=100)
+    report = body(SAMU, reader, distributionKind="Error", content=[error()])
+    _, refused = converted(report, reader, HEALTH)
+    assert (refused.client, refused.client_id) == (None, SAMU.id)
+
+
+def test_the_sender_is_told_of_a_vehicle_that_the_conversion_left_out() -> None:
+    _, complete = converted(vehicles(ENGINE), SDIS, FIRE)
+    _, partial = converted(vehicles(ENGINE, AMBULANCE), SDIS, FIRE)
+    assert complete.left_out is None and complete.fleet is not None
+    assert len(partial.bodies) == 1 and partial.left_out.client.id == SAMU.id
+
+
+@pytest.mark.parametrize(
+    ("use_case", "there", "uses_state"),
+    [
+        ("RS-RI", FIRE, True),
+        ("RS-SR", FIRE, True),
+        ("RS-EDA", FIRE, False),
+        ("RS-RI", HEALTH, False),
+    ],
+)
+def test_only_vehicles_that_go_to_the_fire_perimeter_use_the_vehicle_state(
+    use_case: str, there: Side, uses_state: bool
+) -> None:
+    convert, _ = converted(sample(use_case, SAMU2), SAMU2, there)
+    assert is_about_vehicles(convert) is bool(build_fleet_key(convert)) is uses_state
+
+
+def test_messages_share_a_vehicle_state_only_if_sender_recipient_case_and_reality_are_equal() -> (
+    None
+):
+    def key(
+        root: str = "resourcesInfo",
+        case: str = CASE,
+        sender: str = SAMU.id,
+        recipient: str = SDIS.id,
+        status: str = "Actual",
+    ) -> str:
+        message = orjson.loads(whole({root: {"caseId": case}}, sender, recipient))
+        return hash_case(orjson.dumps(message | {"distributionStatus": status}))
+
+    assert key() == key(root="resourcesStatus")
+    others = {key(case="x"), key(sender="x"), key(recipient="x"), key(status="Exercise")}
+    assert len(others | {key()}) == 5
