@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from router.broker.monitor import Channel, Connection, Consumer, Named
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
-from router.core.directory.vhosts import Vhost
+from router.core.directory.vhosts import PartnerLink, Vhost
 from router.core.protocol.overdue import Deadline, Overdue, Reason, overdue_cause
 from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, SDIS
 from watch.api import ClientStatus
@@ -325,3 +325,139 @@ def test_a_refused_acknowledgement_is_logged_even_if_the_sender_has_disabled_err
 ):
     found = judged(READS, message(60, ack_refusal_code=300), sender=replace(HUB, reports=False))
     assert [request.reason for _, request in found.requests] == [Reason.ACK_REFUSED]
+
+
+@pytest.mark.parametrize("was_there", (False, True))
+@pytest.mark.parametrize("is_there", (False, True))
+def test_a_client_counts_as_away_only_between_two_observations_that_both_miss_it(
+    was_there: bool, is_there: bool
+) -> None:
+    seconds = 0 if was_there or is_there else 42
+    for field, wanted in (("is_connected", (seconds, 42)), ("has_consumer", (42, seconds))):
+        before, now = (replace(ABSENT, **{field: each}) for each in (was_there, is_there))
+        found = now.after(before, 2)
+        assert (found.absent_seconds, found.unread_seconds) == wanted
+
+
+@pytest.mark.parametrize("before", (0, None))
+def test_an_inbox_does_not_count_as_stalled_for_the_time_in_which_it_was_empty(
+    before: int | None,
+) -> None:
+    assert HUNG.after(replace(HUNG, messages=before), 2).still_seconds == 0
+
+
+@pytest.mark.parametrize(
+    ("seen", "age_seconds", "has_left"),
+    (
+        (replace(ABSENT, messages=0), 10, True),
+        (READS, 9, False),
+        (HUNG, 10, False),
+        (None, 10, False),
+    ),
+)
+def test_a_notice_says_that_a_message_left_its_inbox_only_if_the_broker_has_had_time_to_count_it(
+    seen: ClientObservation | None, age_seconds: int, has_left: bool
+) -> None:
+    ((_, request),) = judged(seen, message(age_seconds), deadlines=(Deadline("*", 5),)).requests
+    assert request.has_left is has_left
+
+
+@pytest.mark.parametrize(("life_seconds", "has_expired"), ((0, False), (70, True), (71, False)))
+def test_a_notice_says_that_a_message_has_expired_only_once_its_own_lifetime_is_over(
+    life_seconds: int, has_expired: bool
+) -> None:
+    ((_, request),) = judged(READS, message(70, life_seconds=life_seconds)).requests
+    assert request.has_expired is has_expired
+
+
+@pytest.mark.parametrize("seen", (None, replace(HUNG, messages=None), replace(HUNG, messages=2)))
+def test_no_message_is_taken_for_read_while_its_inbox_may_still_hold_it(
+    seen: ClientObservation | None,
+) -> None:
+    assert judged(seen, message(20), message(30), client=NEVER_ACKNOWLEDGES).gone == []
+
+
+@pytest.mark.parametrize(
+    "seen", (READS, replace(HUNG, still_seconds=5), replace(ABSENT, messages=0))
+)
+def test_a_message_that_needs_no_acknowledgement_is_late_only_in_a_stalled_inbox(
+    seen: ClientObservation,
+) -> None:
+    more = {"client": NEVER_ACKNOWLEDGES, "deadlines": (Deadline("*", 5),)}
+    assert judged(seen, message(9), **more).late == []
+    assert judged(replace(HUNG, still_seconds=6), message(9), **more).late == [message(9).rowid]
+
+
+def test_a_refused_acknowledgement_causes_no_notice_if_none_was_expected() -> None:
+    found = judged(READS, message(70, ack_refusal_code=300), client=NEVER_ACKNOWLEDGES)
+    assert found.requests == []
+    assert judged(READS, message(70, ack_refusal_code=300)).late == [message(70).rowid]
+
+
+def test_a_retried_or_parked_message_is_not_reported_as_lost() -> None:
+    assert judged(READS, message(70, reader="", inbox_vhost="")).requests == []
+
+
+@pytest.mark.parametrize(
+    ("way", "reason"), (("send", Reason.LINK_DOWN), ("fetch", Reason.NOT_CONNECTED))
+)
+def test_an_absent_client_is_shown_with_a_broken_link_only_if_a_link_sends_to_it(
+    way: str, reason: Reason
+) -> None:
+    link = PartnerLink(
+        client=SAMU.id, host="h", vhost="v", ca_file="", certificate_file="", way=way
+    )
+    found = judge(replace(CONTENT, links=(link,)), [], {("v", SAMU.id): ABSENT}, {}, HUB_NOW, NOW)
+    assert of_samu(found).reason is reason
+
+
+@pytest.mark.parametrize(
+    ("client", "seen", "seconds"),
+    (
+        (replace(SAMU, blocked=True), ABSENT, 40),
+        (replace(SAMU, blocked=True), None, 0),
+        (SAMU, HUNG, 30),
+        (SAMU, None, 70),
+    ),
+)
+def test_a_client_status_is_dated_from_the_earliest_time_that_the_watch_can_vouch_for(
+    client: Client, seen: ClientObservation | None, seconds: int
+) -> None:
+    assert of_samu(judged(seen, message(70), client=client)).since == NOW - seconds
+    assert of_samu(judged(READS)).since is None
+
+
+def test_late_messages_about_one_case_count_as_one_waiting_case() -> None:
+    waiting = [message(70 + at, case_id=case) for at, case in enumerate(("a", "a", "", ""))]
+    found = of_samu(judged(READS, *waiting))
+    assert (found.cases, found.overdue) == (3, 4)
+
+
+@pytest.mark.parametrize(("messages", "vhosts"), ((0, ("v",)), (1, ("w",))))
+def test_a_vhost_in_which_a_client_no_longer_receives_counts_only_while_messages_wait_there(
+    messages: int, vhosts: tuple[str, ...]
+) -> None:
+    moved = replace(SAMU, vhosts=("w", "v"), receives=("v",))
+    elsewhere = {("w", SAMU.id): replace(ABSENT, messages=messages)}
+    assert of_samu(judged(READS, client=moved, elsewhere=elsewhere)).vhosts == vhosts
+
+
+def test_an_idle_client_that_is_absent_from_one_of_its_vhosts_has_that_one_status() -> None:
+    elsewhere = {("w", SAMU.id): replace(ABSENT, messages=0)}
+    found = of_samu(judged(READS, client=replace(SAMU, vhosts=("v", "w")), elsewhere=elsewhere))
+    assert (found.reason, found.vhosts) == (Reason.NOT_CONNECTED, ("w",))
+
+
+def test_clients_are_listed_with_the_most_urgent_first() -> None:
+    seen = {
+        "many wait": replace(ABSENT, messages=5),
+        "one waits, since just now": replace(ABSENT, absent_seconds=1),
+        "one waits": ABSENT,
+        "none waits": replace(ABSENT, messages=0),
+        "test": replace(ABSENT, messages=9),
+        "served": READS,
+    }
+    clients = tuple(Client(name, vhosts=("v",), test=name == "test") for name in reversed(seen))
+    places = {("v", name): each for name, each in seen.items()}
+    found = judge(replace(CONTENT, clients=clients), [], places, {}, HUB_NOW, NOW)
+    assert [each.client for each in found.statuses] == list(seen)

@@ -360,3 +360,45 @@ def test_a_reply_refused_by_the_hub_is_recorded_whatever_its_message_kind(
 ) -> None:
     take(store, event("1"), answer("1", action="refused", kind=kind, status_code=300))
     assert [message.ack_refusal_code for message in store.waiting.all()] == [300]
+
+
+def test_an_acknowledgement_that_its_inbox_dead_letters_does_not_count_as_refused_by_the_hub(
+    store: Store,
+) -> None:
+    take(store, event("1"), answer("1", **DEATH, status_code=500))
+    assert [message.ack_refusal_code for message in store.waiting.all()] == [0]
+
+
+@pytest.mark.parametrize(("action", "left"), (("forwarded", []), ("parked", ["1"])))
+def test_a_dead_letter_that_was_not_decoded_ends_only_a_message_that_was_in_an_inbox(
+    store: Store, action: str, left: list[str]
+) -> None:
+    take(store, event("1", action=action), event("1", NOW + 1, recipient="", sender="", **DEATH))
+    assert waiting_ids(store) == left
+
+
+def test_a_redelivery_by_the_broker_is_not_taken_for_a_resent_message(store: Store) -> None:
+    take(store, event("1"), event("1", NOW + 2, redelivered=True), event("1", NOW + 1, **DEATH))
+    assert waiting_ids(store) == []
+
+
+def test_a_failed_message_is_not_tracked_again_when_the_broker_only_redelivers_it(
+    store: Store,
+) -> None:
+    take(store, event("1"), answer("1", kind="Error"), event("1", NOW + 9, redelivered=True))
+    assert waiting_ids(store) == []
+
+
+def test_a_waiting_message_keeps_its_lifetime_and_its_route(store: Store) -> None:
+    take(store, event("1", life_ms=1500, inbox_vhost="w"), event("2", sender=""))
+    newer, older = store.waiting.all()
+    assert (older.life_seconds, older.vhost, older.inbox_vhost) == (1.5, "v", "w")
+    assert (newer.sender, newer.inbox_vhost, newer.is_told) == (HUB.id, "v", False)
+
+
+def test_an_error_report_in_the_name_of_one_party_of_a_partner_hub_ends_no_other_wait(
+    store: Store,
+) -> None:
+    report = answer("1", kind="Error", sender="fr.fire.other", client=HUB.id, recipient=SAMU.id)
+    take(store, event("1", **TO_PARTNER), report)
+    assert [message.is_told for message in store.waiting.all()] == [False]
