@@ -638,3 +638,14 @@ def test_a_login_that_may_read_the_inboxes_of_another_client_is_disconnected_fir
     wide = frozenset(replace(each, read=pattern) if each.user == A.id else each for each in rights)
     (narrow,) = repaired(config, changed(actual, rights=wide), A, B).lock_out
     assert narrow.rights == login_rights(A.id, [A]) and set(narrow.lost) >= set(B.inboxes)
+
+
+def test_a_known_client_gets_its_permissions_in_a_new_vhost_only_after_the_version_is_written(
+    config: Config,
+) -> None:
+    now = version(A)
+    actual = applied(config, now)
+    actual = replace(actual, vhosts={**actual.vhosts, "w": ActualVhost("w", False)})
+    result = plan(config, version(A, after=now, vhosts=TWO), now, actual)
+    granted = [type(each) for each in result.let_in if _user_of(each) == A.id]
+    assert granted == [SetTopicRights, SetRights]

@@ -255,3 +255,18 @@ def test_a_refusal_by_the_sharing_policy_does_not_reveal_whether_the_recipient_e
     for recipient in (SDIS, "fr.nobody", "x" * 300):
         refused = decided(SHUT, SAMU, recipient)
         assert isinstance(refused, Refuse) and refused.rule == "shut"
+
+
+@pytest.mark.parametrize("named", [FIRE, "fr.fire.sdis"])
+def test_a_rule_matches_a_remote_recipient_by_its_own_id_or_by_its_partner_hub(named: str) -> None:
+    policy = sharing(rule(recipients=(named,)))
+    assert policy.refused(A, A, FIRE, "fr.fire.sdis", ["RC-EDA"], False) == Refused("r", "RC-EDA")
+
+
+def test_a_rule_for_a_short_prefix_still_applies_beside_a_rule_for_a_longer_one() -> None:
+    policy = sharing(rule(senders=("fr.*",)), rule(True, senders=("fr.health.*",), name="longer"))
+    assert policy.refused(A, A, B, B, ["RC-EDA"], False) == Refused("r", "RC-EDA")
+
+
+def test_a_rule_for_all_message_types_names_no_unknown_one() -> None:
+    assert use_case_faults(Policy(rule=(rule(),)), ["RC-EDA"]) == ()

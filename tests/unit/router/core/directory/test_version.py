@@ -156,3 +156,16 @@ def test_a_client_in_the_directory_can_be_blocked_and_unblocked() -> None:
     assert with_blocked(blocked, A.id, False) == (A, B)
     with pytest.raises(NotPossible, match="not in the directory"):
         with_blocked((A,), B.id, True)
+
+
+def test_every_version_keeps_the_number_of_the_first_so_that_a_new_directory_is_recognised() -> (
+    None
+):
+    first = next_version(None, content(A), by="somebody", at=AT, first_number=70)
+    second = version(A, B, after=first)
+    assert (second.number, second.first_number) == (71, 70)
+
+
+def test_a_client_that_names_its_vhost_is_not_moved_to_the_only_vhost_of_the_hub() -> None:
+    (client,) = completed(content(replace(A, vhosts=("misspelt",))), None).clients
+    assert client.vhosts == ("misspelt",)

@@ -258,3 +258,32 @@ def test_a_recipient_is_routed_to_the_partner_hub_with_the_longest_matching_pref
     assert Directory((SAMU, Client("fr.fire.hub")), "v").routes.partner_of("fr.fire.x") is None, (
         "it receives for whom it names"
     )
+
+
+def test_a_former_client_may_send_only_in_the_vhosts_that_it_was_on() -> None:
+    gone = Client("fr.health.gone", vhosts=("w",))
+    assert [each.id for each in Directory((SAMU,), "v", (gone, SAMU)).senders] == [SAMU.id]
+    assert gone.id in Directory((SAMU,), "w", (gone,)).owners
+
+
+@pytest.mark.parametrize(
+    ("test_client", "may_exchange"),
+    [
+        (Client("fr.health.t", test=True), False),
+        (Client("fr.health.t", test=True, real_peers=(SDIS.id,)), False),
+        (Client("fr.health.t", test=True, real_peers=(SAMU.id,)), True),
+    ],
+)
+def test_a_test_client_and_a_real_one_exchange_messages_only_if_the_test_client_lists_it(
+    test_client: Client, may_exchange: bool
+) -> None:
+    assert (
+        test_client.may_exchange_with(SAMU) is SAMU.may_exchange_with(test_client) is may_exchange
+    )
+    assert rules(SAMU, SDIS, test_client) == []
+
+
+def test_only_a_test_client_may_list_real_peers_and_only_such_as_exist() -> None:
+    for is_test, peer in ((False, SAMU.id), (True, "fr.health.nobody")):
+        client = Client("fr.health.t", test=is_test, real_peers=(peer,))
+        assert rules(SAMU, client) == [Rule.REAL_PEERS]

@@ -246,3 +246,24 @@ def test_the_address_fields_and_status_code_of_a_reply_leak_nothing_in_a_forbidd
         and b"Dupont" not in decision.body
         and b"150017512" not in decision.body
     )
+
+
+@pytest.mark.parametrize("blocked", (SAMU, SAMU2))
+def test_no_reply_passes_in_a_forbidden_direction_if_either_client_is_blocked(
+    blocked: Client,
+) -> None:
+    clients = tuple(replace(each, blocked=each is blocked) for each in CLIENTS)
+    assert isinstance(decided(answer(SAMU2, reference()), ruled(ONE_WAY, clients=clients)), Refuse)
+
+
+def test_a_reply_passes_only_to_a_party_that_may_itself_write_to_its_author() -> None:
+    partner = replace(SDIS, id="fr.fire.hub", speaks_for=("fr.fire",))
+    silent = SharingRule("silent", False, senders=(SDIS.id,))
+    in_force = ruled(ONE_WAY, silent, clients=(SAMU, partner))
+    assert isinstance(decided(answer(SDIS, reference()), in_force), Refuse)
+
+
+def test_free_text_in_the_language_of_a_reply_does_not_pass_in_a_forbidden_direction() -> None:
+    payload = answer(SAMU2, reference()).replace(b"fr-FR", SECRET.encode())
+    made = decided(payload, ruled(ONE_WAY))
+    assert orjson.loads(made.body)["descriptor"]["language"] == "und"

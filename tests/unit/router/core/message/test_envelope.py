@@ -12,7 +12,9 @@ from router.core.message.envelope import (
     is_error_report,
     is_plain,
     plain_read,
+    read_json,
     reference_id,
+    scan_kind,
     scan_reference,
     slow_read,
 )
@@ -363,3 +365,22 @@ def test_scanning_hostile_bytes_for_an_error_report_does_not_stall(name: str) ->
 
 def test_the_date_helper_of_the_tests_writes_iso_8601_with_an_offset() -> None:
     assert when(0) == "2025-06-15T15:06:40+00:00"
+
+
+def test_a_repeated_sender_is_noticed_even_if_it_comes_after_the_content() -> None:
+    twice = body()[:-1] + b',"senderID":"fr.health.other"}'
+    for raw in (body(), twice):
+        assert is_plain(raw, fast_read(raw)[0].content) is (raw is not twice)
+
+
+def test_a_refusal_quotes_the_id_of_the_envelope_and_not_one_in_the_content() -> None:
+    content_first = {"content": [{"distributionID": "another"}]}
+    assert (
+        read_json(orjson.dumps(content_first | envelope() | content_first), pack()).reference == ID
+    )
+    assert reference_id(b'{"distributionID":""}') == NO_REFERENCE
+
+
+def test_a_kind_that_the_protocol_does_not_define_is_not_taken_from_the_raw_bytes() -> None:
+    """The kind is logged, and any other word could be a patient's name."""
+    assert [scan_kind(body(distributionKind=each)) for each in ("Ack", "Dupont")] == ["Ack", ""]

@@ -8,6 +8,7 @@ import pytest
 import schemas
 from router import names
 from router.core.directory.clients import Client, Format
+from router.core.message.formats import normalize_xml_prolog
 from router.core.message.report import Report, report, report_id
 from router.core.protocol.error_codes import Code, cause, conversion_code
 from router.core.publishing import outputs
@@ -307,3 +308,7 @@ def test_a_parked_message_in_xml_is_kept_until_it_expires() -> None:
     assert told is not None
     assert decoded(copy.first, copy.last).expiration == str(3600 * 1000)
     assert decoded(told.first, told.last).content_type == "application/xml"
+
+
+def test_xml_without_a_declaration_is_forwarded_as_it_is() -> None:
+    assert normalize_xml_prolog(b"<a/>") == b"<a/>"

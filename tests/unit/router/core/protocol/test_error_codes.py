@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from router.core.protocol import error_codes
-from router.core.protocol.error_codes import _SENTENCES, MAX_ID_CHARACTERS, cause, cut
+from router.core.protocol.error_codes import _SENTENCES, MAX_ID_CHARACTERS, cause, cause_of, cut
+from validators import Fault
 
 CORE = Path(error_codes.__file__).parents[1]
 PLACEHOLDER = re.compile(r"\{(\w*)[^}]*\}")
@@ -69,3 +70,19 @@ def test_braces_in_a_value_are_inserted_literally_into_an_error_text() -> None:
 )
 def test_an_id_is_truncated_to_the_maximum_logged_length(length: int) -> None:
     assert cut("é" * length) == "é" * min(length, MAX_ID_CHARACTERS)
+
+
+@pytest.mark.parametrize(
+    ("path", "rule", "logged"),
+    [
+        ("$.content.Dupont", "unknown", "$.content.…"),
+        ("/content/Dupont.Jean", "unknown", "/content/…"),
+        ("$.content.Dupont.more", "utf8", "$.…"),
+        ("$.content.caseId", "required", "$.content.caseId"),
+    ],
+)
+def test_a_name_that_the_sender_may_have_invented_is_masked_in_the_logged_cause(
+    path: str, rule: str, logged: str
+) -> None:
+    text = cause_of([Fault(path, rule, "string", "string")])
+    assert logged in text.logged and "Dupont" not in text.logged

@@ -11,7 +11,16 @@ from router.core.protocol.message_ids import CASE_ID, MESSAGE_ID, first_id, read
 from router.core.protocol.reference import Reference
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Forward
-from tests.unit.router.core.making import NOW, SAMU, EasyPack, body, delivery, reference, rules
+from tests.unit.router.core.making import (
+    NOW,
+    SAMU,
+    EasyPack,
+    body,
+    delivery,
+    error,
+    reference,
+    rules,
+)
 
 ABOUT = "fr.fire.nexsis.sdis-50_1"
 
@@ -114,3 +123,13 @@ def test_an_acknowledgement_references_the_same_redacted_id_as_its_message(
     ack = body(distributionKind="Ack", content=[reference(distributionID=start + end)])
     facts = decide(delivery(ack, SAMU.publish_keys[1]), rules(EasyPack()), NOW).facts
     assert facts.references == own_id(redact(start + end))
+
+
+@pytest.mark.parametrize(
+    ("code", "logged"), [(100, 100), (999, 999), (99, 0), (1000, 0), ("300", 0)]
+)
+def test_the_status_code_of_an_error_report_is_logged_only_if_it_has_three_digits(
+    code: object, logged: int
+) -> None:
+    (found,) = read_references(Raw(orjson.dumps([error(errorCode={"statusCode": code})])))
+    assert found.code == logged

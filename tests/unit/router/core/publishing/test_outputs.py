@@ -23,6 +23,7 @@ from router.core.routing.delivery import Delivery, Role
 from router.core.routing.parking import park, park_refused_report
 from tests.unit.router.core.making import (
     DAY_SECONDS,
+    FIRE,
     FLAT,
     NOW,
     SAMU,
@@ -647,3 +648,14 @@ def test_a_report_is_published_as_a_notice_only_if_its_message_is_still_stored(
     output = report_for(given, Discard(reason, SAMU.id, Facts(), said), RULES, NOW)
     assert (output.kind, output.vhost, output.goes_to_info) == (kind, "", True)
     assert (names.HEADER_NOT_FINAL in headers(output)) is not is_final
+
+
+@pytest.mark.parametrize(("sender", "addressee"), [("fr.fire.x", "fr.fire.x"), (SAMU.id, FIRE.id)])
+def test_a_report_to_a_partner_hub_is_addressed_to_the_sender_only_if_it_is_behind_that_hub(
+    sender: str, addressee: str
+) -> None:
+    partner = replace(FIRE, speaks_for=("fr.fire",))
+    refused = Refuse(Code.INVALID_MESSAGE, "c / c", "id", partner, partner.id, Facts())
+    made = report_for(delivery(body(sender)), refused, rules(clients=(SAMU, partner)), NOW)
+    address = orjson.loads(made.body)["descriptor"]["explicitAddress"]["explicitAddressValue"]
+    assert (made.queue, address) == (partner.inbox(names.INFO), addressee)

@@ -7,7 +7,10 @@ import pytest
 from msgspec.structs import replace
 
 from router import names
+from router.conversions.convert import Side
+from router.conversions.crossing import NO_CAUSE
 from router.core.directory.clients import Client, Format, Naming
+from router.core.directory.sharing import Policy, Sharing, SharingRule
 from router.core.directory.vhost_view import Directory
 from router.core.protocol.error_codes import Code, cause
 from router.core.routing.decide import decide, unroutable
@@ -23,6 +26,7 @@ from tests.unit.router.core.making import (
     SAMU,
     SAMU2,
     SDIS,
+    XML,
     EasyPack,
     body,
     content_of,
@@ -32,6 +36,7 @@ from tests.unit.router.core.making import (
     pack,
     reference,
     rules,
+    rules_between,
     when,
 )
 from validators import ContentFaults, Fault
@@ -460,3 +465,89 @@ def test_a_message_with_a_delivery_count_of_eight_is_parked_as_poison() -> None:
 def test_the_routing_decision_is_deterministic() -> None:
     for payload in (body(), b"x", orjson.dumps({})):
         assert decided(payload) == decided(payload)
+
+
+# ---- what the recipient gets ---------------------------------------------------------------------
+
+SECRET = "Verdurel"
+ONE_WAY = Sharing(Policy(rule=(SharingRule("one-way", False, senders=(SAMU.id,)),)), CLIENTS)
+
+
+def report_to(recipient: Client, text: str) -> bytes:
+    return body(SAMU, recipient, distributionKind="Error", content=[error(errorCause=text)])
+
+
+@pytest.mark.parametrize(
+    ("recipient", "in_force", "is_withheld"),
+    [
+        (SAMU2, RULES, False),
+        (XML, RULES, False),
+        (SDIS, RULES, True),
+        (SAMU2, rules(sharing=ONE_WAY), True),
+    ],
+    ids=["health", "health in XML", "fire", "against a one-way rule"],
+)
+def test_the_text_and_properties_of_a_report_reach_only_a_recipient_that_may_see_them(
+    recipient: Client, in_force: Rules, is_withheld: bool
+) -> None:
+    made = decide(delivery(report_to(recipient, SECRET), SAMU.id), in_force, NOW)
+    assert (SECRET.encode() not in made.body) is made.drops_properties is is_withheld
+    assert bool(made.lost) is is_withheld
+    assert made.content_type == f"application/{recipient.wire_format}"
+
+
+def test_a_report_for_a_fire_service_is_rewritten_if_it_could_hide_text_from_the_parser() -> None:
+    clean = report_to(SDIS, NO_CAUSE)
+    assert forwarded(clean, SAMU.id).body is clean
+    repeated = clean.replace(b'"errorCause"', b'"errorCause":"%b","errorCause"' % SECRET.encode())
+    assert SECRET.encode() not in forwarded(repeated, SAMU.id).body
+
+    xml = pack().xml.write_message(clean).replace(b"<content ", b"<!--%b--><content " % b"Verdurel")
+    in_force = rules(clients=(SAMU, replace(SDIS, format=Format.XML)))
+    made = decide(delivery(xml, SAMU.id, content_type="application/xml"), in_force, NOW)
+    assert b"Verdurel" in xml and b"Verdurel" not in made.body
+
+
+def test_the_name_of_a_field_that_the_sender_invented_is_not_listed_as_lost() -> None:
+    content = reference()
+    content["jsonContent"]["embeddedJsonContent"]["message"][SECRET] = 1
+    made = forwarded(body(content=[content]))
+    assert made.lost and SECRET not in repr((made.lost, made.body))
+
+
+# ---- what the sender and the watch are told ------------------------------------------------------
+
+
+@pytest.mark.parametrize("changes", [{}, {"dateTimeSent": "never"}, {"dateTimeExpires": when(-1)}])
+def test_an_acknowledgement_names_the_message_that_it_answers_even_if_it_is_refused(
+    changes: dict[str, str],
+) -> None:
+    facts = decided(body(distributionKind="Ack", **changes), SAMU.id).facts
+    assert (facts.kind, facts.references) == ("Ack", f"{SDIS.id}_1")
+
+
+def test_a_refusal_says_whether_the_recipient_is_unknown_out_of_reach_or_declines() -> None:
+    partner = replace(FIRE, speaks_for=("fr.fire",), vhosts=("elsewhere",))
+    clients = (SAMU, partner, replace(SAMU2, declines=("RC-REF",)))
+    perimeter = RULES.directory.perimeter.name
+    for recipient, text in (
+        ("fr.police.x", cause("unknown_recipient", recipient="fr.police.x")),
+        (FIRE.id, cause("no_route", recipient=FIRE.id, perimeter=perimeter)),
+        (SDIS.id, cause("no_route", recipient=SDIS.id, perimeter=perimeter)),
+        (SAMU2.id, cause("declined", reader=SAMU2.id, use_case="RC-REF")),
+    ):
+        assert decide(delivery(body(SAMU, recipient)), rules(clients=clients), NOW).cause == text
+
+
+def test_a_report_is_written_with_the_directory_and_schemas_of_the_senders_vhost() -> None:
+    between = rules_between(Side("v3"), Side("v3"), [SAMU], [SAMU2])
+    other = replace(between.other_vhosts["there"], pack=EasyPack())
+    between = replace(between, other_vhosts={"there": other})
+    assert (between.home_directory("there"), between.pack_in("there")) == (
+        other.directory,
+        other.pack,
+    )
+    assert (between.home_directory(""), between.pack_in("test")) == (
+        between.directory,
+        between.pack,
+    )
