@@ -8,7 +8,14 @@ from router.core.directory.clients import Client
 from router.observe.events import MessageEvent
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, waiting_ids
 from watch.index import EVENTS_MAX
-from watch.rate_limit import EVENTS_PER_HOUR, PRUNE_SECONDS, RateClass, RateLimiter, client_finder
+from watch.rate_limit import (
+    EVENTS_PER_HOUR,
+    PRUNE_SECONDS,
+    RateClass,
+    RateLimiter,
+    _Bucket,
+    client_finder,
+)
 from watch.store import Store
 
 FROM_SAMU = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": HUB.inbox("message")}
@@ -126,3 +133,13 @@ def test_an_id_belongs_to_its_own_client_or_to_the_partner_hub_with_the_longest_
     client_of = client_finder((HUB, nearer, own))
     parties = SDIS, "fr.fire.west.1", own.id, "fr.firefly", ""
     assert [*map(client_of, parties)] == [HUB.id, nearer.id, own.id, "", ""]
+
+
+@pytest.mark.parametrize(("back_seconds", "tokens"), ((3000, 0), (4000, 10)))
+def test_a_clock_that_steps_back_adds_no_tokens_and_stops_the_refill_for_an_hour_at_most(
+    back_seconds: int, tokens: int
+) -> None:
+    bucket = _Bucket(size=3600, tokens=0, filled_at=10_000)
+    for seconds in (0, 10):
+        bucket.refill(10_000 - back_seconds + seconds)
+    assert bucket.tokens == tokens

@@ -189,3 +189,40 @@ def test_the_web_ui_history_reaches_the_same_state_for_any_event_order_and_batch
             return row and row.state
 
     assert stored([both[0]]) == stored([[event] for event in both[1]])
+
+
+def states_of(events: list[MessageEvent]) -> list[tuple[str, State]]:
+    found = (each for each in statuses(events) if each.subject.distribution_id == "a_1")
+    return [(each.subject.recipient, each.state) for each in found]
+
+
+@pytest.mark.parametrize(
+    ("action", "changes", "state"),
+    [
+        ("forwarded", {}, State.ACKNOWLEDGED),
+        ("discarded", {"reason": "reads_no_reports", "kind": "Error"}, State.FAILED),
+        ("refused", {}, State.DELIVERED),
+        ("forwarded", {"sender": OTHER, "client": OTHER}, State.DELIVERED),
+        ("forwarded", {"recipient": OTHER}, State.DELIVERED),
+        ("forwarded", {"sender": OTHER}, State.ACKNOWLEDGED),
+        ("forwarded", {"client": OTHER}, State.ACKNOWLEDGED),
+        ("forwarded", {"distribution_id": "a_1"}, State.ACKNOWLEDGED),
+    ],
+    ids=str,
+)
+def test_only_an_accepted_answer_from_the_recipient_to_the_sender_ends_a_message(
+    action: str, changes: dict[str, str], state: State
+) -> None:
+    facts = common("b_1", SAMU, SDIS, kind="Ack", references="a_1") | changes
+    assert states_of([*sent(0), message_event(action, at=at(1), **facts)])[0] == (SAMU, state)
+
+
+def test_a_message_between_two_parties_of_one_client_can_be_acknowledged() -> None:
+    facts = common("b_1", SAMU, SDIS, kind="Ack", references="a_1") | {"client": SDIS}
+    events = [*sent(0), message_event("forwarded", at=at(1), **facts)]
+    assert states_of(events) == [(SAMU, State.ACKNOWLEDGED)]
+
+
+def test_one_message_id_has_a_state_of_its_own_for_each_recipient() -> None:
+    events = sent(0) + step("refused", 1, recipient=OTHER)
+    assert states_of(events) == [(SAMU, State.DELIVERED), (OTHER, State.REFUSED)]

@@ -9,13 +9,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from router.core.protocol.reference import Reference
 from router.observe.events import MessageEvent
 from tests.support import seeds
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, waiting_ids
 from watch import waiting
 from watch.state import State, statuses
 from watch.store import Store
-from watch.waiting import WAITING_SECONDS, Wait
+from watch.waiting import OVERTAKEN_SECONDS, WAITING_SECONDS, Wait
 
 DEATH = {"action": "refused", "dead_in": SAMU.inbox("message")}
 TO_PARTNER = {
@@ -402,3 +403,53 @@ def test_an_error_report_in_the_name_of_one_party_of_a_partner_hub_ends_no_other
     report = answer("1", kind="Error", sender="fr.fire.other", client=HUB.id, recipient=SAMU.id)
     take(store, event("1", **TO_PARTNER), report)
     assert [message.is_told for message in store.waiting.all()] == [False]
+
+
+def test_a_parked_message_is_still_tracked_when_a_worker_receives_it_again(store: Store) -> None:
+    take(store, event("1", action="parked"), event("1", NOW + 1, "received"))
+    assert waiting_ids(store) == ["1"]
+
+
+@pytest.mark.parametrize(
+    "other",
+    (event("1", NOW + 1, "refused"), event("1", NOW + 1, "expired")),
+    ids=("refused", "expired"),
+)
+def test_only_a_dead_letter_moves_the_deadline_of_a_message_to_its_resent_copy(
+    store: Store, other: MessageEvent
+) -> None:
+    take(store, event("1"), event("1", NOW + 2), other)
+    assert [message.at for message in store.waiting.all()] == [NOW]
+
+
+def test_a_resent_copy_that_is_only_parked_does_not_wait_in_place_of_a_dead_letter(
+    store: Store,
+) -> None:
+    take(store, event("1"), event("1", NOW + 2, "parked"), event("1", NOW + 1, **DEATH))
+    assert [message for message in store.waiting.all() if message.reader] == []
+
+
+@pytest.mark.parametrize(
+    ("seconds", "ids"), ((OVERTAKEN_SECONDS - 1, []), (OVERTAKEN_SECONDS, ["1"]))
+)
+def test_a_message_resent_long_after_a_refusal_is_tracked_even_if_its_clock_is_behind(
+    store: Store, seconds: float, ids: list[str]
+) -> None:
+    store.waiting.take([event("1"), answer("1", NOW + 1, kind="Error")], 100.0)
+    store.waiting.take([event("1", NOW + 1)], 100.0 + seconds)
+    assert waiting_ids(store) == ids
+
+
+def test_beyond_the_rate_limit_only_delivered_messages_count_as_untracked(store: Store) -> None:
+    events = [event("1"), event("2", action="parked"), event("3", use_case="GEO-POS")]
+    followed = store.waiting.take(events, 0.0, lambda _: False)
+    assert (followed.untracked, followed.kept, waiting_ids(store)) == (1, [], [])
+
+
+@pytest.mark.parametrize("admitted", ((False, True), (True, False)))
+def test_an_answer_to_several_messages_is_kept_only_if_all_are_within_the_rate_limit(
+    store: Store, admitted: tuple[bool, bool]
+) -> None:
+    verdicts = iter(admitted)
+    both = answer("1", more_references=(Reference("2"),))
+    assert store.waiting.take([both], 0.0, lambda _: next(verdicts)).kept == []

@@ -218,9 +218,7 @@ def test_an_upgrade_does_not_trust_a_queue_depth_measured_before_clients_were_re
     assert hub.planned()[0].shared_queues == {VHOST: SHARED_QUEUES}
 
 
-def test_empty_shared_queues_count_as_drained_beside_full_inboxes_unless_the_directory_is_lost() -> (
-    None
-):
+def test_empty_shared_queues_are_drained_beside_full_inboxes_unless_the_directory_is_lost() -> None:
     queues = (ActualQueue("dispatch.00", messages=0), ActualQueue(A.inboxes[0], messages=1))
     actual = Actual({VHOST: ActualVhost(VHOST, queues=queues)}, {})
     undrained = {VHOST: ("dispatch.00",)}

@@ -384,3 +384,8 @@ def test_a_refusal_quotes_the_id_of_the_envelope_and_not_one_in_the_content() ->
 def test_a_kind_that_the_protocol_does_not_define_is_not_taken_from_the_raw_bytes() -> None:
     """The kind is logged, and any other word could be a patient's name."""
     assert [scan_kind(body(distributionKind=each)) for each in ("Ack", "Dupont")] == ["Ack", ""]
+
+
+def test_the_envelope_parsing_shortcut_declines_a_repeated_sender_and_a_broken_end() -> None:
+    assert plain_read(b'{"senderID":"fr.health.other",' + body()[1:]) is None
+    assert plain_read(body()[:-1] + b"]") is None
