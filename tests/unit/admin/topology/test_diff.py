@@ -28,7 +28,7 @@ from admin.topology.operations import (
 )
 from admin.topology.rights import login_rights
 from router import names
-from router.broker.objects import Binding, Policy, Queue, Rights, UserLimits
+from router.broker.objects import Binding, Policy, Queue, Rights, Shovel, UserLimits
 from router.broker.queues import directory_copy_policy, sandbox_policy
 from router.core.directory.clients import Client, Naming
 from router.core.directory.version import Version
@@ -487,6 +487,7 @@ def test_the_first_directory_is_refused_if_it_omits_a_link_that_the_broker_has(
         {"arguments": {"x-queue-type": "quorum", "x-single-active-consumer": True}},
         {"arguments": {"x-queue-type": "quorum", "x-max-length": 1}},
         {"durable": False},
+        {"auto_delete": True},
     ],
 )
 def test_the_topology_plan_refuses_an_existing_queue_with_other_arguments(
@@ -502,7 +503,14 @@ def test_the_topology_plan_refuses_an_existing_queue_with_other_arguments(
 
 
 @pytest.mark.parametrize(
-    "wrong", [{"type": "direct"}, {"internal": True}, {"arguments": {"alternate-exchange": "x"}}]
+    "wrong",
+    [
+        {"type": "direct"},
+        {"durable": False},
+        {"auto_delete": True},
+        {"internal": True},
+        {"arguments": {"alternate-exchange": "x"}},
+    ],
 )
 def test_the_topology_plan_refuses_an_existing_exchange_with_other_properties(
     config: Config, wrong: dict[str, Any]
@@ -649,3 +657,48 @@ def test_a_known_client_gets_its_permissions_in_a_new_vhost_only_after_the_versi
     result = plan(config, version(A, after=now, vhosts=TWO), now, actual)
     granted = [type(each) for each in result.let_in if _user_of(each) == A.id]
     assert granted == [SetTopicRights, SetRights]
+
+
+def test_the_first_directory_is_not_refused_for_a_foreign_shovel_or_user(config: Config) -> None:
+    actual = applied(config, version(A))
+    rights = actual.vhosts[VHOST].rights | {Rights("tap", ".*", ".*", ".*")}
+    actual = changed(actual, shovels=(Shovel("theirs", {}),), rights=rights)
+    assert not plan(config, version(A), None, actual).faults
+
+
+def test_a_login_is_disconnected_when_it_loses_an_old_inbox_that_still_holds_messages(
+    config: Config,
+) -> None:
+    renamed = version(replace(A, naming=Naming.FLAT), after=version(A))
+    actual = applied(config, renamed)
+    queues = tuple(replace(each, messages=1) for each in actual.vhosts[VHOST].queues)
+    result = plan(config, replace(renamed, former=()), renamed, changed(actual, queues=queues))
+    assert [each.lost for each in result.lock_out] == [tuple(sorted(A.inboxes))]
+    assert not any(isinstance(each, DeleteQueue) for each in result.operations)
+
+
+def test_a_new_client_gets_a_broker_user_without_tags(config: Config) -> None:
+    made = planned(config, version(A), A, C).let_in
+    assert [each for each in made if isinstance(each, CreateUser)] == [CreateUser(C.id, False, "")]
+
+
+def test_a_plan_that_fits_the_disk_is_still_refused_for_its_other_faults(config: Config) -> None:
+    actual = changed(applied(config, version(A, B)), policies=())
+    assert [fault.path for fault in plan(config, version(A), None, actual).faults] == [
+        f"[v] client {B.id}"
+    ]
+
+
+def test_the_user_of_a_client_that_was_removed_is_deleted_when_the_directory_forgets_it(
+    config: Config,
+) -> None:
+    removed = version(A, after=version(A, B))
+    result = plan(config, replace(removed, former=()), removed, applied(config, removed, B.id))
+    assert DeleteUser(B.id) in result.take_away
+
+
+def test_a_foreign_queue_is_named_even_beside_a_shared_queue_of_release_2_0(config: Config) -> None:
+    actual = applied(config, version(A))
+    queues = (ActualQueue("dispatch.00"), ActualQueue("tap"), *actual.vhosts[VHOST].queues)
+    result = repaired(config, changed(actual, queues=queues), A)
+    assert result.left_alone == ("[v] queue tap: not the hub's",)

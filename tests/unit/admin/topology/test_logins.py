@@ -19,6 +19,7 @@ from admin.topology.operations import (
     SetUserLimits,
 )
 from admin.topology.rights import (
+    is_client_permission,
     login_rights,
     login_topic_rights,
     named_in,
@@ -231,3 +232,21 @@ def test_connections_that_a_failed_command_left_open_are_closed_by_the_next_plan
         VHOST
     }
     assert api.get("vhosts", VHOST, "topic-permissions")[0]["read"] == names.exactly()
+
+
+@pytest.mark.parametrize("wider", ["configure", "write"])
+def test_a_user_that_may_do_more_than_a_client_is_not_taken_for_one(wider: str) -> None:
+    rights = login_rights(LOGIN, [A])
+    assert is_client_permission(rights)
+    assert not is_client_permission(replace(rights, **{wider: ".*"}))
+
+
+def test_an_empty_permission_pattern_allows_nothing_and_an_unreadable_one_everything() -> None:
+    assert (permitted("", ["q"]), permitted("(?unreadable", ["q"])) == (set(), {"q"})
+
+
+@pytest.mark.parametrize("queues", [("a.message",), ("a.message", "b|c")])
+def test_the_queue_names_in_a_permission_pattern_of_the_hub_are_read_back(
+    queues: tuple[str, ...],
+) -> None:
+    assert named_in(names.exactly(*queues)) == queues

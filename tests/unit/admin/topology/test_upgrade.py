@@ -225,3 +225,25 @@ def test_empty_shared_queues_are_drained_beside_full_inboxes_unless_the_director
     later = AT + timedelta(seconds=COUNT_DELAY_SECONDS)
     assert undrained_queues(replace(version(A), shared_queues=undrained), actual, later) == {}
     assert undrained_queues(None, actual, later) == undrained
+
+
+@pytest.mark.parametrize(
+    ("has_client_queues", "source"),
+    [(False, "tap"), (True, names.ENTRANCE), (True, names.SHARD_EXCHANGE)],
+)
+def test_an_empty_shared_queue_is_not_drained_while_messages_can_still_reach_it(
+    has_client_queues: bool, source: str
+) -> None:
+    queues = (ActualQueue("dispatch.00", messages=0),)
+    bindings = frozenset([Binding(source, "dispatch.00", "key")])
+    actual = Actual({VHOST: ActualVhost(VHOST, queues=queues, bindings=bindings)}, {})
+    before = replace(version(A), has_client_queues=has_client_queues)
+    assert undrained_queues(before, actual, AT + timedelta(days=1)) == {VHOST: ("dispatch.00",)}
+
+
+def test_an_upgrade_moves_the_clients_of_every_vhost() -> None:
+    now = version(*CLIENTS, vhosts="vw")
+    actual = applied(CONFIG, now)
+    old = {name: vhost_of_2_0(actual.vhosts[name], 0) for name in "vw"}
+    todo = plan(CONFIG, now, now, replace(actual, vhosts={**actual.vhosts, **old}))
+    assert {each.vhost for each in todo.make if isinstance(each, operations.Unbind)} == {"v", "w"}

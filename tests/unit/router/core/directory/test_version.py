@@ -169,3 +169,9 @@ def test_every_version_keeps_the_number_of_the_first_so_that_a_new_directory_is_
 def test_a_client_that_names_its_vhost_is_not_moved_to_the_only_vhost_of_the_hub() -> None:
     (client,) = completed(content(replace(A, vhosts=("misspelt",))), None).clients
     assert client.vhosts == ("misspelt",)
+
+
+def test_the_time_of_a_removal_is_still_known_after_the_client_is_added_again() -> None:
+    """Before that time, the id may have belonged to somebody else."""
+    removed = version(B, after=version(A, B), hours=1)
+    assert version(A, B, after=removed, hours=2).removed_at == {A.id: removed.at.timestamp()}

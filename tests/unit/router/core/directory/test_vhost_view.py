@@ -3,6 +3,7 @@
 import itertools
 
 import pytest
+from msgspec.structs import replace
 
 from router.core.directory.clients import (
     Client,
@@ -13,7 +14,9 @@ from router.core.directory.clients import (
     Naming,
     Ordering,
     Rule,
+    clients_of_login,
     faults_of,
+    owner_by_key,
 )
 from router.core.directory.vhost_view import Directory
 
@@ -287,3 +290,31 @@ def test_only_a_test_client_may_list_real_peers_and_only_such_as_exist() -> None
     for is_test, peer in ((False, SAMU.id), (True, "fr.health.nobody")):
         client = Client("fr.health.t", test=is_test, real_peers=(peer,))
         assert rules(SAMU, client) == [Rule.REAL_PEERS]
+
+
+@pytest.mark.parametrize("is_removed", [False, True])
+def test_a_partner_hub_speaks_only_for_parties_under_its_prefixes_even_after_its_removal(
+    is_removed: bool,
+) -> None:
+    partner = Client("fr.fire.hub", speaks_for=("fr.fire",))
+    routes = Directory((SAMU, SDIS) if is_removed else (SAMU, SDIS, partner), "v").routes
+    parties = ("fr.fire.x", "fr.fire", "fr.firework", SDIS.id, SAMU.id)
+    assert [each for each in parties if routes.speaks_for(partner, each)] == [
+        "fr.fire.x",
+        "fr.fire",
+    ]
+
+
+def test_a_client_in_strict_order_is_known_as_such_by_its_id_and_by_its_key() -> None:
+    strict = replace(SAMU, key="fr.health.key", ordering=Ordering.STRICT)
+    assert Directory((strict, SDIS), "v").strict_ids == {strict.id, strict.key}
+
+
+def test_a_client_is_inferred_from_a_routing_key_only_if_the_key_has_a_valid_id() -> None:
+    assert owner_by_key(f"{SAMU.id}.out.ack") == KeyOwner(SAMU, "ack", is_own=False, known=False)
+    assert owner_by_key(SDIS.id) == KeyOwner(SDIS, "", is_own=False, known=False)
+    assert owner_by_key("hub.parked") is None
+
+
+def test_a_login_acts_only_for_the_clients_that_use_it() -> None:
+    assert clients_of_login(SAMU.id, (SAMU, SDIS)) == [SAMU.id]

@@ -443,3 +443,9 @@ def test_an_empty_parking_queue_frees_no_quota_in_a_retry_queue() -> None:
     for _ in range(2):
         quotas.parking_measured(QueueMeasurement(0, 0), 1.0)
     assert not quotas.has_parked and fill(quotas, RETRY_QUEUE.name) == 0
+
+
+def test_a_small_inbox_is_measured_often_enough_to_keep_a_sender_near_its_quota() -> None:
+    inbox = Inbox(SMALL_LIMITS)
+    passed_kib = sum(inbox.send(KIB) is Admission.PASS for _ in range(200))
+    assert 1024 / 8 <= passed_kib <= 1024 / 8 + 1024 / 128

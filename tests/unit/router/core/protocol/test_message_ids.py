@@ -7,6 +7,7 @@ import pytest
 from msgspec import Raw
 
 from router.conversions.context import own_id
+from router.core.protocol.field_names import mask_unknown_names
 from router.core.protocol.message_ids import CASE_ID, MESSAGE_ID, first_id, read_references, redact
 from router.core.protocol.reference import Reference
 from router.core.routing.decide import decide
@@ -18,6 +19,7 @@ from tests.unit.router.core.making import (
     body,
     delivery,
     error,
+    pack,
     reference,
     rules,
 )
@@ -133,3 +135,8 @@ def test_the_status_code_of_an_error_report_is_logged_only_if_it_has_three_digit
 ) -> None:
     (found,) = read_references(Raw(orjson.dumps([error(errorCode={"statusCode": code})])))
     assert found.code == logged
+
+
+def test_a_field_name_that_no_model_defines_is_replaced_by_a_question_mark() -> None:
+    paths = ("reference.Dupont", "reference.Martin", "reference.refused")
+    assert mask_unknown_names(paths, pack()) == ("reference.?", "reference.refused")

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from router import names
 from router.amqp.headers import MAX_HEADER_BYTES, entry
-from router.amqp.properties import RECIPIENT_FRAME_BYTES
+from router.amqp.properties import CONVERSION_MAX_BYTES, RECIPIENT_FRAME_BYTES
 from router.conversions.convert import Side
 from router.core.directory.clients import Client, Format
 from router.core.protocol.error_codes import Code
@@ -659,3 +659,9 @@ def test_a_report_to_a_partner_hub_is_addressed_to_the_sender_only_if_it_is_behi
     made = report_for(delivery(body(sender)), refused, rules(clients=(SAMU, partner)), NOW)
     address = orjson.loads(made.body)["descriptor"]["explicitAddress"]["explicitAddressValue"]
     assert (made.queue, address) == (partner.inbox(names.INFO), addressee)
+
+
+def test_a_long_list_of_lost_fields_is_cut_so_that_the_filled_fields_are_still_named() -> None:
+    (output,) = relayed(delivery(b"x"), b"x", lost=("field",) * 1000, filled=("c",))
+    text = headers(output)[names.HEADER_CONVERSION]
+    assert len(text) == CONVERSION_MAX_BYTES and text.endswith("; filled: c")

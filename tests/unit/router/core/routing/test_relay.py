@@ -21,6 +21,7 @@ from router.core.routing.relay import (
 from tests.support.conversions import SAMPLES
 from tests.unit.router.conversions.making import use_case_in, whole
 from tests.unit.router.core.making import (
+    MAX_MESSAGE_BYTES,
     NOW,
     SAMU,
     SAMU2,
@@ -45,10 +46,10 @@ def vehicles(*listed: dict[str, Any]) -> bytes:
 
 
 def converted(
-    payload: bytes, reader: Client, there: Side, **changes: Any
+    payload: bytes, reader: Client, there: Side, here: Side = HEALTH, **changes: Any
 ) -> tuple[Convert, Relay | Refuse]:
     """Return both decisions on a message from SAMU to a reader in another vhost."""
-    rules = replace(rules_between(HEALTH, there, [SAMU], [reader]), **changes)
+    rules = replace(rules_between(here, there, [SAMU], [reader]), **changes)
     convert = decide(delivery(payload, SAMU.id), rules, NOW)
     assert isinstance(convert, Convert), convert
     return convert, convert_for_reader(convert, None, rules, NOW)
@@ -74,9 +75,12 @@ def test_a_health_case_reaches_a_fire_service_only_after_its_conversion_to_their
     assert refused.reference == f"{SAMU.id}_1"
 
 
-def test_an_error_report_loses_its_text_for_a_fire_service_that_reads_the_health_models() -> None:
+@pytest.mark.parametrize("here", [HEALTH, FIRE], ids=str)
+def test_an_error_report_loses_its_text_for_a_fire_service_that_reads_the_health_models(
+    here: Side,
+) -> None:
     report = body(SAMU, SDIS, distributionKind="Error", content=[error(errorCause="Dupont")])
-    _, relay = converted(report, SDIS, HEALTH)
+    _, relay = converted(report, SDIS, HEALTH, here)
     assert b"Dupont" not in relay.bodies[0] and relay.lost
 
 
@@ -143,3 +147,16 @@ def test_messages_share_a_vehicle_state_only_if_sender_recipient_case_and_realit
     assert key() == key(root="resourcesStatus")
     others = {key(case="x"), key(sender="x"), key(recipient="x"), key(status="Exercise")}
     assert len(others | {key()}) == 5
+
+
+def test_a_health_case_is_relayed_to_a_health_service_in_another_vhost() -> None:
+    _, relay = converted(sample("RS-EDA", SAMU2), SAMU2, HEALTH)
+    assert [use_case_in(each) for each in relay.bodies] == [SAMPLES["RS-EDA"]]
+
+
+def test_a_list_of_vehicles_is_refused_if_their_state_would_not_fit_into_one_message(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("router.core.routing.fleets._OVERHEAD_BYTES", MAX_MESSAGE_BYTES)
+    _, refused = converted(vehicles(ENGINE), SDIS, FIRE)
+    assert refused.code is Code.MESSAGE_CONVERSION_ERROR
