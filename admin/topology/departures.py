@@ -101,7 +101,6 @@ def count_messages(api: Management, writer: Writer, vhost: str, queue: str) -> i
     Only the management API counts unacknowledged messages, and it is a few seconds late. So the API
     is asked until it says 0, up to `DEPTH_READINGS` times. An unknown count is returned as 1.
     """
-    counted: int | None = 0
     for _ in range(DEPTH_READINGS):
         now = writer.depth(vhost, queue)
         if now is None or now.ready:

@@ -362,7 +362,9 @@ def test_a_notice_says_that_a_message_left_its_inbox_only_if_the_broker_has_had_
     assert request.has_left is has_left
 
 
-@pytest.mark.parametrize(("life_seconds", "has_expired"), ((0, False), (70, True), (71, False)))
+@pytest.mark.parametrize(
+    ("life_seconds", "has_expired"), ((0, False), (1, True), (70, True), (71, False))
+)
 def test_a_notice_says_that_a_message_has_expired_only_once_its_own_lifetime_is_over(
     life_seconds: int, has_expired: bool
 ) -> None:
