@@ -270,3 +270,8 @@ def test_a_rule_for_a_short_prefix_still_applies_beside_a_rule_for_a_longer_one(
 
 def test_a_rule_for_all_message_types_names_no_unknown_one() -> None:
     assert use_case_faults(Policy(rule=(rule(),)), ["RC-EDA"]) == ()
+
+
+def test_a_party_that_a_later_rule_names_is_not_matched_by_the_first_rule() -> None:
+    policy = sharing(rule(True, senders=(A,)), rule(senders=(B,), name="second"))
+    assert policy.refused(B, B, A, A, ["RC-EDA"], False) == Refused("second", "RC-EDA")

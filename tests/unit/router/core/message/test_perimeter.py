@@ -12,7 +12,8 @@ from router.conversions.crossing import HEALTH_ROOTS, NO_CAUSE, PATIENT_FIELDS
 from router.core.directory.clients import Client, Format
 from router.core.directory.sharing import Policy, Sharing, SharingRule
 from router.core.directory.vhost_view import Directory
-from router.core.message.perimeter import MAY_LEAVE
+from router.core.message.envelope import ValidMessage, fast_read
+from router.core.message.perimeter import MAY_LEAVE, must_reduce
 from router.core.protocol.error_codes import Code
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Convert, Decision, Forward, Refuse, Relay
@@ -35,6 +36,7 @@ from tests.unit.router.core.making import (
     rules_between,
 )
 from tests.unit.validators.support import PACKS, header, pack
+from validators import KnownWhole
 from validators.model import Array, Node, Object
 
 XML_SDIS = Client("fr.fire.xml", format=Format.XML)
@@ -358,3 +360,14 @@ def test_the_lists_of_patient_fields_and_health_only_message_types_match_the_sch
         name.lower() for name in may
     }
     assert not roots & may
+
+
+@pytest.mark.parametrize(
+    ("text", "is_reduced"),
+    [(b'"customMap"', True), (rb'"\u0063ustomMap"', True), (b'"other"', False)],
+)
+def test_a_case_with_only_known_fields_is_reduced_if_it_may_have_custom_key_value_pairs(
+    text: bytes, is_reduced: bool
+) -> None:
+    case = ValidMessage(*fast_read(body()), KnownWhole(("RC-EDA",)), (), text)
+    assert must_reduce(case, SAMU, SDIS) is is_reduced

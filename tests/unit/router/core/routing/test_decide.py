@@ -551,3 +551,7 @@ def test_a_report_is_written_with_the_directory_and_schemas_of_the_senders_vhost
         between.directory,
         between.pack,
     )
+
+
+def test_an_acknowledgement_that_is_refused_for_its_wrong_kind_still_names_its_message() -> None:
+    assert refused(body(), SAMU.publish_keys[1]).facts.references == f"{SDIS.id}_1"
