@@ -21,6 +21,7 @@ TOP_FOLDERS = "|".join(
 )
 PATH = re.compile(rf"(?<![\w/.~$:*-])(?:{TOP_FOLDERS})/[\w./*-]*[\w*]")
 MADE_BY_THE_READER = (
+    "build/",
     "deploy/kubernetes/site",
     "deploy/kubernetes/components/pilot/made",
     "bench/results",
