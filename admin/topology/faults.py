@@ -98,20 +98,29 @@ def _unknown_entries(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Set
 def dropped_vhost_faults(before: Content, actual: ActualVhost) -> Iterable[SettingsFault]:
     """Refuse to drop a vhost that has clients or messages: no worker would read it any more."""
     place = f"vhost {actual.name}"
-    if clients := [client.id for client in before.clients if client.is_on(actual.name)]:
+    clients = [client.id for client in before.clients if client.is_on(actual.name)]
+    queues = [queue for queue in actual.queues if queue.name not in _OWN_RECORDS]
+    non_empty = [queue.name for queue in queues if queue.messages]
+    # A queue has no count just after a restart of the broker, and while it has no leader.
+    uncounted = [queue.name for queue in queues if queue.messages is None]
+    if clients:
         problem = (
             f"is missing, but has clients ({', '.join(clients[:3])}{' …' * (len(clients) > 3)})"
         )
         yield SettingsFault(
             place, problem, "take its clients off it and apply; then remove the vhost"
         )
-    elif non_empty := [
-        queue.name for queue in actual.queues if queue.messages and queue.name not in _OWN_RECORDS
-    ]:
+    elif non_empty:
         yield SettingsFault(
             place,
             f"is missing, but {non_empty[0]} holds messages",
             "remove it once its queues are empty",
+        )
+    elif uncounted:
+        yield SettingsFault(
+            place,
+            f"is missing, but the broker has not counted the messages of {uncounted[0]} yet",
+            "apply again in a few seconds",
         )
 
 

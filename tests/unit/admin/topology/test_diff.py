@@ -289,6 +289,12 @@ def test_the_topology_plan_for_a_new_vhost_changes_no_other_vhost(config: Config
     assert all("[w]" in text for text in texts(result.operations[1:]))
 
 
+def counted_empty(actual: Actual) -> Actual:
+    """Return the broker's state after it has counted 0 messages in each queue of `VHOST`."""
+    queues = tuple(replace(queue, messages=0) for queue in actual.vhosts[VHOST].queues)
+    return changed(actual, queues=queues)
+
+
 def test_a_vhost_with_clients_cannot_be_removed_from_the_directory(config: Config) -> None:
     now = version(A, B, vhosts=TWO)
     (refusal,) = refusals(
@@ -305,13 +311,23 @@ def test_a_vhost_can_be_removed_from_the_directory_only_when_no_message_waits_in
     config: Config, queue: str, is_refused: bool
 ) -> None:
     now = version(vhosts=TWO)
-    actual, after = applied(config, now), version(after=now, vhosts=["w"])
+    actual, after = counted_empty(applied(config, now)), version(after=now, vhosts=["w"])
     assert plan(config, after, now, actual) == Plan(), "nothing in it is deleted"
     queues = (replace(actual.vhosts[VHOST].queues[0], name=queue, messages=1),)
     result = refusals(plan(config, after, now, changed(actual, queues=queues)))
     assert [each.partition(";")[0] for each in result] == [
         f"vhost v: is missing, but {queue} holds messages"
     ] * is_refused
+
+
+def test_a_vhost_cannot_be_removed_while_the_depth_of_one_of_its_queues_is_unknown(
+    config: Config,
+) -> None:
+    now = version(vhosts=TWO)
+    actual, after = applied(config, now), version(after=now, vhosts=["w"])
+    queues = (replace(actual.vhosts[VHOST].queues[0], name=names.PARKED, messages=None),)
+    (refusal,) = refusals(plan(config, after, now, changed(actual, queues=queues)))
+    assert "the broker has not counted the messages of hub.parked yet" in refusal
 
 
 # ---- removal -------------------------------------------------------------------------------------
@@ -618,7 +634,7 @@ def test_a_vhost_can_be_removed_from_the_directory_while_other_vhosts_have_clien
     elsewhere = replace(A, vhosts=("w",))
     now = version(elsewhere, vhosts=TWO)
     after = version(elsewhere, after=now, vhosts=["w"])
-    assert plan(config, after, now, applied(config, now)) == Plan()
+    assert plan(config, after, now, counted_empty(applied(config, now))) == Plan()
 
 
 def test_a_directory_counts_as_written_once_the_router_may_read_it(config: Config) -> None:
