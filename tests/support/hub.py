@@ -312,6 +312,8 @@ class Hub:
 
     def load(self, clients: Sequence[Client] = (), **options: Any) -> LoadRun:
         """Prepare a load in which each client sends to the next one."""
+        # The bench's thousands of different bodies take a second of CPU to make.
+        options.setdefault("bodies", 100)
         return LoadRun(self.bench.target, ring(clients or self.clients), self.folder, **options)
 
     def idle(self) -> bool:

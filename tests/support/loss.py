@@ -14,7 +14,6 @@ from tests.support.hub import Hub
 from tests.support.pages import page
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
-CONFIRM_TIMEOUT_SECONDS = 5
 SMALL_INBOX_MESSAGES = 5
 
 
@@ -28,13 +27,6 @@ def make_inbox_small(hub: Hub, queue: str) -> Callable[[], None]:
     body = {"pattern": pattern, "apply-to": "queues", "priority": 1000, "definition": definition}
     api.put("policies", vhost, "test-full", body=body)
     return lambda: api.delete("policies", vhost, "test-full")
-
-
-def impatient(hub: Hub) -> Hub:
-    """The hub with a short confirm timeout."""
-    with hub.bench.config_file.open("a") as config:
-        config.write(f"\n[delivery]\nconfirm_timeout_seconds = {CONFIRM_TIMEOUT_SECONDS}\n")
-    return hub
 
 
 def readiness(hub: Hub) -> tuple[int, str]:

@@ -51,6 +51,10 @@ class Relay:
                 end.shutdown(socket.SHUT_RDWR)
             end.close()
 
+    def passes(self, data: bytes, source: socket.socket, sink: socket.socket) -> bool:
+        """Return whether to pass these bytes on. A subclass may lose some."""
+        return not self.is_silent
+
     def _accept(self) -> None:
         with contextlib.suppress(OSError):  # closed: the end
             while True:
@@ -69,7 +73,7 @@ class Relay:
     def _pump(self, source: socket.socket, sink: socket.socket) -> None:
         with contextlib.suppress(OSError):
             while data := source.recv(65_536):
-                if not self.is_silent:
+                if self.passes(data, source, sink):
                     sink.sendall(data)
         if self.is_silent:
             return

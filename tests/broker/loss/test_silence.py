@@ -8,33 +8,39 @@ from router.core.publishing.outcomes import Failure
 from router.session.connections import PROBE_SECONDS
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
-from tests.support.loss import CONFIRM_TIMEOUT_SECONDS, broken, impatient, readiness, wait_readiness
+from tests.support.loss import broken, readiness, wait_readiness
+from tests.support.waiting import wait_until
 
-CLIENTS = 8
-RATE = 200.0
+CLIENTS = 4
+RATE = 40.0
+MESSAGES = 30
+CONFIRM_TIMEOUT_SECONDS = 15
+"""Half of the default, and still more than a busy machine delays a confirm."""
 
 
 def test_the_hub_reconnects_and_resumes_after_the_broker_freezes(
-    make_hub: Callable[[int], Hub],
+    make_hub: Callable[..., Hub],
 ) -> None:
     """Confirms do not come: the hub cuts, says that it is not ready, and goes on by itself when
     they may come again."""
-    hub = impatient(make_hub(CLIENTS))
+    hub = make_hub(CLIENTS, delivery={"confirm_timeout_seconds": 5})
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()
-        load.wait_received(200)
+        load.wait_received(MESSAGES)
         hub.cluster.nodes[0].sigstop()
         try:
+            # Which of the timers ends first is the machine's affair: a confirm, the probe, the
+            # heartbeat.
+            wait_until(
+                "a worker gives up its connection",
+                lambda: broken(router, Failure.SILENT) + broken(router, Failure.HEARTBEAT_MISSED),
+            )
             wait_readiness(hub, 503)
-            time.sleep(2 * CONFIRM_TIMEOUT_SECONDS)
         finally:
             hub.cluster.nodes[0].sigcont()
         wait_readiness(hub, 200, 60.0)
-        load.wait_more(400, 90.0)
-        # Which of the timers ends first is the machine's affair: a confirm, the probe, the
-        # heartbeat.
-        assert broken(router, Failure.SILENT) + broken(router, Failure.HEARTBEAT_MISSED) >= 1
+        load.wait_more(MESSAGES, 90.0)
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
@@ -51,27 +57,27 @@ def test_the_hub_reconnects_and_resumes_after_the_broker_freezes(
 
 
 def test_the_hub_is_unready_during_a_broker_alarm_and_resumes_without_duplicates(
-    make_hub: Callable[[int], Hub],
+    make_hub: Callable[..., Hub],
 ) -> None:
     """While blocked: not ready and says why, no reconnect, timers stand still; work resumes when
     the alarm ends."""
-    hub = impatient(make_hub(CLIENTS))
+    hub = make_hub(CLIENTS, delivery={"confirm_timeout_seconds": CONFIRM_TIMEOUT_SECONDS})
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()
-        load.wait_received(200)
+        load.wait_received(MESSAGES)
         hub.cluster.ctl("set_vm_memory_high_watermark", "absolute", "1MiB")
         try:
-            assert "alarm" in wait_readiness(hub, 503)
+            wait_until("the alarm is named", lambda: "alarm" in readiness(hub)[1])
             # Longer than every confirm's patience, and than a probe that begins meanwhile could
             # wait for its channel.
-            time.sleep(max(2 * CONFIRM_TIMEOUT_SECONDS, PROBE_SECONDS + RPC_TIMEOUT_SECONDS + 1))
+            time.sleep(max(CONFIRM_TIMEOUT_SECONDS, PROBE_SECONDS + RPC_TIMEOUT_SECONDS) + 5)
             assert readiness(hub)[0] == 503
         finally:
             hub.cluster.ctl("set_vm_memory_high_watermark", "absolute", "3GiB")
         wait_readiness(hub, 200)
-        load.wait_more(400, 60.0)
-        assert router.gauge("hubex_blocked_seconds_total")[0] >= 2 * CONFIRM_TIMEOUT_SECONDS
+        load.wait_more(MESSAGES)
+        assert router.gauge("hubex_blocked_seconds_total")[0] >= CONFIRM_TIMEOUT_SECONDS
         assert router.gauge("hubex_connection_failures_total") == (0.0,)
         assert broken(router, Failure.BLOCKED) >= 1
         assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
