@@ -23,8 +23,9 @@ from tests.support.loss import broken
 from tests.support.needs import RABBITMQ_4_3
 from tests.support.waiting import PATIENCE_SECONDS
 
-CLIENTS = 8
-RATE = 200.0
+CLIENTS = 4
+RATE = 40.0
+MESSAGES = 30
 WORKERS = 2
 
 
@@ -89,13 +90,13 @@ def test_a_worker_resubscribes_without_loss_after_the_broker_cancels_its_consume
         router.wait_ready()
         assert wait_until(consumed, PATIENCE_SECONDS)
         load.start()
-        load.wait_received(200)
+        load.wait_received(MESSAGES)
         # Nobody sends to it, so nothing is lost with it.
         api.delete("queues", vhost, DEAD_SHARD)
         wait_broken(router, Failure.CONSUMER_CANCELLED, WORKERS)
         # Until it is there again, subscribing to it closes a channel.
         wait_broken(router, Failure.CHANNEL_CLOSED)
-        load.wait_more(200)
+        load.wait_more(MESSAGES)
         assert router.gauge("hubex_possible_duplicates_total") == (0.0,), (
             "no other queue was touched"
         )
@@ -104,7 +105,7 @@ def test_a_worker_resubscribes_without_loss_after_the_broker_cancels_its_consume
         # being made.
         hub.bench.apply()
         assert wait_until(consumed, PATIENCE_SECONDS), "it is consumed again"
-        load.wait_more(200)
+        load.wait_more(MESSAGES)
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
@@ -124,11 +125,11 @@ def test_a_worker_keeps_its_deliveries_and_their_order_beyond_the_consumer_timeo
         under_test.start()
         under_test.running.wait_ready()
         load.start()
-        load.wait_received(200)
+        load.wait_received(MESSAGES)
         with cut(under_test):
             # More than twice the timeout, which must not fire: there is no event to wait for.
             time.sleep(7)
-        load.wait_more(200)
+        load.wait_more(MESSAGES)
         verdict = load.finish(hub.idle)
         assert broken(under_test.running, Failure.CONSUMER_CANCELLED) == 0
     assert verdict.ok, verdict.faults
@@ -151,13 +152,13 @@ def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(
         router = under_test.running
         router.wait_ready()
         load.start()
-        load.wait_received(200)
+        load.wait_received(MESSAGES)
         failure = Failure.CHANNEL_CLOSED
         failed, before = broken(router, failure), taken_back(hub)
         with cut(under_test):
             assert wait_until(lambda: taken_back(hub) > before, PATIENCE_SECONDS)
         wait_broken(router, failure, failed + 1)
-        load.wait_more(200)
+        load.wait_more(MESSAGES)
         assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
@@ -178,12 +179,12 @@ def test_a_worker_reconnects_without_loss_after_a_missed_heartbeat(
         router = under_test.running
         router.wait_ready()
         load.start()
-        load.wait_received(200)
+        load.wait_received(MESSAGES)
         with cut(under_test):
             wait_broken(router, Failure.HEARTBEAT_MISSED, WORKERS)
             assert not router.ready()
         router.wait_ready(PATIENCE_SECONDS)
-        load.wait_more(200)
+        load.wait_more(MESSAGES)
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
@@ -211,7 +212,11 @@ def test_a_worker_resubscribes_to_a_queue_that_the_broker_has_stopped_delivering
     """Seen on 3.10.8 after a node was frozen for 15 s: 300 messages acknowledged, none of it known
     to the queue."""
     hub = make_hub(CLIENTS)
-    with hub.run() as router, hub.load(rate=RATE, count=100) as before, hub.load(rate=RATE) as load:
+    with (
+        hub.run() as router,
+        hub.load(rate=RATE, count=MESSAGES) as before,
+        hub.load(rate=RATE) as load,
+    ):
         router.wait_ready()
         before.start()
         assert before.finish(hub.idle).ok

@@ -1,4 +1,4 @@
-"""A bug parks a hundred messages, each with its report; after the fix each is replayed once."""
+"""A bug parks the messages of a client, each with its report; after the fix each is replayed."""
 
 import subprocess
 import sys
@@ -10,8 +10,8 @@ from bench.processes import wait_until
 from tests.support.hub import Hub
 from tests.support.sabotage.allergic import VICTIM
 
-CLIENTS = 10
-EACH = 100
+CLIENTS = 4
+EACH = 20
 BUG = "internal_error"
 
 

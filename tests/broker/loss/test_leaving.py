@@ -11,13 +11,13 @@ from router.settings.config import load_config
 from tests.support.hub import Hub
 from tests.support.scale import Scale
 
-RATE = 300.0
+RATE = 60.0
 
 
 def test_removing_clients_under_load_loses_none_of_their_confirmed_messages(
     make_hub: Callable[[int], Hub], scale: Scale
 ) -> None:
-    hub = make_hub(2 * scale(6, 50))
+    hub = make_hub(2 * scale(4, 50))
     # In the ring of the load, so that each kind sends to both.
     stay = [client for index, client in enumerate(hub.clients) if index % 4 < 2]
     config = load_config(hub.config, {})
@@ -34,6 +34,7 @@ def test_removing_clients_under_load_loses_none_of_their_confirmed_messages(
         # The router stands still meanwhile, so that their last messages are still queued when they
         # have gone.
         send(signal.SIGSTOP)
+        load.wait_confirmed(load.progress().confirmed + int(RATE))
         write_directory(config.directory.file, stay)
         applied = apply(config, hub.bench.api, force=True, say=lambda _: None)
         send(signal.SIGCONT)

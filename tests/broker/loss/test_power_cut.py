@@ -4,6 +4,7 @@
 import json
 from pathlib import Path
 
+from bench.hub import make_client
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
 from router.core.protocol.overdue import Deadline, Reason
@@ -17,6 +18,10 @@ SAMU, AWAY, FORBIDDEN = (
     Client(f"fr.health.{name}", vhosts=(HEALTH,)) for name in ("samu500", "away", "forbidden")
 )
 SDIS = Client("fr.fire.sdis50", format=Format.JSON, vhosts=(FIRE,))
+BUSY = [make_client(f"fr.health.busy{number}", vhosts=(HEALTH,)) for number in range(4)]
+"""These clients send to each other before, during and after the cut."""
+RATE = 50.0
+MESSAGES = 40
 CASE = f"{SAMU.id}.C1"
 RULE = f'\n[[sharing.rule]]\nname = "not-to-it"\nallow = false\nto = ["{FORBIDDEN.id}"]\n'
 
@@ -52,7 +57,7 @@ def new_status(number: int, status: str, minute: int) -> Body:
     }
 
 
-def test_routing_rules_and_vehicle_statuses_survive_a_power_cut_and_no_loss_is_reported(
+def test_messages_routing_rules_and_vehicle_statuses_survive_a_power_cut_and_no_loss_is_reported(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     options = {
@@ -60,8 +65,8 @@ def test_routing_rules_and_vehicle_statuses_survive_a_power_cut_and_no_loss_is_r
         "deadlines": (Deadline("*", 0), Deadline("RS-EDA", 3000)),
         "topology": {"disk_budget_bytes": 4096 * MIB},
     }
-    hub = Hub(cluster, tmp_path, (SAMU, AWAY, FORBIDDEN, SDIS), vhost=HEALTH, **options)  # type: ignore[arg-type]
-    with hub, removed_afterwards(hub), Watch(hub) as watch:
+    hub = Hub(cluster, tmp_path, (SAMU, AWAY, FORBIDDEN, SDIS, *BUSY), vhost=HEALTH, **options)  # type: ignore[arg-type]
+    with hub, removed_afterwards(hub), Watch(hub) as watch, hub.load(BUSY, rate=RATE) as load:
         hub.apply()
         hub.start()
         watch.start()
@@ -85,15 +90,22 @@ def test_routing_rules_and_vehicle_statuses_survive_a_power_cut_and_no_loss_is_r
         file = tmp_path / "clients.toml"
         file.write_text(file.read_text() + RULE)
         hub.apply()
+        load.start()
+        load.wait_received(MESSAGES)
 
         hub.disconnect()
         hub.kill()
         watch.kill()
+        # At the cut, these messages are only in their dispatch queues.
+        load.wait_confirmed(load.progress().confirmed + MESSAGES)
         node.kill9()
         node.cut_streams_back(written_back)
         cluster.up()
         hub.start()
         watch.start()
+        load.wait_confirmed(load.progress().confirmed + MESSAGES)
+        verdict = load.finish()
+        assert verdict.ok and verdict.reported == 0, verdict
 
         assert tell_fire_service(hub, new_status(2, "RETOUR", 3)) == ["ARRIVEE", "RETOUR"]
         samu = hub.party(SAMU.id)

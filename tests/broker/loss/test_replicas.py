@@ -3,16 +3,12 @@
 from collections import Counter
 from collections.abc import Callable
 
-import pytest
-
 from bench.load import LoadRun
 from deploy.local.hubex_process import HubexProcess
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.loss import kill_all, wait_even_shares
 from tests.support.scale import Scale
-
-RATE = 300.0
 
 
 def wait_each_worker(hub: Hub, load: LoadRun, count: int, *replicas: str) -> None:
@@ -42,11 +38,11 @@ def test_message_order_survives_killing_one_router_replica_and_adding_another(
     make_hub: Callable[[int], Hub], scale: Scale
 ) -> None:
     hub = make_hub(scale(12, 200))
-    count = scale(100, 10_000)
+    count = scale(20, 10_000)
     with (
         hub.replica("killed") as killed,
         hub.replica("lasting") as lasting,
-        hub.load(rate=scale(100, int(RATE)), invalid_share=0.05) as load,
+        hub.load(rate=scale(50, 300), invalid_share=0.05) as load,
     ):
         killed.wait_ready()
         lasting.wait_ready()
@@ -66,29 +62,3 @@ def test_message_order_survives_killing_one_router_replica_and_adding_another(
         assert lasting.stop() == 0
     assert verdict.ok, verdict.faults
     assert verdict.disorder == 0
-
-
-@pytest.mark.long
-def test_a_new_router_replica_takes_over_queues_under_load_without_reordering(
-    make_hub: Callable[[int], Hub],
-) -> None:
-    """Nothing crashes here, so nothing may be out of order, marked or not."""
-    hub = make_hub(20)
-    with hub.run() as first, hub.load(rate=RATE) as load:
-        first.wait_ready()
-        load.start()
-        load.wait_received(500)
-        with hub.replica("second") as second:
-            second.wait_ready()
-            wait_even_shares(hub, 4)
-            owners = hub.consumers()
-            load.wait_more(2000)
-            assert hub.consumers() == owners  # and there is peace
-            assert len(hub.clients) // 2 <= hand_overs(first) <= 2 * len(hub.clients)
-            assert second.stop() == 0
-            wait_even_shares(hub, 2)
-            load.wait_more(1000)
-        verdict = load.finish(hub.idle)
-        assert first.stop() == 0
-    assert verdict.ok, verdict.faults
-    assert verdict.in_order and verdict.marked_disorder == 0

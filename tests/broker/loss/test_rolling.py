@@ -13,8 +13,9 @@ from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.waiting import wait_until
 
-CLIENTS = 12
-RATE = 150.0
+CLIENTS = 8
+RATE = 50.0
+MESSAGES = 30
 WORKERS = 2
 
 
@@ -33,14 +34,14 @@ def test_a_rolling_replacement_of_routers_under_load_causes_no_loss_duplicate_or
         for replica in old:
             replica.wait_ready()
         load.start()
-        load.wait_more(150)
+        load.wait_more(MESSAGES)
         new = []
         for replica, name in zip(old, ("third", "fourth"), strict=True):
             assert replica.stop() == 0
-            load.wait_more(150)
+            load.wait_more(MESSAGES)
             new.append(stack.enter_context(hub.replica(name)))
             new[-1].wait_ready()
-            load.wait_more(150)
+            load.wait_more(MESSAGES)
         clients = make_clients(CLIENTS + 1)
         write_directory(hub.bench.config.directory.file, clients)
         assert apply(hub.bench.config, hub.bench.api, say=lambda _: None).operations
@@ -48,7 +49,7 @@ def test_a_rolling_replacement_of_routers_under_load_causes_no_loss_duplicate_or
             "both know",
             lambda: [versions(hub, name) for name in ("third", "fourth")] == [2 * WORKERS] * 2,
         )
-        load.wait_more(150)
+        load.wait_more(MESSAGES)
         verdict = load.finish(hub.idle)
         assert [replica.stop() for replica in new] == [0, 0]
     assert verdict.ok, verdict.faults

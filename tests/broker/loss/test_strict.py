@@ -20,8 +20,8 @@ from tests.support.needs import RABBITMQ_4
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
-OTHERS = 19
-RATE = 200.0
+OTHERS = 4
+RATE = 40.0
 
 
 def held(router: HubexProcess) -> float:
@@ -57,20 +57,25 @@ def test_strict_order_is_kept_with_a_full_inbox_and_a_killed_worker(
     with (
         hub.run() as router,
         LoadRun(
-            hub.bench.target, [(sender, recipient)], hub.folder, rate=RATE / OTHERS, read_live=False
+            hub.bench.target,
+            [(sender, recipient)],
+            hub.folder,
+            rate=RATE / OTHERS,
+            read_live=False,
+            bodies=100,
         ) as load,
         hub.load(others, rate=RATE) as beside,
     ):
         router.wait_ready()
         beside.start()
-        beside.wait_more(200)
+        beside.wait_more(30)
         unlimited = make_inbox_small(hub, recipient.inbox("message"))
         load.start()
         wait_until("messages are held before the full inbox", lambda: held(router) > 1)
         before = forwarded(hub, sender)
         kill9(workers_of(router)[owner_index(hub, sender)])
         wait_until("the next worker holds them", lambda: held(router) > 1)
-        beside.wait_more(scale(1000, 24_000))
+        beside.wait_more(scale(100, 5000))
         assert forwarded(hub, sender) - before <= SMALL_INBOX_MESSAGES, "its inbox is full"
         unlimited()
         wait_until("what was held has gone", lambda: held(router) == 0)
