@@ -25,10 +25,15 @@ from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.hub import A, Hub, wait_until
 from tests.support.needs import RABBITMQ_4, RABBITMQ_4_3
 from tests.support.tls import context, secret_of
+from tests.support.waiting import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.long
 
 QUEUE = dispatch_queue(A)
-FAILOVER_SECONDS = 30.0
-"""Half of what RabbitMQ 4.3 waits by itself."""
+MINUTE_MILLISECONDS = 60_000
+HOUR_MILLISECONDS = 60 * MINUTE_MILLISECONDS
+ERLANG_HELLO = b"N" + bytes(12) + b"\0\x0estranger@local"
+"""A node's name without any capabilities. The other node answers with a status, and hangs up."""
 
 
 @pytest.mark.needs(RABBITMQ_4)
@@ -41,14 +46,15 @@ def test_inter_node_tls_trusts_only_the_cluster_certificate_in_both_directions(
     foreign.write_bytes(subprocess.check_output(["sh", CLUSTER_SCRIPT]))
 
     def gets_in(certificate: Path | None) -> bool:
-        with socket.create_connection((node.address, node.ports.distribution), 2) as plain:
+        """Return whether the node answers the first message of Erlang's handshake."""
+        address = (node.address, node.ports.distribution)
+        with socket.create_connection(address, PATIENCE_SECONDS) as plain:
             with context(secret, certificate).wrap_socket(
                 plain, server_hostname="nodes.invalid"
             ) as tls:
                 try:
+                    tls.sendall(len(ERLANG_HELLO).to_bytes(4) + ERLANG_HELLO)
                     return bool(tls.recv(1))
-                except TimeoutError:  # it waits for Erlang's handshake
-                    return True
                 except (ssl.SSLError, ConnectionError):
                     return False
 
@@ -88,13 +94,24 @@ def test_each_node_reports_its_own_certificates_whichever_node_is_asked(
 
 
 @pytest.fixture
-def hub(three: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
-    three.up()
-    return make_hub([Client(A)], on=three)
+def hub(three: LocalCluster, make_hub: Callable[..., Hub]) -> Iterator[Hub]:
+    """A hub whose queues would keep a lost consumer for an hour, and not RabbitMQ's usual minute.
+
+    So only the hub's own module can remove that consumer before the test's patience ends.
+    """
+
+    def set_timeout(milliseconds: int) -> None:
+        setting = f"[rabbit, consumer_disconnected_timeout, {milliseconds}]"
+        three.up()
+        three.ctl("eval", f"{{_, []}} = rpc:multicall(application, set_env, {setting}).")
+
+    set_timeout(HOUR_MILLISECONDS)
+    yield make_hub([Client(A)], on=three)
+    set_timeout(MINUTE_MILLISECONDS)
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
-def test_an_unacked_message_on_a_frozen_node_is_soon_redelivered_to_another_consumer(
+def test_an_unacked_message_on_a_frozen_node_is_redelivered_to_another_consumer(
     hub: Hub,
 ) -> None:
     first, _, third = hub.cluster.nodes
@@ -102,11 +119,11 @@ def test_an_unacked_message_on_a_frozen_node_is_soon_redelivered_to_another_cons
         heir.publish("", QUEUE, b"held", Properties(delivery_mode=2))
         assert holder.next()
         third.signal(signal.SIGSTOP)
-        arrived = heir.next(FAILOVER_SECONDS)
+        arrived = heir.next(PATIENCE_SECONDS)
         assert arrived and arrived.body == b"held"
         third.sigcont()
         with pytest.raises((Closed, Lost)):
-            holder.next(FAILOVER_SECONDS)
+            holder.next(PATIENCE_SECONDS)
         heir.ack(arrived)
         assert heir.depth(QUEUE) == 0, "the consumers of the other nodes stay"
 
@@ -128,7 +145,7 @@ def test_a_dead_consumer_left_after_two_leader_changes_stalls_its_queue_until_re
             assert heir.next(5) is None, (
                 "RabbitMQ has mended this: see whether hubex_failover.erl is still needed"
             )
-        arrived = heir.next(FAILOVER_SECONDS)
+        arrived = heir.next(PATIENCE_SECONDS)
         assert arrived and arrived.body == b"waits"
 
 

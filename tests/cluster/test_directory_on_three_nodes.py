@@ -16,6 +16,8 @@ from tests.support.listening import free_port
 from tests.support.messages import encoded
 from tests.support.party import Party
 
+pytestmark = pytest.mark.long
+
 VHOST = "directory-on-three"
 A = "fr.health.node.a"
 KILLED_AFTER_SECONDS = 0.3
@@ -77,7 +79,6 @@ def first_message(hub: Hub, client_id: str) -> None:
     party.receives(payload)
 
 
-@pytest.mark.long
 def test_a_newly_added_client_is_known_to_all_router_replicas_at_once(
     three: LocalCluster, operator: Hub, replicas: list[Hub], tmp_path: Path
 ) -> None:
@@ -90,27 +91,24 @@ def test_a_newly_added_client_is_known_to_all_router_replicas_at_once(
         assert not each.events("refused") and not each.events("parked")
 
 
-def test_no_directory_change_is_lost_when_the_leader_of_the_directory_stream_dies(
-    three: LocalCluster, operator: Hub, replicas: list[Hub]
-) -> None:
-    leader = three.leader(operator.bench.config.hub.vhost, names.DIRECTORY)
-    threading.Timer(KILLED_AFTER_SECONDS, leader.kill9).start()
-    added = [f"fr.health.node.then{number}" for number in range(4)]
-    for client_id in added:
-        wait_until(client_id, partial(is_added, operator, client_id), 60)
-    listed = operator.hubex("clients", "list", "--config", str(operator.config)).stdout
-    assert all(client_id in listed for client_id in (A, *added)), listed
-    for client_id in added:
-        first_message(operator, client_id)
-
-
-@pytest.mark.long
-def test_a_router_starts_while_one_broker_node_is_down(
+def test_no_directory_change_is_lost_and_a_router_starts_when_the_stream_leader_is_dead(
     three: LocalCluster, operator: Hub, tmp_path: Path
 ) -> None:
-    three.leader(operator.bench.config.hub.vhost, names.DIRECTORY).kill9()
+    added = [f"fr.health.node.then{number}" for number in range(3)]
+    with replica(three, tmp_path / "early") as early:
+        early.start()
+        leader = three.leader(operator.bench.config.hub.vhost, names.DIRECTORY)
+        killer = threading.Timer(KILLED_AFTER_SECONDS, leader.kill9)
+        killer.start()
+        for client_id in added:
+            wait_until(client_id, partial(is_added, operator, client_id))
+        killer.join()
+        listed = operator.hubex("clients", "list", "--config", str(operator.config)).stdout
+        assert all(client_id in listed for client_id in (A, *added)), listed
+        for client_id in added:
+            first_message(operator, client_id)
+        assert early.stop() == 0
     with replica(three, tmp_path / "late") as late:
         late.start()
         first_message(operator, A)
-        three.up()
         assert late.stop() == 0

@@ -1,7 +1,6 @@
 """Messages over two linked hubs, and what ends or breaks the link (docs/how-to/link-hubs.md)."""
 
 import json
-import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -16,9 +15,8 @@ from tests.support.needs import RABBITMQ
 from tests.support.party import error_of
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.needs(RABBITMQ)
+pytestmark = [pytest.mark.needs(RABBITMQ), pytest.mark.long]
 
-QUIET_SECONDS = 10
 SHOVELS = 6
 
 
@@ -68,7 +66,6 @@ def test_an_emergency_case_its_acknowledgement_and_an_error_report_cross_two_lin
         assert told.returncode == 0 and inbox in told.stdout, told
 
 
-@pytest.mark.long
 def test_a_refused_error_report_starts_no_report_loop_between_linked_hubs(mesh: Mesh) -> None:
     """The one that the far hub refuses, and the far hub's own about somebody whom nobody knows."""
     sdis, as_fire = mesh.fire.party(SDIS), mesh.health.party(FIRE)
@@ -76,16 +73,13 @@ def test_a_refused_error_report_starts_no_report_loop_between_linked_hubs(mesh: 
     mesh.health.wait_event("parked", kind="Error", reason="report_refused")
     as_fire.send(as_fire.message("fr.health.nobody") | {"senderID": "fr.fire.gone"})
     mesh.fire.wait_event("parked", kind="Error", reason="report_refused")
-
-    def lines() -> list[int]:
-        return [len([line for line in hub.events() if line.get("distribution_id")]) for hub in mesh]
-
-    time.sleep(1)
-    before = lines()
-    time.sleep(QUIET_SECONDS)
-    assert lines() == before
+    # The answer to a refused report would cross the link before these two reports.
+    samu = mesh.health.party(SAMU)
+    for sender, recipient in ((samu, sdis), (sdis, samu)):
+        recipient.receives(sender.send(sender.message(recipient, kind="Error")), "info")
     for hub in mesh:
         hub.nothing_waits()
+        assert len(hub.events("parked", kind="Error")) == 1
 
 
 def test_the_possible_duplicate_header_is_trusted_only_from_a_partner_hub(mesh: Mesh) -> None:
@@ -95,7 +89,6 @@ def test_the_possible_duplicate_header_is_trusted_only_from_a_partner_hub(mesh: 
         samu.receives(sender.send(body, headers={"x-hub-possible-duplicate": True}), marked=marked)
 
 
-@pytest.mark.long
 def test_a_message_above_the_size_limit_of_a_partner_hub_is_refused_and_blocks_no_link(
     mesh: Mesh,
 ) -> None:
@@ -136,7 +129,6 @@ def test_the_health_check_explains_that_the_partner_hub_refuses_the_link_certifi
     wait_until("the new one is taken", lambda: link(mesh)["health"] == "UP")
 
 
-@pytest.mark.long
 def test_applying_a_hub_link_is_idempotent_and_removing_it_deletes_all_its_shovels(
     mesh: Mesh,
 ) -> None:
@@ -150,7 +142,6 @@ def test_applying_a_hub_link_is_idempotent_and_removing_it_deletes_all_its_shove
         apply_links(mesh.health, *links)
 
 
-@pytest.mark.long
 def test_blocking_the_partner_on_either_hub_closes_the_link(mesh: Mesh) -> None:
     def connections(hub: Hub, partner: str) -> int:
         return len(hub.management.get("connections", "username", partner))

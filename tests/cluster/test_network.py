@@ -13,7 +13,7 @@ from deploy.local import LocalClusterError, Shape
 from deploy.local.layout import bridge_exists
 from deploy.local.network import Network
 from tests.support.needs import need_namespaces
-from tests.support.waiting import wait_until
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.long
 
@@ -100,14 +100,14 @@ def test_creating_the_test_network_without_root_fails_with_an_explanation(
 
 def from_here(address: str) -> bool:
     try:
-        with socket.create_connection((address, PORT), timeout=5) as connection:
+        with socket.create_connection((address, PORT), timeout=PATIENCE_SECONDS) as connection:
             connection.sendall(b"x")
             return connection.recv(1) == b"x"
     except ConnectionRefusedError:
         return False
 
 
-def asks(network: Network, here: str, there: str, seconds: float = 5.0) -> bool:
+def asks(network: Network, here: str, there: str, seconds: float = PATIENCE_SECONDS) -> bool:
     """Whether one hears the other; a cut says nothing, so it takes the time."""
     command = [*network.enter(here), sys.executable, "-c", ASK, there, str(PORT), str(seconds)]
     done = subprocess.run(command, capture_output=True, text=True)

@@ -8,11 +8,12 @@ from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 import pytest
 
 from deploy.local import LocalCluster
+from deploy.local.node import Node
 from router.core.directory.clients import Client, Format
 from router.names import EVENTS, EVENTS_LOCK
 from tests.support.amqp import Closed, Lost
@@ -23,6 +24,8 @@ from tests.support.mesh import SAMU, SDIS, linked_hubs
 from tests.support.messages import Body, in_seconds, inner
 from tests.support.needs import RABBITMQ
 from tests.support.party import KINDS, Party, error_of
+from tests.support.scale import Scale
+from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
 from tests.support.watch import Watch, health_of
 
@@ -38,7 +41,7 @@ CLIENTS = (
     Client("fr.fire.sdis50", format=Format.JSON, vhosts=(FIRE,)),
 )
 """Each writes to the next one: within a vhost, to the fire service, and from it."""
-ANSWERED, UNANSWERED = 10_000, 100
+UNANSWERED = 100
 PATIENCE_SECONDS = 180.0
 HOUR_SECONDS = 3600
 OPTIONS: dict[str, Any] = {
@@ -141,9 +144,22 @@ class Software:
 class Traffic:
     """Cases between the clients, of which some are never acknowledged."""
 
-    def __init__(self, hub: Hub) -> None:
+    def __init__(self, hub: Hub, node: Node | None = None) -> None:
+        """With `node`, the clients connect to that node, and not to the balancer."""
         self._ignored = set[str]()
-        self._clients = [Software(hub.party(client.id), self._ignored) for client in CLIENTS]
+        cluster = hub.cluster
+        address = node.address if node else cluster.address
+        self._clients = []
+        for client in CLIENTS:
+            login = (address, cluster.amqp_port, client.vhosts[0], secret_of(cluster, client.id))
+            self._clients.append(Software(Party(client, login, hub.pack), self._ignored))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for client in self._clients:
+            client.party.close()
 
     def play(self, total: int, faults: Mapping[int, Callable[[], object]]) -> None:
         """Send so many cases, and wait until all but `UNANSWERED` are acknowledged. A fault
@@ -205,23 +221,27 @@ class Traffic:
 
 
 def test_only_unacknowledged_cases_cause_warnings_when_delivery_watch_and_nodes_are_killed(
-    three: LocalCluster, tmp_path: Path
+    three: LocalCluster, tmp_path: Path, scale: Scale
 ) -> None:
     three.up()
     with Hub(three, tmp_path, CLIENTS, **OPTIONS) as hub, Watch(hub) as watch:
         hub.apply()
         hub.start()
         watch.start()
+        leader = three.leader(hub.bench.config.hub.vhost, EVENTS)
+        tenth = scale(60, 1000)
         faults: dict[int, Callable[[], object]] = {
-            2000: watch.kill,
-            3000: watch.spawn,
-            5000: lambda: three.leader(hub.bench.config.hub.vhost, EVENTS).kill9(),
-            8000: watch.kill,
-            8500: watch.spawn,
+            2 * tenth: watch.kill,
+            3 * tenth: watch.spawn,
+            5 * tenth: leader.kill9,
+            8 * tenth: watch.kill,
+            9 * tenth: watch.spawn,
         }
-        traffic = Traffic(hub)
-        traffic.play(ANSWERED + UNANSWERED, faults)
-        assert all(len(ids) == 1 for ids in traffic.expect_notices())
+        # A client that lost its connection for ten seconds would cause true notices.
+        survivor = next(node for node in three.nodes if node is not leader)
+        with Traffic(hub, survivor) as traffic:
+            traffic.play(10 * tenth, faults)
+            assert all(len(ids) == 1 for ids in traffic.expect_notices())
         three.up()
         hub.remove()
 
@@ -237,16 +257,16 @@ def test_overdue_notices_continue_when_the_node_holding_the_delivery_watch_lock_
         wait_until("the watch has the lock", lambda: watch.is_active)
         holder = hub.management.get("queues", hub.bench.config.hub.vhost, EVENTS_LOCK)["node"]
         next(node for node in three.nodes if node.name == holder).kill9()
-        traffic = Traffic(hub)
-        traffic.play(UNANSWERED, {})
-        assert all(len(ids) == 1 for ids in traffic.expect_notices())
+        with Traffic(hub) as traffic:
+            traffic.play(UNANSWERED, {})
+            assert all(len(ids) == 1 for ids in traffic.expect_notices())
         three.up()
         hub.remove()
 
 
 @pytest.mark.parametrize("heir", ("the stand-by", "a new watch"))
 def test_overdue_notices_stay_correct_through_a_delivery_watch_failover_and_clock_jumps(
-    make_hub: Callable[..., Hub], tmp_path: Path, heir: str
+    make_hub: Callable[..., Hub], tmp_path: Path, heir: str, scale: Scale
 ) -> None:
     """Two machines have a router and a watch each. Their clocks step an hour each way, apart and
     together, and stay wrong. A new watch has no file, and begins after the last case.
@@ -267,7 +287,8 @@ def test_overdue_notices_stay_correct_through_a_delivery_watch_failover_and_cloc
             "health has both",
             lambda: hub.get("/health")[1].count("stands by") and not stand_by.is_active,
         )
-        traffic = Traffic(hub)
+        traffic = stack.enter_context(Traffic(hub))
+        total = scale(1000, 10_000)
 
         def lose_watches() -> None:
             assert not traffic.noticed()
@@ -279,19 +300,12 @@ def test_overdue_notices_stay_correct_through_a_delivery_watch_failover_and_cloc
             for clock, ahead in zip(clocks, hours, strict=True):
                 clock.set_ahead(ahead * HOUR_SECONDS)
 
-        steps = {
-            500: (1, 1),
-            1500: (0, 0),
-            3000: (-1, -1),
-            4500: (1, -1),
-            6000: (-1, 1),
-            7500: (0, 0),
-            9000: (1, 1),
+        steps = ((1, 1), (0, 0), (-1, -1), (1, -1), (-1, 1), (0, 0), (1, 1))
+        faults = {
+            (2 * index + 1) * total // (2 * len(steps)): partial(step, *hours)
+            for index, hours in enumerate(steps)
         }
-        traffic.play(
-            ANSWERED,
-            {1000: lose_watches} | {at: partial(step, *hours) for at, hours in steps.items()},
-        )
+        traffic.play(total, {total // 10: lose_watches, **faults})
         step(0, -1)
         began = time.monotonic()
         if heir == "a new watch":
@@ -304,4 +318,7 @@ def test_overdue_notices_stay_correct_through_a_delivery_watch_failover_and_cloc
             f"{len(CLIENTS)} of them fences"
         )
         assert all(ids.total() == 1 for ids in notices)
-        assert health_of(hub, "watch") == "UP" and "clock is 3" in health_of(hub, "clock")
+        wait_until(
+            "health names the wrong clock, and no watch",
+            lambda: health_of(hub, "watch") == "UP" and "clock is 3" in health_of(hub, "clock"),
+        )

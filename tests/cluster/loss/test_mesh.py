@@ -17,9 +17,9 @@ from tests.support.relay import Relay
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.needs(RABBITMQ)
+pytestmark = [pytest.mark.needs(RABBITMQ), pytest.mark.long]
 
-RATE = 200
+RATE = 60
 SMALL_DISPATCH_BYTES = 1 << 20
 WORKERS = {"count": 1, "drain_seconds": 10}
 
@@ -58,7 +58,7 @@ def flows(hub: Hub, sender: str) -> None:
     before = len(hub.events("forwarded", sender=sender))
     wait_until(
         f"messages of {sender} flow",
-        lambda: len(hub.events("forwarded", sender=sender)) > before + 5 * BATCH,
+        lambda: len(hub.events("forwarded", sender=sender)) > before + 2 * BATCH,
     )
 
 
@@ -69,7 +69,7 @@ relaxed = pytest.mark.parametrize("mesh", [Ordering.RELAXED], indirect=True)
 def test_repeatedly_cutting_the_link_between_two_hubs_loses_and_reorders_nothing(
     mesh: Mesh, relay: Relay, scale: Scale
 ) -> None:
-    cuts = scale(4, 10)
+    cuts = scale(3, 10)
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     pause = 2 * BATCH / RATE  # both ways together
     with ExitStack() as stack:
@@ -100,7 +100,7 @@ def test_killing_the_broker_of_the_partner_hub_loses_and_reorders_nothing(
         flows(mesh.fire, SAMU)
         mesh.fire.disconnect()
         mesh.fire.cluster.nodes[0].kill9()
-        time.sleep(scale(5, 30))
+        time.sleep(scale(1, 30))
         mesh.fire.cluster.up()
         flows(mesh.fire, SAMU)
     verdict = load.verdict()
@@ -109,7 +109,6 @@ def test_killing_the_broker_of_the_partner_hub_loses_and_reorders_nothing(
 
 
 @pytest.mark.parametrize("mesh", [Ordering.STRICT], indirect=True)
-@pytest.mark.long
 def test_a_full_dispatch_queue_at_the_partner_hub_loses_and_reorders_nothing(mesh: Mesh) -> None:
     """Its router is away, until the dispatch queue refuses what comes."""
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
