@@ -84,8 +84,9 @@ def test_messages_routing_rules_and_vehicle_statuses_survive_a_power_cut_and_no_
         written_back = node.stream_sizes()
 
         assert tell_fire_service(hub, new_status(1, "ARRIVEE", 2)) == ["ARRIVEE", "DEPART"]
-        waiting = holding(hub.party(SAMU.id), hub.party(AWAY.id), SAMPLES["RS-EDA"])
-        hub.party(SAMU.id).send(waiting)
+        # SAMU does not send it, because its overdue notice could come before the refusal below.
+        waiting = holding(hub.party(FORBIDDEN.id), hub.party(AWAY.id), SAMPLES["RS-EDA"])
+        hub.party(FORBIDDEN.id).send(waiting)
         watch.wait_stored(waiting["distributionID"])
         file = tmp_path / "clients.toml"
         file.write_text(file.read_text() + RULE)
