@@ -436,6 +436,8 @@ class Books(RuleBasedStateMachine):
         self.stage.block(False)
         for _ in range(10 * self.made + 10):
             self.look()
+            while self.orphans:  # no other probe can start until this one has ended
+                self.end_an_orphaned_trial(Outcome.CONFIRMED)
             for found, output in self.open_trials():
                 found.trials = [
                     (one, "CONFIRMED" if one is output else state) for one, state in found.trials
@@ -507,3 +509,13 @@ TestStrictBooks = StrictBooks.TestCase
 TestStrictBooks.settings = settings(stateful_step_count=40)
 TestChangingBooks = ChangingBooks.TestCase
 TestChangingBooks.settings = settings(stateful_step_count=40)
+
+
+def test_a_report_is_settled_once_the_probe_of_a_closed_channel_has_ended() -> None:
+    machine = StrictBooks()
+    machine.open_pairs()
+    machine.suspect(SAMU.inbox("info"))
+    machine.deliver(["expired"], other=False)
+    machine.lose_the_channels_of_a_pair(0)
+    assert machine.orphans
+    machine.teardown()
