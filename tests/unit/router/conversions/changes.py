@@ -40,6 +40,9 @@ UNLISTED = {
     "free": "any other text",
 }
 """The values to try in a field that also accepts values outside its code list."""
+ONLY_CODE = "text, if the list has another code; otherwise the hub refuses the message"
+"""The fate of a code that the target lacks, in a required list. A probe has only that one code, and
+fitting leaves it there."""
 A_NOTE = "a value that becomes a medical note"
 FILLED_FROM = {"medicalNote.": A_NOTE, "errorCode.": "any text", "errorCause.": "any text"}
 """The table's text for what the sender wrote in a filled field; the default is "nothing"."""
@@ -297,6 +300,9 @@ class _UseCase:
         groups: dict[tuple[Any, str, str], dict[Any, Any]] = defaultdict(dict)
         for name, each in probes.items():
             result = next(iter(each.find(path)), None)
+            if result == values[name] and self._is_refused_code(each.root, path, result):
+                groups[None, ONLY_CODE, "lost"][name] = None
+                continue
             if result == values[name] or (result is not None and list(probes) == ["free"]):
                 continue
             word = "oui" if values[name] is True else str(values[name]).strip()
@@ -312,6 +318,10 @@ class _UseCase:
                 yield Row(
                     self._root, path, *self._name_change(path, kind, becomes, fate), told, becomes
                 )
+
+    def _is_refused_code(self, root: str, path: str, code: Any) -> bool:
+        node = find_node(self._step.read_models[root], path)
+        return isinstance(node, Text) and node.codes is not None and code not in node.codes
 
     def _name_fate(self, path: str, made: Probe, result: Any, has_text: bool) -> str:
         if not made.root:
