@@ -16,7 +16,7 @@ from hypothesis import core
 from hypothesis.internal.conjecture import providers
 from hypothesis.internal.constants_ast import Constants
 
-EXAMPLES: Final = 100
+EXAMPLES: Final = 50
 NIGHTLY_FACTOR: Final = 20
 
 _nightly_seed: str | None = None

@@ -9,6 +9,8 @@ import pytest
 
 from tests.support.waiting import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.ci
+
 ROOT = Path(__file__).parents[2]
 PROPERTY_TEST = """
 from hypothesis import given, settings, strategies
@@ -50,7 +52,6 @@ def test_a_property_test_gets_the_same_examples_alone_and_beside_other_modules(
     assert examples(tmp_path) == examples(tmp_path, "-p", "other")
 
 
-@pytest.mark.ci
 def test_a_nightly_run_gets_new_examples_and_its_seed_repeats_them(tmp_path: Path) -> None:
     first, again, other = (examples(tmp_path, "--nightly", seed=seed) for seed in ("1", "1", "2"))
     assert first == again

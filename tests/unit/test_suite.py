@@ -4,7 +4,6 @@ import ast
 import re
 import subprocess
 import sys
-from functools import cache
 from pathlib import Path
 
 import pytest
@@ -21,6 +20,8 @@ def test_no_file_imports_a_test_file_or_a_conftest() -> None:
     found = [
         f"{file.relative_to(TESTS)} imports {name}"
         for file in TESTS.rglob("*.py")
+        # Parsing every file would take seconds.
+        if re.search(r"(?<!def )\btest_|conftest", file.read_text("utf-8"))
         for name in _imports(file)
         if name.startswith("tests.") and (".test_" in name or ".conftest" in name)
     ]
@@ -91,15 +92,10 @@ def test_subprocesses_of_the_test_suite_have_the_default_sigint_handler() -> Non
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0
 
 
-@cache
-def _parsed(file: Path) -> ast.Module:
-    return ast.parse(file.read_text("utf-8"))
-
-
 def _imports(file: Path) -> list[str]:
     return [
         f"{node.module}.{alias.name}" if isinstance(node, ast.ImportFrom) else alias.name
-        for node in ast.walk(_parsed(file))
+        for node in ast.walk(ast.parse(file.read_text("utf-8")))
         if isinstance(node, ast.Import | ast.ImportFrom)
         for alias in node.names
     ]

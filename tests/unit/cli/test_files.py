@@ -246,6 +246,7 @@ def test_hubex_validate_uses_the_chosen_model_pack(shell: Shell) -> None:
     assert codes == [1, 0]
 
 
+@pytest.mark.ci
 def test_hubex_validate_handles_two_thousand_files_in_one_call(
     shell: Shell, tmp_path: Path
 ) -> None:

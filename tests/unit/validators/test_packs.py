@@ -250,6 +250,7 @@ JUNK: tuple[Any, ...] = (
 )
 
 
+@pytest.mark.ci
 def test_a_randomly_corrupted_model_pack_either_loads_or_raises_the_expected_error(
     copied: Path,
 ) -> None:

@@ -15,6 +15,8 @@ from tests.unit.router.conversions.making import conversion, pack
 from tests.unit.router.conversions.probing import Probe, flatten, list_fields, locate, probe
 from validators.model import Text
 
+pytestmark = pytest.mark.ci
+
 
 def list_steps(source: Side, target: Side) -> list[Step]:
     """Return the steps of a route: one version at a time, and the change of force at v3."""

@@ -293,7 +293,10 @@ class Judge:
         )
 
 
-@pytest.mark.parametrize("generation", GENERATIONS)
+@pytest.mark.parametrize(
+    "generation",
+    [pytest.param(each, marks=() if each == "v3" else pytest.mark.ci) for each in GENERATIONS],
+)
 def test_the_fire_service_gets_only_vehicle_statuses_really_sent_and_omissions_are_reported(
     generation: str, scale: Scale
 ) -> None:

@@ -449,9 +449,18 @@ def try_route(
 
 
 ROUTES = list(permutations(VHOSTS, 2))
+USUAL_ROUTES = {
+    *permutations(("v1", "v2", "v3", "fire"), 2),
+    *(("v3", other) for other in VHOSTS),
+    *((other, "v3") for other in VHOSTS),
+}
+"""These take every step of a conversion in both directions, so the others are left to CI."""
 
 
-@pytest.mark.parametrize(("source", "target"), ROUTES)
+@pytest.mark.parametrize(
+    ("source", "target"),
+    [pytest.param(*each, marks=() if each in USUAL_ROUTES else pytest.mark.ci) for each in ROUTES],
+)
 def test_a_round_trip_conversion_never_changes_a_value_into_a_different_one(
     source: str, target: str, scale: Scale
 ) -> None:
@@ -461,6 +470,7 @@ def test_a_round_trip_conversion_never_changes_a_value_into_a_different_one(
     assert outcomes["back"] > outcomes.total() / 2
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("source", "target"), [(one, other) for one in list(VHOSTS)[:4] for other in list(VHOSTS)[:4]]
 )

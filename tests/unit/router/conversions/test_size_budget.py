@@ -73,6 +73,7 @@ def test_a_message_that_conversion_would_inflate_is_refused_within_the_memory_li
     assert refused.code == (501 if sent.sender == growing.V1 else 600)
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("name", COSTLY)
 def test_a_message_that_is_costly_to_process_is_routed_or_refused_within_resource_limits(
     name: str,

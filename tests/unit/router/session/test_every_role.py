@@ -23,6 +23,7 @@ from router.core.publishing.outputs import Output
 from router.core.routing.decisions import Convert
 from router.core.routing.delivery import Delivery, DeliveryState, Role, UndeliverableReason
 from router.session.pipeline import Pipeline
+from tests.support import seeds
 from tests.unit.router.core.making import FIRE, SAMU, SAMU2, published_by
 from tests.unit.router.session.stage import KEY, Stage
 from tests.unit.router.session.two_vhosts import (
@@ -319,7 +320,9 @@ def in_hand(pipeline: Pipeline) -> list[Delivery]:
 
 TestEveryRole = EveryRole.TestCase
 # Shrinking takes minutes.
-TestEveryRole.settings = settings(stateful_step_count=30, phases=(Phase.generate,))
+TestEveryRole.settings = settings(
+    max_examples=seeds.examples(100), stateful_step_count=30, phases=(Phase.generate,)
+)
 
 
 def test_a_paused_queue_is_handed_over_without_acknowledging_its_pending_deliveries() -> None:

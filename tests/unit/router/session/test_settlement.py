@@ -29,6 +29,7 @@ from router.core.routing.delivery import (
 from router.session.flow import TURN_SECONDS
 from router.session.pipeline import Pipeline
 from router.session.shared import PipelineState
+from tests.support import seeds
 from tests.unit.router.core.making import (
     SAMU,
     SAMU2,
@@ -503,12 +504,13 @@ def waiting_in_line(pipeline: Pipeline) -> list[Delivery]:
     return [*waiting, *pipeline.waiting.ready]
 
 
+SETTINGS = settings(max_examples=seeds.examples(100), stateful_step_count=40)
 TestBooks = Books.TestCase
-TestBooks.settings = settings(stateful_step_count=40)
+TestBooks.settings = SETTINGS
 TestStrictBooks = StrictBooks.TestCase
-TestStrictBooks.settings = settings(stateful_step_count=40)
+TestStrictBooks.settings = SETTINGS
 TestChangingBooks = ChangingBooks.TestCase
-TestChangingBooks.settings = settings(stateful_step_count=40)
+TestChangingBooks.settings = SETTINGS
 
 
 def test_a_report_is_settled_once_the_probe_of_a_closed_channel_has_ended() -> None:
