@@ -28,6 +28,7 @@ def test_the_shipped_acceptance_book_covers_each_message_type_in_both_directions
     assert {case.category for case in book.cases} == {"15-15", "15-18", "15-SMUR", "Robustesse"}
 
 
+@pytest.mark.ci
 def test_a_published_acceptance_book_imports_with_warnings_for_unused_paths(
     tmp_path: Path,
 ) -> None:

@@ -355,6 +355,7 @@ def test_correct_client_software_passes_every_acceptance_step_in_any_writing_sty
         assert failed_steps(played(book, number, set(habits), {})) == [], case.label
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "mistake", [swap_two_ids, change_a_value, answer_no_request, drop_an_element]
 )
@@ -389,6 +390,7 @@ def test_client_software_that_copies_its_dates_passes_every_acceptance_step(
         assert failed_steps(run) == [], case.label
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("mistakes", [wrong_times, extra_fields])
 @pytest.mark.parametrize("book", BOOKS)
 def test_an_injected_contradiction_of_earlier_messages_fails_exactly_its_acceptance_step(
