@@ -25,10 +25,16 @@ from watch.run import Watch
 from watch.store import Store
 
 
+@pytest.fixture(autouse=True)
+def _fixed_date(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The watch compares the dates of the events with its own clock."""
+    monkeypatch.setattr(time, "time", lambda: NOW)
+
+
 @pytest.fixture
 def findings(store: Store, file: Path) -> Findings:
     events = (
-        event("late", time.time() - 100),
+        event("late", NOW - 100),
         event("1"),
         answer("1", NOW + 2),
         event("2"),
