@@ -252,14 +252,21 @@ class Way:
             for fault in self._target.pack.check_case(root, body, root)
         ]
         if paths:
-            # Text about a patient goes only to a medical note. Without one, the hub cannot fit it.
-            lacks_notes = self.removed.get(root) == "medicalNote"
             is_due = any(altered in path.split(".") for path in paths) or all(
-                is_documented(path) or (lacks_notes and path.startswith(f"{root}.patient."))
-                for path in paths
+                is_documented(path) or self._lacks_a_note_for(root, path) for path in paths
             )
             assert is_due, f"{paths} is not valid, and no document says why"
             raise Refused(paths[0])
+
+    def _lacks_a_note_for(self, root: str, path: str) -> bool:
+        """Return whether the path is invalid because the pack cannot take the hub's medical note.
+
+        Text about a patient goes only to such a note, and the note must name its patient.
+        """
+        removed = self.removed.get(root)
+        if removed == "medicalNote":
+            return path.startswith(f"{root}.patient.")
+        return path == f"{root}.medicalNote.{removed}"
 
 
 class Comparison:
@@ -497,6 +504,7 @@ def test_conversion_to_a_randomly_altered_schema_gives_valid_messages_of_the_sam
         ("fire", "v3", "createCaseHealth", "notes", "freetext"),
         ("v2", "fire", "createCase", "", "freetext"),
         ("v1", "v2", "createCaseHealth", "", "medicalNote"),
+        ("v2", "v1", "createCaseHealthUpdate", "medicalNote", "idPat"),
     ],
 )
 def test_conversion_to_a_schema_without_a_field_for_text_reports_the_loss_or_refuses(
