@@ -252,14 +252,21 @@ class Way:
             for fault in self._target.pack.check_case(root, body, root)
         ]
         if paths:
-            # Text about a patient goes only to a medical note. Without one, the hub cannot fit it.
-            lacks_notes = self.removed.get(root) == "medicalNote"
             is_due = any(altered in path.split(".") for path in paths) or all(
-                is_documented(path) or (lacks_notes and path.startswith(f"{root}.patient."))
-                for path in paths
+                is_documented(path) or self._lacks_a_note_for(root, path) for path in paths
             )
             assert is_due, f"{paths} is not valid, and no document says why"
             raise Refused(paths[0])
+
+    def _lacks_a_note_for(self, root: str, path: str) -> bool:
+        """Return whether the path is invalid because the pack cannot take the hub's medical note.
+
+        Text about a patient goes only to such a note, and the note must name its patient.
+        """
+        removed = self.removed.get(root)
+        if removed == "medicalNote":
+            return path.startswith(f"{root}.patient.")
+        return path == f"{root}.medicalNote.{removed}"
 
 
 class Comparison:
@@ -449,9 +456,18 @@ def try_route(
 
 
 ROUTES = list(permutations(VHOSTS, 2))
+USUAL_ROUTES = {
+    *permutations(("v1", "v2", "v3", "fire"), 2),
+    *(("v3", other) for other in VHOSTS),
+    *((other, "v3") for other in VHOSTS),
+}
+"""These take every step of a conversion in both directions, so the others are left to CI."""
 
 
-@pytest.mark.parametrize(("source", "target"), ROUTES)
+@pytest.mark.parametrize(
+    ("source", "target"),
+    [pytest.param(*each, marks=() if each in USUAL_ROUTES else pytest.mark.ci) for each in ROUTES],
+)
 def test_a_round_trip_conversion_never_changes_a_value_into_a_different_one(
     source: str, target: str, scale: Scale
 ) -> None:
@@ -461,6 +477,7 @@ def test_a_round_trip_conversion_never_changes_a_value_into_a_different_one(
     assert outcomes["back"] > outcomes.total() / 2
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("source", "target"), [(one, other) for one in list(VHOSTS)[:4] for other in list(VHOSTS)[:4]]
 )
@@ -487,6 +504,7 @@ def test_conversion_to_a_randomly_altered_schema_gives_valid_messages_of_the_sam
         ("fire", "v3", "createCaseHealth", "notes", "freetext"),
         ("v2", "fire", "createCase", "", "freetext"),
         ("v1", "v2", "createCaseHealth", "", "medicalNote"),
+        ("v2", "v1", "createCaseHealthUpdate", "medicalNote", "idPat"),
     ],
 )
 def test_conversion_to_a_schema_without_a_field_for_text_reports_the_loss_or_refuses(

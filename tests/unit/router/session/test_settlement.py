@@ -29,6 +29,7 @@ from router.core.routing.delivery import (
 from router.session.flow import TURN_SECONDS
 from router.session.pipeline import Pipeline
 from router.session.shared import PipelineState
+from tests.support import seeds
 from tests.unit.router.core.making import (
     SAMU,
     SAMU2,
@@ -436,6 +437,8 @@ class Books(RuleBasedStateMachine):
         self.stage.block(False)
         for _ in range(10 * self.made + 10):
             self.look()
+            while self.orphans:  # no other probe can start until this one has ended
+                self.end_an_orphaned_trial(Outcome.CONFIRMED)
             for found, output in self.open_trials():
                 found.trials = [
                     (one, "CONFIRMED" if one is output else state) for one, state in found.trials
@@ -501,9 +504,20 @@ def waiting_in_line(pipeline: Pipeline) -> list[Delivery]:
     return [*waiting, *pipeline.waiting.ready]
 
 
+SETTINGS = settings(max_examples=seeds.examples(100), stateful_step_count=40)
 TestBooks = Books.TestCase
-TestBooks.settings = settings(stateful_step_count=40)
+TestBooks.settings = SETTINGS
 TestStrictBooks = StrictBooks.TestCase
-TestStrictBooks.settings = settings(stateful_step_count=40)
+TestStrictBooks.settings = SETTINGS
 TestChangingBooks = ChangingBooks.TestCase
-TestChangingBooks.settings = settings(stateful_step_count=40)
+TestChangingBooks.settings = SETTINGS
+
+
+def test_a_report_is_settled_once_the_probe_of_a_closed_channel_has_ended() -> None:
+    machine = StrictBooks()
+    machine.open_pairs()
+    machine.suspect(SAMU.inbox("info"))
+    machine.deliver(["expired"], other=False)
+    machine.lose_the_channels_of_a_pair(0)
+    assert machine.orphans
+    machine.teardown()
