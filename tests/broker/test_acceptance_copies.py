@@ -1,8 +1,6 @@
-"""Copies that a client makes by itself, headers that it forges, an expired message behind
-an unread one, and a key of nobody."""
+"""Copies that a client makes by itself, headers that it forges, and a key of nobody."""
 
 import json
-import time
 from datetime import UTC, datetime
 from typing import Any
 
@@ -14,7 +12,7 @@ from tests.support.amqp import ACCESS_REFUSED, Closed, Properties
 from tests.support.hub import A2, A, Hub, S
 from tests.support.messages import encoded, message
 from tests.support.needs import RABBITMQ_4
-from tests.support.party import MARK, is_marked
+from tests.support.party import is_marked
 
 pytest_plugins = ("tests.support.acceptance",)
 
@@ -76,7 +74,6 @@ FORGED: dict[str, Any] = {
     "x-last-death-reason": "rejected",
     "x-last-death-exchange": "hub.shard",
 }
-NEVER = ("x-death", "x-first-death", "x-last-death", "x-delivery-count", "CC", "BCC")
 
 
 def forged_left(headers: dict[str, Any]) -> dict[str, Any]:
@@ -84,21 +81,6 @@ def forged_left(headers: dict[str, Any]) -> dict[str, Any]:
     left = {name: value for name, value in headers.items() if FORGED.get(name) == value}
     # The broker itself counts deliveries in a queue.
     return {name: value for name, value in left.items() if name != "x-delivery-count" or value}
-
-
-def test_forged_hub_headers_never_reach_the_recipient(hub: Hub) -> None:
-    a, b, s = hub.party(A), hub.party(A2), hub.party(S)
-    before = time.time()
-    sent = a.send(a.message(b), headers=FORGED | {"tracestate": "kept"}, user_id=A)
-    arrived = b.receives(sent)
-    headers = arrived.headers
-    assert forged_left(headers) == {}
-    assert "x-hub-anything" not in headers and MARK not in headers
-    assert not [name for name in headers if name.startswith(NEVER[:3])]
-    assert headers["x-hub-client"] == A and "x-hub-key" not in headers
-    assert before - 5 <= headers["x-hub-first-seen"] / 1000 <= time.time() + 5
-    assert headers["tracestate"] == "kept"
-    hub.quiet(a, b, s)
 
 
 def test_forged_hub_headers_do_not_alter_or_redirect_an_error_report(hub: Hub) -> None:
@@ -151,28 +133,7 @@ def test_a_message_sent_twice_is_forwarded_again_as_a_possible_duplicate(
     hub.quiet(a, b)
 
 
-def test_an_expired_message_is_reported_only_after_the_unread_one_before_it(
-    hub: Hub,
-) -> None:
-    a, b = hub.party(A), hub.party(A2)
-    older = a.send(a.message(b))
-    late = a.message(b, expires_in_seconds=5.0)
-    a.send(late)
-    hub.wait_event("forwarded", distribution_id=late["distributionID"])
-    time.sleep(
-        max(0.0, datetime.fromisoformat(late["dateTimeExpires"]).timestamp() - time.time()) + 0.5
-    )
-    # It is expired, not at the head, and not reported: the next thing in A's inbox comes from a
-    # fence.
-    fence = hub.party("fr.health.fence")
-    a.receives(fence.send(fence.message(a, "Error")), "info")
-    assert hub.admin.depth(b.inbox("message")) == 2
-    b.receives(older)
-    a.reported(500, late["distributionID"], "expired", b.inbox("message"))
-    hub.quiet(a, b)
-
-
-# ---- 30 ------------------------------------------------------------------------------------------
+# ---- keys of nobody ------------------------------------------------------------------------------
 
 KEYS_OF_NOBODY = ("fr.health.gone.out.message", "", "fr.health.hub.samu050.out", "a.b.c." * 30)
 

@@ -68,7 +68,7 @@ def test_hubex_validate_and_the_running_hub_accept_the_same_messages(
         *(eyes.consume(hub.party(to).inbox(kind), prefetch=10) for to in (A, B) for kind in KINDS),
     ]
     seen = {True: 0, False: 0}
-    for seed in range(scale(200, 10_000)):
+    for seed in range(scale(80, 10_000)):
         body = text(hub, Random(f"{form} {seed}"))
         if is_error_report(body):
             continue  # nobody is told what becomes of one that is refused

@@ -1,12 +1,26 @@
 """What a running hub shows of itself: one address of its own, and no secret anywhere."""
 
+from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 from bench.procstat import tree
-from tests.support.hub import A, Hub
+from deploy.local import LocalCluster
+from router.core.directory.clients import Client
+from tests.support.hub import A, Hub, removed_afterwards
 from tests.support.listening import listeners
 
-pytest_plugins = ("tests.support.acceptance",)
+
+@pytest.fixture(scope="module")
+def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+    with (
+        Hub(cluster, tmp_path_factory.mktemp("hub"), [Client(A)], vhost="exposure") as made,
+        removed_afterwards(made),
+    ):
+        made.bench.apply()
+        made.start()
+        yield made
 
 
 def processes(hub: Hub) -> list[int]:
@@ -26,7 +40,7 @@ def test_no_secret_appears_on_a_command_line_in_a_log_or_on_a_web_page(hub: Hub)
     secrets = [cluster.admin_password, cluster.clients_password, cluster.router_password]
     assert all(len(secret) > 8 for secret in secrets)
     a = hub.party(A)
-    a.receives(a.send(a.message(a)))
+    assert a.send(a.message(a)) == a.take("message").body
     shown = {
         f"/proc/{pid}/{name}": Path(f"/proc/{pid}/{name}").read_bytes()
         for pid in processes(hub)
@@ -41,4 +55,3 @@ def test_no_secret_appears_on_a_command_line_in_a_log_or_on_a_web_page(hub: Hub)
     assert any(b"hubex" in text for text in shown.values())
     for where, text in shown.items():
         assert not [secret for secret in secrets if secret.encode() in text], where
-    hub.quiet(a)

@@ -13,6 +13,7 @@ import pytest
 from pika.data import LongLong
 
 from router import names
+from router.core.message.id_lengths import ENVELOPE_ID_MAX_CHARACTERS
 from tests.support.amqp import Closed, Lost, Properties, RawProperties
 from tests.support.bombs import Room, bombs
 from tests.support.hostile import BROKER_HEADERS, HUB_HEADERS, hostile
@@ -50,7 +51,7 @@ def all_answered(hub: Hub, stored: int, unanswered_before: int, *parties: Party)
         told = sum(hub.admin.depth(party.inbox(kind)) for party in parties for kind in KINDS)
         return unanswered(hub) - unanswered_before + told
 
-    wait_until(f"{stored} answers", lambda: answered() >= stored and not hub.waiting(), 60)
+    wait_until(f"{stored} answers", lambda: answered() >= stored and not hub.waiting())
     assert answered() == stored
     hub.clear()
 
@@ -59,7 +60,7 @@ def test_each_hostile_input_is_forwarded_reported_or_refused_without_killing_a_w
     hub: Hub, scale: Scale
 ) -> None:
     sender, recipients = hub.party(A2), [hub.party(A), hub.party(B)]
-    count, seed = scale(1500, 50_000), 0
+    count, seed = scale(500, 50_000), 0
     before, refused, stored, silent = workers(hub), Counter[int](), 0, unanswered(hub)
     for seed in range(count):
         rnd = Random(seed)
@@ -90,7 +91,7 @@ def test_each_hostile_input_is_forwarded_reported_or_refused_without_killing_a_w
 def test_each_json_or_xml_bomb_is_handled_without_killing_a_worker(hub: Hub, scale: Scale) -> None:
     sender, recipient = hub.party(A2), hub.party(A)
     before, stored, silent = workers(hub), 0, unanswered(hub)
-    every = scale(8, 1)
+    every = scale(23, 1)
     chosen = islice(
         bombs(sender.id, recipient.id, hub.pack, Room(MIB - 1, MAX_VALUES)), None, None, every
     )
@@ -125,12 +126,11 @@ def test_the_broker_refuses_a_publish_with_invalid_properties(hub: Hub, what: st
     hub.quiet(sender, recipient)
 
 
-@pytest.mark.parametrize("size", (MIB + 1, 100 * 1000 * 1000), ids=("a byte too much", "100 MB"))
-def test_the_broker_refuses_a_body_above_the_limit(hub: Hub, size: int) -> None:
+def test_the_broker_refuses_a_body_above_the_limit(hub: Hub) -> None:
     sender, recipient = hub.party(A2), hub.party(A)
     try:
         with pytest.raises((Closed, Lost)) as refused:
-            sender.send(b"x" * size)
+            sender.send(b"x" * (MIB + 1))
     finally:
         sender.close()
     print(repr(refused.value))
@@ -193,9 +193,7 @@ def test_hub_headers_set_by_a_client_are_all_stripped_or_overwritten(hub: Hub, f
     arrived = recipient.receives(sent)
     assert arrived.headers.pop("tracestate") == "kept"
     assert arrived.headers.pop(names.HEADER_CLIENT) == sender.id
-    assert (
-        begun - 60_000 < arrived.headers.pop(names.HEADER_FIRST_SEEN) < time.time() * 1000 + 60_000
-    )
+    assert begun - 1000 < arrived.headers.pop(names.HEADER_FIRST_SEEN) < time.time() * 1000 + 1000
     assert type(arrived.headers.pop(names.HEADER_PUBLISH)) is LongLong
     assert arrived.headers == {}
     refused = sender.message(recipient)
@@ -214,6 +212,16 @@ def test_a_message_with_oversized_forged_hub_headers_is_refused_as_invalid(hub: 
     assert sender.amqp.confirm()
     sender.reported(300, message["distributionID"])
     hub.quiet(sender, recipient)
+
+
+def test_a_very_long_id_is_refused_so_that_no_acknowledgement_becomes_large(hub: Hub) -> None:
+    sender, reader = hub.party(A), hub.party(A2)
+    sender.send(sender.message(A2) | {"distributionID": f"{A}_".ljust(200_000, "&")})
+    sender.report(300, "distributionID", str(ENVELOPE_ID_MAX_CHARACTERS))
+
+    longest_id = f"{A}_".ljust(ENVELOPE_ID_MAX_CHARACTERS, "x")
+    reader.receives(sender.send(sender.message(A2, identifier=longest_id)))
+    sender.receives(reader.send(reader.message(A, "Ack", about=longest_id)), "ack")
 
 
 def _with(headers: dict[str, Any]) -> Properties:

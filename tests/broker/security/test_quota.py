@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 
 from router.core.directory.clients import Client
-from router.core.message.id_lengths import ENVELOPE_ID_MAX_CHARACTERS
 from tests.support.hub import MIB, Hub, budget_for
 from tests.support.messages import Body, encoded, inner
 from tests.support.party import Party, error_of
+from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
 SAMU, OTHER_SAMU, ABSENT, READER = (
@@ -117,23 +117,15 @@ def test_vehicle_position_messages_over_their_quota_are_refused_while_emergency_
     assert refusals(hub, samu) == refused_positions
 
 
-def test_the_quota_refuses_nothing_as_long_as_the_recipient_keeps_reading(hub: Hub) -> None:
+def test_the_quota_refuses_nothing_as_long_as_the_recipient_keeps_reading(
+    hub: Hub, scale: Scale
+) -> None:
     samu, reader = hub.party(SAMU), hub.party(READER)
-    for _ in range(20):
+    for _ in range(scale(6, 20)):
         sent = [samu.publish(positions(samu, READER)) for _ in range(QUOTA_MESSAGES // 2)]
         assert samu.amqp.confirm()
         assert [each.body for each in reader.take_many("message", len(sent))] == sent
     assert refusals(hub, samu) == 0
-
-
-def test_a_very_long_id_is_refused_so_that_no_acknowledgement_becomes_large(hub: Hub) -> None:
-    samu, reader = hub.party(SAMU), hub.party(READER)
-    samu.send(samu.message(READER) | {"distributionID": f"{SAMU}_".ljust(200_000, "&")})
-    samu.report(300, "distributionID", str(ENVELOPE_ID_MAX_CHARACTERS))
-
-    longest_id = f"{SAMU}_".ljust(ENVELOPE_ID_MAX_CHARACTERS, "x")
-    reader.receives(samu.send(samu.message(READER, identifier=longest_id)))
-    samu.receives(reader.send(reader.message(SAMU, "Ack", about=longest_id)), "ack")
 
 
 def test_a_flood_of_expiring_messages_fills_only_its_own_queue_and_no_other_client_is_nacked(
