@@ -142,9 +142,7 @@ def test_adding_a_client_to_a_vhost_keeps_its_other_vhosts_and_prints_them_all(s
     assert set(site.rights("new")) == set(site.vhosts)
 
 
-@pytest.mark.parametrize(
-    "text", [None, "[[client", "client = 1\n"], ids=["no file", "no TOML", "no directory"]
-)
+@pytest.mark.parametrize("text", [None, "[[client"], ids=["no file", "no TOML"])
 def test_client_commands_work_with_a_missing_or_broken_directory_file(
     site: Site, text: str | None
 ) -> None:

@@ -28,6 +28,8 @@ from tests.support.messages import Body
 from tests.support.party import Party, error_of, is_marked
 from tests.support.tls import secret_of
 
+pytestmark = pytest.mark.long
+
 ONE, TWO = "cut", "cut/two"
 VHOSTS = (ONE, TWO)
 NEIGHBOUR, OTHER, WITNESS = (Client(f"fr.health.cut.{name}") for name in ("a", "b", "witness"))
@@ -40,8 +42,7 @@ _numbers = itertools.count(1)
 
 
 def arrives(payload: bytes, recipient: Party) -> None:
-    """What comes before it is a marked copy: a router that was just started shares out its
-    queues."""
+    """Only copies with the duplicate flag may come before this message."""
     while (arrived := recipient.take("message")).body != payload:
         assert is_marked(arrived), arrived.body
 
@@ -191,7 +192,15 @@ def stage(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> It
     folder = tmp_path_factory.mktemp("cut")
     others, room = [{"name": TWO, "pack": "v3"}], {"disk_budget_bytes": 4096 * MIB}
     with (
-        Hub(cluster, folder, RESIDENTS, vhost=ONE, other_vhosts=others, topology=room) as hub,
+        Hub(
+            cluster,
+            folder,
+            RESIDENTS,
+            vhost=ONE,
+            other_vhosts=others,
+            topology=room,
+            workers={"count": 1},
+        ) as hub,
         Cutter() as cutter,
     ):
         made = Stage(hub, cutter)
@@ -259,7 +268,6 @@ COMMANDS: dict[str, Callable[[str], Sequence[str]]] = {
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-@pytest.mark.long
 def test_an_interrupted_client_command_harms_no_other_client_and_can_be_completed(
     stage: Stage, cuts: Cuts, name: str
 ) -> None:
@@ -311,7 +319,7 @@ class Fresh:
         clients = [Client(f"fr.health.fresh.{name}") for name in "ab"]
         port = cluster.ports.watch_http  # the other hub has its own
         self.hub, self._cutter = (
-            Hub(cluster, folder, clients, vhost="fresh", http={"port": port}),
+            Hub(cluster, folder, clients, vhost="fresh", http={"port": port}, workers={"count": 1}),
             cutter,
         )
         self.hub.http_port = port
@@ -351,7 +359,6 @@ class Fresh:
         }
 
 
-@pytest.mark.long
 def test_an_interrupted_first_topology_apply_is_completed_by_the_next(
     cluster: LocalCluster, tmp_path: Path, cuts: Cuts
 ) -> None:

@@ -37,7 +37,9 @@ VHOST = "directory"
 @pytest.fixture(scope="module")
 def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     with (
-        Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost=VHOST) as made,
+        Hub(
+            cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost=VHOST, workers={"count": 1}
+        ) as made,
         removed_afterwards(made),
     ):
         with (made.folder / "clients.toml").open("a") as file:
@@ -109,10 +111,12 @@ def test_an_invalid_sharing_policy_is_rejected_and_the_previous_one_stays_in_for
         a2.reported(501, case["distributionID"], "cases-stay")
         file.write_text(text.replace('["RC-EDA"]', '["EMSI"]'))
         hub.apply()
+        hub.wait_directory()
         s.receives(a2.send(a2.message(s)))
     finally:
         file.write_text(file.read_text().replace('["EMSI"]', '["RC-EDA"]'))
         hub.apply()
+        hub.wait_directory()
     hub.quiet(a2, s)
 
 
@@ -129,6 +133,7 @@ def test_clients_add_and_clients_remove_change_a_running_hub_and_are_audited(hub
     add = ("add", NEW, "--editor", "X", "--format", "json", "--naming", "in-out", "--vhost", VHOST)
     before = (hub.folder / "clients.toml").read_text()
     told = clients(hub, *add)
+    hub.wait_directory()
     assert f"queue {NEW}.in.message" in told and f":{hub.cluster.amqp_port}\n" in told
     sample = next(line for line in told.splitlines() if line.startswith("{"))
     hub.clients = (*CLIENTS, Client(NEW))
@@ -147,13 +152,15 @@ def test_clients_add_and_clients_remove_change_a_running_hub_and_are_audited(hub
             line for line in clients(hub, "list").splitlines() if line.startswith(client_id + " ")
         )
 
-    wait_until("the broker tells of the connection", lambda: "not connected" not in listed(NEW))
-    assert "127.0.0.1:" in listed(NEW) and "Pika Python" in listed(NEW), (
-        "from where, and with what it says it is"
+    line = wait_until(
+        "the broker tells of the connection",
+        lambda: None if "not connected" in (line := listed(NEW)) else line,
     )
+    assert "127.0.0.1:" in line and "Pika Python" in line, "from where, and with which software"
     hub.disconnect()
     hub.quiet(hub.party(A))
     assert f"- user {NEW}" in clients(hub, "remove", NEW)
+    hub.wait_directory()
     rest = (hub.folder / "clients.toml").read_text()
     assert rest.partition("\n")[2] == before.partition("\n")[2], "all but the version"
     assert NEW not in {user["name"] for user in hub.management.get("users")}

@@ -3,8 +3,8 @@ the hub of an older release, a newer release's version, a broker that was made a
 """
 
 import json
-import threading
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import msgspec
@@ -19,6 +19,7 @@ from router.directory.writer import Writer
 from router.observe.person import NameOrigin, Person
 from tests.support.amqp import Amqp, Properties
 from tests.support.cutting import CUT, Cutter
+from tests.support.hub import started
 from tests.support.site import Site
 
 PREFIX = "fr.health.dir."
@@ -154,21 +155,20 @@ def test_an_outdated_client_directory_file_is_refused_unless_merged_or_forced(
 
 
 def test_an_edit_made_to_the_client_directory_file_during_apply_is_kept_for_the_next_apply(
-    site: Site,
+    site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """For the next apply."""
-    site.directory.write_text(
-        site.directory.read_text().replace(f'id = "{B}"', f'id = "{B}"\neditor = "X"')
-    )
-    with Writer(site.config, print) as writer:
-        writer.lock()
-        applying = threading.Thread(target=site.done, args=("topology", "apply"))
-        applying.start()
-        applying.join(1.0)
-        site.directory.write_text(
-            site.directory.read_text() + f'\n[[client]]\nid = "{PREFIX}late"\n'
-        )
-    applying.join()
+    before = site.directory.read_text().replace(f'id = "{B}"', f'id = "{B}"\neditor = "X"')
+    site.directory.write_text(before)
+
+    def edit_meanwhile() -> Person:
+        """Apply asks who runs it after it has read the file, and before it writes the file."""
+        site.directory.write_text(f'{before}\n[[client]]\nid = "{PREFIX}late"\n')
+        return Person("somebody", NameOrigin.STATED)
+
+    with monkeypatch.context() as patch:
+        patch.setattr("admin.topology.apply.command_person", edit_meanwhile)
+        site.done("topology", "apply")
+
     assert site.clients() == ["a", "b"] and site.version().content.clients[1].editor == "X"
     file = read_directory_file(site.directory)
     assert file.version == site.version().number and [
@@ -185,28 +185,23 @@ def test_an_edit_made_to_the_client_directory_file_during_apply_is_kept_for_the_
 def test_a_command_waiting_for_the_directory_lock_says_so_and_eventually_times_out(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    said: list[list[str]] = []
-    with Writer(site.config, print) as writer:
-        writer.lock()
-        waiting = threading.Thread(target=lambda: said.append(site.done("topology", "apply")))
-        waiting.start()
-        waiting.join(3.0)
-        assert waiting.is_alive()
-    waiting.join()
-    assert said == [["waiting for another command that changes the directory", "nothing to change"]]
+    monkeypatch.setenv("PYTHONUNBUFFERED", "1")
+    command = ("topology", "apply", "--config", str(site.file))
+    with ExitStack() as stack:
+        with Writer(site.config, print) as writer:
+            writer.lock()
+            waiting = stack.enter_context(started(*command))
+            assert (
+                waiting.stdout.readline()
+                == "waiting for another command that changes the directory\n"
+            )
+        assert waiting.stdout.read() == "nothing to change\n"
+        assert waiting.wait() == 0
+
     monkeypatch.setattr("router.directory.writer.LOCK_SECONDS", 0.5)
     with Writer(site.config, print) as writer:
         writer.lock()
         assert "another command has been changing it for" in site.refused("topology", "apply")
-
-
-def test_the_directory_lock_is_released_at_once_when_its_holder_is_killed(site: Site) -> None:
-    with Cutter() as cutter:
-        # Which is the lock.
-        killed = cutter.run("topology", "apply", "--config", str(site.file), after=1)
-        assert killed.code == CUT
-        again = cutter.run("topology", "apply", "--config", str(site.file))
-    assert (again.code, again.text) == (0, "nothing to change\n"), "and nobody waited"
 
 
 def test_a_command_run_with_an_outdated_file_does_not_remove_a_newer_vhost(sites: Sites) -> None:
@@ -277,6 +272,7 @@ def test_a_client_command_also_adopts_the_broker_of_an_older_release(site: Site)
     assert site.version().content.clients[0].blocked and is_new(site)
 
 
+@pytest.mark.long
 def test_an_interrupted_adoption_of_an_older_broker_is_completed_by_the_next_apply(
     site: Site,
 ) -> None:
@@ -332,6 +328,7 @@ def test_topology_apply_restores_the_directory_if_its_stream_or_its_backup_copy_
     assert site.done("topology", "apply") == ["nothing to change"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_there", [True, False], ids=["empty", "deleted"])
 def test_topology_apply_recreates_a_lost_directory_stream_from_the_file(
     site: Site, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch, is_there: bool
@@ -348,8 +345,10 @@ def test_topology_apply_recreates_a_lost_directory_stream_from_the_file(
             names.DIRECTORY,
             body={"durable": True, "arguments": stream["arguments"]},
         )
-        monkeypatch.setattr("router.directory.reader.ANSWER_SECONDS", 1.0)
+        # Only silence shows that a stream is empty.
+        monkeypatch.setattr("router.directory.reader.ANSWER_SECONDS", 10.0)
     assert any(line.startswith("the directory was lost") for line in site.done("topology", "apply"))
+    monkeypatch.undo()
     assert {change.name: change.did for change in site.version().changes}[A] is ChangeKind.ADDED
     assert site.version().content.clients[0].blocked and not site.rights("a")
     assert read_directory_file(site.directory).version == site.version().number

@@ -11,6 +11,7 @@ from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES
 from router.core.directory.clients import Client, Format
 from tests.support.hub import A2, PARTNER, TWIN, A, Hub
 from tests.support.load import Load
+from tests.support.party import Party
 from tests.support.waiting import wait_until
 
 NEW = "fr.health.newcomer"
@@ -18,6 +19,11 @@ NEW = "fr.health.newcomer"
 
 def processes_of(hub: Hub) -> set[int]:
     return {process.pid for process in tree(hub.running_pid)}
+
+
+def passes(sender: Party, recipient: Party) -> None:
+    """Send a message and see it arrive. It is flagged if it had to wait long for a worker."""
+    assert sender.send(sender.message(recipient)) == recipient.take("message").body
 
 
 @contextmanager
@@ -35,14 +41,21 @@ def test_adding_and_removing_a_client_under_traffic_needs_no_restart_and_loses_n
     make_hub: Callable[..., Hub],
 ) -> None:
     residents = [Client(A), Client(A2), Client(TWIN)]
-    hub = make_hub(residents, workers={"heartbeat_timeout_seconds": 60})
+    # Neither the supervisor nor the broker may give up on a worker that stands still.
+    hub = make_hub(
+        residents,
+        workers={"count": 1, "heartbeat_timeout_seconds": 300},
+        broker={"heartbeat_seconds": 300},
+        delivery={"confirm_timeout_seconds": 300},
+    )
     hub.start()
     processes = processes_of(hub)
     with Load([hub.party(A)], hub.party(A2), pause_seconds=0.1) as of_resident:
         hub.write_clients([*residents, Client(NEW)])
         hub.apply()
         newcomer, recipient = hub.party(NEW), hub.party(TWIN)
-        recipient.receives(newcomer.send(newcomer.message(recipient)))
+        passes(newcomer, recipient)
+        passes(recipient, newcomer)
 
         # The router stands still, so that the last messages are in the queue when their client is
         # removed.
@@ -92,12 +105,12 @@ def test_a_missing_dispatch_queue_delays_only_its_own_client(make_hub: Callable[
     hub.management.delete("queues", hub.vhost, unlucky.client.dispatch_queue)
     hub.start(ready=False)
     for _ in range(10):
-        other.receives(one.send(one.message(other)))
-        unlucky.receives(other.send(other.message(unlucky)))
+        passes(one, other)
+        passes(other, unlucky)
     processes = processes_of(hub)
 
     hub.apply()
-    other.receives(unlucky.send(unlucky.message(other)))
+    passes(unlucky, other)
     hub.wait_ready()
     assert processes_of(hub) == processes
     assert hub.stop() == 0 and hub.waiting() == {}

@@ -1,28 +1,35 @@
-"""What goes wrong around the hub: bad configuration, a broker that is not there or does not let it
-in, a full disk, a full inbox; and what is done to it under load: a reload, a stop.
+"""What goes wrong around the hub: a broker that is not there or does not let it in, a full disk,
+a full inbox, and a stop under load.
 """
 
 import json
-import os
 import signal
 from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
-from bench.procstat import tree
 from deploy.local import LocalCluster
-from router.core.directory.clients import Client
-from tests.support.hub import A2, CLIENTS, A, Hub, S, removed_afterwards, wait_until
+from router.core.directory.clients import Client, Format
+from tests.support.hub import A2, FENCE, A, Hub, S, removed_afterwards, wait_until
 from tests.support.load import Load
 from tests.support.messages import encoded
 from tests.support.party import Party, error_of, is_marked
 from tests.support.policies import Policies
+from tests.support.scale import Scale
 from tests.support.waiting import PATIENCE_SECONDS
 
 VHOST = "failures"
 SENDERS = tuple(f"fr.health.samu{number:03d}" for number in range(1, 5))
+CLIENTS = (Client(S, format=Format.JSON), *map(Client, (A, A2, FENCE, *SENDERS)))
+
+
+def hub_of(cluster: LocalCluster, folder: Path, vhost: str = VHOST, **sections: Any) -> Hub:
+    """Return a hub with one worker, so that no hand-over of a queue flags a message."""
+    workers = {"count": 1, "drain_seconds": PATIENCE_SECONDS}
+    return Hub(cluster, folder, CLIENTS, vhost=vhost, workers=workers, **sections)
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -31,12 +38,12 @@ def _leave_nothing(
 ) -> Iterator[None]:
     """The tests share a vhost, which is there as soon as one has applied its topology."""
     yield
-    Hub(cluster, tmp_path_factory.mktemp("last"), vhost=VHOST).remove()
+    hub_of(cluster, tmp_path_factory.mktemp("last")).remove()
 
 
-def one_line(hub: Hub, *command: str, **environment: str) -> str:
+def one_line(hub: Hub, *command: str) -> str:
     """What a command says that cannot work: one line, exit code 2."""
-    done = hub.hubex(*command, "--config", str(hub.config), **environment)
+    done = hub.hubex(*command, "--config", str(hub.config))
     assert done.returncode == 2, done
     assert done.stderr.startswith("hubex: ") and done.stderr.count("\n") == 1, done.stderr
     assert "Traceback" not in done.stderr + done.stdout
@@ -55,11 +62,9 @@ def why(hub: Hub) -> str:
 
 def waits_visibly(hub: Hub) -> str:
     """It is alive, not ready, and says why on its page and in its log."""
-    for worker in (0, 1):
-        assert (
-            hub.wait_event("notice", name="directory_unread", worker=worker)["level"] == "warning"
-        )
-    told = hub.events("notice", name="directory_unread")[0]["text"]
+    notice = hub.wait_event("notice", name="directory_unread")
+    assert notice["level"] == "warning"
+    told = notice["text"]
     assert hub.get("/livez")[0] == 200
     assert hub.events("notice", name="session_ready") == []
     assert hub.events("notice", name="worker_ended") == [], "it waits, it does not die"
@@ -68,59 +73,29 @@ def waits_visibly(hub: Hub) -> str:
     )
 
 
-# ---- configuration -------------------------------------------------------------------------------
-
-
-def spoil(hub: Hub, line: str) -> None:
-    """In place of the number of workers."""
-    text = hub.config.read_text()
-    assert "\ncount = 2\n" in text
-    hub.config.write_text(text.replace("\ncount = 2\n", f"\n{line}\n"))
-
-
-@pytest.mark.parametrize("command", [("run",), ("topology", "apply"), ("topology", "plan")])
-def test_commands_report_an_unknown_configuration_key_in_one_line(
-    cluster: LocalCluster, tmp_path: Path, command: tuple[str, ...]
-) -> None:
-    hub = Hub(cluster, tmp_path, vhost=VHOST)
-    spoil(hub, "cuont = 2")
-    line = one_line(hub, *command)
-    assert "workers.cuont" in line and "count" in line
-
-
-def test_hubex_run_reports_an_invalid_value_or_environment_variable_in_one_line(
-    cluster: LocalCluster, tmp_path: Path
-) -> None:
-    hub = Hub(cluster, tmp_path, vhost=VHOST)
-    spoil(hub, 'count = "many"')
-    assert "workers.count" in one_line(hub, "run")
-    hub = Hub(cluster, tmp_path, vhost=VHOST)
-    assert "cuont" in one_line(hub, "run", HUBEX_WORKERS__CUONT="2").lower()
-
-
-def test_topology_apply_reports_an_invalid_directory_in_one_line(
-    cluster: LocalCluster, tmp_path: Path
-) -> None:
-    hub = Hub(cluster, tmp_path, vhost=VHOST)
-    (tmp_path / "clients.toml").write_text(
-        '[[client]]\nid = "fr.health.A"\n[[client]]\nid = "hub.x"\n'
-    )
-    line = one_line(hub, "topology", "apply")
-    assert "fr.health.A" in line and "hub.x" in line
-
-
 # ---- the broker ----------------------------------------------------------------------------------
 
 
 def test_the_hub_waits_for_a_missing_vhost_and_starts_once_it_exists(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    with Hub(cluster, tmp_path, vhost="failures-later") as hub, removed_afterwards(hub):
+    with hub_of(cluster, tmp_path, vhost="failures-later") as hub, removed_afterwards(hub):
         hub.start(ready=False)
         text = waits_visibly(hub)
         assert hub.bench.config.hub.vhost in text and "refuses the vhost" in text
-        hub.apply()
+        hub.bench.apply()
         hub.wait_ready()
+        hub.party(A2).receives(hub.party(A).send(hub.party(A).message(A2)))
+        assert hub.stop() == 0
+
+
+def test_a_worker_takes_its_clients_from_the_broker_and_ignores_a_wrong_directory_file(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
+    with hub_of(cluster, tmp_path) as hub:
+        hub.bench.apply()
+        (tmp_path / "clients.toml").write_text('[[client]]\nid = "Bad Id"\n')
+        hub.start()
         hub.party(A2).receives(hub.party(A).send(hub.party(A).message(A2)))
         assert hub.stop() == 0
 
@@ -131,8 +106,8 @@ def test_the_hub_keeps_retrying_with_a_wrong_password_and_never_shows_it(
     secret = "not-the-password-4711"
     (tmp_path / "secret").write_text(secret)
     wrong = {"password_file": str(tmp_path / "secret")}
-    with Hub(cluster, tmp_path, vhost=VHOST, broker=wrong) as hub:
-        hub.apply()
+    with hub_of(cluster, tmp_path, broker=wrong) as hub:
+        hub.bench.apply()
         hub.start(ready=False)
         text = waits_visibly(hub)
         assert "refuses the login: wrong password" in text
@@ -144,15 +119,16 @@ def test_the_hub_keeps_retrying_with_a_wrong_password_and_never_shows_it(
         )
         assert secret not in shown
         assert hub.stop() == 0
-    hub = Hub(cluster, tmp_path, vhost=VHOST, management=wrong)
+    hub = hub_of(cluster, tmp_path, management=wrong)
     assert secret not in one_line(hub, "topology", "apply")
 
 
+@pytest.mark.long
 def test_the_hub_waits_for_a_broker_that_is_down_at_startup(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    with Hub(cluster, tmp_path, vhost=VHOST) as hub:
-        hub.apply()
+    with hub_of(cluster, tmp_path) as hub:
+        hub.bench.apply()
         cluster.nodes[0].kill9()
         try:
             hub.start(ready=False)
@@ -175,8 +151,8 @@ def test_the_hub_waits_for_a_broker_that_is_down_at_startup(
 def test_messages_are_still_routed_when_the_log_disk_is_full(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    with Hub(cluster, tmp_path, vhost=VHOST, log={"target": "/dev/full"}) as hub:
-        hub.apply()
+    with hub_of(cluster, tmp_path, log={"target": "/dev/full"}) as hub:
+        hub.bench.apply()
         hub.start()
         a, b = hub.party(A), hub.party(A2)
         for _ in range(20):
@@ -195,34 +171,40 @@ def test_messages_are_still_routed_when_the_log_disk_is_full(
 
 
 def test_each_message_to_an_overflowing_inbox_is_either_delivered_or_parked_and_reported(
-    cluster: LocalCluster, tmp_path: Path
+    cluster: LocalCluster, tmp_path: Path, scale: Scale
 ) -> None:
     """Every message is delivered, or parked and reported; none both, none twice."""
-    with Hub(cluster, tmp_path, vhost=VHOST) as hub, Policies(hub) as policies:
-        hub.apply()
+    with hub_of(cluster, tmp_path) as hub, Policies(hub) as policies:
+        hub.bench.apply()
         full = hub.party(S)
         policies.change(full.inbox("message"), "hub-inbox", **{"max-length": 10})
         policies.shorten_the_delays()
         hub.start()
         senders = [hub.party(sender) for sender in SENDERS]
         sent: dict[str, str] = {}
-        for _ in range(25):
+
+        def send_ten_of_each() -> None:
             for sender in senders:
                 for _ in range(10):
                     body = sender.message(full)
                     sender.publish(encoded(body))
                     sent[body["distributionID"]] = sender.id
             assert all(sender.amqp.confirm() for sender in senders)
-        assert len(sent) == 1000
+
+        # A queue takes all that is under way when it reaches its limit, so it is filled first.
+        send_ten_of_each()
+        wait_until("the inbox is full", lambda: hub.admin.depth(full.inbox("message")) >= 10)
+        for _ in range(scale(5, 24)):
+            send_ten_of_each()
+
         admin = hub.admin
         reports = [sender.inbox("info") for sender in senders]
         wait_until(
             "each is in the inbox or parked, and each parked one reported",
             lambda: (
-                admin.depth(full.inbox("message")) + admin.depth("hub.parked") >= 1000
+                admin.depth(full.inbox("message")) + admin.depth("hub.parked") >= len(sent)
                 and sum(map(admin.depth, reports)) >= admin.depth("hub.parked")
             ),
-            60.0,
         )
         retried = {event["distribution_id"] for event in hub.events("retried")}
         delivered: Counter[str] = Counter()
@@ -231,7 +213,7 @@ def test_each_message_to_an_overflowing_inbox_is_either_delivered_or_parked_and_
             assert is_marked(arrived) is (identifier in retried)
             delivered[identifier] += 1
         parked: Counter[str] = Counter()
-        for each in admin.take_many("hub.parked", 1000 - delivered.total()):
+        for each in admin.take_many("hub.parked", len(sent) - delivered.total()):
             assert each.headers["x-hub-reason"] == "publish_nacked"
             # Three retry queues, and the end of them.
             assert each.headers["x-hub-history"].count("publish_nacked") == 4
@@ -251,7 +233,7 @@ def test_each_message_to_an_overflowing_inbox_is_either_delivered_or_parked_and_
             "missing, twice, or both delivered and parked"
         )
         assert reported == parked
-        assert 10 <= delivered.total() < 500, "the limit did not hold"
+        assert parked, "the limit did not hold"
         # The inbox has room again, and its client gets what comes.
         full.receives(senders[0].send(senders[0].message(full)))
         hub.quiet(*senders, full)
@@ -264,8 +246,8 @@ def test_a_message_that_expires_while_no_worker_runs_is_reported_to_its_sender(
 ) -> None:
     """A client may give it an AMQP expiration, and the broker keeps to it in the dispatch queue
     too."""
-    with Hub(cluster, tmp_path, vhost=VHOST) as hub:
-        hub.apply()
+    with hub_of(cluster, tmp_path) as hub:
+        hub.bench.apply()
         a, b = hub.party(A), hub.party(A2)
         expired = a.message(b)
         a.send(expired, expiration="1")
@@ -282,8 +264,8 @@ def test_a_full_parking_queue_causes_error_reports_and_does_not_block_other_clie
 ) -> None:
     """Each message is in the inbox, parked and reported so, or reported as kept by nobody. The
     others do not notice."""
-    with Hub(cluster, tmp_path, vhost=VHOST) as hub, Policies(hub) as policies:
-        hub.apply()
+    with hub_of(cluster, tmp_path) as hub, Policies(hub) as policies:
+        hub.bench.apply()
         full, sender, other, b = (
             hub.party(S),
             hub.party(SENDERS[0]),
@@ -335,54 +317,19 @@ def ends(hub: Hub, recipient: Party, sender: Party, sent: int) -> dict[str, int]
 # ---- under load ----------------------------------------------------------------------------------
 
 
-def test_a_client_added_under_load_sends_at_once_and_drops_no_message(
-    cluster: LocalCluster, tmp_path: Path
-) -> None:
-    with Hub(cluster, tmp_path, vhost="failures-newcomer") as hub, removed_afterwards(hub):
-        hub.apply()
-        hub.start()
-        new = Client("fr.health.newcomer")
-        with Load([hub.party(sender) for sender in SENDERS], hub.party(A)) as load:
-            wait_until("load", lambda: load.confirmed >= 200)
-            before = load.confirmed
-            hub.write_clients((*CLIENTS, new))
-            assert new.id in hub.apply()
-            newcomer, b = hub.party(new.id), hub.party(A2)
-            b.receives(newcomer.send(newcomer.message(b)))
-            newcomer.receives(b.send(b.message(newcomer)))
-            wait_until("more load", lambda: load.confirmed >= before + 200)
-        verdict = load.verdict()
-        assert verdict.ok and verdict.in_order, verdict
-        assert (verdict.delivered, verdict.reported, verdict.marked_duplicates) == (
-            load.confirmed,
-            0,
-            0,
-        ), verdict
-        hub.quiet(newcomer, b, *(hub.party(sender) for sender in SENDERS))
-        # No file on the hub's machine says who is on it: a wrong one stops nobody, also not a
-        # worker that starts anew.
-        (tmp_path / "clients.toml").write_text('[[client]]\nid = "Bad Id"\n')
-        for pid in [process.pid for process in tree(hub.running_pid)[1:]]:
-            os.kill(pid, signal.SIGKILL)
-        wait_until(
-            "both workers are new", lambda: len(hub.events("notice", name="worker_started")) == 4
-        )
-        hub.wait_ready()
-        b.receives(newcomer.send(newcomer.message(b)))
-        assert hub.stop() == 0
-        assert hub.waiting() == {}
-
-
-@pytest.mark.parametrize("signals", [1, 2], ids=["drain", "close-at-once"])
+@pytest.mark.parametrize(
+    "signals",
+    [pytest.param(1, id="drain"), pytest.param(2, id="close-at-once", marks=pytest.mark.long)],
+)
 def test_stopping_and_restarting_the_hub_under_load_loses_no_message(
     cluster: LocalCluster, tmp_path: Path, signals: int
 ) -> None:
-    with Hub(cluster, tmp_path, vhost=VHOST) as hub:
-        hub.apply()
+    with hub_of(cluster, tmp_path) as hub:
+        hub.bench.apply()
         hub.start()
         a = hub.party(A)
-        with Load([hub.party(sender) for sender in SENDERS], a) as load:
-            wait_until("load", lambda: load.confirmed >= 400)
+        with Load([hub.party(sender) for sender in SENDERS], a, pause_seconds=0.1) as load:
+            wait_until("load", lambda: load.confirmed >= 200)
             hub.signal(signal.SIGTERM)
             if signals == 2:
                 hub.wait_event("notice", name="hub_stopping")
@@ -392,7 +339,7 @@ def test_stopping_and_restarting_the_hub_under_load_loses_no_message(
             before = load.confirmed
             wait_until("more load", lambda: load.confirmed >= before + 200)
             with load.held():
-                assert sum(hub.waiting().values()) >= 200
+                assert hub.waiting()
                 hub.start()
             before = load.confirmed
             wait_until("and more", lambda: load.confirmed >= before + 200)

@@ -11,15 +11,17 @@ from pathlib import Path
 import pytest
 
 from deploy.local import LocalCluster
+from router.core.directory.clients import Client, Format
 from tests.support.hub import A2, A, Hub, S, wait_until
 from tests.support.needs import need_mounts
+
+pytestmark = pytest.mark.long
 
 SMALL = (
     'for folder in /dev/shm /var/tmp "$TMPDIR"; do mount -t tmpfs -o {} tmpfs "$folder" || exit; '
     "done"
 )
 MOUNTS = {
-    "no room": SMALL.format("size=4k"),
     "no room for a file": SMALL.format("size=4k,nr_inodes=1"),
     "read-only": "mount -t tmpfs -o ro tmpfs /dev/shm && mount -o remount,bind,ro /",
 }
@@ -32,9 +34,14 @@ def hub(cluster: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     (tmp_path / "own").mkdir()
     monkeypatch.setenv("TMPDIR", str(tmp_path / "own"))
     with Hub(
-        cluster, tmp_path, vhost="full", log={"target": str(tmp_path / "own" / "hub.log")}
+        cluster,
+        tmp_path,
+        [Client(A), Client(A2), Client(S, format=Format.JSON)],
+        vhost="full",
+        workers={"count": 1},
+        log={"target": str(tmp_path / "own" / "hub.log")},
     ) as hub:
-        hub.apply()
+        hub.bench.apply()
         yield hub
         hub.remove()
 

@@ -11,6 +11,7 @@ import threading
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from functools import cache
 from typing import Any
 
 import pytest
@@ -33,7 +34,7 @@ from tests.support.party import KINDS, Party, error_of
 from tests.support.shell import Shell
 from tests.support.tls import secret_of
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
-from validators import load_pack
+from validators import Pack, load_pack
 
 V2, V3, FIRE, GPS, LATER = "one-v2", "one-v3", "one-15-18", "one-gps", "one-later"
 PEER, OLD_PEER, SDIS, PARTNER = (
@@ -52,6 +53,11 @@ CLIENTS = (
     Client(SDIS, format=Format.JSON, vhosts=(FIRE,)),
     Client(PARTNER, format=Format.JSON, vhosts=(FIRE,), speaks_for=("fr.fire",)),
 )
+
+
+@cache
+def pack_named(name: str) -> Pack:
+    return load_pack(shipped_packs() / name)
 
 
 @pytest.fixture(scope="module")
@@ -93,10 +99,7 @@ class Operator:
         ended, out, err = self._shell(*arguments, "--config", str(self.hub.config))
         assert ended == code, (out, err)
         if arguments[0] != "route":
-            text = f"version {self.version().number} "
-            wait_until(
-                text, lambda: any(text in line for line in self.hub.log.read_text().splitlines())
-            )
+            self.hub.wait_directory()
         return "\n".join((*out, err))
 
     def version(self) -> Version:
@@ -118,10 +121,7 @@ class Operator:
         )
 
     def party(self, client_id: str, vhost: str) -> Party:
-        cluster, pack = (
-            self.hub.cluster,
-            load_pack(shipped_packs() / ("v2" if vhost == V2 else "v3")),
-        )
+        cluster, pack = self.hub.cluster, pack_named("v2" if vhost == V2 else "v3")
         address = cluster.address, cluster.amqp_port, vhost, secret_of(cluster, client_id)
         party = Party(Client(client_id, format=Format.JSON), address, pack)
         self._stack.callback(party.close)
@@ -219,7 +219,7 @@ def test_moving_a_client_to_another_vhost_and_back_under_load_loses_no_message(
         assert subscribed.wait(PATIENCE_SECONDS)
 
     def load() -> None:
-        while not stop_sending.wait(0.02):
+        while not stop_sending.wait(0.05):
             sent.extend(send(sender, case(sender, mover)) for sender in (samu, sdis))
             sent.append(
                 send(mover, {**case(mover, samu), "dateTimeExpires": "2020-01-01T00:00:00+00:00"})

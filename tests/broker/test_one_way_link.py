@@ -112,7 +112,12 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
         "far_queues": [FAR_QUEUE],
     }
     hub = Hub(
-        tls_cluster, tmp_path_factory.mktemp("one-way"), (SAMU, NEXSIS), vhost=VHOST, links=[link]
+        tls_cluster,
+        tmp_path_factory.mktemp("one-way"),
+        (SAMU, NEXSIS),
+        vhost=VHOST,
+        links=[link],
+        workers={"count": 1},
     )
     api = hub.management
     api.put("vhosts", FAR_VHOST, body={})

@@ -58,7 +58,14 @@ def running(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> 
     }
     file.write_text(json.dumps(schema))
     with Hub(
-        cluster, folder, clients, vhost=OLD, pack="v1", other_vhosts=others, topology=room
+        cluster,
+        folder,
+        clients,
+        vhost=OLD,
+        pack="v1",
+        other_vhosts=others,
+        topology=room,
+        workers={"count": 1},
     ) as made:
         made.apply()
         made.start()

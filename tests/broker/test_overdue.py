@@ -77,11 +77,12 @@ def test_a_sender_gets_one_warning_with_the_correct_reason_for_each_unacknowledg
         declines.send(declines.message(to))
     bodies = {
         to: sender.message(to)
-        for to in (ANSWERS, NEVER, TAKES, ABSENT, HUNG, ELSEWHERE, "fr.fire.far")
+        for to in (ANSWERS, NEVER, TAKES, ABSENT, HUNG, ELSEWHERE, "fr.fire.far", BEHIND)
     }
-    bodies[BEHIND] = sender.message(BEHIND) | {"dateTimeExpires": in_seconds(9)}
     bodies[ABSENT]["distributionID"] += " Mme Durand"
     for to, body in bodies.items():
+        if to == BEHIND:
+            body["dateTimeExpires"] = in_seconds(9)
         sender.send(body)
         if to == ANSWERS:
             assert (arrived := answers.amqp.next()) is not None

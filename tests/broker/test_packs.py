@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from deploy.local import LocalCluster
+from router.core.directory.clients import Client, Format
 from router.settings.pack_folders import shipped_packs
 from tests.support.hub import A2, A, B, Hub, removed_afterwards, wait_until
 from tests.support.load import Load
@@ -19,6 +20,12 @@ from tests.support.messages import Body, inner, to_the_second
 
 SENDERS = ("fr.health.samu001", "fr.health.samu002")
 RECIPIENT = "fr.health.samu003"
+
+
+def hub_of(cluster: LocalCluster, folder: Path, *ids: str, **options: Any) -> Hub:
+    """Return a hub with one worker, so that no hand-over of a queue flags a message."""
+    clients = [Client(each, format=Format.XML) if each == B else Client(each) for each in ids]
+    return Hub(cluster, folder, clients, workers={"count": 1}, **options)
 
 
 def edited(file: Path, change: Callable[[Any], None]) -> None:
@@ -38,12 +45,17 @@ def test_model_packs_are_replaced_under_load_and_a_broken_set_is_rejected(
     folder = tmp_path / "packs" / "next"
     shutil.copytree(shipped_packs() / "v3", folder)
     edited(folder / "manifest.json", lambda manifest: manifest.update(pack="next"))
-    with Hub(cluster, tmp_path, vhost="packs", pack="next") as hub, removed_afterwards(hub):
-        hub.apply()
+    with (
+        hub_of(cluster, tmp_path, A, A2, RECIPIENT, *SENDERS, vhost="packs", pack="next") as hub,
+        removed_afterwards(hub),
+    ):
+        hub.bench.apply()
         hub.start()
         a, b = hub.party(A), hub.party(A2)
-        with Load([hub.party(sender) for sender in SENDERS], hub.party(RECIPIENT)) as load:
-            wait_until("load", lambda: load.confirmed >= 200)
+        with Load(
+            [hub.party(sender) for sender in SENDERS], hub.party(RECIPIENT), pause_seconds=0.2
+        ) as load:
+            wait_until("load", lambda: load.confirmed >= 50)
             early = with_new_field(a.message(b))
             a.send(early)
             a.reported(300, early["distributionID"], "fieldOfTheNextRelease")
@@ -53,17 +65,15 @@ def test_model_packs_are_replaced_under_load_and_a_broken_set_is_rejected(
 
             edited(folder / "RC-EDA.schema.json", release)
             hub.signal(signal.SIGHUP)
-            wait_until(
-                "both workers have it", lambda: len(hub.events("notice", name="pack_differs")) == 2
-            )
+            hub.wait_event("notice", name="pack_differs")
             hub.apply()
-            # Each worker: at its start, after the signal, for the new version, and after it has
-            # read that one's pack.
+            # The worker logs it at its start, after the signal, for the new version, and after it
+            # has read that version's pack.
             wait_until(
                 "it is what was applied",
-                lambda: len(hub.events("notice", name="directory_used")) == 8,
+                lambda: len(hub.events("notice", name="directory_used")) == 4,
             )
-            assert len(hub.events("notice", name="pack_differs")) == 2
+            assert len(hub.events("notice", name="pack_differs")) == 1
             b.receives(a.send(with_new_field(a.message(b))))
 
             (folder / "RC-REF.schema.json").write_text("{")
@@ -72,15 +82,11 @@ def test_model_packs_are_replaced_under_load_and_a_broken_set_is_rejected(
                 lambda schema: schema["properties"]["caseId"].update(multipleOf=1),
             )
             hub.signal(signal.SIGHUP)
-            wait_until(
-                "both workers refuse",
-                lambda: len(hub.events("notice", name="directory_refused")) == 2,
-            )
-            for line in hub.events("notice", name="directory_refused"):
-                assert "RC-REF.schema.json" in line["text"] and "multipleOf" in line["text"], line
+            line = hub.wait_event("notice", name="directory_refused")
+            assert "RC-REF.schema.json" in line["text"] and "multipleOf" in line["text"], line
             b.receives(a.send(with_new_field(a.message(b))))
             before = load.confirmed
-            wait_until("more load", lambda: load.confirmed >= before + 200)
+            wait_until("more load", lambda: load.confirmed >= before + 50)
         verdict = load.verdict()
         assert verdict.ok and verdict.in_order, verdict
         assert (verdict.delivered, verdict.reported, verdict.marked_duplicates) == (
@@ -93,12 +99,15 @@ def test_model_packs_are_replaced_under_load_and_a_broken_set_is_rejected(
         assert hub.waiting() == {}
 
 
-@pytest.mark.parametrize("pack", ["v1", "v2"])
+@pytest.mark.parametrize("pack", ["v1", pytest.param("v2", marks=pytest.mark.long)])
 def test_an_older_model_pack_reads_and_writes_xml_in_its_own_namespace(
     cluster: LocalCluster, tmp_path: Path, pack: str
 ) -> None:
-    with Hub(cluster, tmp_path, vhost=f"packs-{pack}", pack=pack) as hub, removed_afterwards(hub):
-        hub.apply()
+    with (
+        hub_of(cluster, tmp_path, A, B, vhost=f"packs-{pack}", pack=pack) as hub,
+        removed_afterwards(hub),
+    ):
+        hub.bench.apply()
         hub.start()
         a, b = hub.party(A), hub.party(B)
         body = a.message(b)
@@ -120,8 +129,8 @@ def test_an_older_model_pack_reads_and_writes_xml_in_its_own_namespace(
 def test_a_message_with_a_code_outside_its_code_list_is_delivered_with_a_logged_warning(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    with Hub(cluster, tmp_path, vhost="packs-codes") as hub, removed_afterwards(hub):
-        hub.apply()
+    with hub_of(cluster, tmp_path, A, A2, vhost="packs-codes") as hub, removed_afterwards(hub):
+        hub.bench.apply()
         hub.start()
         a, b = hub.party(A), hub.party(A2)
         body = a.message(b)

@@ -3,9 +3,11 @@
 from pathlib import Path
 
 from deploy.local import LocalCluster
-from tests.support.hub import A2, CLIENTS, A, Hub, wait_until
+from router.core.directory.clients import Client
+from tests.support.hub import A2, A, Hub, wait_until
 from tests.support.secret_files import secret_file
 
+CLIENTS = (Client(A), Client(A2))
 QUEUES = len(CLIENTS) + 6
 """The clients' dispatch queues, and those of the hub's own queues that workers consume."""
 
@@ -21,8 +23,10 @@ def test_workers_without_management_api_access_eventually_subscribe_to_all_queue
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     wrong = {"password_file": secret_file(tmp_path, "wrong")}
-    with Hub(cluster, tmp_path, vhost="unseen", monitor=wrong, workers={"count": 3}) as hub:
-        hub.apply()
+    with Hub(
+        cluster, tmp_path, CLIENTS, vhost="unseen", monitor=wrong, workers={"count": 3}
+    ) as hub:
+        hub.bench.apply()
         hub.start()
         a, a2 = hub.party(A), hub.party(A2)
         a2.receives(a.send(a.message(a2)))

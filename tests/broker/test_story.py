@@ -8,6 +8,8 @@ from itertools import product
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from demo.play import joined
 from demo.script import PATIENT_NAME, Role
 from demo.story import Actor, play_story
@@ -72,6 +74,7 @@ def check_facts(arrived: list[bytes], opened_by: Role, generation: str) -> None:
     assert [PATIENT_NAME.encode() in each for each in arrived] == [False] * 9 + [True]
 
 
+@pytest.mark.long
 def test_ambulance_and_fire_services_handle_a_whole_incident_in_each_direction_and_format(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:

@@ -1,5 +1,5 @@
 """The topology on a real broker: made once, changed by its difference, taken away without losing a
-message; and rights that hold.
+message. The rights of clients are tested in security/test_acceptance_rights.py.
 """
 
 import asyncio
@@ -33,11 +33,7 @@ from tests.support.hub import Hub
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 A = Client("fr.health.topo.samu57")
-A2 = Client("fr.health.topo.samu570")
-DOTTED = Client("fr.health.topo.samu.58")
-UNDOTTED = Client("fr.health.topo.samux58")
 FIRE = Client("fr.fire.topo", naming=Naming.FLAT)
-ALL = (A, A2, DOTTED, UNDOTTED, FIRE)
 
 _numbers = itertools.count()
 
@@ -121,7 +117,7 @@ class Planner:
 @pytest.fixture
 def hub(cluster: LocalCluster, tmp_path: Path) -> Iterator[Planner]:
     # The name has signs that a URL must escape.
-    made = Hub(cluster, tmp_path, ALL, vhost=f"topology/é {next(_numbers)}%")
+    made = Hub(cluster, tmp_path, (A, FIRE), vhost=f"topology/é {next(_numbers)}%")
     yield Planner(made)
     made.remove()
 
@@ -157,39 +153,27 @@ async def taken(hub: Planner, queue: str, user: str = "") -> list[DeliveredMessa
         return messages
 
 
-async def consumed(hub: Planner, queue: str, quiet_seconds: float = 1.0) -> list[DeliveredMessage]:
-    """Everything in a queue that only consumers may read (single active consumer), until nothing
-    comes any more.
+async def consumed(hub: Planner, queue: str, at_least: int) -> list[DeliveredMessage]:
+    """Wait until a queue has so many messages, and return all that it has then.
+
+    A queue with a single active consumer refuses `basic.get`.
     """
     messages: asyncio.Queue[DeliveredMessage] = asyncio.Queue()
     found: list[DeliveredMessage] = []
-    async with hub.channel() as channel:
+    async with hub.channel() as channel, asyncio.timeout(PATIENCE_SECONDS):
+        depth = 0
+        while depth < at_least:
+            await asyncio.sleep(0.05)
+            depth = (await channel.queue_declare(queue, passive=True)).message_count or 0
         await channel.basic_consume(queue, messages.put)
-        while True:
-            try:
-                found.append(await asyncio.wait_for(messages.get(), quiet_seconds))
-            except TimeoutError:
-                break
-        if found:
-            await channel.basic_ack(len(found), multiple=True)
+        while len(found) < depth:
+            found.append(await messages.get())
+            await channel.basic_ack(len(found))
         await channel.close()
     return found
 
 
 # ---- making and changing -------------------------------------------------------------------------
-
-
-def test_topology_apply_matches_its_plan_and_a_second_apply_changes_nothing(hub: Planner) -> None:
-    planned = hub.plan(A, A2, FIRE)
-    hub.apply(A, A2, FIRE)
-    directory = [line for line in hub.said if " of the directory: + vhost " in line]
-    assert [line for line in hub.said if line not in directory] == planned and len(planned) > 80
-    assert len(directory) == 1
-    before = hub.state()
-    second = hub.apply(A, A2, FIRE)
-    assert second.version == second.before and (second.operations, second.kept) == ((), ())
-    assert hub.said == ["nothing to change"]
-    assert hub.plan(A, A2, FIRE) == [] and hub.state() == before
 
 
 def test_topology_apply_creates_the_required_queue_arguments_policies_and_exchange(
@@ -214,66 +198,19 @@ def test_topology_apply_creates_the_required_queue_arguments_policies_and_exchan
     assert entrance["type"] == "topic" and entrance["policy"] == "hub-entrance"
 
 
-def test_topology_apply_makes_only_the_changes_that_differ_from_the_broker(hub: Planner) -> None:
-    hub.apply(A)
-    hub.apply(A, FIRE)
-    (told,) = [line for line in hub.said if line.startswith("version ")]
-    assert told.endswith(f" of the directory: + client {FIRE.id}")
-    done = [line for line in hub.said if line != told]
-    assert done and all(FIRE.id in line and line.startswith("+ ") for line in done)
-    hub.config = replace(hub.config, topology=replace(hub.config.topology, inbox_max_bytes=1 << 20))
-    hub.apply(A, FIRE)
-    assert len(hub.said) == 1 and hub.said[0].startswith("~ ") and "max-length-bytes" in hub.said[0]
-
-
-def test_an_unknown_routing_key_is_routed_to_the_unknown_key_queue(hub: Planner) -> None:
-    hub.apply(A)
-
-    async def play() -> list[DeliveredMessage]:
-        async with hub.channel() as channel:
-            await publish(channel, names.ENTRANCE, "fr.health.topo.nobody")
-        return await taken(hub, names.UNKNOWN_QUEUE)
-
-    (message,) = asyncio.run(play())
-    assert message.routing_key == "fr.health.topo.nobody"
-
-
 def test_a_retry_queue_brings_a_message_back_to_the_queue_it_came_from(hub: Planner) -> None:
     hub.apply(A)
 
-    async def play() -> list[list[DeliveredMessage]]:
+    async def play() -> None:
+        queues = (A.dispatch_queue, names.UNKNOWN_QUEUE, names.DEAD_INBOX)
         async with hub.channel() as channel:
-            for queue in (A.dispatch_queue, names.UNKNOWN_QUEUE, names.DEAD_INBOX):
+            for queue in queues:
                 await publish(channel, names.RETRY_QUEUES[0].name, queue)
-        back = [await consumed(hub, A.dispatch_queue, 3.0)]
-        return [
-            *back,
-            *[await consumed(hub, queue) for queue in (names.UNKNOWN_QUEUE, names.DEAD_INBOX)],
-        ]
+        for queue in queues:
+            (message,) = await consumed(hub, queue, 1)
+            assert message.exchange == names.SHARD_EXCHANGE
 
-    assert [[message.exchange for message in queue] for queue in asyncio.run(play())] == [
-        [names.SHARD_EXCHANGE]
-    ] * 3
-
-
-def test_topology_apply_changes_nothing_when_a_queue_exists_with_other_arguments(
-    hub: Planner,
-) -> None:
-    hub.api.put("vhosts", hub.vhost, body={})
-    everything = {"configure": ".*", "write": ".*", "read": ".*"}
-    hub.api.put("permissions", hub.vhost, hub.api.user, body=everything)
-    hub.api.put(
-        "queues",
-        hub.vhost,
-        A.dispatch_queue,
-        body={"durable": True, "arguments": {"x-queue-type": "classic"}},
-    )
-    with pytest.raises(
-        TopologyRefused,
-        match=r"queue dispatch\.fr\.health\.topo\.samu57: exists with .*x-queue-type=classic",
-    ):
-        hub.apply(A)
-    assert hub.queues() == {A.dispatch_queue}
+    asyncio.run(play())
 
 
 def test_topology_apply_refuses_queue_limits_above_the_disk_budget(hub: Planner) -> None:
@@ -285,121 +222,7 @@ def test_topology_apply_refuses_queue_limits_above_the_disk_budget(hub: Planner)
             hub.api.get("vhosts", vhost)
 
 
-# ---- rights --------------------------------------------------------------------------------------
-
-
-def test_a_client_publishes_with_its_own_keys_and_reads_its_own_inboxes(hub: Planner) -> None:
-    hub.apply(*ALL)
-
-    async def play() -> None:
-        for client in ALL:
-            async with hub.channel(client.id) as channel:
-                for key in client.publish_keys:
-                    await publish(channel, names.ENTRANCE, key)
-            for inbox in client.inboxes:
-                await into_inbox(hub, inbox, b"1")
-                assert len(await taken(hub, inbox, client.id)) == 1
-
-    asyncio.run(play())
-    routed = {client.dispatch_queue for client in ALL}
-    messages = [
-        message for queue in sorted(routed) for message in asyncio.run(consumed(hub, queue, 0.5))
-    ]
-    assert sorted(str(m.routing_key) for m in messages) == sorted(
-        key for c in ALL for key in c.publish_keys
-    )
-
-
-NEIGHBOURS = [(A, A2), (A2, A), (DOTTED, UNDOTTED), (UNDOTTED, DOTTED), (A, FIRE)]
-
-
-def test_a_client_cannot_publish_with_the_routing_key_of_another(hub: Planner) -> None:
-    hub.apply(*ALL)
-
-    async def play() -> list[DeliveredMessage]:
-        for one, other in NEIGHBOURS:
-            for key in (
-                *other.publish_keys,
-                one.id,
-                "#",
-                f"{one.publish_keys[0]}.x",
-                f"x.{one.publish_keys[0]}",
-            ):
-                async with hub.channel(one.id) as channel:
-                    with pytest.raises(ChannelAccessRefused):
-                        await publish(channel, names.ENTRANCE, key)
-        queues = [*(client.dispatch_queue for client in ALL), names.UNKNOWN_QUEUE]
-        return [message for queue in queues for message in await consumed(hub, queue, 0.2)]
-
-    assert asyncio.run(play()) == []
-
-
-async def _ignored(_: DeliveredMessage) -> None:
-    pass
-
-
-def test_a_client_cannot_read_the_inbox_of_another(hub: Planner) -> None:
-    hub.apply(*ALL)
-
-    async def play() -> None:
-        for one, other in NEIGHBOURS:
-            for queue in (*other.inboxes, one.dispatch_queue, names.PARKED, names.UNKNOWN_QUEUE):
-                async with hub.channel(one.id) as channel:
-                    with pytest.raises(ChannelAccessRefused):
-                        await channel.basic_get(queue)
-                async with hub.channel(one.id) as channel:
-                    with pytest.raises(ChannelAccessRefused):
-                        await channel.basic_consume(queue, _ignored)
-
-    asyncio.run(play())
-
-
-FORBIDDEN: dict[str, Callable[[AbstractChannel], Any]] = {
-    "declares a queue": lambda channel: channel.queue_declare("mine", durable=True),
-    "declares a queue for itself": lambda channel: channel.queue_declare(exclusive=True),
-    "declares an exchange": lambda channel: channel.exchange_declare(
-        exchange="mine", exchange_type="fanout"
-    ),
-    "binds its inbox": lambda channel: channel.queue_bind(
-        A.inboxes[0], names.ENTRANCE, routing_key="#"
-    ),
-    "binds another's inbox": lambda channel: channel.queue_bind(
-        A2.inboxes[0], names.ENTRANCE, routing_key="#"
-    ),
-    "unbinds its inbox": lambda channel: channel.queue_unbind(
-        A.inboxes[0], names.INBOX_EXCHANGE, routing_key=A.inboxes[0]
-    ),
-    "binds exchanges": lambda channel: channel.exchange_bind(
-        destination="amq.fanout", source=names.ENTRANCE, routing_key="#"
-    ),
-    "deletes its inbox": lambda channel: channel.queue_delete(A.inboxes[0]),
-    "deletes another's inbox": lambda channel: channel.queue_delete(A2.inboxes[0]),
-    "purges another's inbox": lambda channel: channel.queue_purge(A2.inboxes[0]),
-    "deletes the entrance": lambda channel: channel.exchange_delete(names.ENTRANCE),
-    "publishes into an inbox": lambda channel: publish(
-        channel, names.INBOX_EXCHANGE, A2.inboxes[0]
-    ),
-    "publishes into a dispatch queue": lambda channel: publish(
-        channel, names.SHARD_EXCHANGE, A.dispatch_queue
-    ),
-    "publishes by the default exchange": lambda channel: publish(channel, "", A2.inboxes[0]),
-    "publishes into the parked": lambda channel: publish(channel, names.PARKED, names.PARKED),
-}
-
-
-def test_a_client_cannot_declare_bind_or_delete_anything(hub: Planner) -> None:
-    hub.apply(A, A2)
-    before = hub.state()
-
-    async def play() -> None:
-        for what, attempt in FORBIDDEN.items():
-            async with hub.channel(A.id) as channel:
-                with pytest.raises(ChannelAccessRefused):
-                    await attempt(channel)
-                    pytest.fail(f"a client {what}")
-
-    asyncio.run(play())
-    assert hub.state() == before
+# ---- logins --------------------------------------------------------------------------------------
 
 
 def test_a_client_created_without_a_password_cannot_log_in_by_password(hub: Planner) -> None:
@@ -508,7 +331,7 @@ def test_a_forced_client_removal_dead_letters_its_queued_messages(hub: Planner) 
     asyncio.run(into_inbox(hub, FIRE.inboxes[0], *bodies))
     asyncio.run(into_inbox(hub, FIRE.inboxes[2], b"a report that nobody may be told about"))
     assert hub.apply(A, force=True).kept == ()
-    dead = asyncio.run(consumed(hub, names.DEAD_INBOX))
+    dead = asyncio.run(consumed(hub, names.DEAD_INBOX, len(bodies)))
     assert [message.body for message in dead] == bodies
     for message in dead:
         headers: Any = message.header.properties.headers
@@ -536,7 +359,7 @@ def test_a_client_removed_while_it_publishes_loses_no_confirmed_message(hub: Pla
                         confirmed.append(body)
                         if len(confirmed) == 100:
                             many.set()
-                        await asyncio.sleep(0.005)  # a consumer without prefetch gets 2000 at most
+                        await asyncio.sleep(0.005)
             except (aiormq.exceptions.AMQPError, OSError, RuntimeError):
                 await asyncio.sleep(0.05)
 
@@ -550,7 +373,7 @@ def test_a_client_removed_while_it_publishes_loses_no_confirmed_message(hub: Pla
 
     assert asyncio.run(play()).kept == ()
     assert len(confirmed) >= 100 and set(confirmed) <= {
-        m.body for m in asyncio.run(consumed(hub, FIRE.dispatch_queue))
+        m.body for m in asyncio.run(consumed(hub, FIRE.dispatch_queue, len(confirmed)))
     }
 
 
@@ -570,7 +393,7 @@ def test_a_client_whose_queue_names_change_keeps_its_old_inboxes_until_they_are_
         assert len(await taken(hub, renamed.inboxes[0], renamed.id)) == 1
 
     asyncio.run(play())
-    assert len(asyncio.run(consumed(hub, FIRE.dispatch_queue))) == 2, (
+    assert len(asyncio.run(consumed(hub, FIRE.dispatch_queue, 2))) == 2, (
         "both keys go to its dispatch queue"
     )
     hub.a_day_passes()

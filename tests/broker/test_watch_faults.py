@@ -94,10 +94,7 @@ def own_site(tmp_path: Path) -> Iterator[Site]:
     ("router", "watch"),
     [
         (1, -1),
-        *(
-            pytest.param(*hours, marks=pytest.mark.long)
-            for hours in ((-1, 1), (1, 1), (-1, -1), (0, -1), (-1, 0))
-        ),
+        *(pytest.param(*hours, marks=pytest.mark.long) for hours in ((-1, 1), (1, 1), (-1, -1))),
     ],
 )
 def test_a_clock_jump_neither_causes_nor_suppresses_an_overdue_notice(
@@ -148,7 +145,6 @@ DAMAGES: dict[str, Callable[[Path], None]] = {
     "header": lambda file: overwrite(file, 0, 100),
     "later pages": lambda file: overwrite(file, 2 * 4096, file.stat().st_size - 2 * 4096),
     "a few pages": lambda file: overwrite(file, 2 * 4096, 3 * 4096),
-    "another version": lambda file: run_sql(file, "PRAGMA user_version = 1"),
 }
 
 

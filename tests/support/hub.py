@@ -19,6 +19,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from admin.topology.apply import version_in_force
 from bench.hub import NO_DEADLINES, BenchHub
 from bench.job import ring
 from bench.load import LoadRun
@@ -370,6 +371,16 @@ class Hub:
     def wait_event(self, event: str, **fields: Any) -> dict[str, Any]:
         """The first such log line, waited for."""
         return wait_until(f"log line {event} {fields}", lambda: self.events(event, **fields))[0]
+
+    def wait_directory(self) -> None:
+        """Wait until a worker routes by the version of the directory that is in force."""
+        version = version_in_force(self.bench.config, self.management)
+        assert version is not None
+        text = f"version {version.number} "
+        wait_until(
+            f"a worker uses {text}",
+            lambda: any(text in line["text"] for line in self.events(name="directory_used")),
+        )
 
     @property
     def ends_before_its_alert(self) -> bool:

@@ -7,6 +7,7 @@ import pytest
 
 from deploy.local import LocalCluster
 from router import names
+from router.core.directory.clients import Client, Format
 from tests.support import amqp10
 from tests.support.hub import A2, A, Hub, S
 from tests.support.messages import Body, encoded
@@ -48,7 +49,7 @@ def accepting(cluster: LocalCluster) -> Iterator[None]:
 def test_the_shipped_broker_configuration_refuses_amqp_1_0_publishes(
     make_hub: Callable[..., Hub],
 ) -> None:
-    hub = make_hub()
+    hub = make_hub([Client(A)])
     a = hub.party(A)
     with pytest.raises((amqp10.Refused, ConnectionResetError)):
         publish(hub, a, a.message(A2))
@@ -59,7 +60,7 @@ def test_the_shipped_broker_configuration_refuses_amqp_1_0_publishes(
 def test_an_unreadable_amqp_1_0_message_is_quarantined_while_other_messages_flow(
     make_hub: Callable[..., Hub],
 ) -> None:
-    hub = make_hub()
+    hub = make_hub([Client(A), Client(A2), Client(S, format=Format.JSON)])
     a, s, b = (hub.party(client) for client in (A, S, A2))
     # Before and behind it in its own dispatch queue, and in another one: all are prefetched
     # together.

@@ -20,7 +20,7 @@ from bench.procstat import tree
 from deploy.local import LocalCluster
 from router import names
 from tests.support.amqp import Closed, Properties, RawProperties
-from tests.support.hub import A2, FENCE, A, B, Hub, removed_afterwards, wait_until
+from tests.support.hub import A2, CLIENTS, FENCE, A, B, Hub, removed_afterwards, wait_until
 from tests.support.messages import Body, encoded, inner
 from tests.support.party import Party
 from tests.support.sabotage.leaky import DEATH, HANG, IN_A_CALLBACK, IN_A_DECISION
@@ -102,10 +102,10 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
     """All its files are below its folder. Its bugs sleep until a message names one."""
     folder = tmp_path_factory.mktemp("hub")
     (folder / "tmp").mkdir()
-    workers = {"count": 2, "heartbeat_timeout_seconds": 5}
+    clients = [client for client in CLIENTS if client.id in (A, A2, B, FENCE)]
     with (
         pytest.MonkeyPatch.context() as environment,
-        Hub(cluster, folder, vhost="canary", workers=workers) as made,
+        Hub(cluster, folder, clients, vhost="canary", workers={"count": 1}) as made,
         removed_afterwards(made),
     ):
         environment.setenv("TMPDIR", str(folder / "tmp"))
@@ -230,7 +230,7 @@ def test_no_payload_leaks_to_the_broker_log_when_a_channel_crashes(hub: Hub) -> 
         wait_until(
             f"the broker's log says {said!r}", lambda said=said: said in log.read_bytes()[before:]
         )
-    assert re.findall(rb"<<(?!\.\.\. \(left out\)).{,80}", log.read_bytes()) == []
+    assert re.findall(rb"<<(?!\.\.\. \(left out\)).{,80}", log.read_bytes()[before:]) == []
     assert searched(hub) > 10
 
 
@@ -260,10 +260,10 @@ def test_no_payload_leaks_to_logs_when_a_worker_raises_or_crashes(hub: Hub) -> N
     assert told[0]["facts"]["error"] == "Leak" and told[0]["facts"]["place"].startswith("consumed:")
     for bug, notice in ((DEATH, "worker_ended"), (HANG, "worker_hangs")):
         strike(a, a2, hub.pack, bug)
-        a2.take("message", 60.0)
+        a2.take("message")
         hub.wait_event("notice", name=notice)
     assert b"careless" in hub.output.read_bytes(), "the hung worker showed where it stood"
     hub.wait_ready()
-    fence.receives(a.send(a.message(fence)))
+    assert a.send(a.message(fence)) == fence.take("message").body
     assert hub.stop() == 0
     assert searched(hub) > 10

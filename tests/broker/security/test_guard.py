@@ -137,6 +137,7 @@ def test_a_client_with_many_unstored_publishes_on_many_channels_is_disconnected(
     wait_until("no closed connection counts against the client", may_use_all_its_connections)
 
 
+@pytest.mark.long
 def test_a_client_with_a_burst_on_one_channel_and_a_shovel_on_another_stays_connected(
     make_hub: Callable[..., Hub],
 ) -> None:

@@ -2,55 +2,63 @@
 (deploy/rabbitmq/hubex/hubex_publishes.erl)."""
 
 import time
-from collections.abc import Callable
+from collections.abc import Iterator
 
 import pytest
 
+from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from router.names import DEAD_SHARD, dispatch_queue
 from tests.support.amqp import Closed
-from tests.support.hub import MIB, Hub, wait_until
+from tests.support.hub import MIB, Hub, removed_afterwards, wait_until
 from tests.support.needs import RABBITMQ_4
+from tests.support.party import Party
 
 pytestmark = pytest.mark.needs(RABBITMQ_4)
 SMALL_EXPIRING_MAX = 512
 PRECONDITION_FAILED = 406
 
 
-def new_client_id() -> str:
-    """Return an id that no test has used: a node counts by user, in all vhosts."""
-    return f"fr.health.new{time.monotonic_ns()}"
+@pytest.fixture(scope="module")
+def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+    """A vhost without a router."""
+    made = Hub(cluster, tmp_path_factory.mktemp("hub"), (), vhost="publishes")
+    with removed_afterwards(made):
+        yield made
 
 
-def test_low_priorities_do_not_reorder_the_messages_of_a_client(
-    make_hub: Callable[..., Hub],
-) -> None:
-    sender = new_client_id()
-    hub = make_hub([Client(sender)])
-    party = hub.party(sender)
+@pytest.fixture
+def party(hub: Hub) -> Party:
+    """A client whose id no test has used, because a node counts by user, in all vhosts."""
+    client = Client(f"fr.health.new{time.monotonic_ns()}")
+    hub.write_clients((*hub.clients, client))
+    hub.bench.apply()
+    return hub.party(client.id)
+
+
+def test_low_priorities_do_not_reorder_the_messages_of_a_client(hub: Hub, party: Party) -> None:
     priorities = [0, None, 3, 4] * 25
     for number, priority in enumerate(priorities):
         party.publish(b"%d" % number, priority=priority)
     assert party.amqp.confirm()
 
-    arrived = hub.admin.take_many(dispatch_queue(sender), len(priorities))
+    arrived = hub.admin.take_many(dispatch_queue(party.id), len(priorities))
     assert [int(each.body) for each in arrived] == list(range(len(priorities)))
 
 
 @pytest.mark.parametrize(("body_bytes", "expiring"), ((10, SMALL_EXPIRING_MAX), (1_000_000, 5)))
 def test_the_broker_ignores_message_expirations_beyond_the_number_allowed_for_one_client(
-    make_hub: Callable[..., Hub], body_bytes: int, expiring: int
+    hub: Hub, party: Party, body_bytes: int, expiring: int
 ) -> None:
-    sender, beyond = new_client_id(), 10
-    hub = make_hub([Client(sender)])
-    party = hub.party(sender)
+    beyond = 10
+    hub.admin.call("queue_purge", queue=DEAD_SHARD)
     for _ in range(expiring + beyond):
         party.publish(bytes(body_bytes), expiration="1")
     assert party.amqp.confirm()
     wait_until("the allowance has expired", lambda: hub.admin.depth(DEAD_SHARD) == expiring)
 
     # The queue starts again from its files, and still knows of no expiration.
-    name = f'{{resource, <<"{hub.vhost}">>, queue, <<"{dispatch_queue(sender)}">>}}'
+    name = f'{{resource, <<"{hub.vhost}">>, queue, <<"{dispatch_queue(party.id)}">>}}'
     hub.cluster.ctl(
         "eval",
         f"{{ok, Queue}} = rabbit_amqqueue:lookup({name}), Member = amqqueue:get_pid(Queue),"
@@ -58,7 +66,7 @@ def test_the_broker_ignores_message_expirations_beyond_the_number_allowed_for_on
         "ok = ra:stop_server(quorum_queues, Member), ok = ra:restart_server(quorum_queues, "
         "Member).",
     )
-    kept = hub.admin.take_many(dispatch_queue(sender), beyond)
+    kept = hub.admin.take_many(dispatch_queue(party.id), beyond)
     assert [each.properties.expiration for each in kept] == ["1"] * beyond, (
         "a worker sees what the client wrote"
     )
@@ -67,10 +75,8 @@ def test_the_broker_ignores_message_expirations_beyond_the_number_allowed_for_on
 
 @pytest.mark.parametrize("expiration", ("soon", "-1", ""))
 def test_the_broker_refuses_an_invalid_expiration_even_when_it_would_ignore_a_valid_one(
-    make_hub: Callable[..., Hub], expiration: str
+    party: Party, expiration: str
 ) -> None:
-    sender = new_client_id()
-    party = make_hub([Client(sender)]).party(sender)
     for _ in range(5):
         party.publish(bytes(MIB), expiration="60000")
     assert party.amqp.confirm()
@@ -81,28 +87,24 @@ def test_the_broker_refuses_an_invalid_expiration_even_when_it_would_ignore_a_va
 
 
 def test_the_broker_throttles_a_burst_of_publishes_to_its_byte_rate_limit_and_stores_it_all(
-    make_hub: Callable[..., Hub],
+    hub: Hub, party: Party
 ) -> None:
-    sender = new_client_id()
-    hub = make_hub([Client(sender)])
-    party, began = hub.party(sender), time.monotonic()
+    began = time.monotonic()
     for _ in range(41):
         party.publish(bytes(MIB))
     assert party.amqp.confirm()
-    assert time.monotonic() - began > 1.2
-    assert hub.admin.depth(dispatch_queue(sender)) == 41
+    assert time.monotonic() - began > 1.2, "a busy machine can only make it take longer"
+    assert hub.admin.depth(dispatch_queue(party.id)) == 41
 
 
-def test_a_flood_of_large_headers_without_bodies_closes_its_channel(
-    make_hub: Callable[..., Hub],
-) -> None:
+def test_a_flood_of_large_headers_without_bodies_closes_its_channel(hub: Hub, party: Party) -> None:
     """RabbitMQ 4.2 counts only bodies against a queue's limit, so such a flood could fill the
     disk."""
-    sender, headers = new_client_id(), {"padding": "x" * 100_000}
-    hub = make_hub([Client(sender)])
-    party = hub.party(sender)
+    headers = {"padding": "x" * 100_000}
     with pytest.raises(Closed) as refusal:
-        for _ in range(500):
-            party.send(b"", headers=headers)
+        for _ in range(50):
+            for _ in range(10):
+                party.publish(b"", headers=headers)
+            assert party.amqp.confirm()
     assert refusal.value.code == PRECONDITION_FAILED
-    assert 300 < hub.admin.depth(dispatch_queue(sender)) < 400
+    assert 300 < hub.admin.depth(dispatch_queue(party.id)) < 400

@@ -10,6 +10,7 @@ from router.core.directory.clients import Client
 from tests.support.hub import Hub
 from tests.support.messages import inner
 from tests.support.needs import RABBITMQ_4
+from tests.support.policies import Policies
 
 SENDER, RECIPIENT = Client("fr.health.retention.a"), Client("fr.health.retention.b")
 
@@ -20,7 +21,9 @@ def test_an_expired_message_leaves_the_inbox_but_its_body_stays_on_disk(
 ) -> None:
     """The inbox's day is a second here. If a new broker does erase the body, the documents may
     promise more."""
-    hub = make_hub((SENDER, RECIPIENT), delivery={"inbox_ttl_seconds": 1}, workers={"count": 1})
+    hub = make_hub((SENDER, RECIPIENT), workers={"count": 1})
+    # The setting `inbox_ttl_seconds` would also give the sender only a second to read its report.
+    Policies(hub).change(RECIPIENT.inbox("message"), "hub-inbox", **{"message-ttl": 1000})
     hub.start()
     sender, name = hub.party(SENDER.id), f"Mme {uuid.uuid4()}"
     case = sender.message(RECIPIENT.id, expires_in_seconds=30 * 24 * 3600)

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from deploy.local import LocalCluster
+from router.core.directory.clients import Client, Format
 from router.settings.config import load_config
 from tests.support.hub import A2, A, Hub, S, removed_afterwards, wait_until
 from tests.support.watch import Watch
@@ -31,7 +32,11 @@ def connection_of_the_watch(hub: Hub) -> dict[str, Any] | None:
 def test_the_delivery_watch_certificate_can_read_the_event_stream_but_a_client_one_cannot(
     tls_cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    with Hub(tls_cluster, tmp_path, vhost="tls-listening") as hub, removed_afterwards(hub):
+    clients = [Client(A), Client(A2), Client(S, format=Format.JSON)]
+    with (
+        Hub(tls_cluster, tmp_path, clients, vhost="tls-listening", workers={"count": 1}) as hub,
+        removed_afterwards(hub),
+    ):
         hub.apply()
         hub.start()
         a, s = hub.party(A), hub.party(S)

@@ -106,7 +106,9 @@ def test_the_broker_refuses_connections_without_tls_or_without_a_client_certific
     place: Hub, authority: Authority
 ) -> None:
     _refused(place, authority.bundle, None, "HANDSHAKE_FAILURE")
-    with socket.create_connection((place.cluster.address, place.cluster.amqp_port), 5) as plain:
+    with socket.create_connection(
+        (place.cluster.address, place.cluster.amqp_port), PATIENCE_SECONDS
+    ) as plain:
         plain.sendall(b"AMQP\0\0\x09\x01")
         answer = plain.recv(100)
     assert b"RabbitMQ" not in answer and not answer.startswith(b"\x01"), (

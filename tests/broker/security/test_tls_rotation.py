@@ -9,16 +9,21 @@ import socket
 from datetime import UTC, datetime
 from pathlib import Path
 
+import pytest
+
 from clientlib.connect import connected, watch_login
 from deploy.local import LocalCluster
 from router.broker.management import NotFound, Unreachable
+from router.core.directory.clients import Client, Format
 from router.settings.config import load_config
 from tests.support.amqp import Amqp, Lost
 from tests.support.hub import A2, Hub, S, wait_until
 from tests.support.load import Load
 from tests.support.tls import context, secret_of
+from tests.support.waiting import PATIENCE_SECONDS
 
 A = "fr.health.hub.samu050"
+CLIENTS = (Client(A), Client(A2), Client(S, format=Format.JSON))
 SESSIONS = {
     f"hubex worker {worker} {role}" for worker in range(2) for role in ("consume", "publish")
 }
@@ -30,7 +35,7 @@ def test_rotating_the_certificate_authority_and_all_certificates_under_load_lose
     certificates = tls_cluster.certificates
     assert certificates is not None
     authority = certificates.authority
-    with Hub(tls_cluster, tmp_path, vhost="tls-rotation") as hub:
+    with Hub(tls_cluster, tmp_path, CLIENTS, vhost="tls-rotation") as hub:
         hub.apply()
         hub.start()
         senders, recipient = [hub.party(A), hub.party(S)], hub.party(A2)
@@ -44,7 +49,7 @@ def test_rotating_the_certificate_authority_and_all_certificates_under_load_lose
         )
         before = {each["peer_cert_issuer"] for each in _router_connections(hub)}
         assert len(before) == 1
-        with Load(senders, recipient) as load:
+        with Load(senders, recipient, pause_seconds=0.2) as load:
             _let_pass(load)
             newest = authority.renew_authority()
             for node in tls_cluster.nodes:
@@ -76,21 +81,22 @@ def test_rotating_the_certificate_authority_and_all_certificates_under_load_lose
     hub.remove()
 
 
+@pytest.mark.long
 def test_the_router_keeps_its_old_certificate_when_the_new_file_is_incomplete(
     tls_cluster: LocalCluster, tmp_path: Path
 ) -> None:
     assert tls_cluster.certificates is not None
     own = tmp_path / "router.pem"
     shutil.copy(tls_cluster.certificates.client("hubex-router"), own)
-    with Hub(tls_cluster, tmp_path, vhost="tls-half", broker={"certificate_file": str(own)}) as hub:
+    with Hub(
+        tls_cluster, tmp_path, CLIENTS, vhost="tls-half", broker={"certificate_file": str(own)}
+    ) as hub:
         hub.apply()
         hub.start()
         whole = own.read_bytes()
         own.write_bytes(whole[: len(whole) // 2])
         _cut(hub)
-        wait_until(
-            "the sessions were cut", lambda: len(hub.events("notice", name="session_down")) == 2
-        )
+        _wait_until_both_workers_log(hub, "certificates_unread")
         hub.wait_ready()
         told = hub.events("notice", name="certificates_unread")
         assert len(told) == 2 and all("broker.certificate_file" in each["text"] for each in told)
@@ -112,19 +118,17 @@ def test_the_router_keeps_its_old_certificate_while_the_new_key_and_certificate_
     own.write_bytes(old)
     key.write_bytes(old)
     broker = {"certificate_file": str(own), "key_file": str(key)}
-    with Hub(tls_cluster, tmp_path, vhost="tls-fit", broker=broker) as hub:
+    with Hub(tls_cluster, tmp_path, CLIENTS, vhost="tls-fit", broker=broker) as hub:
         hub.apply()
         hub.start()
         (before,) = _validities(hub)
         authority.renew("hubex-router")
         own.write_bytes(issued.read_bytes())
         _cut(hub)
-        wait_until(
-            "the sessions were cut", lambda: len(hub.events("notice", name="session_down")) == 2
-        )
+        _wait_until_both_workers_log(hub, "certificates_unread")
         hub.wait_ready()
-        assert _validities(hub) == {before}
         told = hub.events("notice", name="certificates_unread")
+        assert _validities(hub) == {before}
         assert len(told) == 2, "once a worker, however many connections it makes"
         assert all("the key is another certificate's" in each["text"] for each in told)
         code, body = hub.get("/health")
@@ -133,10 +137,7 @@ def test_the_router_keeps_its_old_certificate_while_the_new_key_and_certificate_
         key.write_bytes(issued.read_bytes())
         _cut(hub)
         wait_until("the new one is in use", lambda: before not in _validities(hub))
-        wait_until(
-            "both workers have logged it",
-            lambda: len(hub.events("notice", name="certificates_read")) == 2,
-        )
+        _wait_until_both_workers_log(hub, "certificates_read")
         assert hub.stop() == 0
     hub.remove()
 
@@ -146,7 +147,7 @@ def test_a_long_running_process_reconnects_with_its_renewed_certificate(
 ) -> None:
     """As `hubex watch` and `hubex recv` do, for months."""
     assert tls_cluster.certificates is not None
-    hub = Hub(tls_cluster, tmp_path, vhost="tls-login")
+    hub = Hub(tls_cluster, tmp_path, CLIENTS, vhost="tls-login")
     hub.apply()
     config = load_config(hub.config, {})
     login = watch_login(config)
@@ -174,6 +175,11 @@ def test_a_long_running_process_reconnects_with_its_renewed_certificate(
     )
     assert asyncio.run(shown()) != before
     hub.remove()
+
+
+def _wait_until_both_workers_log(hub: Hub, notice: str) -> None:
+    for worker in (0, 1):
+        hub.wait_event("notice", name=notice, worker=worker)
 
 
 def _validities(hub: Hub) -> set[str]:
@@ -220,7 +226,7 @@ def _cut(hub: Hub) -> None:
 def _issuer_of_server(cluster: LocalCluster) -> str:
     secret = secret_of(cluster, A)
     assert not isinstance(secret, str)
-    with socket.create_connection((cluster.address, cluster.amqp_port), 5) as plain:
+    with socket.create_connection((cluster.address, cluster.amqp_port), PATIENCE_SECONDS) as plain:
         with secret.wrap_socket(plain, server_hostname=cluster.address) as connection:
             return str(connection.getpeercert())
 
