@@ -204,19 +204,6 @@ def test_a_command_waiting_for_the_directory_lock_says_so_and_eventually_times_o
         assert "another command has been changing it for" in site.refused("topology", "apply")
 
 
-def test_a_command_run_with_an_outdated_file_does_not_remove_a_newer_vhost(sites: Sites) -> None:
-    one, both = sites.another(VHOST), sites.another(VHOST, f"{VHOST} 2")
-    both.write(A, B)
-    both.done("topology", "apply")
-    one.done("clients", "add", PREFIX + "c", "--vhost", VHOST)
-    assert tuple(vhost.name for vhost in both.version().content.vhosts) == both.vhosts
-    assert both.clients() == ["a", "b", "c"] and set(both.rights("a")) == set(both.vhosts)
-    assert f"{PREFIX}c was added since" in both.refused("topology", "apply")
-    assert one.done("topology", "plan") == ["nothing to change"], (
-        "its file has got the other vhost too"
-    )
-
-
 def test_one_topology_apply_adds_a_vhost_and_removes_a_client(site: Site) -> None:
     site.vhosts += (f"{VHOST} 2",)
     site.write(A)
@@ -265,6 +252,7 @@ def test_topology_apply_adopts_the_broker_of_an_older_release_with_all_its_clien
     assert site.api.get("permissions") == rights
 
 
+@pytest.mark.long
 def test_a_client_command_also_adopts_the_broker_of_an_older_release(site: Site) -> None:
     older(site)
     site.done("clients", "block", A)

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from tests.support.hub import A2, A, Hub, wait_until
@@ -19,6 +21,7 @@ def consumers_of(hub: Hub) -> int:
     )
 
 
+@pytest.mark.long
 def test_workers_without_management_api_access_eventually_subscribe_to_all_queues(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:

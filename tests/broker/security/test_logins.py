@@ -167,6 +167,7 @@ def test_a_login_is_disconnected_and_loses_its_rights_when_a_client_is_taken_fro
     assert _apply(hub, ALONE, FIRST, *now) == ["nothing to change"]
 
 
+@pytest.mark.long
 def test_the_starter_kit_has_the_certificate_of_the_login_and_warns_if_the_login_is_shared(
     hub: Hub, tmp_path: Path
 ) -> None:
