@@ -13,6 +13,8 @@ from tests.support.waiting import wait_until
 from web.sandbox.specs.clients import OLDEST
 
 SECONDS: Final = 120
+SHORT_LIVED_JVM: Final = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
+"""Options that save CPU in a Java program that runs only for seconds."""
 
 
 class Program:
@@ -20,6 +22,7 @@ class Program:
 
     def __init__(self, output: Path, process: subprocess.Popen[bytes]) -> None:
         self._output, self._process = output, process
+        self.pid = process.pid
 
     def said(self, words: str) -> list[str]:
         """Return the rest of each line that begins with `words`."""
@@ -93,7 +96,7 @@ def java(folder: Path, oldest: bool) -> list[str]:
         "-DoutputDirectory=lib",
     ]
     installed([*copy, *versions], "the libraries of pom.xml")
-    return ["java", "-Dfile.encoding=UTF-8", "-cp", "lib/*", "Client.java"]
+    return ["java", *SHORT_LIVED_JVM, "-Dfile.encoding=UTF-8", "-cp", "lib/*", "Client.java"]
 
 
 Install = Callable[[Path, bool], list[str]]

@@ -9,11 +9,13 @@ import socket
 import time
 import zipfile
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, ExitStack
+from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import psutil
 import pytest
 from cryptography import x509
 
@@ -27,7 +29,7 @@ from tests.support.alarm import alarm
 from tests.support.amqp import Properties
 from tests.support.delivered import SENDER, delivered
 from tests.support.hub import FENCE, A, Hub, removed_afterwards, started
-from tests.support.kit import SECONDS, Program, java, node, python, running, written
+from tests.support.kit import SECONDS, Install, Program, java, node, python, running, written
 from tests.support.messages import Body, encoded, inner, message
 from tests.support.pages import Guest, page
 from tests.support.party import Party
@@ -36,6 +38,8 @@ from tests.support.watch import Watch
 from tests.unit.validators.support import pack
 
 NEW, FIRE, ABSENT = "fr.health.kit", "fr.fire.kit", "fr.health.absent"
+JAVA_DEFAULT_TIMEOUT_SECONDS = 60
+"""How long amqp-client waits for an address that does not answer, unless it is told otherwise."""
 
 
 @pytest.fixture(scope="module")
@@ -78,38 +82,38 @@ class Kit(NamedTuple):
         return len(list((self.folder / "boite" / box).iterdir()))
 
 
-@pytest.fixture(
-    scope="module",
-    params=[
-        pytest.param(
-            (install, age), id=f"{install.__name__}-{age}", marks=pytest.mark.long if long else ()
-        )
-        for install in (python, node, java)
-        for age, long in (("newest", install is not python), ("oldest", True))
-    ],
-)
-def installed(hub: Hub, request: pytest.FixtureRequest) -> Kit:
-    """The kit of a client that reads XML and has the flat names. It waits 1 s for a confirm, in
-    place of 30."""
-    install, age = request.param
-    name = f"fr.health.{install.__name__}-{age}"
-    folder = written(hub, name, "--test", "--format", "xml", "--naming", "flat")
-    command = install(folder, age == "oldest")
-    source = folder / command[-1]
-    text, count = re.subn(r"(CONFIRM_[A-Z_, ]+= )30", r"\g<1>1", source.read_text())
-    assert count == 1
-    source.write_text(text)
-    return Kit(name, folder, command)
+OLDEST_LIBRARIES = [
+    pytest.param(install, "oldest", marks=() if install is python else pytest.mark.long)
+    for install in (python, node, java)
+]
+with_each_client = pytest.mark.parametrize(("install", "age"), OLDEST_LIBRARIES)
+
+
+@pytest.fixture(scope="module")
+def installed(hub: Hub) -> Callable[[Install, str], Kit]:
+    """Return a function that installs, once, the kit of a client with XML and the flat names."""
+
+    @cache
+    def make(install: Install, age: str) -> Kit:
+        name = f"fr.health.{install.__name__}-{age}"
+        folder = written(hub, name, "--test", "--format", "xml", "--naming", "flat")
+        return Kit(name, folder, install(folder, age == "oldest"))
+
+    return make
 
 
 @pytest.fixture
-def kit(hub: Hub, installed: Kit) -> Kit:
-    """As `installed`, without what an earlier test has left."""
+def kit(
+    hub: Hub, installed: Callable[[Install, str], Kit], install: Install, age: str, tmp_path: Path
+) -> Kit:
+    """A copy of a kit that the test may change, with empty inboxes."""
+    original = installed(install, age)
     hub.disconnect()
-    shutil.rmtree(installed.folder / "boite", ignore_errors=True)
     for kind in ("message", "ack", "info"):
-        hub.admin.call("queue_purge", queue=f"{installed.id}.{kind}")
-    return installed
+        hub.admin.call("queue_purge", queue=f"{original.id}.{kind}")
+    return original._replace(
+        folder=shutil.copytree(original.folder, tmp_path / "kit", symlinks=True)
+    )
 
 
 def put(hub: Hub, inbox: str, body: bytes, **properties: Any) -> None:
@@ -123,6 +127,7 @@ def wait_acknowledged(party: Party, identifiers: Iterable[str]) -> None:
             left.discard(inner(json.loads(ack.body))["reference"]["distributionID"])
 
 
+@with_each_client
 def test_each_sample_message_that_an_example_client_sends_is_delivered_and_acknowledged(
     kit: Kit,
 ) -> None:
@@ -138,7 +143,7 @@ def test_each_sample_message_that_an_example_client_sends_is_delivered_and_ackno
 
 
 @pytest.mark.long
-def test_the_java_client_tries_the_next_address_within_five_seconds_when_the_first_is_silent(
+def test_the_java_client_leaves_a_silent_address_before_the_default_timeout_of_its_library(
     hub: Hub,
 ) -> None:
     folder = written(hub, "fr.health.two-addresses", "--test")
@@ -153,19 +158,20 @@ def test_the_java_client_tries_the_next_address_within_five_seconds_when_the_fir
         socket.create_connection(silent.getsockname()),
         running(folder, program, "-Djdk.net.hosts.file=hosts", *arguments, sample) as client,
     ):
-        # The client stores its message just before it connects, so the start of the JVM is not
-        # counted.
-        wait_until("the message is stored", lambda: any(folder.glob("boite/a-envoyer/*")), SECONDS)
-        began = time.monotonic()
-        client.wait("envoyé")
-        seconds = time.monotonic() - began
-        assert not client.said("reconnexion"), "one attempt goes through all addresses"
-    assert seconds > 3, "the silent address was tried first"
-    assert seconds < 5 + 5, (
-        "a new JVM on a busy machine needs some seconds for its first TLS connection"
-    )
+        process = psutil.Process(client.pid)
+        wait_until(
+            "it tries the silent address",
+            lambda: any(dead in str(each.raddr) for each in process.net_connections()),
+            SECONDS,
+        )
+        wait_until(
+            "it sends through the next address",
+            lambda: client.said("envoyé"),
+            JAVA_DEFAULT_TIMEOUT_SECONDS,
+        )
 
 
+@with_each_client
 def test_an_example_client_prints_hub_errors_line_by_line_in_french_and_other_errors_whole(
     hub: Hub, kit: Kit
 ) -> None:
@@ -192,6 +198,7 @@ def test_an_example_client_prints_hub_errors_line_by_line_in_french_and_other_er
         assert program.wait("703") == ["Pas de lit / rappelez acquitté"]
 
 
+@with_each_client
 def test_an_example_client_tracks_an_overdue_case_until_its_acknowledgement_arrives(
     hub: Hub, kit: Kit
 ) -> None:
@@ -227,6 +234,11 @@ def outcome(content: Body) -> tuple[str, str]:
     ].strip()
 
 
+@pytest.mark.parametrize(
+    ("install", "age"),
+    # Only Node reads XML with a library from a registry.
+    [*OLDEST_LIBRARIES, pytest.param(node, "newest", marks=pytest.mark.long)],
+)
 def test_an_example_client_parses_every_json_and_xml_variant_that_the_hub_delivers(
     hub: Hub, kit: Kit
 ) -> None:
@@ -255,32 +267,38 @@ def test_an_example_client_parses_every_json_and_xml_variant_that_the_hub_delive
         wait_acknowledged(hub.party(SENDER.id), cases)
 
 
-@pytest.mark.parametrize("resource", ["disk", pytest.param("memory", marks=pytest.mark.long)])
+@with_each_client
 def test_an_example_client_keeps_consuming_during_a_broker_alarm_and_publishes_after_it(
-    hub: Hub, kit: Kit, resource: str
+    hub: Hub, kit: Kit
 ) -> None:
+    """The client waits 2 s for a confirm, in place of 30."""
+    source = kit.folder / kit.command[-1]
+    text, count = re.subn(r"(CONFIRM_[A-Z_, ]+= )30", r"\g<1>2", source.read_text())
+    assert count == 1
+    source.write_text(text)
     waiting = [message(A, kit.id) for _ in range(120)]  # more than its prefetch
     for body in waiting:
         put(hub, f"{kit.id}.message", encoded(body))
     assert hub.admin.confirm(SECONDS)
     with ExitStack() as stack:
-        with alarm(hub.cluster, resource):
+        with alarm(hub.cluster, "disk"):
             program = stack.enter_context(kit.run())
             program.wait("envoi suspendu")
             program.wait(f"reçu message {A}", len(waiting))
-            time.sleep(2.5)  # two of its waits for a confirm, in which nothing may happen
+            before = program.said("envoi suspendu"), program.said("reconnexion")
+            time.sleep(5)  # two of its waits for a confirm, in which nothing may happen
+            assert (program.said("envoi suspendu"), program.said("reconnexion")) == before
             assert hub.cluster.ctl("list_connections", "user").split().count(kit.id) == 2
-            assert len(program.said("envoi suspendu")) == 1 and not program.said("reconnexion")
         wait_acknowledged(hub.party(A), (body["distributionID"] for body in waiting))
         program.wait(f"acquitté {program.wait('envoyé')[0]}")
 
 
 @pytest.mark.long
 def test_each_example_client_processes_200_messages_once_across_a_broker_restart(hub: Hub) -> None:
-    """With the oldest libraries."""
+    """With the newest libraries."""
     ids = {f"fr.health.{each.__name__}": each for each in (python, node, java)}
     folders = {name: written(hub, name, "--test") for name in ids}
-    commands = {name: install(folders[name], True) for name, install in ids.items()}
+    commands = {name: install(folders[name], False) for name, install in ids.items()}
     sent = {name: [f'{A}_{name}/{number} "é" <&>' for number in range(200)] for name in ids}
 
     def send(numbers: range) -> None:

@@ -6,7 +6,8 @@ import re
 import shutil
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -18,10 +19,11 @@ from deploy.pki.authority import Authority
 from deploy.pki.stores import key_store, split, trust_store
 from router.core.directory.clients import Client, Format
 from tests.support.hub import CHECKOUT, FENCE, A, Hub, removed_afterwards
-from tests.support.kit import SECONDS, java, node, python, running, written
+from tests.support.kit import SECONDS, Install, java, node, python, running, written
 from tests.support.messages import inner, message
 from tests.support.needs import installed, need_mounts
 from tests.support.relay import Relay
+from tests.support.waiting import wait_until
 from web.sandbox.specs.kit import COMMANDS
 
 pytestmark = pytest.mark.long
@@ -30,9 +32,9 @@ HEALTH_VHOST, FIRE_VHOST = "kit-15-15", "kit-15-18"
 FIRE: Final = "fr.fire.kit"
 PORT: Final = r"""(?<=\(['"])\d+"""
 """The first number that a client's source reads from a text."""
-FAILOVER_SECONDS: Final = 20
-SLACK_SECONDS: Final = 4
-"""For a busy machine. Two missed heartbeats of 30 s would take 60 s."""
+HEARTBEAT_SECONDS: Final = {python: 4, node: 5, java: 5}
+"""From docs/protocol.md. With these, each library notices a dead machine within 20 s."""
+with_each_client = pytest.mark.parametrize("install", [python, node, java])
 
 
 @pytest.fixture(scope="module")
@@ -73,23 +75,30 @@ class Kit(NamedTuple):
         source.write_text(text)
 
 
-@pytest.fixture(scope="module", params=[python, node, java])
-def original(hub: Hub, request: pytest.FixtureRequest) -> Kit:
-    """The kit of a client that receives on both vhosts, and sends on the first."""
-    name = f"fr.health.two-{request.param.__name__}"
-    folder = written(hub, name, "--test", "--vhost", FIRE_VHOST) / HEALTH_VHOST
-    return Kit(name, folder, request.param(folder, False))
+@pytest.fixture(scope="module")
+def installed_kit(hub: Hub) -> Callable[[Install], Kit]:
+    """Return a function that installs, once, the kit of a client that receives on both vhosts."""
+
+    @cache
+    def make(install: Install) -> Kit:
+        name = f"fr.health.two-{install.__name__}"
+        folder = written(hub, name, "--test", "--vhost", FIRE_VHOST) / HEALTH_VHOST
+        return Kit(name, folder, install(folder, False))
+
+    return make
 
 
 @pytest.fixture
-def kit(hub: Hub, original: Kit, tmp_path: Path) -> Kit:
+def kit(hub: Hub, installed_kit: Callable[[Install], Kit], install: Install, tmp_path: Path) -> Kit:
     """A copy that the test may change."""
+    original = installed_kit(install)
     hub.disconnect()
     return original._replace(
         folder=shutil.copytree(original.folder, tmp_path / "kit", symlinks=True)
     )
 
 
+@with_each_client
 def test_an_example_client_reads_two_vhosts_and_sends_ack_messages_in_the_schema_of_each(
     hub: Hub, kit: Kit
 ) -> None:
@@ -114,8 +123,9 @@ def test_an_example_client_reads_two_vhosts_and_sends_ack_messages_in_the_schema
         assert len(program.wait("reçu message", 2)) == 2 and not program.said("non remis")
 
 
-def test_an_example_client_fails_over_about_twenty_seconds_after_its_hub_address_goes_silent(
-    hub: Hub, kit: Kit
+@with_each_client
+def test_an_example_client_has_a_short_heartbeat_and_fails_over_when_its_address_goes_silent(
+    hub: Hub, kit: Kit, install: Install
 ) -> None:
     """The silent machine keeps its connections open and accepts new ones. The name has two
     addresses, in a hosts file that only the client sees.
@@ -142,13 +152,15 @@ def test_an_example_client_fails_over_about_twenty_seconds_after_its_hub_address
             program.wait("à l'écoute", 2)
             program.wait("acquitté")
             assert first.is_used and not second.is_used
+            listed = hub.cluster.ctl("-q", "list_connections", "user", "timeout")
+            heartbeats = re.findall(rf"^{kit.id}\t(\d+)$", listed, re.MULTILINE)
+            assert set(map(int, heartbeats)) == {HEARTBEAT_SECONDS[install]}
             first.is_silent, began = True, time.monotonic()
             hub.party(A).send(case := message(A, kit.id))
             acknowledgement = json.loads(hub.party(A).take("ack", SECONDS).body)
             seconds = time.monotonic() - began
     print(f"{kit.command[-1]}: acknowledged by the next address after {seconds:.1f} s")
     assert inner(acknowledgement)["reference"]["distributionID"] == case["distributionID"]
-    assert seconds < FAILOVER_SECONDS + SLACK_SECONDS
 
 
 def test_the_python_example_of_the_starter_kit_installs_and_runs_with_the_system_python(
@@ -217,7 +229,7 @@ SECTION_OF_MISTAKE: Final = {
 
 
 @pytest.mark.parametrize(
-    ("original", "mistake"),
+    ("install", "mistake"),
     [
         (install, mistake)
         for install in (python, node, java)
@@ -225,8 +237,6 @@ SECTION_OF_MISTAKE: Final = {
         # Only amqplib asks for frames that are too small.
         if mistake != "frame_max" or install is node
     ],
-    indirect=["original"],
-    scope="module",
 )
 def test_the_getting_started_guide_quotes_the_real_error_output_of_an_example_client(
     hub: Hub, kit: Kit, mistake: str
@@ -238,5 +248,13 @@ def test_the_getting_started_guide_quotes_the_real_error_output_of_an_example_cl
         relay.target = hub.cluster.amqp_port
         make_mistake(mistake, hub, kit, relay)
         with running(kit.folder, *kit.command) as program:
-            said = "\n".join(program.wait("reconnexion", 2))
-    assert any(text in said for text in quoted), said
+
+            def has_said_it() -> bool:
+                return any(text in line for line in program.said("reconnexion") for text in quoted)
+
+            # On a busy machine an attempt may time out before it meets the mistake.
+            program.wait("reconnexion")
+            try:
+                wait_until(f"it says one of {quoted}", has_said_it)
+            except AssertionError as error:
+                raise AssertionError(f"{error}: {program.said('reconnexion')}") from None

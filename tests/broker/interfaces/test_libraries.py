@@ -5,25 +5,37 @@ import os
 import struct
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from urllib.parse import quote
 
 import pytest
 
+from deploy.local import LocalCluster
 from router.amqp.headers import entry
+from router.core.directory.clients import Client
 from tests.support.amqp import EVERY_TYPE, RawProperties
-from tests.support.hub import A2, CHECKOUT, A, Hub
+from tests.support.hub import A2, CHECKOUT, A, Hub, removed_afterwards
+from tests.support.kit import SHORT_LIVED_JVM
 from tests.support.messages import encoded
 from tests.support.needs import in_java, in_node, installed
 from tests.support.tls import secret_of
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
-pytest_plugins = ("tests.support.acceptance",)
 pytestmark = pytest.mark.long
 
 READERS = CHECKOUT / "tests" / "support" / "readers"
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+
+
+@pytest.fixture(scope="module")
+def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+    folder, clients = tmp_path_factory.mktemp("hub"), (Client(A), Client(A2))
+    with Hub(cluster, folder, clients, vhost="libraries") as made, removed_afterwards(made):
+        made.apply()
+        made.start()
+        yield made
+        assert made.stop() == 0, made.tail()
 
 
 def short(value: bytes) -> bytes:
@@ -114,7 +126,13 @@ def amqp091_go(folder: Path) -> list[str]:
 
 
 def java(folder: Path) -> list[str]:
-    return ["java", "-cp", f"{in_java(folder)}{os.sep}*", str(READERS / "Read.java")]
+    return [
+        "java",
+        *SHORT_LIVED_JVM,
+        "-cp",
+        f"{in_java(folder)}{os.sep}*",
+        str(READERS / "Read.java"),
+    ]
 
 
 LIBRARIES = {
@@ -133,6 +151,7 @@ def test_each_amqp_library_reads_forwarded_messages_whatever_properties_the_send
 ) -> None:
     command = LIBRARIES[library](tmp_path)
     a, b = hub.party(A), hub.party(A2)
+    hub.admin.call("queue_purge", queue=b.inbox("message"))
     sent = [(encoded(a.message(b)), properties) for properties in senders_properties()]
     for body, properties in sent:
         a.amqp.publish("hubsante", a.key("message"), body, RawProperties(properties))
