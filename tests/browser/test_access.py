@@ -3,66 +3,20 @@
 import asyncio
 import json
 import re
-import sqlite3
-from contextlib import ExitStack, closing
-from http.client import HTTPConnection, HTTPResponse
-from pathlib import Path
-from select import select
+from contextlib import closing
+from http.client import HTTPResponse
 from urllib.error import HTTPError
-from urllib.parse import urlsplit
 
 import pytest
 
 from router.settings.config import load_config
 from tests.support.hub import A, B, S, wait_until
-from tests.support.ihm import Site
+from tests.support.ihm import REAL, Site
 from tests.support.messages import encoded
-from tests.support.pages import GUEST_SECONDS, Guest
-from web.shared import access as access_module
+from tests.support.pages import Guest
+from tests.unit.web.shared.test_access import expire_invitations
 from web.shared.access import VALID_SECONDS, Access
 from web.shared.parties import Parties
-
-DAY_SECONDS = 86_400
-
-
-def test_a_web_ui_invitation_and_its_cookies_expire_after_seven_days(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    access, now = Access(tmp_path / "access"), 1_800_000_000.0
-    monkeypatch.setattr(access_module.time, "time", lambda: now)
-    token = access.invite("essai", (S,), is_operator=False)
-    cookie = access.enter(token)
-    assert cookie is not None
-    now += 7 * DAY_SECONDS - 1
-    assert access.guest(cookie) is not None and access.enter(token) is not None
-    now += 2
-    assert access.guest(cookie) is None and access.enter(token) is None and access.guests() == []
-    access.close()
-
-
-@pytest.mark.parametrize("how", ["expired", "revoked"])
-def test_an_old_cookie_is_not_valid_for_a_new_web_ui_user_of_the_same_name(
-    tmp_path: Path, how: str
-) -> None:
-    with closing(Access(tmp_path / "access")) as access:
-        cookie = access.enter(access.invite("essai", (S,), is_operator=False))
-        assert cookie is not None
-        if how == "expired":
-            expire_invitations(tmp_path / "access")
-        else:
-            access.revoke("essai")
-        assert access.guests() == []
-        access.invite("essai", (A,), is_operator=True)
-        assert access.guest(cookie) is None
-
-
-def expire_invitations(file: Path) -> None:
-    with closing(sqlite3.connect(file, isolation_level=None)) as database:
-        database.execute("UPDATE invitation SET ends_at = 1")
-
-
-def connect(site: Site) -> closing[HTTPConnection]:
-    return closing(HTTPConnection(urlsplit(site.url).netloc, timeout=GUEST_SECONDS))
 
 
 def read_to_end(stream: HTTPResponse) -> bytes:
@@ -85,7 +39,7 @@ def test_open_event_streams_of_the_web_ui_close_when_the_invitation_ends(
         load_config(site.hub.config, {}),
         Guest(site.invite(A, operator=True)).cookie.partition(";")[0],
     )
-    with connect(site) as first:
+    with site.connect() as first:
         first.request("GET", f"/api/c/{A}/stream", headers={"Cookie": cookie})
         messages = first.getresponse()
         assert messages.status == 200
@@ -112,7 +66,7 @@ def test_the_web_ui_refuses_an_oversized_request_as_too_large_before_its_body_en
     for path, limit in (
         small | dict.fromkeys(("/check", "/convert", f"/api/c/{S}/messages"), largest)
     ).items():
-        with connect(site) as connection:
+        with site.connect() as connection:
             if framing == "announced":
                 connection.request("POST", path, headers={"Content-Length": str(limit + 1)})
             else:
@@ -128,7 +82,7 @@ def test_the_web_ui_accepts_a_request_body_exactly_at_the_size_limit(site: Site)
     body = encoded(site.hub.party(S).message(A)).rjust(
         load_config(site.hub.config, {}).delivery.max_message_bytes
     )
-    with connect(site) as connection:
+    with site.connect() as connection:
         connection.request("POST", "/convert", iter((body[:-100], body[-100:])))
         converted = connection.getresponse()
         assert converted.status == 200 and S.encode() in converted.read()
@@ -155,6 +109,48 @@ def test_guest_logins_and_sent_messages_are_written_to_the_audit_log(site: Site)
         S,
         sent,
     )
+
+
+def status_of(
+    site: Site, guest: Guest, path: str, body: bytes | None = None, **headers: str
+) -> int:
+    """Return the status of a GET, or of a POST of `body`."""
+    headers["Cookie"] = guest.cookie.partition(";")[0]
+    with site.connect() as connection:
+        connection.request("GET" if body is None else "POST", path, body, headers)
+        with connection.getresponse() as answer:
+            return answer.status
+
+
+def test_a_web_ui_user_gets_not_found_for_the_messages_of_other_clients(site: Site) -> None:
+    owner, stranger, of_s = Guest(site.invite(S)), Guest(site.invite(B)), f"/api/c/{S}"
+    draft = owner.ask(f"{of_s}/draft?story=fire-call&to={A}")
+    identifier = json.loads(owner.ask(f"{of_s}/messages", draft))["id"]
+    for path in ("messages", f"messages/{identifier}", "stream", "facts"):
+        assert [status_of(site, each, f"{of_s}/{path}") for each in (owner, stranger)] == [200, 404]
+    for path in (f"/api/c/{B}/messages/{identifier}", "/api/operations"):
+        assert status_of(site, stranger, path) == 404, path
+    site.hub.wait_event("forwarded", distribution_id=identifier)
+    assert b"Intoxication" in draft and "Intoxication" not in site.written()
+
+
+def test_a_web_ui_user_cannot_send_as_a_production_client(site: Site) -> None:
+    assert status_of(site, Guest(site.invite(REAL)), f"/api/c/{REAL}/messages", b"{}") == 403
+
+
+def test_the_web_ui_refuses_a_post_from_another_origin(site: Site) -> None:
+    guest, path = Guest(site.invite(S)), f"/api/c/{S}/messages"
+    body = encoded(site.hub.party(S).message(A))
+    assert status_of(site, guest, path, body, Origin="https://elsewhere.example") == 403
+    assert status_of(site, guest, path, body, Origin=site.url) == 200
+
+
+def test_the_revoke_command_ends_the_access_of_a_web_ui_user(site: Site) -> None:
+    guest, path = Guest(site.invite(S)), f"/api/c/{S}/messages"
+    assert status_of(site, guest, path) == 200
+    done = site.hub.hubex("ihm", "revoke", "essai", "--config", str(site.hub.config))
+    assert done.returncode == 0 and "ended" in done.stdout
+    assert status_of(site, guest, path) == 401
 
 
 def test_the_web_ui_acts_as_a_client_only_on_the_configured_vhosts(site: Site) -> None:
@@ -190,14 +186,6 @@ def test_reusing_the_message_id_of_another_client_gives_no_access_to_that_messag
 def test_one_web_ui_user_is_answered_before_the_many_earlier_requests_of_another_user(
     site: Site, path: str
 ) -> None:
-    cookies = {each: Guest(site.invite(each)).cookie.partition(";")[0] for each in (S, A)}
-    with ExitStack() as stack:
-        connections = [stack.enter_context(connect(site)) for _ in range(101)]
-        for client, connection in zip([S] * 100 + [A], connections, strict=True):
-            connection.request(
-                "GET", f"/api/c/{client}/{path}", headers={"Cookie": cookies[client]}
-            )
-        with connections.pop().getresponse() as last:
-            assert last.status == 200
-        answered, _, _ = select([each.sock for each in connections], [], [], 0)
-        assert len(answered) < 80
+    greedy, other = Guest(site.invite(S)), Guest(site.invite(A))
+    requests = [(greedy, f"/api/c/{S}/{path}")] * 100 + [(other, f"/api/c/{A}/{path}")]
+    assert site.answers_before_the_last(requests) < 80

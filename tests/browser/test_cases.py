@@ -24,8 +24,6 @@ from tests.support.messages import inner
 from tests.support.pages import Guest
 from web.sandbox.messages.history import id_of_digest
 
-pytestmark = pytest.mark.long
-
 OWN, PEER, ABSENT, LISTED = (f"fr.health.samu{code}" for code in ("140", "010", "100", "76A"))
 HEALTH, FIRE = "cases", "cases-fire"
 
@@ -72,6 +70,7 @@ def row(page: Page, identifier: str) -> Locator:
     return page.locator(f'.rows a[title="{identifier}"]')
 
 
+@pytest.mark.long
 def test_the_web_ui_names_an_ambulance_service_by_its_configured_name_or_by_its_district(
     site: Site, page: Page
 ) -> None:
@@ -134,6 +133,7 @@ def test_the_message_list_shows_an_emergency_case_as_one_row_with_its_state_and_
     expect(page.locator(".reading pre")).to_be_in_viewport()
 
 
+@pytest.mark.long
 def test_a_case_is_shown_as_overdue_until_acknowledged_while_the_overall_status_stays_green(
     site: Site, page: Page
 ) -> None:
@@ -167,17 +167,15 @@ def test_a_case_is_shown_as_overdue_until_acknowledged_while_the_overall_status_
     expect(page.locator(".detail .overdue")).to_have_count(0)
 
 
-@pytest.mark.parametrize(
-    "body", [b'{"Dupont": ', b"<edxlDistribution>Dupont</edxlDistribution>", b'["Dupont"]']
-)
-def test_a_refused_message_without_readable_fields_shows_its_body(
-    site: Site, page: Page, body: bytes
-) -> None:
-    page.goto(f"{site.url}/c/{OWN}/m/{quote(send(site, page, body), safe='')}")
-    expect(page.locator(".detail .refused").first).to_be_visible()
-    expect(page.locator(".reading pre")).to_have_text(body.decode())
+@pytest.mark.long
+def test_a_refused_message_without_readable_fields_shows_its_body(site: Site, page: Page) -> None:
+    for body in (b'{"Dupont": ', b"<edxlDistribution>Dupont</edxlDistribution>", b'["Dupont"]'):
+        page.goto(f"{site.url}/c/{OWN}/m/{quote(send(site, page, body), safe='')}")
+        expect(page.locator(".detail .refused").first).to_be_visible()
+        expect(page.locator(".reading pre")).to_have_text(body.decode())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "body", [b'{"Durand": ', b'{"distributionID": "fr.health.samu140_own", "Durand": 1}']
 )
@@ -234,6 +232,7 @@ def test_a_message_is_shown_before_and_after_conversion_only_to_a_user_of_both_i
     assert (stranger["messages"], stranger["state"]["id"]) == ([], "")
 
 
+@pytest.mark.long
 def test_the_web_form_links_each_note_to_the_patient_in_whose_section_it_is_written(
     site: Site, page: Page
 ) -> None:
@@ -271,6 +270,7 @@ def test_the_web_form_links_each_note_to_the_patient_in_whose_section_it_is_writ
     expect(page.locator(".victim").get_by_label("Observation médicale")).to_have_value("Consciente")
 
 
+@pytest.mark.long
 def test_the_overview_does_not_say_that_messages_pass_while_the_only_router_is_frozen(
     site: Site, page: Page
 ) -> None:

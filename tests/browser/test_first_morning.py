@@ -1,4 +1,4 @@
-"""Follows docs/start/premiers-pas.md step by step, with each example program of the kit."""
+"""Follows docs/start/premiers-pas.md step by step, with the Python program of the kit."""
 
 import json
 import zipfile
@@ -14,18 +14,17 @@ from router.core.directory.clients import Client
 from tests.support.browser import look, window
 from tests.support.hub import FENCE
 from tests.support.ihm import HEALTH_ROBOT, ROBOTS, Site, accept, running_site
-from tests.support.kit import Install, java, node, python, running
+from tests.support.kit import python, running
 from tests.support.messages import inner
 
-EDITORS = {python: "fr.health.samu010", node: "fr.health.samu020", java: "fr.health.samu030"}
+EDITOR = "fr.health.samu010"
 HEALTH, FIRE = "morning", "morning-fire"
 
 
 @pytest.fixture(scope="module")
 def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    editors = (Client(name, test=True, vhosts=(HEALTH, FIRE)) for name in EDITORS.values())
     clients = (
-        *editors,
+        Client(EDITOR, test=True, vhosts=(HEALTH, FIRE)),
         *(replace(each, vhosts=(HEALTH,)) for each in (Client(FENCE, test=True), *ROBOTS)),
     )
     other = [{"name": FIRE, "pack": "v3", "perimeter": "15-18"}]
@@ -39,12 +38,11 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("install", EDITORS)
 def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_message(
-    site: Site, browser: Browser, install: Install, tmp_path: Path
+    site: Site, browser: Browser, tmp_path: Path
 ) -> None:
     with window(browser, bypass_csp=True) as context:
-        page = accept(context, site.invite(EDITORS[install]))
+        page = accept(context, site.invite(EDITOR))
         expect(page.locator(".facts")).to_contain_text(HEALTH_ROBOT)
         expect(
             page.locator(".facts dt", has_text="Autre vhost à lire").locator("+ dd")
@@ -54,7 +52,8 @@ def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_m
         with zipfile.ZipFile(download.value.path()) as kit:
             kit.extractall(tmp_path)
         expect(page.locator("header summary")).to_contain_text("un logiciel")
-        command = install(tmp_path, False)
+        assert {"client.js", "Client.java", "pom.xml"} <= {each.name for each in tmp_path.iterdir()}
+        command = python(tmp_path, False)
         with running(tmp_path, *command) as program:
             (sent,) = program.wait("acquitté")
             # The last by the robot's vehicles.

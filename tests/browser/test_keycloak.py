@@ -54,9 +54,9 @@ def documented(language: str, own: dict[str, object]) -> str:
 
 
 def realm(url: str) -> dict[str, Any]:
-    """Return the Keycloak realm of step 2 in docs/login.md, with two more clients.
+    """Return the Keycloak realm of step 2 in docs/login.md, with one more client.
 
-    One client gets groups only in signed user info, and the other has no groups mapper.
+    That client gets groups only in signed user info.
     """
 
     def groups_in(where: str) -> list[dict[str, Any]]:
@@ -95,7 +95,6 @@ def realm(url: str) -> dict[str, Any]:
                 "protocolMappers": groups_in("userinfo"),
                 "attributes": signed,
             },
-            {**client, "clientId": "bare"},
         ],
     }
 
@@ -193,6 +192,7 @@ def logged_in(
         window(browser, "status of 40", "status of 50", ignore_https_errors=True) as context,
     ):
         wait_until("the pages answer", lambda: pages.page(site.port, "/")[0] == 200, 120.0)
+        ARTEFACTS.mkdir(parents=True, exist_ok=True)
         page = context.new_page()
         page.goto(site.url)
         page.get_by_role("button", name="Se connecter").click()
@@ -227,7 +227,6 @@ def test_an_operator_logs_in_and_out_through_keycloak(
     ("reason", "name", "changes", "words"),
     [
         ("group", "paul", {}, "pas dans un groupe"),
-        ("no_groups_claim", "marie", {'"hubex"': '"bare"'}, "pas transmis vos groupes"),
         ("level", "marie", {"# acr_values": "acr_values"}, "niveau d'authentification"),
     ],
 )

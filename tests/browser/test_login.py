@@ -347,6 +347,7 @@ def test_behind_a_proxy_the_web_ui_accepts_posts_only_from_its_public_origin(
             ), origin
 
 
+@pytest.mark.long
 def test_the_login_page_says_when_the_identity_provider_is_down(
     browser: Browser, tmp_path: Path
 ) -> None:

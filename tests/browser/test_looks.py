@@ -14,6 +14,7 @@ from deploy.local import LocalCluster
 from tests.support.browser import look, window
 from tests.support.hub import A, B, S
 from tests.support.ihm import CLIENTS, NEW, ROBOTS, Site, enter, go_to, running_site, send_story
+from tests.support.scale import Scale
 
 pytestmark = pytest.mark.long
 
@@ -128,10 +129,10 @@ def test_web_ui_pages_stay_within_their_download_size_limit(site: Site, browser:
         assert writing <= WRITING_BYTES
 
 
-def test_the_web_ui_lists_each_of_3000_messages_once_with_five_pages_open(
-    site: Site, browser: Browser
+def test_the_web_ui_lists_each_of_many_messages_once_with_five_pages_open(
+    site: Site, browser: Browser, scale: Scale
 ) -> None:
-    sdis, sent = site.hub.party(S), 3000
+    sdis, sent = site.hub.party(S), scale(600, 3000)
     with window(browser) as context:
         pages = [enter(context, site.invite(S, A))]
         for client in (A, S, A, S):

@@ -165,6 +165,7 @@ def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(
         expect(tab.locator("#calls")).to_contain_text("2 cases wait")
 
 
+@pytest.mark.long
 def test_the_overview_page_and_trace_show_the_vhost_and_cause_of_an_overdue_case(
     production: Site, browser: Browser
 ) -> None:
@@ -208,6 +209,7 @@ def test_the_overview_page_and_trace_show_the_vhost_and_cause_of_an_overdue_case
         look(tab, "overview-two-vhosts", "light")
 
 
+@pytest.mark.long
 def test_the_operator_page_shows_a_data_loss_report_that_went_through_a_retry_queue(
     production: Site, browser: Browser
 ) -> None:
@@ -234,6 +236,7 @@ def test_the_operator_page_shows_a_data_loss_report_that_went_through_a_retry_qu
         look(tab, "overview-lost", "light")
 
 
+@pytest.mark.long
 def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(
     production: Site, browser: Browser
 ) -> None:

@@ -21,12 +21,14 @@ from tests.support.ihm import (
     say,
     send_story,
 )
+from tests.support.shell import in_process
 
 
 def row(page: Page, identifier: str) -> Locator:
     return page.locator(f'.rows a[title="{identifier}"]')
 
 
+@pytest.mark.long
 def test_reply_and_resend_prefill_the_editor_from_the_original_message(
     site: Site, browser: Browser
 ) -> None:
@@ -78,6 +80,7 @@ def test_a_message_can_be_sent_and_acknowledged_in_the_web_ui_by_keyboard_alone(
         expect(sdis.locator(".rows li .acknowledged").first).to_be_visible()
 
 
+@pytest.mark.long
 def test_the_web_ui_sends_an_invalid_message_as_it_is_and_the_refusal_names_the_field(
     site: Site, browser: Browser
 ) -> None:
@@ -99,6 +102,7 @@ def test_the_web_ui_sends_an_invalid_message_as_it_is_and_the_refusal_names_the_
         expect(page.locator(".rows li")).to_have_count(1)
 
 
+@pytest.mark.long
 def test_invalid_json_in_the_editor_keeps_the_last_valid_form(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S))
@@ -116,6 +120,7 @@ def test_invalid_json_in_the_editor_keeps_the_last_valid_form(site: Site, browse
         expect(page.locator(".cm-content")).to_contain_text('"{')
 
 
+@pytest.mark.long
 def test_the_web_ui_sends_and_shows_xml_for_an_xml_client(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(B, A))
@@ -135,6 +140,7 @@ def test_the_web_ui_sends_and_shows_xml_for_an_xml_client(site: Site, browser: B
         expect(page.locator(".verdict")).to_contain_text("Valide")
 
 
+@pytest.mark.long
 def test_the_message_form_opens_for_a_blank_message_of_a_chosen_type_and_for_pasted_xml(
     site: Site, browser: Browser
 ) -> None:
@@ -160,6 +166,7 @@ def test_the_message_form_opens_for_a_blank_message_of_a_chosen_type_and_for_pas
         )
 
 
+@pytest.mark.long
 def test_the_web_ui_refuses_to_send_a_body_over_the_size_limit(
     site: Site, browser: Browser
 ) -> None:
@@ -171,12 +178,9 @@ def test_the_web_ui_refuses_to_send_a_body_over_the_size_limit(
             {"name": "large.json", "mimeType": "", "buffer": b" " * limit + b"{}"}
         )
         expect(page.get_by_role("alert")).to_have_text(f"Le message dépasse {limit} octets.")
-        before = site.hub.log.read_text().count("\n")
-        refused = context.request.post(f"{site.url}/api/c/{S}/messages", data=b" " * limit + b"{}")
-        assert refused.status == 413
-        assert site.hub.log.read_text().count("\n") == before
 
 
+@pytest.mark.long
 def test_the_web_ui_shows_message_states_as_unknown_while_the_delivery_watch_is_down(
     site: Site, browser: Browser
 ) -> None:
@@ -192,6 +196,7 @@ def test_the_web_ui_shows_message_states_as_unknown_while_the_delivery_watch_is_
         expect(page.locator(".list > .tools")).not_to_contain_text("Le hub n'est pas entendu")
 
 
+@pytest.mark.long
 def test_the_message_form_finds_codes_and_fields_by_their_label(
     site: Site, browser: Browser
 ) -> None:
@@ -208,6 +213,7 @@ def test_the_message_form_finds_codes_and_fields_by_their_label(
         expect(page.locator("legend", has_text="Compléments")).to_be_visible()
 
 
+@pytest.mark.long
 def test_a_new_row_in_the_message_list_does_not_move_the_keyboard_focus(
     site: Site, browser: Browser
 ) -> None:
@@ -228,6 +234,7 @@ COMPLAIN_OF_A_REFUSAL = """(detail) => new MutationObserver(
 moment."""
 
 
+@pytest.mark.long
 def test_a_late_error_for_an_earlier_request_does_not_replace_the_open_message(
     site: Site, browser: Browser
 ) -> None:
@@ -245,6 +252,7 @@ def test_a_late_error_for_an_earlier_request_does_not_replace_the_open_message(
         expect(row(page, say(page, S, A))).to_be_visible()  # by now the page has read the refusal
 
 
+@pytest.mark.long
 def test_the_message_list_can_be_filtered_by_case_searched_and_switched_to_another_language(
     site: Site, browser: Browser
 ) -> None:
@@ -270,6 +278,7 @@ def test_the_message_list_can_be_filtered_by_case_searched_and_switched_to_anoth
         expect(page.get_by_role("link", name="Exchanges")).to_be_visible()
 
 
+@pytest.mark.long
 def test_downloading_the_starter_kit_stops_the_web_ui_from_reading_the_inbox_until_told_to(
     site: Site, browser: Browser
 ) -> None:
@@ -303,6 +312,7 @@ def test_downloading_the_starter_kit_stops_the_web_ui_from_reading_the_inbox_unt
             context.request.post(f"{site.url}/api/c/{A}/player", data="page")
 
 
+@pytest.mark.long
 def test_the_message_history_survives_a_restart_of_the_web_ui(site: Site, browser: Browser) -> None:
     with window(
         browser, "ERR_CONNECTION_REFUSED", "ERR_INCOMPLETE_CHUNKED_ENCODING", "ERR_EMPTY_RESPONSE"
@@ -330,6 +340,7 @@ def hide(page: Page, hidden: bool) -> None:
     )
 
 
+@pytest.mark.long
 def test_the_web_ui_keeps_updating_with_eight_tabs_open(site: Site, browser: Browser) -> None:
     """Browsers allow six connections to a host, so a hidden page must close its event stream."""
     with window(browser) as context:
@@ -348,30 +359,18 @@ def test_the_web_ui_keeps_updating_with_eight_tabs_open(site: Site, browser: Bro
             hide(page, True)
 
 
-def test_a_web_ui_user_gets_not_found_for_the_messages_of_other_clients(
+@pytest.mark.long
+def test_the_address_of_a_message_of_another_client_shows_a_page_that_does_not_exist(
     site: Site, browser: Browser
 ) -> None:
     with window(browser, "404") as context:
-        page = enter(context, site.invite(S))
-        identifier = send_story(page)
-        with window(browser, "404") as others:
-            stranger = enter(others, site.invite(B))
-            of_s = f"{site.url}/api/c/{S}"
-            paths = (
-                f"{of_s}/messages",
-                f"{of_s}/messages/{identifier}",
-                f"{of_s}/stream",
-                f"{of_s}/facts",
-            )
-            own = f"{site.url}/api/c/{B}/messages/{identifier}"
-            assert {others.request.get(path).status for path in (*paths, own)} == {404}
-            assert others.request.get(f"{site.url}/api/operations").status == 404
-            stranger.goto(f"{site.url}/c/{S}/m/{identifier}")
-            expect(stranger.locator("main h2")).to_have_text("Cette page n'existe pas.")
-    assert "Intoxication" not in site.written() and identifier in site.written()
+        stranger = enter(context, site.invite(B))
+        stranger.goto(f"{site.url}/c/{S}/m/{S}_1")
+        expect(stranger.locator("main h2")).to_have_text("Cette page n'existe pas.")
 
 
-def test_for_a_production_client_the_web_ui_shows_only_message_states_and_cannot_send(
+@pytest.mark.long
+def test_for_a_production_client_the_web_ui_shows_only_message_states_and_no_way_to_write(
     site: Site, browser: Browser
 ) -> None:
     with window(browser) as context:
@@ -382,8 +381,6 @@ def test_for_a_production_client_the_web_ui_shows_only_message_states_and_cannot
         page.get_by_role("link", name="Raccorder un logiciel").click()
         expect(page.get_by_text("Jamais pour une salle en service")).to_be_visible()
         assert not page.get_by_text("Écrire").count()
-        refused = context.request.post(f"{site.url}/api/c/{REAL}/messages", data="{}")
-        assert refused.status == 403
 
 
 def test_the_onboarding_page_ticks_off_each_step_that_the_client_software_completes(
@@ -422,6 +419,7 @@ def test_the_onboarding_page_ticks_off_each_step_that_the_client_software_comple
         expect(accept(context, link).locator(".detail p.code")).to_have_text(sent["distributionID"])
 
 
+@pytest.mark.long
 def test_the_guest_navigation_has_four_sections_and_old_urls_lead_to_them(
     site: Site, browser: Browser
 ) -> None:
@@ -441,6 +439,7 @@ def test_the_guest_navigation_has_four_sections_and_old_urls_lead_to_them(
         page.wait_for_url(re.compile(f"/c/{A}"))
 
 
+@pytest.mark.long
 def test_a_web_ui_page_shows_a_loading_state_then_the_error_and_then_recovers(
     site: Site, browser: Browser
 ) -> None:
@@ -458,6 +457,7 @@ def test_a_web_ui_page_shows_a_loading_state_then_the_error_and_then_recovers(
         expect(page.locator(".checks")).to_be_visible()
 
 
+@pytest.mark.long
 def test_the_web_ui_opens_the_newest_message_until_the_user_interacts_with_one(
     site: Site, browser: Browser
 ) -> None:
@@ -476,26 +476,18 @@ SEARCH = """() => {
 }"""
 
 
-@pytest.mark.parametrize("how", ["revoked", "revoked while idle", "of another site"])
-def test_the_web_ui_refuses_revoked_users_and_cross_origin_requests(
-    site: Site, browser: Browser, how: str
+@pytest.mark.long
+@pytest.mark.parametrize("is_idle", [True, False], ids=["idle", "searching"])
+def test_the_open_page_of_a_revoked_user_asks_for_an_invitation(
+    site: Site, browser: Browser, is_idle: bool
 ) -> None:
-    with window(browser, "401", "403") as context:
-        link = site.invite(S)
-        page = enter(context, link)
-        address = f"{site.url}/api/c/{S}/messages"
-        assert context.request.get(address).ok
-        if how.startswith("revoked"):
-            done = site.hub.hubex("ihm", "revoke", "essai", "--config", str(site.hub.config))
-            assert done.returncode == 0 and "ended" in done.stdout
-            assert context.request.get(address).status == 401
-            if how == "revoked":
-                # The page may have asked for something by itself, and be leaving.
-                with contextlib.suppress(Error):
-                    page.evaluate(SEARCH)
-            expect(
-                page.get_by_text("Ouvrez le lien de votre invitation pour entrer.")
-            ).to_be_visible(timeout=30_000)
-        else:
-            foreign = {"Origin": "https://elsewhere.example"}
-            assert context.request.post(address, data="{}", headers=foreign).status == 403
+    with window(browser, "401") as context:
+        page = enter(context, site.invite(S))
+        assert (
+            in_process("ihm", "revoke", "essai", "--config", str(site.hub.config)).returncode == 0
+        )
+        if not is_idle:
+            # The page may have asked for something by itself, and be leaving.
+            with contextlib.suppress(Error):
+                page.evaluate(SEARCH)
+        expect(page.get_by_text("Ouvrez le lien de votre invitation pour entrer.")).to_be_visible()

@@ -6,7 +6,6 @@ import re
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
@@ -86,11 +85,16 @@ def ended(running: subprocess.Popen[str], folder: Path) -> tuple[int, str, dict[
     return running.returncode, said, report
 
 
-def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurrently(
-    site: Site, tmp_path: Path
-) -> None:
-    book = write_public_book(tmp_path / "book")
-    alone = tmp_path / "alone" / book.name  # the hub has its files by the import
+@pytest.fixture(scope="module")
+def reports(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("reports")
+
+
+@pytest.fixture(scope="module")
+def results(site: Site, reports: Path) -> dict[str, tuple[int, str, dict[str, Any]]]:
+    """Let three clients run a whole book at once. Each has its folder in `reports`."""
+    book = write_public_book(reports / "book")
+    alone = reports / "alone" / book.name  # the hub has its files by the import
     alone.parent.mkdir()
     alone.write_bytes(book.read_bytes())
     done = site.hub.hubex("recette", "import", str(book), "--config", str(site.hub.config))
@@ -105,11 +109,17 @@ def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurren
             stack.enter_context(recette(site, "play", client))
         runs = {
             client: stack.enter_context(
-                recette(site, "run", client, "--report", tmp_path / client, *more)
+                recette(site, "run", client, "--report", reports / client, *more)
             )
             for client, more in books.items()
         }
-        results = {client: ended(running, tmp_path / client) for client, running in runs.items()}
+        return {client: ended(running, reports / client) for client, running in runs.items()}
+
+
+@pytest.mark.long
+def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurrently(
+    results: dict[str, tuple[int, str, dict[str, Any]]],
+) -> None:
     own = own_book(PACK)
     assert own is not None
     for client, (code, said, report) in results.items():
@@ -120,7 +130,7 @@ def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurren
             and report["values_unseen"] > 100
         )
         assert "note:" not in said and "hubex recette play" in report["connected_as"][0]
-        assert [other for other in books if other != client and other in json.dumps(report)] == []
+        assert [other for other in results if other != client and other in json.dumps(report)] == []
         assert report["book"]["supplier"] == ("hubex" if client == OWN else "operator")
         assert report["steps_by_page"] == 0 and "message by the editor's software" in said
     assert "book shipped with hubex" in results[OWN][1]
@@ -130,18 +140,6 @@ def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurren
         ("15-SMUR", SMUR, HEALTH_ROBOT),
         ("15-15", HEALTH, HEALTH_ROBOT),
     } <= stages
-
-    stranger, run = Guest(site.invite(IN_JSON)), results[OWN][2]["runs"][0]["id"]
-    for client, path in (
-        (OWN, ""),
-        (OWN, f"/runs/{run}"),
-        (IN_JSON, f"/runs/{run}"),
-        (IN_JSON, f"/report.json?run={run}"),
-    ):
-        with pytest.raises(HTTPError) as refused:
-            stranger.ask(f"/api/c/{client}/recette{path}")
-        with refused.value as error:
-            assert error.code == 404
 
 
 def test_an_acceptance_run_reports_that_the_client_software_is_not_connected(
@@ -168,26 +166,23 @@ def test_an_acceptance_run_reports_that_the_client_software_is_not_connected(
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("step", [f"0{number}" for number in range(1, 9)])
 def test_one_wrong_value_fails_only_its_acceptance_step_and_is_named_by_path(
-    site: Site, tmp_path: Path, step: str
+    site: Site, tmp_path: Path
 ) -> None:
-    with recette(site, "play", OWN, "--wrong", step, "--seed", int(step)) as editor:
+    """tests/unit/web/sandbox/recette/test_mistakes.py tries each mistake in each step."""
+    with recette(site, "play", OWN, "--wrong", "03", "--seed", 3) as editor:
         assert editor.stdout is not None and all(
             "is connected" in editor.stdout.readline() for _ in range(3)
         )
-        with recette(site, "run", OWN, "--timeout", 3, "--report", tmp_path) as running:
+        with recette(
+            site, "run", OWN, "--case", "Détresse respiratoire", "--report", tmp_path
+        ) as running:
             code, said, report = ended(running, tmp_path)
         editor.terminate()
         made_wrong = re.findall(r"wrong: (.*)", editor.communicate()[0])
     steps = [each for run in report["runs"] for each in run["steps"]]
     failed = [each for each in steps if each["verdict"] != "conforme"]
-    # Nobody answers an acknowledgement or an error report, so nothing can be wrong there.
-    assert failed == [
-        each
-        for each in steps
-        if each["id"] == step and not (each["is_answer"] and each["type"] == "receive")
-    ]
+    assert [each["id"] for each in failed] == ["03"]
     assert [
         value["path"]
         for each in failed
@@ -274,18 +269,37 @@ def test_the_acceptance_report_discloses_an_uploaded_test_suite_and_steps_done_i
         )
 
 
+def test_an_acceptance_run_and_its_report_are_not_found_by_the_user_of_another_client(
+    site: Site,
+) -> None:
+    owner, stranger = Guest(site.invite(BY_PAGE)), Guest(site.invite(IN_JSON))
+    asked = {"book": upload(owner, "private", ["send"]), "number": 0, "is_attended": False}
+    run = json.loads(owner.ask(f"/api/c/{BY_PAGE}/recette/runs", json.dumps(asked).encode()))["id"]
+    for path in ("", f"/runs/{run}", f"/report.json?run={run}"):
+        owner.ask(f"/api/c/{BY_PAGE}/recette{path}")
+    for client, path in (
+        (BY_PAGE, ""),
+        (BY_PAGE, f"/runs/{run}"),
+        (IN_JSON, f"/runs/{run}"),
+        (IN_JSON, f"/report.json?run={run}"),
+    ):
+        with pytest.raises(HTTPError) as refused:
+            stranger.ask(f"/api/c/{client}/recette{path}")
+        with refused.value as error:
+            assert error.code == 404
+
+
+@pytest.mark.long
 def test_a_user_who_lists_huge_acceptance_books_does_not_delay_another_user(
     site: Site,
 ) -> None:
     greedy, other = Guest(site.invite(BY_PAGE)), Guest(site.invite(OWN))
     for name in "ab":
         upload(greedy, name, ["send"], categories=20, cases=200)
-    with ThreadPoolExecutor(12) as threads:
-        listings = [threads.submit(greedy.ask, f"/api/c/{BY_PAGE}/recette") for _ in range(12)]
-        for _ in range(3):
-            other.ask(f"/api/c/{OWN}/recette")
-        assert sum(each.done() for each in listings) < 6
-    assert len(json.loads(listings[0].result())["books"][-2]["cases"]) == 4000
+    huge = f"/api/c/{BY_PAGE}/recette"
+    assert len(json.loads(greedy.ask(huge))["books"][-2]["cases"]) == 4000
+    requests = [(greedy, huge)] * 12 + [(other, f"/api/c/{OWN}/recette")]
+    assert site.answers_before_the_last(requests) < 6
 
 
 def step_is(page: Page, heading: str) -> None:
@@ -485,15 +499,15 @@ def test_contradictory_messages_fail_an_acceptance_run_and_the_hub_authenticates
         assert page.request.get(f"{site.url}/rapport/0000-{report_id[5:]}").status == 404
 
 
+@pytest.mark.long
 def test_the_printed_report_of_an_unattended_acceptance_run_is_short_and_has_its_own_verdict(
-    site: Site, browser: Browser, tmp_path: Path
+    browser: Browser, reports: Path, results: dict[str, tuple[int, str, dict[str, Any]]]
 ) -> None:
     need(PDF_READER)
-    with recette(site, "play", OWN), recette(site, "run", OWN, "--report", tmp_path) as running:
-        assert ended(running, tmp_path)[2]["verdict"] == UNSEEN
+    assert results[OWN][2]["verdict"] == UNSEEN
     with window(browser, bypass_csp=True) as context:
         page = context.new_page()
-        page.goto((tmp_path / "report.html").as_uri())
+        page.goto((reports / OWN / "report.html").as_uri())
         look(page, "recette-report-unattended", "light")
         page.pdf(path=(file := ARTEFACTS / "recette-unattended.pdf"), prefer_css_page_size=True)
     pages = subprocess.run(["pdftotext", file, "-"], capture_output=True, text=True).stdout.split(

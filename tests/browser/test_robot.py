@@ -189,6 +189,7 @@ def test_the_robot_partner_stores_no_message_of_a_production_client(site: Site) 
         )
 
 
+@pytest.mark.long
 def test_the_compose_page_defaults_to_a_simulated_recipient_and_lists_those_by_name(
     site: Site, browser: Browser
 ) -> None:

@@ -1,10 +1,15 @@
 """A hub with its watch and its test interface, and the steps of a guest in a browser."""
 
+import os
 import re
+import select
+import signal
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, closing, contextmanager
+from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 from playwright.sync_api import BrowserContext, Page, expect
 
@@ -13,6 +18,9 @@ from deploy.local.hubex_process import HUBEX, HubexProcess
 from router.core.directory.clients import Client, Format
 from router.settings.config import load_config
 from tests.support.hub import FENCE, A, B, Hub, S
+from tests.support.pages import Guest
+from tests.support.shell import in_process
+from tests.support.waiting import PATIENCE_SECONDS
 
 REAL = "fr.health.samu001"
 """No test client: it has software of its own."""
@@ -65,9 +73,39 @@ class Site:
     def invite(self, *clients: str, operator: bool = False, name: str = "essai") -> str:
         """A link to enter by."""
         who = ("--for", name, *["--operator"] * operator)
-        done = self.hub.hubex("ihm", "invite", *clients, *who, "--config", str(self.hub.config))
+        done = in_process("ihm", "invite", *clients, *who, "--config", str(self.hub.config))
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
+
+    def connect(self) -> closing[HTTPConnection]:
+        return closing(HTTPConnection(urlsplit(self.url).netloc, timeout=PATIENCE_SECONDS))
+
+    def answers_before_the_last(self, requests: Sequence[tuple[Guest, str]]) -> int:
+        """Send GET requests at once, and count the answers that come before that of the last one.
+
+        The server is frozen while the requests are sent, and epoll lists sockets in the order in
+        which they became readable. So the speed of the test's own process does not matter.
+        """
+        server = self._processes["ihm"].pid
+        with ExitStack() as stack, select.epoll() as readable:
+            connections = [stack.enter_context(self.connect()) for _ in requests]
+            os.kill(server, signal.SIGSTOP)
+            try:
+                for (guest, path), connection in zip(requests, connections, strict=True):
+                    cookie = guest.cookie.partition(";")[0]
+                    connection.request("GET", path, headers={"Cookie": cookie})
+                    readable.register(connection.sock, select.EPOLLIN | select.EPOLLONESHOT)
+            finally:
+                os.kill(server, signal.SIGCONT)
+            last, order = connections[-1].sock.fileno(), list[int]()
+            while len(order) < len(connections):
+                events = readable.poll(PATIENCE_SECONDS)
+                assert events, "the server does not answer"
+                order += [descriptor for descriptor, _ in events]
+            for connection in connections:
+                with connection.getresponse() as answer:
+                    assert answer.status == 200, answer.read()
+        return order.index(last)
 
     def written(self) -> str:
         """All that its processes wrote, but for the messages' own store."""

@@ -1,6 +1,9 @@
 """Commands of hubex in this process, as somebody types them in a folder."""
 
+import io
+from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
+from subprocess import CompletedProcess
 
 import pytest
 
@@ -29,6 +32,14 @@ class Shell:
         out, err = self._capsys.readouterr()
         code = ended.value.code
         return (code if isinstance(code, int) else 0 if code is None else 1), out.splitlines(), err
+
+
+def in_process(*arguments: str) -> CompletedProcess[str]:
+    """Run a command of hubex without the cost of a new process, and without a fixture."""
+    out, err = io.StringIO(), io.StringIO()
+    with redirect_stdout(out), redirect_stderr(err), pytest.raises(SystemExit) as ended:
+        command_line.assemble(list(arguments))(list(arguments))
+    return CompletedProcess(arguments, int(ended.value.code or 0), out.getvalue(), err.getvalue())
 
 
 NOWHERE = '[broker]\nport = 1\n[management]\nurl = "http://127.0.0.1:1"\n'

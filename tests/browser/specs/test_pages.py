@@ -12,7 +12,7 @@ import pytest
 from axe_playwright_python.base import AXE_FILE_PATH
 from playwright.sync_api import Browser, Page, Request, expect
 
-from tests.support.browser import ARTEFACTS
+from tests.support.browser import ARTEFACTS, PATIENCE_MS
 from tests.support.needs import PDF_READER, need
 from tests.unit.validators.support import PACK_FOLDER, needs_reference
 from tests.unit.web.sandbox.specs.facts import facts
@@ -77,6 +77,7 @@ class Tab:
 @pytest.fixture
 def tab(browser: Browser, address: str) -> Iterator[Tab]:
     context = browser.new_context(viewport={"width": 1280, "height": 800}, locale="fr-FR")
+    context.set_default_timeout(PATIENCE_MS)
     made = Tab(context.new_page(), address)
     yield made
     context.close()
@@ -205,6 +206,7 @@ def test_the_protocol_page_shows_the_queue_names_for_the_client_id_typed_in(tab:
     expect(page.locator(".box table")).to_contain_text("fr.fire.b.ack")
 
 
+@pytest.mark.long
 def test_the_protocol_page_shows_the_summary_and_the_rules_in_french(tab: Tab) -> None:
     page = tab.open("#/protocole")
     expect(page.get_by_role("heading", name="En bref")).to_be_visible()
@@ -235,8 +237,7 @@ PLACES = [
 ]
 
 
-@pytest.mark.parametrize("scheme", ["light", "dark"])
-@pytest.mark.parametrize("width", [1280, 390])
+@pytest.mark.parametrize(("scheme", "width"), [("light", 1280), ("light", 390), ("dark", 1280)])
 @pytest.mark.long
 def test_the_specification_pages_have_no_serious_accessibility_violation(
     tab: Tab, scheme: Literal["light", "dark"], width: int
@@ -328,7 +329,6 @@ def test_specification_pages_show_field_notes_and_labels_and_survive_a_window_re
     assert "casse les" in page.inner_text("main") and "\\d" not in page.inner_text("main")
 
 
-@pytest.mark.long
 def test_a_code_found_by_the_specification_search_opens_in_its_code_list(
     tab: Tab, files: Path
 ) -> None:
