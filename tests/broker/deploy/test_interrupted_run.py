@@ -14,6 +14,7 @@ import psutil
 import pytest
 
 from tests.support.needs import RABBITMQ
+from tests.support.waiting import PATIENCE_SECONDS
 
 pytestmark = pytest.mark.long
 
@@ -109,7 +110,7 @@ def interrupt_and_check(folder: Path, test: str, interrupt: Callable[[Run], None
                 with suppress(psutil.NoSuchProcess):
                     names.add(process.name())
             interrupt(run)
-            assert run.runner.wait(30) != 0
+            assert run.runner.wait(PATIENCE_SECONDS) != 0
         finally:
             run.runner.terminate()
             run.runner.wait()

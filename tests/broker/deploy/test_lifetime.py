@@ -9,7 +9,6 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -19,6 +18,7 @@ from deploy.local import LocalCluster, LocalClusterError, temporary_cluster
 from deploy.local.ports import free_base_port
 from tests.support.listening import listeners
 from tests.support.needs import RABBITMQ
+from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.needs(RABBITMQ), pytest.mark.long]
 
@@ -51,15 +51,6 @@ def fresh(tmp_path: Path) -> Iterator[LocalCluster]:
         yield made
     finally:
         made.destroy()
-
-
-def test_local_up_restarts_a_killed_node_with_its_data(own: LocalCluster) -> None:
-    own.up()
-    own.nodes[0].kill9()
-    assert list(own.status().pids) == ["epmd"]
-    own.up()
-    assert own.status().serving
-    assert MARK in own.ctl("list_vhosts", "--silent")
 
 
 def test_local_up_restarts_a_killed_epmd_without_restarting_the_node(own: LocalCluster) -> None:
@@ -97,7 +88,7 @@ def test_local_down_stops_only_its_own_processes_and_keeps_the_data(
     assert MARK in own.ctl("list_vhosts", "--silent")
 
 
-def test_two_concurrent_starts_of_a_killed_local_cluster_run_only_one_broker(
+def test_two_concurrent_starts_of_a_killed_local_cluster_run_only_one_broker_with_its_data(
     own: LocalCluster,
 ) -> None:
     own.up()
@@ -110,6 +101,7 @@ def test_two_concurrent_starts_of_a_killed_local_cluster_run_only_one_broker(
     for start in starts:
         start.join()
     assert own.status().serving
+    assert MARK in own.ctl("list_vhosts", "--silent")
     assert (
         len([pid for pid in own.pids() if Path(f"/proc/{pid}/comm").read_text() == "beam.smp\n"])
         == 1
@@ -135,11 +127,8 @@ def test_a_local_cluster_recovers_from_being_killed_during_its_first_start(
     )
     arguments = [sys.executable, "-c", program, str(fresh.folder.parent), str(fresh.ports.base)]
     with subprocess.Popen(arguments, cwd=ROOT) as starter:
-        deadline = time.monotonic() + 30
         database = fresh.folder / "node-127.0.0.1" / "data" / "node"
-        while not database.exists():
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
+        wait_until("the node makes its database", database.exists)
         starter.kill()
     assert fresh.pids()
     fresh.nodes[0].kill9()
@@ -158,10 +147,7 @@ def test_a_temporary_cluster_left_by_a_killed_process_is_cleaned_up_by_the_next_
     with subprocess.Popen(
         [sys.executable, "-c", program, str(tmp_path)], cwd=ROOT, stdin=subprocess.PIPE
     ) as maker:
-        deadline = time.monotonic() + 30
-        while not (left := list(tmp_path.glob("test-*/node-127.0.0.1/data"))):
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
+        left = wait_until("the node starts", lambda: [*tmp_path.glob("test-*/node-127.0.0.1/data")])
         maker.kill()
     orphan = LocalCluster.open(tmp_path, left[0].parents[1].name)
     with (orphan.folder / "owner").open("r+") as owner:

@@ -60,7 +60,6 @@ def test_the_local_broker_listens_only_on_loopback_during_startup_and_rabbitmqct
     assert {port for _, port in seen} >= {own.ports.amqp, own.ports.epmd}
 
 
-@pytest.mark.long
 def test_the_shipped_rabbitmq_conf_binds_the_prometheus_exporter_to_loopback() -> None:
     """It has neither TLS nor passwords. A node of ours has its own address from a later file."""
     assert "prometheus.tcp.ip = 127.0.0.1\n" in common_files(None)["rabbitmq.conf"]

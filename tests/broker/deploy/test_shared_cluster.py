@@ -11,6 +11,7 @@ from typing import Any
 from deploy.local import LocalCluster
 from router.settings.config import load_config
 from router.settings.http_client import opener
+from tests.support.waiting import PATIENCE_SECONDS
 
 
 def _get(cluster: LocalCluster, path: str) -> list[dict[str, Any]]:
@@ -18,7 +19,7 @@ def _get(cluster: LocalCluster, path: str) -> list[dict[str, Any]]:
     request = urllib.request.Request(
         cluster.management_url + path, headers={"Authorization": f"Basic {credentials}"}
     )
-    with opener().open(request, timeout=10) as response:
+    with opener().open(request, timeout=PATIENCE_SECONDS) as response:
         found: list[dict[str, Any]] = json.load(response)
         return found
 

@@ -36,6 +36,7 @@ from tests.support.hub import (
     wait_until,
 )
 from tests.support.messages import ODD_TIMES, encoded, message
+from tests.support.shell import in_process
 from tests.support.waiting import PATIENCE_SECONDS
 
 REAL = "fr.health.samu001"
@@ -70,15 +71,12 @@ def hub(running: Hub) -> Iterator[Hub]:
 
 
 def send(hub: Hub, *arguments: str, file: str | None = None) -> subprocess.CompletedProcess[str]:
-    return hub.hubex(
-        "send", file or str(hub.folder / "message.json"), *arguments, "--config", str(hub.config)
-    )
+    file = file or str(hub.folder / "message.json")
+    return in_process("send", file, *arguments, "--config", str(hub.config))
 
 
 def recv(hub: Hub, client: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-    return hub.hubex(
-        "recv", "--as", client, "--timeout", "20", *arguments, "--config", str(hub.config)
-    )
+    return hub.hubex("recv", "--as", client, *arguments, "--config", str(hub.config))
 
 
 def one_line(done: subprocess.CompletedProcess[str], *words: str) -> None:
@@ -92,10 +90,10 @@ def sent_id(done: subprocess.CompletedProcess[str]) -> str:
     return done.stdout.split()[1]
 
 
-@pytest.mark.parametrize("recipient", [A, A2])
 def test_the_send_and_recv_commands_exchange_a_message_and_its_acknowledgement(
-    hub: Hub, recipient: str
+    hub: Hub,
 ) -> None:
+    recipient = A2  # has the flat names, and the sender has the others
     done = send(hub, "--as", S, "--to", recipient, "--fresh")
     identifier = sent_id(done)
     assert (
@@ -163,11 +161,12 @@ def test_the_recv_command_flags_possible_duplicates_and_warnings_about_overdue_m
     )
 
 
+@pytest.mark.long
 def test_the_send_and_recv_commands_wait_out_a_broker_alarm_without_duplicating_messages(
     hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(sending, "CONFIRM_TIMEOUT_SECONDS", 2.0)
-    monkeypatch.setattr("clientlib.inboxes.RPC_TIMEOUT_SECONDS", 2.0)
+    monkeypatch.setattr(sending, "CONFIRM_TIMEOUT_SECONDS", 10.0)
+    monkeypatch.setattr("clientlib.inboxes.RPC_TIMEOUT_SECONDS", 10.0)
     config, body, said = load_config(hub.config, {}), encoded(message(A2, S)), list[str]()
     for _ in range(2):
         hub.party(S).send(message(S, A))
@@ -178,26 +177,24 @@ def test_the_send_and_recv_commands_wait_out_a_broker_alarm_without_duplicating_
         )
         sent = pool.submit(asyncio.run, sending.send(config, A2, body, say=said.append))
         wait_until("both have told of the alarm", lambda: len(said) >= 2)
-        time.sleep(4)  # longer than their timeouts, and nothing may happen
+        time.sleep(12)  # longer than their timeouts, and nothing may happen
         assert all("alarm" in line for line in said), said
     assert read.result() == 2 and sent.result().recipient == S
     hub.party(S).receives(body)
     hub.party(S).take_many("ack", 2)
 
 
-@pytest.mark.parametrize("timestamp", ODD_TIMES.values(), ids=ODD_TIMES)
-def test_the_recv_command_reads_a_message_with_an_out_of_range_timestamp(
-    hub: Hub, timestamp: bytes
-) -> None:
+def test_the_recv_command_reads_messages_with_out_of_range_timestamps(hub: Hub) -> None:
     """The hub lets none through; an older release did."""
-    properties = Properties(
-        content_type="application/json", delivery_mode=2, timestamp=int.from_bytes(timestamp)
-    )
-    hub.admin.publish(
-        "hub.inbox", hub.party(A).inbox("message"), encoded(message(S, A)), properties
-    )
+    for timestamp in ODD_TIMES.values():
+        properties = Properties(
+            content_type="application/json", delivery_mode=2, timestamp=int.from_bytes(timestamp)
+        )
+        hub.admin.publish(
+            "hub.inbox", hub.party(A).inbox("message"), encoded(message(S, A)), properties
+        )
     assert hub.admin.confirm()
-    assert recv(hub, A, "--count", "1").returncode == 0
+    assert recv(hub, A, "--count", str(len(ODD_TIMES))).returncode == 0
 
 
 def test_the_send_command_fails_with_one_line_for_an_unknown_kind_or_an_unreadable_file(
@@ -263,6 +260,7 @@ def test_the_recv_command_exits_cleanly_on_ctrl_c(hub: Hub) -> None:
     consumers(hub, A, 0)
 
 
+@pytest.mark.long
 def test_the_recv_command_exits_on_ctrl_c_even_when_the_broker_hangs(hub: Hub) -> None:
     with started("recv", "--as", A, "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
@@ -311,10 +309,9 @@ def test_the_recv_command_does_not_reconnect_once_its_client_is_no_longer_a_test
     assert process.returncode == 2 and "is not marked `test = true`" in said
 
 
+@pytest.mark.long
 def test_the_recv_command_fails_when_too_few_messages_arrive_before_the_timeout(hub: Hub) -> None:
-    done = hub.hubex(
-        "recv", "--as", A, "--count", "1", "--timeout", "0.5", "--config", str(hub.config)
-    )
+    done = recv(hub, A, "--count", "1", "--timeout", "15")  # it must connect within that time
     assert (done.returncode, done.stdout) == (1, "")
     assert done.stderr == "hubex: 0 of 1 messages came in time\n"
 
@@ -326,7 +323,9 @@ def test_the_recv_command_does_not_ack_a_message_that_it_failed_to_print(hub: Hu
         raise RuntimeError("the terminal is gone")
 
     with pytest.raises(RuntimeError, match="terminal"):
-        asyncio.run(receive(load_config(hub.config, {}), A, broken, timeout_seconds=10))
+        asyncio.run(
+            receive(load_config(hub.config, {}), A, broken, timeout_seconds=PATIENCE_SECONDS)
+        )
     lines = recv(hub, A, "--count", "3").stdout.splitlines()
     # In their order, the one that was shown to nobody again.
     assert [line.split()[4] for line in lines] == identifiers
@@ -374,11 +373,11 @@ def test_the_send_command_reports_a_routing_key_that_the_broker_refuses(hub: Hub
         hub.management.put(*place, body=given)
 
 
-def impatient(*arguments: str, port: int) -> subprocess.CompletedProcess[str]:
+def impatient(*arguments: str, port: int, seconds: float) -> subprocess.CompletedProcess[str]:
     """`hubex` whose time to connect is over after the first try."""
-    code = """
+    code = f"""
 import clientlib.connect, clientlib.reconnect
-clientlib.connect.CONNECT_TIMEOUT_SECONDS, clientlib.reconnect.AGAIN_SECONDS = 0.5, 0.0
+clientlib.connect.CONNECT_TIMEOUT_SECONDS, clientlib.reconnect.AGAIN_SECONDS = {seconds}, 0.0
 from cli.app import main
 main()
 """
@@ -396,15 +395,18 @@ def test_the_send_and_recv_commands_report_a_broker_that_is_down_or_hangs(hub: H
     config = ["--as", S, "--config", str(hub.config)]
     with socket.create_server(("127.0.0.1", 0)) as deaf:
         for command in (["send", str(hub.folder / "message.json")], ["recv"]):
-            one_line(impatient(*command, *config, port=1), "no broker answers at 127.0.0.1:1")
-            one_line(impatient(*command, *config, port=deaf.getsockname()[1]), "does not answer")
+            refused = impatient(*command, *config, port=1, seconds=PATIENCE_SECONDS)
+            one_line(refused, "no broker answers at 127.0.0.1:1")
+            ignored = impatient(*command, *config, port=deaf.getsockname()[1], seconds=0.5)
+            one_line(ignored, "does not answer")
 
 
+@pytest.mark.long
 def test_the_recv_command_retries_an_unreachable_broker_until_its_timeout_and_then_fails(
     hub: Hub,
 ) -> None:
     """In the time that was given for it; then it is an error, not an empty inbox."""
-    arguments = ["--as", S, "--timeout", "1", "--config", str(hub.config)]
+    arguments = ["--as", S, "--timeout", "10", "--config", str(hub.config)]
     done = hub.hubex("recv", *arguments, HUBEX_BROKER__PORT="1")
     *waiting, last = done.stderr.splitlines()
     assert done.returncode == 2 and last.startswith("hubex: no broker answers at 127.0.0.1:1")

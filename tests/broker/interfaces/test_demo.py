@@ -23,6 +23,7 @@ from router.settings.config import load_config
 from tests.support.hub import CHECKOUT, FENCE, HUBEX, Hub, removed_afterwards, started
 from tests.support.needs import RABBITMQ
 from tests.support.pages import Guest, page
+from tests.support.waiting import PATIENCE_SECONDS
 
 pytestmark = pytest.mark.needs(RABBITMQ)
 
@@ -123,7 +124,7 @@ def test_the_two_hub_demo_exchanges_messages_between_the_hubs_and_leaves_no_proc
 
 
 @pytest.mark.long
-def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
+def test_the_demo_starts_again_after_being_killed_and_stops_cleanly_on_sigterm(root: Path) -> None:
     config = root.resolve() / "demo" / "hubex.toml"
     with started("demo", "--root", str(root)) as running:
         said = until(running, "Ctrl-C")
@@ -157,28 +158,31 @@ def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
         second = demo(root, "--once")
         assert second.returncode == 2 and "another demo is running" in second.stderr
         send, recv = map(shlex.split, re.findall(r"hubex'? ((?:send|recv) .*)", said))
-        sent, got = hubex(*send), hubex(*recv, "--count", "1", "--timeout", "20")
+        sent, got = hubex(*send), hubex(*recv, "--count", "1")
         assert sent.stdout.split()[1] in got.stdout, "the robot acknowledges"
         hubex(*send, "--to", SAMU)
     # Killed, it could end nothing.
     assert {found.program for found in left_of(root)} >= {"beam.smp", "epmd"}
     # What is left of it is ended first; the message that nobody has read is told.
-    done = demo(root, "--once")
-    assert done.returncode == 0, done
-    ten_steps(done.stdout)
-    assert f"{SAMU}.in.message" in done.stdout and "left from before" in done.stdout
-    assert left_of(root) == []
+    said = run_until_signal(root, signal.SIGTERM)
+    ten_steps(said)
+    assert f"{SAMU}.in.message" in said and "left from before" in said
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@pytest.mark.long
-def test_a_signal_stops_all_processes_of_the_demo(root: Path, number: signal.Signals) -> None:
+def run_until_signal(root: Path, number: signal.Signals) -> str:
+    """Stop a started demo by a signal, check that nothing is left, and return what it said."""
     with started("demo", "--root", str(root)) as running:
-        until(running, "Ctrl-C")
+        said = until(running, "Ctrl-C")
         running.send_signal(number)
-        _, said = running.communicate(timeout=SECONDS)
-    assert (running.returncode, said) == (0, "")
+        _, errors = running.communicate(timeout=SECONDS)
+    assert (running.returncode, errors) == (0, "")
     assert left_of(root) == []
+    return said
+
+
+@pytest.mark.long
+def test_ctrl_c_stops_all_processes_of_the_demo(root: Path) -> None:
+    run_until_signal(root, signal.SIGINT)
 
 
 @pytest.mark.long
@@ -191,11 +195,11 @@ def test_a_signal_during_demo_startup_stops_all_its_processes(root: Path) -> Non
     assert left_of(root) == []
 
 
+@pytest.mark.long
 def test_the_demo_fails_with_the_number_of_the_step_that_did_not_happen(
     cluster: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     clients = [Client(each, format=Format.JSON, test=True) for each in (SDIS, SAMU)]
-    monkeypatch.setattr(playing, "LATE_SECONDS", 1.0)
     shown: list[str] = []
     with (
         Hub(cluster, tmp_path, [*clients, Client(FENCE)], vhost="demo-missing") as hub,
@@ -208,6 +212,7 @@ def test_the_demo_fails_with_the_number_of_the_step_that_did_not_happen(
         assert missing.value.number == 2
         assert [line.split()[0] for line in shown] == ["RC-EDA", "1"]
         # A hub that does not take the message: told at the step that it refuses.
+        monkeypatch.setattr(playing, "LATE_SECONDS", PATIENCE_SECONDS)
         hub.start()
         body = sample_case().replace(b'"caseId"', b'"casId"')
         shown.clear()

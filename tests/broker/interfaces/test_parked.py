@@ -28,6 +28,7 @@ from tests.support.needs import RABBITMQ_4
 from tests.support.policies import Policies
 from tests.support.scale import Scale
 from tests.support.secret_files import secret_file
+from tests.support.shell import in_process
 
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 PARKED = names.PARKED
@@ -95,7 +96,7 @@ def park(
 
 
 def parked(hub: Hub, *arguments: str) -> subprocess.CompletedProcess[str]:
-    return hub.hubex("parked", *arguments, "--config", str(hub.config))
+    return in_process("parked", *arguments, "--config", str(hub.config))
 
 
 def ids(hub: Hub, *arguments: str) -> list[str]:

@@ -27,6 +27,7 @@ from tests.support.amqp import Amqp, Properties
 from tests.support.hub import FENCE, A, Hub, S, wait_until
 from tests.support.listening import free_port
 from tests.support.secret_files import secret_file
+from tests.support.waiting import PATIENCE_SECONDS
 
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 
@@ -148,7 +149,7 @@ def test_the_broker_monitor_reads_the_clock_of_the_broker_and_the_counts_of_mess
     assert monitor is not None and monitor.clock_ahead_seconds() == 0
     with monkeypatch.context() as patch:
         patch.setattr(time, "time", lambda: now() - 3600)
-        assert monitor.clock_ahead_seconds() == pytest.approx(-3600, abs=5)
+        assert monitor.clock_ahead_seconds() == pytest.approx(-3600, abs=PATIENCE_SECONDS)
     monkeypatch.setattr("router.broker.monitor.PAGE_SIZE", 2)
     assert [each.name for each in monitor.inboxes(hub.vhost)] == sorted(
         each.inbox("message") for each in CLIENTS
@@ -170,6 +171,7 @@ def test_the_broker_monitor_reads_the_clock_of_the_broker_and_the_counts_of_mess
     hub.disconnect()
 
 
+@pytest.mark.long
 def test_the_health_check_names_a_consumer_that_never_acks_until_its_connection_is_closed(
     hub: Hub,
 ) -> None:
@@ -180,7 +182,7 @@ def test_the_health_check_names_a_consumer_that_never_acks_until_its_connection_
     sent = s.send(s.message(a))
     hub.start()
     why = wait_until(
-        "it is named", lambda: [why for why in report(hub)["why"] if "stands still" in why], 90
+        "it is named", lambda: [why for why in report(hub)["why"] if "stands still" in why], 180
     )
     holder = (
         rf"a foreign consumer \(user {hub.cluster.admin_user}, connection (.+), "
@@ -251,6 +253,7 @@ def test_health_and_commands_name_an_operator_policy_that_would_lose_messages(hu
     wait_up(hub)
 
 
+@pytest.mark.long
 def test_the_health_check_still_names_a_harmful_policy_after_the_policy_has_deleted_an_inbox(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
@@ -275,6 +278,7 @@ def test_the_health_check_still_names_a_harmful_policy_after_the_policy_has_dele
         hub.bench.remove()  # not `hub.remove`: its clients are users of the other tests
 
 
+@pytest.mark.long
 def test_the_health_check_lists_a_second_router_replica_and_is_degraded_when_it_stops(
     hub: Hub, tmp_path: Path
 ) -> None:

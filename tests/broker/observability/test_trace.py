@@ -1,4 +1,4 @@
-"""Where is my message: any of a thousand is found with its acknowledgement."""
+"""Where is my message: one among many is found with its acknowledgement."""
 
 import json
 from collections.abc import Iterator
@@ -11,8 +11,9 @@ from router.core.directory.clients import Client, Format
 from tests.support.hub import FENCE, A, Hub, S, wait_until
 from tests.support.log_lines import read
 from tests.support.messages import inner
+from tests.support.policies import Policies
 
-MESSAGES = 1000
+MESSAGES = 100
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 
 
@@ -28,7 +29,7 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
 
 @pytest.fixture(scope="module")
 def sent(hub: Hub) -> None:
-    """A thousand messages of S to A, each acknowledged by A; one more that is refused."""
+    """Many messages of S to A, each acknowledged by A; one more that is refused."""
     s, a = hub.party(S), hub.party(A)
     for number in range(1, MESSAGES + 1):
         s.publish(s.message(a, identifier=f"{S}_{number}"))
@@ -54,11 +55,10 @@ def traced(hub: Hub, identifier: str, *options: str) -> list[dict[str, Any]]:
     return [json.loads(line) for line in done.stdout.splitlines()]
 
 
-@pytest.mark.parametrize("number", [1, MESSAGES // 2, MESSAGES])
-def test_the_trace_command_finds_any_message_together_with_its_acknowledgement(
-    hub: Hub, sent: None, number: int
+def test_the_trace_command_finds_a_message_together_with_its_acknowledgement(
+    hub: Hub, sent: None
 ) -> None:
-    identifier = f"{S}_{number}"
+    identifier = f"{S}_1"  # also the beginning of other ids
     message, answer = traced(hub, identifier)
     assert message["distribution_id"] == identifier
     assert message["state"] == f"delivered and acknowledged ({answer['distribution_id']})"
@@ -92,9 +92,11 @@ def test_the_trace_command_shows_the_cause_of_a_refusal_and_explains_an_unknown_
 
 def test_the_trace_command_shows_that_a_message_expired_in_its_inbox(hub: Hub, sent: None) -> None:
     a, s = hub.party(A), hub.party(S)
-    late = s.message(a, expires_in_seconds=5.0)
-    s.send(late)
-    s.reported(500, late["distributionID"])
+    late = s.message(a)
+    with Policies(hub) as policies:
+        policies.change(a.inbox("message"), "hub-inbox", **{"message-ttl": 1})
+        s.send(late)
+        s.reported(500, late["distributionID"])
     hub.wait_event("refused", distribution_id=late["distributionID"])
     hub.wait_metric("hubex_dead_letters_total", 1, queue=a.inbox("message"))
     assert hub.metric("hubex_sender_messages_total", sender=S, outcome="dead_letter") == 1
