@@ -22,14 +22,14 @@ import yaml
 from deploy.local.ports import free_base_port
 from router.settings.http_client import opener
 from tests.support.mailbox import Mailbox
-from tests.support.waiting import wait_until
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, PROMETHEUS, RULE_FILES, load
 
 HURRY: Final = "1s"
 SCRAPE: Final = "2s"
 """Also its timeout: on a busy machine a shorter one makes the broker look down, which silences all
 else."""
-PAGE_SECONDS: Final = 30.0
+PAGE_SECONDS: Final = PATIENCE_SECONDS
 END_SECONDS: Final = 10.0
 
 Alert = dict[str, Any]
@@ -180,10 +180,11 @@ def silencing(folder: Path) -> Iterator[Callable[[list[dict[str, str]]], set[str
     def silenced(alerts: list[dict[str, str]]) -> set[str]:
         body = json.dumps([{"labels": labels} for labels in alerts]).encode()
         with opener().open(
-            urllib.request.Request(url, body, {"Content-Type": "application/json"}), timeout=5
+            urllib.request.Request(url, body, {"Content-Type": "application/json"}),
+            timeout=PATIENCE_SECONDS,
         ):
             pass
-        with opener().open(url, timeout=5) as answer:
+        with opener().open(url, timeout=PATIENCE_SECONDS) as answer:
             return {
                 each["labels"]["alertname"]
                 for each in json.load(answer)
@@ -275,5 +276,5 @@ def _ready(port: int) -> bool:
 
 def page(port: int, path: str) -> str:
     """A page of something that listens on loopback."""
-    with opener().open(f"http://127.0.0.1:{port}{path}", timeout=5) as answer:
+    with opener().open(f"http://127.0.0.1:{port}{path}", timeout=PATIENCE_SECONDS) as answer:
         return str(answer.read().decode())
