@@ -1,6 +1,6 @@
 """Checks each screen for accessibility (axe-core), sideways scrolling and download size.
 
-Each screen is tested empty and full, wide and narrow, light and dark. Screenshots are saved in the
+Each screen is tested empty and full, wide and narrow, and also dark. Screenshots are saved in the
 artefacts' folder, for a person to review.
 """
 

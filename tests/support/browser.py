@@ -8,14 +8,15 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
-from axe_playwright_python.sync_playwright import Axe
+from axe_playwright_python.base import AXE_SCRIPT
 from playwright.sync_api import Browser, BrowserContext, Error, Page, expect, sync_playwright
 
 ROOT: Final = Path(__file__).parents[2]
 ARTEFACTS: Final = Path(os.environ.get("HUBEX_ARTEFACTS", ROOT / ".hubex" / "artefacts"))
 """Where screenshots are kept, to be looked at."""
 PATIENCE_MS: Final = 60_000
-ARGUMENTS: Final = ("--no-sandbox", "--no-proxy-server")  # the tests may run as root
+ARGUMENTS: Final = ("--no-sandbox", "--no-proxy-server", "--disable-gpu")
+"""The tests may run as root. Without a screen, Chromium would emulate a GPU on the processor."""
 
 expect.set_options(timeout=PATIENCE_MS)
 
@@ -81,9 +82,14 @@ IS_ONE_ROW: Final = """(header) => [header, ...header.children]
 
 def look(page: Page, name: str, scheme: str) -> None:
     """Keep a picture of the page, wide and narrow, and check its bars and axe-core. The window
-    needs `bypass_csp`."""
+    needs `bypass_csp`.
+
+    The dark scheme changes only colours, so its narrow layout is not checked again.
+    """
     ARTEFACTS.mkdir(parents=True, exist_ok=True)
     for size, pixels in SIZES.items():
+        if (scheme, size) == ("dark", "narrow"):
+            continue
         page.set_viewport_size(pixels)  # type: ignore[arg-type]
         page.screenshot(path=ARTEFACTS / f"{name}-{size}-{scheme}.png")
         assert page.evaluate(SIDEWAYS) == [], f"{name}, {size}"
@@ -95,10 +101,15 @@ def look(page: Page, name: str, scheme: str) -> None:
         assert serious_violations(page) == [], f"{name}, {size}"
 
 
+SERIOUS_VIOLATIONS: Final = """async () =>
+  (await axe.run({resultTypes: ["violations"]})).violations
+    .filter((found) => ["serious", "critical"].includes(found.impact))
+    .map((found) => `${found.id} at ${found.nodes[0].target}`)"""
+
+
 def serious_violations(page: Page) -> list[str]:
     """What axe-core finds serious or critical."""
-    return [
-        f"{found['id']} at {found['nodes'][0]['target']}"
-        for found in Axe().run(page).response["violations"]
-        if found["impact"] in ("serious", "critical")
-    ]
+    if not page.evaluate("'axe' in window"):
+        page.evaluate(AXE_SCRIPT)
+    violations: list[str] = page.evaluate(SERIOUS_VIOLATIONS)
+    return violations

@@ -9,10 +9,9 @@ from typing import Literal
 from urllib.parse import unquote
 
 import pytest
-from axe_playwright_python.base import AXE_FILE_PATH
 from playwright.sync_api import Browser, Page, Request, expect
 
-from tests.support.browser import ARTEFACTS, PATIENCE_MS
+from tests.support.browser import ARTEFACTS, PATIENCE_MS, serious_violations
 from tests.support.needs import PDF_READER, need
 from tests.unit.validators.support import PACK_FOLDER, needs_reference
 from tests.unit.web.sandbox.specs.facts import facts
@@ -257,10 +256,7 @@ def look(page: Page, name: str, width: int) -> None:
     assert page.evaluate("document.querySelectorAll('*').length") <= MOST_ELEMENTS
     assert page.evaluate("document.documentElement.scrollWidth") <= width
     page.screenshot(path=ARTEFACTS / f"{name}.png")
-    page.evaluate(AXE_FILE_PATH.read_text())
-    found = page.evaluate("axe.run().then((done) => done.violations)")
-    serious = [each for each in found if each["impact"] in ("serious", "critical")]
-    assert [(each["id"], each["nodes"][0]["html"]) for each in serious] == [], name
+    assert serious_violations(page) == [], name
 
 
 @pytest.mark.long
