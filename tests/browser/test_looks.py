@@ -5,7 +5,7 @@ artefacts' folder, for a person to review.
 """
 
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import Final
 
 import pytest
 from playwright.sync_api import Browser, BrowserContext, Page, expect
@@ -30,27 +30,32 @@ def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Ite
         yield made
 
 
-@pytest.mark.parametrize("scheme", ["light", "dark"])
+def look_light_and_dark(page: Page, name: str) -> None:
+    for scheme in ("dark", "light"):
+        page.emulate_media(color_scheme=scheme)
+        look(page, name, scheme)
+
+
 def test_each_web_ui_screen_is_accessible_and_fits_wide_and_narrow_windows(
-    site: Site, browser: Browser, scheme: Any
+    site: Site, browser: Browser
 ) -> None:
     # axe-core is put into the page as text, which the pages' own policy forbids; `test_pages` holds
     # that policy.
-    with window(browser, color_scheme=scheme, bypass_csp=True) as context:
+    with window(browser, bypass_csp=True) as context:
         page = context.new_page()
         page.goto(f"{site.url}/")
-        look(page, "welcome", scheme)
+        look_light_and_dark(page, "welcome")
         page.goto(f"{site.url}/verifier")
         expect(page.locator(".cm-content")).to_be_visible()
-        look(page, "check-empty", scheme)
+        look_light_and_dark(page, "check-empty")
         invitation = site.invite(S, A, B, NEW, operator=True)
         page.goto(invitation)
         expect(page.get_by_role("button", name="Entrer")).to_be_visible()
-        look(page, "invitation", scheme)
+        look_light_and_dark(page, "invitation")
         page = enter(context, invitation)
         page.goto(f"{site.url}/c/{NEW}/")
         page.locator("header summary").click()
-        look(page, "menu", scheme)
+        look_light_and_dark(page, "menu")
         for name, address, ready in (
             ("exchanges-empty", f"c/{NEW}/", ".empty"),
             ("start", f"c/{NEW}/demarrer", ".checks"),
@@ -61,48 +66,48 @@ def test_each_web_ui_screen_is_accessible_and_fits_wide_and_narrow_windows(
         ):
             page.goto(f"{site.url}/{address}")
             expect(page.locator(ready).first).to_be_visible()
-            look(page, name, scheme)
+            look_light_and_dark(page, name)
         page.goto(f"{site.url}/c/{S}/ecrire")
         expect(page.get_by_text("L'alerte")).to_be_visible()
-        look(page, "write-empty", scheme)
+        look_light_and_dark(page, "write-empty")
         page.goto(f"{site.url}/c/{S}/")
         identifier = send_story(page)
         expect(page.locator(".reading dl").first).to_be_visible()
-        look(page, "message", scheme)
+        look_light_and_dark(page, "message")
         page.get_by_role("tab", name="Journal").click()
         expect(page.locator(".reading td").first).to_be_visible()
-        look(page, "journal", scheme)
+        look_light_and_dark(page, "journal")
         page.goto(f"{site.url}/c/{S}/ecrire")
         page.get_by_role("button", name="RC-EDA", exact=True).click()
         expect(page.locator(".verdict")).to_contain_text("À remplir encore")
-        look(page, "write-blank", scheme)
+        look_light_and_dark(page, "write-blank")
         page.get_by_role("button", name="Envoyer").click()
         expect(page.locator(".verdict")).to_contain_text("2 erreurs")
-        look(page, "write-wrong", scheme)
+        look_light_and_dark(page, "write-wrong")
         page.get_by_role("button", name="Envoyer").click()
         expect(page.locator(".reading .fault")).to_have_count(2)
         expect(page.locator(".detail")).to_contain_text("↳ hub RS-ERROR 300")
         expect(page.locator(".cause")).to_contain_text("champ obligatoire absent")
-        look(page, "refused", scheme)
+        look_light_and_dark(page, "refused")
         page.goto(f"{site.url}/c/{S}/")
         expect(page.locator(".rows li a").first).to_be_visible()
-        look(page, "exchanges", scheme)
+        look_light_and_dark(page, "exchanges")
         page.goto(f"{site.url}/c/{S}/ecrire?again={identifier}")
         expect(page.locator(".verdict")).to_contain_text("Valide")
-        look(page, "write", scheme)
+        look_light_and_dark(page, "write")
         page.goto(f"{site.url}/verifier")
         page.locator(".cm-content").fill('{"createCase": {"caseId": 5}}')
         expect(page.get_by_text("5 erreurs")).to_be_visible()
-        look(page, "check", scheme)
+        look_light_and_dark(page, "check")
         page.goto(f"{site.url}/exploitation")
         expect(page.locator("#health")).to_contain_text("Les messages passent")
-        look(page, "overview", scheme)
+        look_light_and_dark(page, "overview")
         go_to(page, "Messages")
         expect(page.locator("#search td").first).to_be_visible()
-        look(page, "operations", scheme)
+        look_light_and_dark(page, "operations")
         page.goto(f"{site.url}/exploitation?id=nobody")
         expect(page.get_by_text("Rien ne correspond.")).to_be_visible()
-        look(page, "operations-empty", scheme)
+        look_light_and_dark(page, "operations-empty")
 
 
 def weight_bytes(context: BrowserContext, address: str, ready: str) -> int:

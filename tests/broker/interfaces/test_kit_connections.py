@@ -236,6 +236,8 @@ SECTION_OF_MISTAKE: Final = {
         for mistake in SECTION_OF_MISTAKE
         # Only amqplib asks for frames that are too small.
         if mistake != "frame_max" or install is node
+        # These texts are the broker's. "login" and "key" show that the slow JVM prints such texts.
+        if mistake not in ("vhost", "queue") or install is not java
     ],
 )
 def test_the_getting_started_guide_quotes_the_real_error_output_of_an_example_client(
