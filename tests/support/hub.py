@@ -220,7 +220,8 @@ class Hub:
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
-            timeout=60,
+            # Only against a hang: `topology apply` makes each queue on three nodes, one by one.
+            timeout=5 * PATIENCE_SECONDS,
         )
 
     def start(self, *, ready: bool = True, sabotage: str = "", within: Sequence[str] = ()) -> None:
