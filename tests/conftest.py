@@ -64,6 +64,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     tier = selection.chosen_tier(config)
     if tier is not None:
         items[:] = [item for item in items if selection.tier_of(item) is tier]
+        items.sort(key=selection.starting_order)
 
 
 def pytest_terminal_summary(

@@ -99,15 +99,21 @@ def broker_cores(hub: Hub, seconds: float) -> float:
 
 
 @pytest.mark.usefixtures("crowd")
-def test_eight_workers_share_the_clients_evenly_and_so_do_two(hub: Hub, scale: Scale) -> None:
+def test_eight_workers_share_the_clients_evenly_and_cost_the_idle_broker_little_more_than_two(
+    hub: Hub, scale: Scale, nightly: bool
+) -> None:
+    """The cost shows only with 1 000 clients, so only `--nightly` judges it."""
+    cores: dict[int, list[float]] = {2: [], 8: []}
     for workers in (8, 2) * scale(1, 2):
         restart(hub, workers)
         time.sleep(scale(0, 20))  # the workers list the consumers for 15 s after a change
-        cores = broker_cores(hub, scale(2, 60))
-        print(
-            f"{workers} workers: the idle broker takes {cores:.2f} cores; "
-            f"load of the machine {os.getloadavg()[0]:.1f}"
-        )
+        cores[workers].append(broker_cores(hub, scale(2, 60)))
+    print(
+        f"idle cores of the broker by workers: {cores}; "
+        f"load of the machine {os.getloadavg()[0]:.1f}"
+    )
+    if nightly:
+        assert sum(cores[8]) < 1.2 * sum(cores[2])
 
 
 def test_a_client_that_is_added_under_traffic_is_served_and_no_case_is_lost(

@@ -145,6 +145,7 @@ def installed(command: list[str], what: str) -> None:
 
 def in_node(folder: Path, package: str) -> Path:
     """Installs a package of npm in a folder; its `node_modules`."""
+    need(NODE)
     options = ["--no-audit", "--no-fund", "--ignore-scripts", "--prefix", str(folder)]
     installed(["npm", "install", *options, package], package)
     return folder / "node_modules"

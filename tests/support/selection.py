@@ -12,6 +12,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 UNIT = ROOT / "tests" / "unit"
 DEPLOYED = ROOT / "tests" / "deployed"
+SLOWEST_FIRST = ("deployed", "cluster", "browser", "broker", "unit")
 
 
 class Tier(StrEnum):
@@ -48,3 +49,9 @@ def chosen_tier(config: pytest.Config) -> Tier | None:
     if option.file_or_dir or option.deployed:
         return None
     return Tier.QUICK
+
+
+def starting_order(item: pytest.Item) -> int:
+    """Return a key that puts the slowest folders first, so that all processes end together."""
+    folders = [parent.name for parent in item.path.parents if parent.parent == UNIT.parent]
+    return SLOWEST_FIRST.index(folders[0]) if folders else 0

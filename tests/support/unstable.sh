@@ -11,7 +11,7 @@ if [ ! -e "$root/complete" ]; then
     partial=$root.partial
     rm -rf --one-file-system "$partial"
     mkdir -p "$partial"
-    unshare --mount debootstrap --variant=minbase sid "$partial" >/dev/null
+    unshare --mount debootstrap --variant=minbase sid "$partial" >"$root.log" || { tail "$root.log" >&2; exit 1; }
     # The package must not start its broker.
     printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$partial/usr/sbin/policy-rc.d"
     DEBIAN_FRONTEND=noninteractive unshare --mount --root "$partial" --mount-proc \

@@ -192,19 +192,18 @@ def check_who_is_named(hub: Hub) -> None:
 
 
 def wait_served_during_the_flood(hub: Hub, errands: Iterable[Errand], seconds: float) -> None:
-    """Return when the flood has lasted `seconds`, and each neighbour has been served meanwhile.
+    """Return when the flood has lasted `seconds`, and each neighbour has been served since.
 
     The flood ends only afterwards, so a neighbour that waits for its end fails the test, however
     slow or fast the machine is.
     """
     wait_until("the flood begins", lambda: hub.metric("hubex_sender_bytes_total", sender=FLOODER))
-    ends_at = time.monotonic() + seconds
+    time.sleep(seconds)
     wanted = {each: len(each.waits_seconds) + SERVED_CASES for each in errands}
     wait_until(
         "each neighbour is served while the flood goes on",
         lambda: all(len(each.waits_seconds) >= count for each, count in wanted.items()),
     )
-    time.sleep(max(0.0, ends_at - time.monotonic()))
 
 
 class Endured(NamedTuple):
@@ -311,8 +310,12 @@ def test_a_case_overtakes_the_backlog_that_another_client_has_published_before_i
 ) -> None:
     """The only worker stands still until both are confirmed, so the order depends on no speed."""
     backlog = 2000
+    # Neither the supervisor nor the broker may give up on a worker that stands still.
     hub = make_hub(
-        (Client(FLOODER), *NEIGHBOURS), workers={"count": 1, "heartbeat_timeout_seconds": 60}
+        (Client(FLOODER), *NEIGHBOURS),
+        workers={"count": 1, "heartbeat_timeout_seconds": 300},
+        broker={"heartbeat_seconds": 300},
+        delivery={"confirm_timeout_seconds": 300},
     )
     hub.start()
     neighbour = hub.party(SAME_RECIPIENT)
