@@ -93,8 +93,7 @@ class Network:
         # Links are deleted first: with its namespace, a link would go only after the last process
         # in it.
         for name in self._parts:
-            if Path("/sys/class/net", name).exists():
-                _ip("link", "delete", name)
+            _delete_link(name)
             if (NAMESPACES / name).exists():
                 _ip("netns", "delete", name)
         _ip("link", "delete", self._bridge)
@@ -161,6 +160,18 @@ class Network:
                 words = line.split()
                 if NOBODY in words and ipaddress.ip_address(words[0]).version == 4:
                     yield here, words[0]
+
+
+def _delete_link(name: str) -> None:
+    """Delete a link, if it exists.
+
+    The link of a deleted namespace can vanish at any moment, because the kernel removes it later.
+    """
+    try:
+        _ip("link", "delete", name)
+    except LocalClusterError:
+        if Path("/sys/class/net", name).exists():
+            raise
 
 
 def _ip(*words: str) -> str:
