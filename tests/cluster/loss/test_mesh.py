@@ -21,6 +21,7 @@ pytestmark = [pytest.mark.needs(RABBITMQ), pytest.mark.long]
 
 RATE = 60
 SMALL_DISPATCH_BYTES = 1 << 20
+PARTNER_DISPATCH_BYTES = 4 * SMALL_DISPATCH_BYTES
 WORKERS = {"count": 1, "drain_seconds": 10}
 
 
@@ -115,16 +116,27 @@ def test_a_full_dispatch_queue_at_the_partner_hub_loses_and_reorders_nothing(mes
     inbox = f"{FIRE}.in.message"
     mesh.fire.stop()
     with Load([samu], sdis, pause_seconds=BATCH / RATE) as load:
-        wait_until(
-            "the far dispatch queue is full",
-            lambda: mesh.fire.waiting() and waits(mesh, inbox) > RATE,
-        )
+        wait_until_full(mesh.fire)
+        wait_until("messages wait before the full hub", lambda: waits(mesh, inbox) > RATE)
         time.sleep(5)  # some hundred deliveries of the same message
     waited = waits(mesh, inbox)
     mesh.fire.start()
     verdict = load.verdict()
     print(f"{load.confirmed} messages, {waited} of them waited before the full hub")
     assert kept(verdict) and verdict.in_order
+
+
+def wait_until_full(hub: Hub) -> None:
+    """Wait until the partner's dispatch queue is full. Fail only if it stops growing before."""
+
+    def stored_bytes() -> int:
+        queues = hub.management.get("queues", hub.vhost)
+        return max(
+            each.get("message_bytes", 0) for each in queues if each["name"].startswith("dispatch.")
+        )
+
+    while (before := stored_bytes()) < PARTNER_DISPATCH_BYTES:
+        wait_until("the far dispatch queue grows", lambda before=before: stored_bytes() > before)
 
 
 def waits(mesh: Mesh, inbox: str) -> int:
