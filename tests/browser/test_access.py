@@ -13,8 +13,7 @@ from router.settings.config import load_config
 from tests.support.hub import A, B, S, wait_until
 from tests.support.ihm import REAL, Site
 from tests.support.messages import encoded
-from tests.support.pages import Guest
-from tests.unit.web.shared.test_access import expire_invitations
+from tests.support.pages import Guest, expire_invitations
 from web.shared.access import VALID_SECONDS, Access
 from web.shared.parties import Parties
 

@@ -1,8 +1,10 @@
 """A page of a server on this machine, whatever proxy the shell names."""
 
+import sqlite3
 import urllib.error
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
+from pathlib import Path
 from typing import Final
 from urllib.request import Request
 
@@ -61,3 +63,9 @@ class Guest:
         ) as answer:
             found: bytes = answer.read()
         return found
+
+
+def expire_invitations(file: Path) -> None:
+    """End every invitation in the database of the pages."""
+    with closing(sqlite3.connect(file, isolation_level=None)) as database:
+        database.execute("UPDATE invitation SET ends_at = 1")

@@ -1,21 +1,16 @@
 """Tests when an invitation to the web UI, and the cookies made from it, stop working."""
 
-import sqlite3
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from tests.support.pages import expire_invitations
 from web.shared import access as access_module
 from web.shared.access import Access
 
 A, S = "fr.health.samu050", "fr.fire.sdis50"
 DAY_SECONDS = 86_400
-
-
-def expire_invitations(file: Path) -> None:
-    with closing(sqlite3.connect(file, isolation_level=None)) as database:
-        database.execute("UPDATE invitation SET ends_at = 1")
 
 
 def test_a_web_ui_invitation_and_its_cookies_expire_after_seven_days(
