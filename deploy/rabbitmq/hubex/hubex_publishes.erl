@@ -99,10 +99,17 @@ properties_bytes(Content) ->
 %% RabbitMQ 4.2 counts only bodies against a queue's limit, so a flood of large headers could fill the disk.
 limit_outsized_properties(User, PropertiesBytes, BodyBytes) when PropertiesBytes > ?USUAL_PROPERTIES_BYTES, PropertiesBytes > BodyBytes ->
     {Before, _} = count({outsized, User}, PropertiesBytes, ?OUTSIZED_MS),
-    Before < ?OUTSIZED_MAX_BYTES orelse rabbit_misc:protocol_error(
-        precondition_failed, "trop de grands en-tetes : raccourcissez-les / too many large headers: shorten them", []);
+    Before < ?OUTSIZED_MAX_BYTES orelse close_channel_once();
 limit_outsized_properties(_, _, _) ->
     true.
+
+%% A closing channel drops the publishes that were under way, but it still shows them to this module.
+%% A second error would send a second `channel.close`, and the client's answer to it would make the
+%% broker close the whole connection.
+close_channel_once() ->
+    IsClosing = put({?MODULE, closing}, true) =:= true,
+    IsClosing orelse rabbit_misc:protocol_error(
+        precondition_failed, "trop de grands en-tetes : raccourcissez-les / too many large headers: shorten them", []).
 
 %% Make the channel wait while its user has used up the bytes of the current period. All queues of a
 %% node write to one log, so a flood into one queue delays the confirms of all. While a channel

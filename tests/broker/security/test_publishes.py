@@ -108,3 +108,10 @@ def test_a_flood_of_large_headers_without_bodies_closes_its_channel(hub: Hub, pa
             assert party.amqp.confirm()
     assert refusal.value.code == PRECONDITION_FAILED
     assert 300 < hub.admin.depth(dispatch_queue(party.id)) < 400
+
+    party.send(b"the connection is still open")
+    log = hub.cluster.nodes[0].folder / "log" / "node.log"
+    errors = wait_until(
+        "the broker logs the refusal", lambda: log.read_text().count("large headers")
+    )
+    assert errors == 1, "the publishes that were under way must not close the channel again"
