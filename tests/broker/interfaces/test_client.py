@@ -167,6 +167,8 @@ def test_the_send_and_recv_commands_wait_out_a_broker_alarm_without_duplicating_
 ) -> None:
     monkeypatch.setattr(sending, "CONFIRM_TIMEOUT_SECONDS", 10.0)
     monkeypatch.setattr("clientlib.inboxes.RPC_TIMEOUT_SECONDS", 10.0)
+    # A worker flags the first message of a queue if it has waited, as this one will.
+    hub.party(S).receives(hub.party(A2).send(message(A2, S)))
     config, body, said = load_config(hub.config, {}), encoded(message(A2, S)), list[str]()
     for _ in range(2):
         hub.party(S).send(message(S, A))

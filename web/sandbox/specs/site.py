@@ -8,6 +8,7 @@ The glossary (docs/reference/glossary.md) defines: case, model, pack.
 
 import csv
 import io
+import re
 import zipfile
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
@@ -96,6 +97,10 @@ class Site:
         envelope = models.manifest.envelope.root
         yield f"{place}/models.json", partial(_json, partial(self._fields, models))
         yield f"{place}/codes.json", partial(_json, lambda: dict(_lists(models)))
+        for list_name, code_list in _lists(models):
+            # The page of a field shows one list, and should not have to download all of them.
+            file = re.sub(r"[^\w.-]", "_", list_name, flags=re.ASCII)
+            yield f"{place}/codes/{file}.json", partial(orjson.dumps, code_list["codes"])
         yield f"{place}/codes.csv", partial(_csv, lambda: _codes_table(models))
         yield (
             f"{place}/asyncapi.json",

@@ -10,7 +10,7 @@ const MOST_LINES = 14;
 
 export async function details(here, model, field, by, changes, earlier) {
   const data = `data/${here.pack.name}`, path = field.path.split(".");
-  const lists = field.codes ? await load(`${data}/codes.json`) : null;
+  const codes = field.codes ? await load(`${data}/codes/${field.codes.replace(/[^\w.-]/g, "_")}.json`) : null;
   const example = model.is_case ? await inExample(`${data}/${model.name}.example`, model, path, by) : null;
   const type = [field.is_list ? say("list") : "", say(field.kind), field.limits ? label(field.limits) : "", field.is_open ? say("free") : "", field.count ? `${say("listOf")} ${field.count} codes` : ""].filter(Boolean).join(", ");
   const labels = path.map((_, at) => label(by.get(path.slice(0, at + 1).join("."))));
@@ -26,8 +26,8 @@ export async function details(here, model, field, by, changes, earlier) {
     </dl>
     ${changes.length ? html`<div><h3>${say("changes")} ${earlier}</h3><ul>${changes.map((each) => html`<li>${label(each)}</li>`)}</ul></div>` : ""}
     ${example ? html`<div><h3>${say("example")}</h3>${example.map((text) => html`<pre>${text}</pre>`)}</div>` : ""}
-    ${lists ? html`<div><h3><a href=${to(here, "codes", field.codes)}>${field.codes}</a></h3>
-      <p class="quiet">${say(field.is_closed ? "closed" : "opened")}</p>${codeList(lists[field.codes].codes, `${here.pack.name} ${field.codes}`)}</div>` : ""}
+    ${codes ? html`<div><h3><a href=${to(here, "codes", field.codes)}>${field.codes}</a></h3>
+      <p class="quiet">${say(field.is_closed ? "closed" : "opened")}</p>${codeList(codes, `${here.pack.name} ${field.codes}`)}</div>` : ""}
   </article>`;
 }
 
