@@ -37,7 +37,7 @@ from bench.results import RIVALS, ROUTER, UNCONVERTED, Options, Result, Round
 from deploy.local import LocalCluster
 from router.broker.management import ManagementError
 from router.core.directory.clients import Format
-from router.core.limits.quota import CASE_QUOTA_SHARE
+from router.core.limits.quota import QUOTA_SHARE
 from router.settings.sections import MIB
 
 DRAIN_SECONDS: Final = 600.0
@@ -49,7 +49,7 @@ RUN_UP_SHARE: Final = 0.1
 """The run-up of a load lasts this share of the measured time."""
 BYTES_PER_MESSAGE: Final = 8 * 1024
 """The space in a dispatch queue for each message, in addition to twice `size_bytes`."""
-QUOTAS_PER_INBOX: Final = round(1 / CASE_QUOTA_SHARE)
+QUOTAS_PER_INBOX: Final = round(1 / QUOTA_SHARE)
 """The factor by which an inbox must exceed the backlog that it receives.
 
 A backlog must fit into its sender's quota (the bytes that one sender may have waiting for one

@@ -17,6 +17,8 @@ from router.broker.backoff import Backoff
 
 T = TypeVar("T")
 
+PAUSE_MAX_SECONDS: Final = 30.0
+"""The longest pause. It is longer than a worker's, because a hub has many clients."""
 AGAIN_SECONDS: Final = 60.0
 """How long to keep retrying, which equals two confirm timeouts.
 
@@ -44,7 +46,7 @@ class Retries:
         self._for_ever = for_ever
         self.ghost_seconds = ghost_seconds
         self._clock = clock
-        self._backoff = Backoff(clock=clock)
+        self._backoff = Backoff(PAUSE_MAX_SECONDS, clock)
         self._until = clock() + AGAIN_SECONDS
         self._was_connected = False
         self._lost_at: float | None = None

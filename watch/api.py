@@ -155,15 +155,15 @@ class ClientStatus(Struct, frozen=True):
     phone: str = ""
     is_test: bool = False
     earlier: int = 0
+    positions: int = 0
+    """How many of the `messages` are positions."""
 
     @property
     def waiting(self) -> int:
-        """How many messages wait because the client is not served."""
-        return (
-            0
-            if self.reason is Reason.SERVED
-            else max(self.messages or 0, self.overdue - self.earlier)
-        )
+        """How many messages other than positions wait because the client is not served."""
+        if self.reason is Reason.SERVED:
+            return 0
+        return max((self.messages or 0) - self.positions, self.overdue - self.earlier)
 
 
 class Summary(Struct, frozen=True):

@@ -20,6 +20,7 @@ from msgspec.structs import replace
 
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
+from router.core.limits.traffic import TRAFFIC_OF_USE_CASE, Traffic
 from router.core.protocol.overdue import Overdue, Reason, deadline_seconds
 from watch.api import ClientStatus
 from watch.waiting import WaitingMessage
@@ -69,6 +70,10 @@ class ClientObservation(Struct, frozen=True):
     counter that changes when the client settles a delivery. A sending link to a partner hub counts
     as both a connection and a consumer.
 
+    Of the `messages`, the broker knows that `ready_positions` are positions and `ready_others` are
+    not. It does not know the priority of a message that a consumer has had, and RabbitMQ 4.2 does
+    not count by priority at all: `ready_others` is then None.
+
     The three durations say for how long the client has been disconnected (`absent_seconds`), the
     inbox has had no consumer (`unread_seconds`), and no message has left it (`still_seconds`).
     """
@@ -80,12 +85,18 @@ class ClientObservation(Struct, frozen=True):
     absent_seconds: float = 0.0
     unread_seconds: float = 0.0
     still_seconds: float = 0.0
+    ready_positions: int = 0
+    ready_others: int | None = None
+
+    @property
+    def most_others(self) -> int:
+        """The most messages in the inbox that may be something else than positions."""
+        return (self.messages or 0) - self.ready_positions
 
     def after(self, before: "ClientObservation", seconds: float) -> "ClientObservation":
         """Return this observation, with durations continued from one taken `seconds` earlier."""
-        is_still = (
-            0 < (before.messages or 0) <= (self.messages or 0) and self.settled == before.settled
-        )
+        # Positions are left out, because they expire even behind a message that nobody reads.
+        is_still = 0 < before.most_others <= self.most_others and self.settled == before.settled
         is_absent = not (self.is_connected or before.is_connected)
         is_unread = not (self.has_consumer or before.has_consumer)
         return replace(
@@ -138,7 +149,7 @@ def judge(
         is_linked = key in linked or bool(client.speaks_for)
         return _Inbox(client, seen.get(key), is_linked, acknowledged_at.get(key, -inf), now, wall)
 
-    due = defaultdict[ClientKey, deque[WaitingMessage]](partial(deque, maxlen=DUE_MAX))
+    due = defaultdict[tuple[str, ...], deque[WaitingMessage]](partial(deque, maxlen=DUE_MAX))
     for message in waiting:
         if message.reader:
             # A sender that was removed from the directory can get no acknowledgement, so its
@@ -148,7 +159,7 @@ def judge(
         else:
             is_due = message.is_lost and now >= message.stamp + LOST_SECONDS
         if is_due and message.vhost in vhosts and _is_wanted(message, clients):
-            due[message.vhost, message.client].append(message)
+            due[message.vhost, message.client, message.sender].append(message)
 
     for message in sorted(chain(*due.values()), key=lambda each: each.rowid):
         inbox = inbox_of(message.inbox_vhost, message.reader)
@@ -209,7 +220,11 @@ class _Inbox:
         self._is_unread = (
             seen is not None and self._is_stopped and seen.unread_seconds >= UNREAD_SECONDS
         )
-        self._inbox_messages_left = inf if seen is None or seen.messages is None else seen.messages
+        self._positions_left = self._others_left = inf
+        if seen is not None and seen.messages is not None:
+            self._positions_left = seen.messages
+            self._others_left = seen.most_others
+        self._others_in_inbox = 0
         self._case_hashes: set[int] = set()
         self._earlier_until = acknowledged_at - RECOVERED_SECONDS
         self._overdue = 0
@@ -219,12 +234,18 @@ class _Inbox:
     def add(self, message: WaitingMessage, deadline_seconds: int, judgement: Judgement) -> bool:
         """Return whether the next older message is late. List it in `judgement` if late or gone."""
         age_seconds = self._now - message.stamp
-        # The broker reports how many messages an inbox holds, but not which. A queue keeps their
-        # order, so the messages that are still in it are the newest.
-        if age_seconds >= COUNTED_SECONDS:
-            self._inbox_messages_left -= 1
-        has_left_inbox = self._inbox_messages_left < 0
+        # The broker reports how many messages an inbox holds, but not which. Messages of one
+        # priority keep their order, so those that are still in it are the newest.
+        is_counted = age_seconds >= COUNTED_SECONDS
+        if TRAFFIC_OF_USE_CASE.get(message.use_case) is Traffic.POSITION:
+            self._positions_left -= is_counted
+            if self._positions_left < 0:
+                judgement.gone.append(message.rowid)
+            return False
+        self._others_left -= is_counted
+        has_left_inbox = self._others_left < 0
         may_be_in_inbox = not has_left_inbox and (self._seen is None or self._seen.messages != 0)
+        self._others_in_inbox += may_be_in_inbox
         expects_ack = (
             bool(deadline_seconds) and self._client.acknowledges and not message.is_doubtful
         )
@@ -295,9 +316,28 @@ class _Inbox:
         client = self._client
         since = None if reason is Reason.SERVED else self._wall - seconds
         waits = self._seen.messages if self._seen else None, len(self._case_hashes), self._overdue
+        about_client = client.phone, client.test
         return ClientStatus(
-            client.id, reason, (vhost,), since, *waits, client.phone, client.test, self._earlier
+            client.id,
+            reason,
+            (vhost,),
+            since,
+            *waits,
+            *about_client,
+            self._earlier,
+            self._positions(),
         )
+
+    def _positions(self) -> int:
+        """Return how many of the inbox's messages are taken for positions.
+
+        These are all messages that neither the broker nor the watch knows to be something else.
+        """
+        seen = self._seen
+        if seen is None or seen.messages is None or seen.ready_others is None:
+            return 0
+        others = min(seen.most_others, max(seen.ready_others, self._others_in_inbox))
+        return seen.messages - others
 
     def request(self, message: WaitingMessage) -> Overdue:
         """Return the request for an overdue notice about a late message."""
@@ -348,6 +388,7 @@ def _merge(vhost_statuses: Sequence[ClientStatus]) -> list[ClientStatus]:
             cases=sum(status.cases for status in group),
             overdue=sum(status.overdue for status in group),
             earlier=sum(status.earlier for status in group),
+            positions=sum(status.positions for status in group),
         )
         for group in by_reason.values()
     ]

@@ -16,12 +16,12 @@ from itertools import accumulate
 from typing import Final
 
 from router import names
+from router.core.directory.clients import ClientOf
 from router.core.protocol.message_ids import ABOUT_ANOTHER
 from router.core.routing.delivery import UndeliverableReason
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
 from watch.api import ClientDay, Minute
-from watch.rate_limit import ClientOf
 from watch.waiting import Wait
 
 DAY_SECONDS: Final = 86_400

@@ -68,12 +68,13 @@ async def publish_requests(
 
 
 def in_turns(requests: Iterable[Request]) -> Iterable[list[Request]]:
-    """Group requests so that each group has the next `TURN_MAX_REQUESTS` of each client."""
+    """Group requests so that each group has the next `TURN_MAX_REQUESTS` of each sender."""
     turns = defaultdict[int, list[Request]](list)
-    counts = Counter[str]()
+    counts = Counter[tuple[str, str]]()
     for message, overdue in requests:
-        turns[counts[message.client] // TURN_MAX_REQUESTS].append((message, overdue))
-        counts[message.client] += 1
+        sender = message.client, message.sender
+        turns[counts[sender] // TURN_MAX_REQUESTS].append((message, overdue))
+        counts[sender] += 1
     return turns.values()
 
 

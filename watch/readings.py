@@ -40,7 +40,12 @@ def observe_clients(monitor: Monitor, content: Content) -> dict[ClientKey, Clien
             has_login = any((vhost, login) in logged_in for login in client.users)
             is_connected = is_sending.get(key, has_consumer or has_login) and not client.blocked
             observations[key] = ClientObservation(
-                is_connected, has_consumer, flow.messages, flow.message_stats.ack
+                is_connected,
+                has_consumer,
+                flow.messages,
+                flow.message_stats.ack,
+                ready_positions=flow.ready_positions,
+                ready_others=flow.ready_others,
             )
     return observations
 

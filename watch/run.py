@@ -27,6 +27,7 @@ from router.broker.backoff import Backoff
 from router.broker.connection import cancel_all
 from router.broker.management import ManagementError
 from router.broker.monitor import monitor_of
+from router.core.directory.clients import ClientOf, client_finder
 from router.core.directory.version import Content, Version
 from router.directory.reader import DirectoryLink
 from router.settings.config import Config
@@ -41,7 +42,6 @@ from watch.listening import Entry, Listener, announce
 from watch.metrics import Findings
 from watch.notices import publish_requests
 from watch.pages import WatchPages, require_token
-from watch.rate_limit import ClientOf, client_finder
 from watch.readings import Readings
 from watch.store import FILE_ERRORS, Unusable, is_damage, open_store
 
@@ -193,7 +193,7 @@ class Watch:
 
     async def _listen_forever(self) -> None:
         """Read the stream; reconnect after each failure, and rebuild the file if it is damaged."""
-        backoff = Backoff(most_seconds=2.0)
+        backoff = Backoff()
         findings = self.findings
         while True:
             try:

@@ -16,12 +16,13 @@ from zlib import crc32
 import msgspec
 from msgspec import Struct
 
+from router.core.directory.clients import ClientOf
 from router.observe.events import MessageEvent, decode_events
 from watch import daily, index, waiting
 from watch.database import connect, transaction
 from watch.event_time import EventTime, Stamp
 from watch.listening import BARRIER_PREFIX, Entry
-from watch.rate_limit import ClientOf, RateLimiter
+from watch.rate_limit import RateLimiter
 
 _SCHEMA: Final = f"{index.SCHEMA}{daily.SCHEMA}{waiting.SCHEMA}CREATE TABLE position (json);"
 VERSION: Final = crc32(f"2{_SCHEMA}{MessageEvent.__struct_fields__}".encode()) >> 1

@@ -23,9 +23,9 @@ from msgspec import Struct
 
 from router import names
 from router.conversions.context import own_id
+from router.core.limits.traffic import Traffic, traffic_of
 from router.core.protocol.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
-from watch.rate_limit import RateClass, rate_class_of
 from watch.state import State, ending_after, is_answer
 
 WAITING_SECONDS: Final = 86_400.0
@@ -97,7 +97,11 @@ The answers to a flood fall into the first group, and must not evict the second 
 """
 _OF_REFUSALS: Final = (names.REASON_REPORT_REFUSED, names.REASON_REPORT_FAILED)
 """The reasons with which a refused message is parked or retried, when its error report fails."""
-_POSITIONS_FIRST: Final = "use_case NOT LIKE 'GEO-%', rowid"
+_DROPPED_FIRST: Final = (
+    "use_case NOT LIKE 'GEO-%', "
+    "row_number() OVER (PARTITION BY sender, use_case LIKE 'GEO-%' ORDER BY rowid DESC) DESC"
+)
+"""The order in which a client loses rows: positions, then the oldest of its busiest sender."""
 
 
 class WaitingMessage(Struct, frozen=True, gc=False):
@@ -190,7 +194,8 @@ class WaitingTable:
             elif event.action != Action.RECEIVED and event.distribution_id:
                 followed.waits += self._step(event, now, may_wait=is_kept)
                 is_untracked_delivery = not is_kept and event.action == Action.FORWARDED
-                if is_untracked_delivery and rate_class_of(event) is not RateClass.POSITIONS:
+                is_position = traffic_of(event.kind, event.use_case) is Traffic.POSITION
+                if is_untracked_delivery and not is_position:
                     followed.untracked += 1
             is_refused_answer = event.references and event.action == Action.REFUSED
             if is_refused_answer and not _is_accepted_answer(event):
@@ -421,13 +426,13 @@ class WaitingTable:
     def _drop_surplus(self, table: str, condition: str) -> int:
         """Limit the rows that meet a condition, per client and in all. Return the number dropped.
 
-        The client with the most rows loses rows first: its positions, then its oldest messages.
+        The client with the most rows loses rows first, in the order `_DROPPED_FIRST`.
         """
         query = f"SELECT client, count(*) FROM {table} WHERE {condition}"  # noqa: S608
         counts = self._execute(f"{query} GROUP BY client ORDER BY 2 DESC").fetchall()
         oldest = (
             f"SELECT rowid FROM {table} WHERE {condition} AND client = ? "  # noqa: S608
-            f"ORDER BY {_POSITIONS_FIRST} LIMIT ?"
+            f"ORDER BY {_DROPPED_FIRST} LIMIT ?"
         )
         delete = f"DELETE FROM {table} WHERE rowid IN ({oldest})"  # noqa: S608
         total_surplus = sum(count for _, count in counts) - ROWS_MAX

@@ -22,7 +22,7 @@ from router.broker.queues import (
     hub_exchanges,
     hub_policies,
     hub_queues,
-    partner_policies,
+    overriding_policies,
     sandbox_policy,
 )
 from router.core.directory.clients import Client
@@ -155,7 +155,7 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
                 )
             )
         ),
-        policies=(*partner_policies(config, vhosts, here), *hub_policies(config, vhosts)),
+        policies=(*overriding_policies(config, vhosts, here), *hub_policies(config, vhosts)),
         rights=(
             Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
             Rights(config.broker.user, NOTHING, ROUTER_WRITE, ROUTER_READ),

@@ -13,12 +13,16 @@ groups:
           / (sum by (vhost) (rate(hubex_messages_received_total[15m]))
             - sum by (vhost) (rate(hubex_messages_refused_total{code="500"}[15m])))
       # The range holds three scrapes, so that a flood shows at once and a single burst is soon forgotten.
-      - record: sender:hubex_bytes:rate45s
-        expr: sum by (vhost, sender) (rate(hubex_sender_bytes_total[45s]))
+      - record: sender:hubex_messages:rate45s
+        expr: sum by (vhost, sender, party, traffic) (rate(hubex_sender_messages_total{outcome!="dead_letter"}[45s]))
+      - record: flood:hubex_flooding:max
+        expr: max by (vhost, sender, party, queue) (hubex_flooding)
+      - record: quota:hubex_used_ratio:max
+        expr: max by (vhost, sender, party, queue) (hubex_quota_used_ratio)
       # Without test clients and blocked ones, at either end. `last_over_time` bridges a restart of the workers.
       - record: quota:hubex_used_unmuted:max1m
         expr: |
-          max by (vhost, sender, queue) (max_over_time(hubex_quota_used_ratio[1m]))
+          max by (vhost, sender, party, queue) (max_over_time(hubex_quota_used_ratio[1m]))
           unless on (sender) last_over_time(hubex_muted[5m]) > 0
           unless on (queue) label_replace(last_over_time(hubex_muted[5m]) > 0, "queue", "$1", "name", "(.+)")
       - record: vhost:hubex_delivery_seconds:p99_5m

@@ -190,20 +190,24 @@ _read_once: Final = lru_cache(CACHED)(_read)
 
 
 def encode_halves(
-    properties: Properties, headers: bytes, expiration_ms: int | None
+    properties: Properties, headers: bytes, expiration_ms: int | None, priority: int | None = None
 ) -> tuple[bytes, bytes]:
     """Encode the properties of a publish in two halves, to be joined by its 8-byte number.
 
     Only the content type and the two ids are taken from `properties`, and the message is always
     persistent. `headers` are encoded table entries. If `expiration_ms` is None, the queue's TTL
-    applies.
+    applies. If `priority` is None, the message has no such property.
     """
     flags = _HEADERS | _DELIVERY_MODE
+    mode_and_priority = _PERSISTENT
     content_type = b""
     expiration = b""
     if properties.content_type is not None:
         flags |= _CONTENT_TYPE
         content_type = _short(properties.content_type)
+    if priority is not None:
+        flags |= _PRIORITY
+        mode_and_priority += bytes((priority,))
     if properties.correlation_id:
         flags |= _CORRELATION_ID
     if properties.message_id:
@@ -214,7 +218,9 @@ def encode_halves(
         expiration = b"%c%b" % (len(digits), digits)
     table_bytes = len(headers) + len(_NUMBER_KEY) + _NUMBER_BYTES
     first = b"".join((_U16.pack(flags), content_type, _U32.pack(table_bytes), headers, _NUMBER_KEY))
-    second = b"".join((_PERSISTENT, properties.correlation_id, expiration, properties.message_id))
+    second = b"".join(
+        (mode_and_priority, properties.correlation_id, expiration, properties.message_id)
+    )
     return first, second
 
 

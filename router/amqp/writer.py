@@ -13,8 +13,6 @@ _END: Final = bytes((FRAME_END,))
 _BASIC = 60
 _PUBLISH_METHOD = 40
 _ACK_METHOD = 80
-_NACK_METHOD = 120
-_REQUEUE_ONE: Final = 0b10  # the bits `requeue` and `multiple` of a nack
 _SHORT_STRING_BYTES: Final = 255  # AMQP short strings carry their length in one octet
 
 
@@ -61,13 +59,3 @@ def content(
 def ack(channel: int, tag: int, multiple: bool) -> bytes:
     """Encode the `basic.ack` of one delivery, or of all up to `tag` if `multiple`."""
     return _ACK(METHOD, channel, 13, _BASIC, _ACK_METHOD, tag, multiple, FRAME_END)
-
-
-def requeue(channel: int, tag: int) -> bytes:
-    """Encode the `basic.nack` that returns one delivery to its queue.
-
-    Unlike `basic.reject`, a nack does not count towards the delivery limit on RabbitMQ 4.3. That
-    matters because on 4.3 a dead letter may arrive with half of the limit used up in its original
-    queue.
-    """
-    return _ACK(METHOD, channel, 13, _BASIC, _NACK_METHOD, tag, _REQUEUE_ONE, FRAME_END)

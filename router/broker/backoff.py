@@ -15,8 +15,11 @@ FIRST_SECONDS: Final = 0.4
 """The upper bound of each of the first pauses."""
 SHORT_PAUSES: Final = 5
 """The number of pauses before doubling starts: a restarted balancer is back within two seconds."""
-MOST_SECONDS: Final = 30.0
-"""The default upper bound of any pause."""
+MOST_SECONDS: Final = 2.0
+"""The default upper bound of any pause.
+
+The hub's few processes cannot overload a broker, and messages wait until they are back.
+"""
 HEALTHY_SECONDS: Final = 10.0
 """A connection that lasts this long resets the back-off."""
 

@@ -25,7 +25,7 @@ from pamqp.commands import Basic
 from yarl import URL
 
 from router.amqp.reader import OFFERED_FRAME_BYTES, Event, Inbound
-from router.broker.backoff import MOST_SECONDS, Backoff
+from router.broker.backoff import Backoff
 from router.broker.objects import series_of
 from router.broker.transport import FrameTransport, cut
 from router.errors import BrokerError
@@ -277,7 +277,6 @@ class PersistentLink:
 
     max_body_bytes = 0
     tick_seconds = 1.0
-    pause_max_seconds = MOST_SECONDS
 
     def __init__(self, url: URL, tls: Callable[[], ssl.SSLContext | None]) -> None:
         self._url = url
@@ -286,7 +285,7 @@ class PersistentLink:
 
     async def run(self) -> None:
         """Keep the connection open until cancelled; then close it."""
-        backoff = Backoff(self.pause_max_seconds)
+        backoff = Backoff()
         while True:
             self._lost.clear()
             link = Link(

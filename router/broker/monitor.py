@@ -20,6 +20,7 @@ from router.broker.management import (
     Unreachable,
     monitor_api,
 )
+from router.core.limits.traffic import POSITION_PRIORITY
 from router.names import exactly
 from router.settings.sections import Config
 
@@ -191,10 +192,29 @@ class QueueFlow(Struct, frozen=True):
     message_stats: Counters = Counters()
     messages: int | None = None
     """The sum of ready and unacknowledged messages, or None if the broker has not counted them."""
-
-
-class _QueueSize(Struct, frozen=True):
     message_bytes_ready: int = 0
+    messages_by_priority: dict[str, int] | None = None
+    """The ready messages that no consumer has had yet, by priority. RabbitMQ 4.2 does not say."""
+
+    @property
+    def ready_positions(self) -> int:
+        """How many of the ready messages are known to be positions."""
+        return (self.messages_by_priority or {}).get(str(POSITION_PRIORITY), 0)
+
+    @property
+    def ready_others(self) -> int | None:
+        """How many of the ready messages are known not to be positions, or None if none can be."""
+        counts = self.messages_by_priority
+        return None if counts is None else sum(counts.values()) - self.ready_positions
+
+
+class ReadyMessages(Struct, frozen=True):
+    """What a queue had ready a few seconds ago. The defaults mean that the broker did not say."""
+
+    size_bytes: int = 0
+    """The total size of the bodies."""
+    normal_messages: int | None = None
+    """The number of messages that are not known to be positions."""
 
 
 class _Page(Struct, frozen=True):
@@ -294,10 +314,13 @@ class Monitor:
             vhost, HUB_QUEUES, "name,messages_ready,messages_unacknowledged,message_stats.ack"
         )
 
-    def ready_bytes(self, vhost: str, queue: str) -> int:
-        """Return the total body size of a queue's ready messages, or 0 if it is not counted yet."""
-        answer = self._api.get("queues", vhost, queue, columns="message_bytes_ready")
-        return _rows(_QueueSize, [answer])[0].message_bytes_ready
+    def ready_messages(self, vhost: str, queue: str) -> ReadyMessages:
+        """Return the size and the number of a queue's ready messages."""
+        columns = "name,message_bytes_ready,messages_ready,messages_by_priority"
+        (flow,) = _rows(QueueFlow, [self._api.get("queues", vhost, queue, columns=columns)])
+        if flow.messages_by_priority is None:
+            return ReadyMessages(flow.message_bytes_ready)
+        return ReadyMessages(flow.message_bytes_ready, flow.messages_ready - flow.ready_positions)
 
     def are_drained(self, vhost: str, queues: Collection[str]) -> bool:
         """Return whether each of these queues is either deleted or known to be empty.
@@ -314,8 +337,9 @@ class Monitor:
         )
 
     def inboxes(self, vhost: str) -> list[QueueFlow]:
-        """Return every `message` inbox, with `messages` and `message_stats` only."""
-        return self._flows(vhost, MESSAGE_INBOXES, "name,messages,message_stats.ack")
+        """Return every `message` inbox, with `message_stats` and the counts `messages…` only."""
+        columns = "name,messages,messages_by_priority,message_stats.ack"
+        return self._flows(vhost, MESSAGE_INBOXES, columns)
 
     def all_queues(self, vhost: str) -> list[QueueDepth]:
         """Return every queue with its depth. This is expensive for the broker: call it rarely."""

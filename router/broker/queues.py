@@ -15,13 +15,13 @@ from msgspec.structs import replace
 from router import names
 from router.broker.objects import Exchange, Policy, Queue
 from router.core.directory.clients import Client
-from router.core.limits.quota import QueueLimits
+from router.core.limits.quota import PARTNER_SHARE, QueueLimits
 from router.settings.config import Config
 from router.settings.sections import MIB
 
 POLICY_PREFIX: Final = "hub-"
 PRIORITY: Final = 100
-"""The priority of the hub's policies. Only `partner_policies` have a higher priority.
+"""The priority of the hub's policies. Only `overriding_policies` have a higher priority.
 
 Policies that others set must have a lower priority.
 """
@@ -30,12 +30,6 @@ DELIVERY_LIMIT: Final = 20
 """The delivery limit of queues that have a dead-letter exchange.
 
 It is above the router's own limit for poison messages (docs/delivery.md#poison-messages).
-"""
-DEAD_LETTER_DELIVERY_LIMIT: Final = 2 * DELIVERY_LIMIT
-"""The delivery limit of the dead-letter queues.
-
-It is doubled because there each delivery to the router counts twice (RabbitMQ 4.2), or a message
-keeps the count from its original queue (4.3).
 """
 NO_DELIVERY_LIMIT: Final = 1_000_000
 """A delivery limit that is never reached, for queues without a dead-letter exchange.
@@ -84,8 +78,6 @@ DISPATCH_MIN_BYTES: Final = 1024
 
 A length limit is needed because empty messages would never reach the size limit.
 """
-PARTNER_SHARE: Final = 4
-"""The size limit of a partner hub's dispatch queue, as a multiple of another client's."""
 RESERVED_DISPATCH_QUEUES: Final = 8
 """The number of full dispatch queues that the disk budget allows for in each vhost.
 
@@ -206,8 +198,7 @@ def hub_policies(config: Config, vhosts: int) -> Iterable[Policy]:
         yield _dead_lettering(
             f"rung-{name}", pattern, limits.retry_bytes, names.SHARD_EXCHANGE, delay.ttl_ms
         )
-    unreadable = _dead_letters(names.UNREADABLE) | {"delivery-limit": DEAD_LETTER_DELIVERY_LIMIT}
-    yield _queue_policy("dead", names.exactly(*names.DEAD_QUEUES), small_bytes, **unreadable)
+    yield _dead_letter_policy("dead", names.DEAD_QUEUES, small_bytes, DELIVERY_LIMIT)
     a_day = {"message-ttl": names.KEPT_MAX_MS}
     yield _queue_policy("unreadable", names.exactly(names.UNREADABLE), small_bytes, **a_day)
     yield _queue_policy("overdue", names.exactly(names.OVERDUE), OVERDUE_MAX_BYTES, **a_day)
@@ -241,12 +232,19 @@ def sandbox_policy() -> Policy:
     return _queue_policy("sandbox", names.exactly(names.SANDBOX), SANDBOX_MAX_BYTES, **limits)
 
 
-def partner_policies(config: Config, vhosts: int, clients: Iterable[Client]) -> Iterable[Policy]:
-    """Yield the policies for partner hubs: a larger dispatch queue, and no inbox delivery limit.
+def overriding_policies(config: Config, vhosts: int, clients: Iterable[Client]) -> Iterable[Policy]:
+    """Yield the policies that raise a limit of `hub_policies` for some queues.
 
-    A shovel requeues each message that the remote hub nacks, and receives it again at once. A
-    delivery limit would be used up within moments.
+    A partner hub gets a larger dispatch queue, and inboxes without a delivery limit: a shovel
+    requeues each message that the remote hub nacks, and would use up a limit within moments. Such
+    an inbox and the parking queue can dead-letter a message with any delivery count, so their
+    dead-letter queues must allow for that.
     """
+    small_bytes = int(dispatch_max_bytes(config, vhosts) * SMALL_SHARE)
+    queues = (names.DEAD_INBOX, names.DEAD_PARKED)
+    policy = _dead_letter_policy("dead-unlimited", queues, small_bytes, NO_DELIVERY_LIMIT)
+    yield replace(policy, priority=PRIORITY + 1)
+
     partners = [client for client in clients if client.speaks_for]
     if not partners:
         return
@@ -269,6 +267,17 @@ def _dispatch_policy(name: str, pattern: str, max_bytes: int) -> Policy:
         policy,
         definition={**policy.definition, "max-length": max(1, max_bytes // DISPATCH_MIN_BYTES)},
     )
+
+
+def _dead_letter_policy(
+    name: str, queues: Iterable[str], max_bytes: int, old_delivery_limit: int
+) -> Policy:
+    """Return the policy of dead-letter queues whose messages come from queues with this limit.
+
+    On RabbitMQ 4.3 a dead letter keeps its delivery count, so the limit here is twice the old one.
+    """
+    more = _dead_letters(names.UNREADABLE) | {"delivery-limit": 2 * old_delivery_limit}
+    return _queue_policy(name, names.exactly(*queues), max_bytes, **more)
 
 
 def _keeping_newest(messages: int) -> dict[str, str | int]:

@@ -7,7 +7,7 @@ import asyncio
 from collections.abc import Callable, Collection
 
 from router.broker.management import ManagementError
-from router.broker.monitor import Monitor
+from router.broker.monitor import Monitor, ReadyMessages
 from router.broker.queue_consumers import Consumers
 from router.core.assignment import QueueConsumers
 
@@ -33,14 +33,14 @@ class Statistics:
         """Return the hub's workers by queue, or None if they are not known."""
         return None if self._consumers is None else await self._consumers.read()
 
-    async def ready_bytes(self, vhost: str, queue: str) -> int:
-        """Return the bytes of a queue's ready messages as of a few seconds ago, or 0 if unknown."""
+    async def ready_messages(self, vhost: str, queue: str) -> ReadyMessages:
+        """Return what a queue had ready a few seconds ago."""
         if self._monitor is None:
-            return 0
+            return ReadyMessages()
         try:
-            return await asyncio.to_thread(self._monitor.ready_bytes, vhost, queue)
+            return await asyncio.to_thread(self._monitor.ready_messages, vhost, queue)
         except ManagementError:
-            return 0
+            return ReadyMessages()
 
     async def are_drained(self, queues: Collection[str]) -> bool:
         """Return whether these queues are known to have been empty a few seconds ago.

@@ -171,7 +171,6 @@ class DirectoryLink(PersistentLink):
     when newer versions cannot be read.
     """
 
-    pause_max_seconds = 2.0
     """The longest pause before reconnecting: short, as routing uses an old version meanwhile."""
 
     def __init__(

@@ -1,8 +1,9 @@
 """The catalogue of all metrics. /metrics and the table in the documentation are made from it.
 
 A metric's name includes its unit. Label values come from the code, the configuration, the directory
-or the packs, never from a message, so no input can create a series. The number of series therefore
-needs no limit; a limit would hide series from the alerts.
+or the packs, so no input can create a series. The number of series therefore needs no limit; a
+limit would hide series from the alerts. The only label that comes from a message is `party`, and
+`router.core.limits.parties` bounds its values.
 
 The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, pack.
 """
@@ -98,16 +99,18 @@ METRICS: Final = (
     Metric(
         "hubex_unreported_total",
         _C,
-        ("vhost", "sender"),
-        "Error reports and overdue notices that were recorded, because their client could not "
-        "get them. Those about messages that their recipient declines do not count",
+        ("vhost", "sender", "party", "recipient"),
+        "Error reports and overdue notices that were logged, because the client `sender` could not "
+        "get them. `recipient` is set if that client has not taken the message. Reports about "
+        "positions, acknowledgements and declined messages do not count",
     ),
     Metric(
         "hubex_sender_messages_total",
         _C,
-        ("vhost", "sender", "editor", "outcome"),
-        "Inputs settled, by the client whose key they came with and what became of them "
-        "(forwarded, refused,"
+        ("vhost", "sender", "party", "editor", "traffic", "outcome"),
+        "Inputs settled, by the client whose key they came with, the sender behind it if it is a "
+        "partner hub (`party`), their kind (case, status, position, answer) and what became of "
+        "them (forwarded, refused,"
         " declined, over_quota, dead_letter, retried, parked, discarded, expired)",
     ),
     Metric(
@@ -120,10 +123,16 @@ METRICS: Final = (
     Metric(
         "hubex_quota_used_ratio",
         _G,
-        ("vhost", "sender", "queue"),
-        "How much of its quota a sender uses in a retry queue, in parking, "
-        "or in an inbox that is not being read;"
-        " refusals begin at 1",
+        ("vhost", "sender", "party", "queue"),
+        "How much of its quota a sender uses in an inbox, in a retry queue or in parking; "
+        "refusals begin at 1",
+        merge="max",
+    ),
+    Metric(
+        "hubex_flooding",
+        _G,
+        ("vhost", "sender", "party", "queue"),
+        "1 while a sender floods an inbox with cases or statuses, and for two minutes afterwards",
         merge="max",
     ),
     Metric(
@@ -334,7 +343,8 @@ METRICS: Final = (
         "hubex_client_waiting",
         _G,
         ("client", "vhost", "reason", "phone", "test"),
-        "The verdict on each client that is not served: how many messages wait for it",
+        "The verdict on each client that is not served: how many messages other than positions "
+        "wait for it",
         _WATCH,
     ),
     Metric("hubex_watch_active", _G, (), "1 for the watch that sends the notices", _WATCH),

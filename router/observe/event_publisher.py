@@ -42,7 +42,6 @@ class EventLink(PersistentLink):
     max_body_bytes = 2 * BATCH_MAX_BYTES
     """The largest body to receive: the broker returns a batch if the stream does not exist."""
     tick_seconds = 0.25
-    pause_max_seconds = 2.0
 
     def __init__(
         self, url: URL, stream: EventStream, worker: str, tls: Callable[[], ssl.SSLContext | None]

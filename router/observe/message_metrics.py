@@ -10,12 +10,15 @@ import time
 from collections.abc import Iterable
 from typing import Final
 
-from router.core.directory.clients import Client
+from router.core.directory.clients import Client, client_finder
+from router.core.limits.traffic import Traffic
+from router.core.message.envelope import is_error_report
 from router.core.protocol.error_codes import Code
 from router.core.protocol.message_ids import ABOUT_ANOTHER
+from router.core.protocol.overdue import Reason
 from router.core.routing.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry
-from router.core.routing.delivery import Delivery
-from router.names import ACK, ENTRANCE, MESSAGE, REASON_PARKED_EXPIRED
+from router.core.routing.delivery import Delivery, Role
+from router.names import ACK, ENTRANCE, MESSAGE, REASON_NACKED, REASON_PARKED_EXPIRED, reader_of
 from router.observe.metrics import OTHER, Cell, Counts
 
 FORWARDED = "forwarded"
@@ -62,10 +65,11 @@ class MessageMetrics:
     def __init__(self, counts: Counts, vhost: str, clients: Iterable[Client]) -> None:
         self._counts = counts
         self._vhost = vhost
-        self._forwards: dict[tuple[str, str, str], tuple[Cell, Cell]] = {}
+        self._forwards: dict[tuple[str, str, str, Traffic, str], tuple[Cell, Cell]] = {}
         self._wait = counts.latency("hubex_queue_wait_seconds", vhost)
         self._decide = counts.latency("hubex_decide_seconds", vhost)
         self._by_id: dict[str, Client] = {}
+        self._client_of = client_finder(())
         self._dead: dict[str, Cell] = {}
         self._bytes: dict[str, Cell] = {}
         """The counter of each client's sent bytes, by the name of its dispatch queue."""
@@ -80,8 +84,9 @@ class MessageMetrics:
         all_clients = tuple(all_clients)
         clients = [client for client in all_clients if client.is_on(self._vhost)]
         self._by_id = {client.id: client for client in all_clients}
+        self._client_of = client_finder(all_clients)
         for name in (OTHER, *(client.id for client in clients)):
-            self._counts.cell("hubex_unreported_total", self._vhost, name)
+            self._counts.cell("hubex_unreported_total", self._vhost, name, "", "")
         self._dead = {
             inbox: self._counts.cell("hubex_dead_letters_total", self._vhost, inbox)
             for client in clients
@@ -96,7 +101,7 @@ class MessageMetrics:
         }
         for client in clients:
             for outcome in _FOR_ALERTS:
-                self._sender(client, outcome)
+                self._sender(client, "", Traffic.CASE, outcome)
         self._mute(all_clients)
 
     def _mute(self, all_clients: tuple[Client, ...]) -> None:
@@ -146,39 +151,64 @@ class MessageMetrics:
             if abs(waited) < LONGEST_WAIT_SECONDS:
                 self._wait.observe(waited if waited > 0.0 else 0.0)
 
-    def forwarded(self, decision: Forward | Relay) -> None:
+    def forwarded(self, delivery: Delivery, decision: Forward | Relay) -> None:
         """Count a message that was confirmed in its inbox."""
         client = decision.client
         facts = decision.facts
-        key = (client.id, client.editor, facts.use_case)
+        key = (client.id, delivery.party, client.editor, delivery.traffic, facts.use_case)
         cells = self._forwards.get(key)
         if cells is None:
             if len(self._forwards) >= CACHE_ENTRIES:
                 self._forwards.clear()
             use_case = self._use_case(facts.use_case, FORWARDED)
-            cells = self._forwards[key] = (self._sender(client, FORWARDED), use_case)
+            sender = self._sender(client, delivery.party, delivery.traffic, FORWARDED)
+            cells = self._forwards[key] = (sender, use_case)
         sender, use_case = cells
         sender.n += 1
         use_case.n += 1
 
-    def ended(self, decision: Decision) -> None:
+    def ended(self, delivery: Delivery) -> None:
         """Count a message that was finished without being forwarded.
 
         Its client may be on another vhost.
         """
+        decision = delivery.decision
         outcome = outcome_of(decision)
-        self._sender(self._by_id.get(decision.client_id), outcome).n += 1
+        client = self._by_id.get(decision.client_id)
+        self._sender(client, delivery.party, delivery.traffic, outcome).n += 1
         self._use_case(decision.facts.use_case, outcome).n += 1
 
-    def unreported(self, client_id: str) -> Cell:
-        """Count a report that could not be delivered to a client, and return the counter.
+    def unreported(self, delivery: Delivery, client_id: str) -> Cell | None:
+        """Count a report that a client did not get, and return the counter, which pages.
 
-        The client may be on another vhost.
+        Count nothing and return None if the message is no reason to wake anybody
+        (docs/alerts.md#who-is-paged). The client may be on another vhost.
         """
+        is_answer = delivery.traffic is Traffic.ANSWER
+        is_acknowledgement = is_answer and not is_error_report(delivery.body)
+        is_declined = outcome_of(delivery.decision) == DECLINED
+        if delivery.traffic is Traffic.POSITION or is_acknowledgement or is_declined:
+            return None
         name = client_id if client_id in self._by_id else OTHER
-        cell = self._counts.cell("hubex_unreported_total", self._vhost, name)
+        recipient = self._failing_recipient(delivery, client_id)
+        # One of the two is enough to say whom to call, and their product would be too many series.
+        party = "" if recipient else delivery.party
+        cell = self._counts.cell("hubex_unreported_total", self._vhost, name, party, recipient)
         cell.n += 1
         return cell
+
+    def _failing_recipient(self, delivery: Delivery, unreported_to: str) -> str:
+        """Return the client that has not taken a message, or "" if the fault lies elsewhere."""
+        decision = delivery.decision
+        if unreported_to != decision.client_id:
+            # The undeliverable report is the recipient's own, about a message that it cannot use.
+            return self._client_of(decision.client_id)
+        if delivery.died_in_inbox:
+            return self._client_of(reader_of(delivery.death()[1]))
+        reason = decision.reason if isinstance(decision, Park | Discard) else ""
+        is_overdue = delivery.role is Role.OVERDUE and reason != Reason.LOST
+        is_full = reason == REASON_NACKED
+        return self._client_of(decision.facts.recipient) if is_overdue or is_full else ""
 
     def dead_letter(self, inbox: str) -> None:
         """Count a message that expired or was rejected in an inbox."""
@@ -187,9 +217,10 @@ class MessageMetrics:
         )
         cell.n += 1
 
-    def _sender(self, client: Client | None, outcome: str) -> Cell:
-        labels = (OTHER, OTHER) if client is None else (client.id, client.editor or OTHER)
-        return self._counts.cell("hubex_sender_messages_total", self._vhost, *labels, outcome)
+    def _sender(self, client: Client | None, party: str, traffic: Traffic, outcome: str) -> Cell:
+        sender, editor = (OTHER, OTHER) if client is None else (client.id, client.editor or OTHER)
+        labels = (self._vhost, sender, party, editor, traffic.name.lower(), outcome)
+        return self._counts.cell("hubex_sender_messages_total", *labels)
 
     def _use_case(self, use_case: str, outcome: str) -> Cell:
         return self._counts.cell(

@@ -26,6 +26,7 @@ from typing import Final
 from router import names
 from router.cause import Cause
 from router.core.directory.clients import Client
+from router.core.limits.quota import Use
 from router.core.protocol.error_codes import MAX_ID_CHARACTERS, Code, cut
 from router.core.protocol.message_ids import redact
 from router.core.protocol.overdue import Reason
@@ -48,7 +49,7 @@ from router.observe import events
 from router.observe.crash_output import traceback_of
 from router.observe.events import ACTIONS, MESSAGES, Action, MessageEvent
 from router.observe.logs import EventLog
-from router.observe.message_metrics import DECLINED, MessageMetrics, outcome_of
+from router.observe.message_metrics import MessageMetrics
 from router.observe.metrics import FLUSH_SECONDS, Cell, Counts
 from router.observe.sandbox import SandboxCopy
 from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, field_of
@@ -92,8 +93,10 @@ class Recorder:
         self._write: Callable[[events.Event], None] = log.event
         self._deferred: dict[Delivery, Facts] = {}
         """The deliveries whose `received` event is not written yet, with the facts for it."""
+        self._has_undeliverable = False
+        """Whether the log line of an undeliverable report is not yet written out."""
         self._undeliverable_counters: set[Cell] = set()
-        """The counters of the clients with an undeliverable report that is not yet written out."""
+        """The counters that those reports have raised."""
         self._counter_rose_at: dict[Cell, float] = {}
         """When each counter of undeliverable reports last rose, in monotonic seconds."""
         self._worker = worker
@@ -204,7 +207,7 @@ class Recorder:
             self._settled_otherwise(delivery, decision, int(latency_seconds * 1e9))
             return
         self._forwarded.n += 1
-        self._tallies.forwarded(decision)
+        self._tallies.forwarded(delivery, decision)
         if delivery.possible_duplicate:
             self._possible_duplicates.n += 1
         if isinstance(decision, Forward):
@@ -273,8 +276,9 @@ class Recorder:
         Call this before each batch of acknowledgements. The counter that raises the alert is also
         sent to the supervisor at once, unless it keeps rising: then the regular flush sends it.
         """
-        if not self._undeliverable_counters:
+        if not self._has_undeliverable:
             return
+        self._has_undeliverable = False
         now = time.monotonic()
         if any(
             now - self._counter_rose_at.get(cell, -inf) > FLUSH_SECONDS
@@ -289,8 +293,10 @@ class Recorder:
         """Count an undeliverable report, and add its addressee, code and cause to the event."""
         assert delivery.unreported is not None
         client_id, reason = delivery.unreported
-        if outcome_of(delivery.decision) != DECLINED:  # this count pages the on-call
-            self._undeliverable_counters.add(self._tallies.unreported(client_id))
+        self._has_undeliverable = True
+        counter = self._tallies.unreported(delivery, client_id)
+        if counter is not None:
+            self._undeliverable_counters.add(counter)
         event.unreported = str(reason)
         event.unreported_to = cut(client_id)
         event.text = events.UNDELIVERABLE_TEXTS.get(event.action, event.text)
@@ -340,7 +346,7 @@ class Recorder:
         else:
             event = self._requested_report(delivery, decision)
         if delivery.role is not _OVERDUE:
-            self._tallies.ended(decision)
+            self._tallies.ended(delivery)
         event.duration_ns = duration_ns
         self._write(
             event if delivery.unreported is None else self._as_undeliverable(event, delivery)
@@ -440,18 +446,15 @@ class Recorder:
             "warning", "parking_full", text, distribution_id=delivery.decision.facts.distribution_id
         )
 
-    def quota_warning(self, sender: str, queue: str, used_ratio: float) -> None:
+    def quota_warning(self, use: Use, used_ratio: float) -> None:
         """Log that a sender has used half of a quota."""
-        text = (
-            "a sender has much waiting in a queue that is not being read; "
-            "at 100 % its next messages are refused"
-        )
         self.notice(
             "warning",
             "quota_warning",
-            text,
-            client=cut(sender),
-            queue=queue,
+            "a sender has much waiting unread in a queue; at 100 % its next messages are refused",
+            client=cut(use.client),
+            sender=cut(use.party or use.client),
+            queue=use.queue,
             percent=int(100 * used_ratio),
         )
 

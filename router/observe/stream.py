@@ -27,7 +27,7 @@ CATCH_UP_SECONDS: Final = 5.0
 HELD_MAX_SECONDS: Final = 40.0
 """The longest time for which one disconnected vhost stops the progress of the other vhosts.
 
-It is longer than a session's pause between two attempts to connect.
+It is longer than a session needs to notice a silent broker and connect again.
 """
 ENDED: Final = -1.0
 """The value of `complete_until` which says that the worker has stopped for good."""

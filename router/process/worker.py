@@ -398,8 +398,8 @@ class Worker:
             cell("hubex_pack_info", vhost, pack.name, pack.version).n = 1
             for queue, subscribed in session.subscriptions().items():
                 cell("hubex_queue_subscribers", vhost, queue).n = subscribed
-            for (sender, queue), ratio in session.quota_ratios().items():
-                cell("hubex_quota_used_ratio", vhost, sender, queue).n = ratio
+            for (name, use), share in session.sender_gauges().items():
+                cell(f"hubex_{name}", vhost, *use).n = share
             for role, now in session.connection_states().items():
                 for state in ("open", "blocked", "down"):
                     cell("hubex_connections", vhost, role, state).n = int(state == now)

@@ -291,7 +291,7 @@ class Connections:
             if time.monotonic() >= deadline:
                 break
             await asyncio.sleep(CONFIRM_CHECK_SECONDS)
-        await self._measuring.after_batch(request.account, request.backpressure)
+        await self._measuring.after_batch(request.account, request.may_slow_down)
         self.flow.resume(request.queue)
         self.proceed()
 

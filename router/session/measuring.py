@@ -12,13 +12,16 @@ from typing import Final
 from msgspec.structs import replace
 
 from router import names
-from router.core.limits.backpressure import Backpressure
+from router.broker.monitor import ReadyMessages
+from router.core.limits import backpressure
 from router.core.limits.quota import (
     CROWDED_SHARE,
     WARNING_RATIO,
+    Batch,
     InboxAccount,
     QueueMeasurement,
     Quotas,
+    Use,
 )
 from router.core.routing.decisions import Rules
 from router.session.shared import Observer
@@ -32,17 +35,16 @@ REFRESH_SECONDS: Final = 5.0
 
 The management API does not update its figures more often.
 """
+STATISTICS_AGE_SECONDS: Final = 15.0
+"""The management API's figures are at most this old, while the broker is well."""
 
 AskDepth = Callable[[str, str, float], Awaitable[QueueMeasurement | None]]
 """A function that measures a queue, given its vhost, its name and a timeout in seconds.
 
 It returns None if the broker does not answer.
 """
-AskBytes = Callable[[str, str], Awaitable[int]]
-"""A function that returns the bytes of a queue's ready messages, given its vhost and its name.
-
-The figure is a few seconds old, and 0 if it is unknown.
-"""
+AskStatistics = Callable[[str, str], Awaitable[ReadyMessages]]
+"""A function that asks the management API about a queue, given its vhost and its name."""
 
 
 class Measuring:
@@ -53,34 +55,37 @@ class Measuring:
         quotas: Quotas,
         rules: Callable[[], Rules],
         ask_depth: AskDepth,
-        ask_bytes: AskBytes,
+        ask_statistics: AskStatistics,
         observer: Observer,
     ) -> None:
         self._quotas = quotas
         self._rules = rules
         self._ask_depth = ask_depth
-        self._ask_bytes = ask_bytes
+        self._ask_statistics = ask_statistics
         self._observer = observer
         self._sizes: dict[tuple[str, str], _InboxSize] = {}
         """The last known size of each inbox that may be crowded, by vhost and inbox."""
-        self._warned: set[tuple[str, str]] = set()
-        self.used_ratios: dict[tuple[str, str], float] = {}
-        """The fraction of each quota in use, by sender and queue, at the last refresh or warning.
-        """
+        self._warned: set[Use] = set()
+        self.used_ratios: dict[Use, float] = {}
+        """The fraction of each quota in use, at the last refresh or warning."""
+        self.floods: set[Use] = set()
+        """The senders that flooded an inbox at the last refresh."""
 
-    async def after_batch(self, account: InboxAccount, backpressure: Backpressure | None) -> None:
+    async def after_batch(self, account: InboxAccount, may_slow_down: bool) -> None:
         """Measure an inbox for a paused dispatch queue, and return when that queue may resume."""
-        if backpressure is None or not backpressure.begin(account, time.monotonic()):
+        resume_at = backpressure.latest_resume_at(account)
+        await self._measure([account])
+        while may_slow_down and time.monotonic() < resume_at and await self._is_ahead(account):
+            await asyncio.sleep(PAUSE_CHECK_SECONDS)
             await self._measure([account])
-        else:
-            while await self._must_wait(account, backpressure):  # noqa: ASYNC110 (the broker has no event for it)
-                await asyncio.sleep(PAUSE_CHECK_SECONDS)
-        account.begin_batch(time.monotonic())
+        account.batch = Batch(time.monotonic())
         # A flood can use a whole quota between two refreshes, and the warning must come before the
         # first refusal.
-        if account.used_ratio >= WARNING_RATIO:
-            self.used_ratios[account.sender, account.inbox] = account.used_ratio
-            self._warn_once(account.sender, account.inbox, account.used_ratio)
+        for party, ratio in account.used_ratios.items():
+            if ratio >= WARNING_RATIO:
+                use = Use(account.client, party, account.inbox)
+                self.used_ratios[use] = ratio
+                self._warn_once(use, ratio)
 
     async def refresh_often(self) -> None:
         """Periodically measure the queues with many waiting messages, until cancelled.
@@ -91,39 +96,47 @@ class Measuring:
             await asyncio.sleep(REFRESH_SECONDS)
             await self._refresh()
 
+    async def count_without_positions_often(self) -> None:
+        """Periodically find the cases that have overtaken a backlog of positions, until cancelled.
+
+        Only the management API counts an inbox by priority. Its figures are old, so they are
+        compared with what each client had published before the broker made them.
+        """
+        while True:
+            accounts = [each for each in self._quotas.accounts_to_measure() if each.unread_bytes]
+            earlier = {account: account.snapshot() for account in accounts}
+            await asyncio.sleep(STATISTICS_AGE_SECONDS)
+            for (vhost, inbox), of_inbox in _by_inbox(accounts).items():
+                ready = await self._ask_statistics(vhost, inbox)
+                if ready.normal_messages is not None:
+                    for account in of_inbox:
+                        account.counted_without_positions(earlier[account], ready.normal_messages)
+
     async def _refresh(self) -> None:
         quotas = self._quotas
-        rules = self._rules()
-        by_inbox: dict[tuple[str, str], list[InboxAccount]] = {}
-        for account in quotas.accounts_to_measure(rules.limits):
-            # Skip busy accounts: a message that is stored but not yet confirmed would falsify the
-            # count, and they are measured after each batch anyway.
-            if time.monotonic() - account.admitted_at < ANSWER_SECONDS:
-                continue
-            by_inbox.setdefault((account.vhost, account.inbox), []).append(account)
-        for accounts in by_inbox.values():
+        for accounts in _by_inbox(quotas.accounts_to_measure()).values():
             await self._measure(accounts)
 
         if quotas.has_parked:
-            depth = await self._ask_depth(rules.vhost, names.PARKED, ANSWER_SECONDS)
+            depth = await self._ask_depth(self._rules().vhost, names.PARKED, ANSWER_SECONDS)
             if depth is not None:
                 quotas.parking_measured(depth, time.monotonic())
         quotas.forget_idle(time.monotonic())
 
+        self.floods = quotas.floods(time.monotonic())
         self.used_ratios = quotas.used_ratios()
-        high = {key: ratio for key, ratio in self.used_ratios.items() if ratio >= WARNING_RATIO}
+        high = {use: ratio for use, ratio in self.used_ratios.items() if ratio >= WARNING_RATIO}
         self._warned &= high.keys()
-        for (sender, queue), ratio in high.items():
-            self._warn_once(sender, queue, ratio)
+        for use, ratio in high.items():
+            self._warn_once(use, ratio)
 
-    def _warn_once(self, sender: str, queue: str, ratio: float) -> None:
-        if (sender, queue) not in self._warned:
-            self._warned.add((sender, queue))
-            self._observer.quota_warning(sender, queue, ratio)
+    def _warn_once(self, use: Use, ratio: float) -> None:
+        if use not in self._warned:
+            self._warned.add(use)
+            self._observer.quota_warning(use, ratio)
 
-    async def _must_wait(self, account: InboxAccount, backpressure: Backpressure) -> bool:
-        """Measure the inbox again, and return whether backpressure must keep the sender paused."""
-        await self._measure([account])
+    async def _is_ahead(self, account: InboxAccount) -> bool:
+        """Return whether backpressure must keep a client paused, whose inbox was just measured."""
         # Each message of a flood may come back to the hub, as a dead letter or as its recipient's
         # acknowledgement.
         returning = [names.DEAD_INBOX]
@@ -133,7 +146,7 @@ class Measuring:
             await self._ask_depth(account.vhost, queue, ANSWER_SECONDS) for queue in returning
         ]
         returned_messages = max(depth.messages if depth else 0 for depth in depths)
-        return backpressure.must_wait(account, returned_messages, time.monotonic())
+        return backpressure.is_ahead(account, returned_messages)
 
     async def _measure(self, accounts: list[InboxAccount]) -> None:
         """Measure one inbox, and update `accounts`, which must all belong to that inbox."""
@@ -160,12 +173,22 @@ class Measuring:
             return 0
         size = self._sizes.setdefault((vhost, inbox), _InboxSize())
         if size.request is not None and size.request.done():
-            size.size_bytes = size.request.result()
+            size.size_bytes = size.request.result().size_bytes
             size.request = None
+        if now - size.asked_at > STATISTICS_AGE_SECONDS:
+            size.size_bytes = 0
         if size.request is None and now - size.asked_at >= REFRESH_SECONDS:
             size.asked_at = now
-            size.request = asyncio.ensure_future(self._ask_bytes(vhost, inbox))
+            size.request = asyncio.ensure_future(self._ask_statistics(vhost, inbox))
         return min(size.size_bytes, most_bytes)
+
+
+def _by_inbox(accounts: list[InboxAccount]) -> dict[tuple[str, str], list[InboxAccount]]:
+    """Group accounts by their vhost and inbox, so that each inbox is measured once."""
+    groups: dict[tuple[str, str], list[InboxAccount]] = {}
+    for account in accounts:
+        groups.setdefault((account.vhost, account.inbox), []).append(account)
+    return groups
 
 
 class _InboxSize:
@@ -174,4 +197,4 @@ class _InboxSize:
     def __init__(self) -> None:
         self.size_bytes = 0
         self.asked_at = float("-inf")
-        self.request: asyncio.Future[int] | None = None
+        self.request: asyncio.Future[ReadyMessages] | None = None

@@ -13,7 +13,6 @@ from msgspec import Struct
 
 from router.amqp import writer
 from router.broker.connection import Link
-from router.core.limits.backpressure import Backpressure
 from router.core.limits.quota import InboxAccount
 from router.core.publishing.ledger import Inputs
 from router.core.publishing.outcomes import Failure
@@ -47,12 +46,12 @@ class CatchUp(Struct, frozen=True):
 class Measure(Struct, frozen=True):
     """A request to measure the inbox of `account`, then resume this queue's pipeline.
 
-    `backpressure` may prolong the pause.
+    With `may_slow_down`, backpressure may prolong the pause.
     """
 
     queue: str
     account: InboxAccount
-    backpressure: Backpressure | None
+    may_slow_down: bool
 
 
 class Rest(Struct, frozen=True):
@@ -132,9 +131,7 @@ class Outbox:
             self._write_records()
             shared: list[bytes] = []
             for inputs, channel in self.to_acknowledge.items():
-                frames = [writer.requeue(channel, tag) for tag in inputs.to_requeue]
-                inputs.to_requeue.clear()
-                frames += [
+                frames = [
                     writer.ack(channel, tag, multiple) for tag, multiple in inputs.take_acks()
                 ]
                 if channel in self.isolated:

@@ -20,8 +20,10 @@ from typing import Final
 from aiormq.abc import AbstractChannel
 
 from router import names
-from router.core.limits.backpressure import Backpressure
-from router.core.limits.quota import TRAFFIC_OF_USE_CASE, Admission, InboxAccount, Traffic
+from router.core.directory.clients import Client
+from router.core.limits.quota import Admission, InboxAccount, Use
+from router.core.limits.traffic import traffic_of
+from router.core.message.envelope import scan_traffic
 from router.core.publishing import outputs
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.ledger import Inputs, UnconfirmedOutputs
@@ -50,7 +52,7 @@ from router.core.routing.delivery import (
     UndeliverableReason,
     UndeliverableReport,
 )
-from router.core.routing.poison import Suspects, Triage
+from router.core.routing.poison import Suspects
 from router.session.outbox import Broken, CatchUp, Measure, Probe, Resubscribe
 from router.session.relaying import Relayer
 from router.session.shared import PipelineState, SessionState, SourceQueue
@@ -61,7 +63,6 @@ _SETTLED = DeliveryState.SETTLED
 _DONE = Step.DONE
 _CONFIRMED = Outcome.CONFIRMED
 _PASS = Admission.PASS
-_CASE = Traffic.CASE
 _FROM_CLIENTS: Final = (Role.DISPATCH, Role.UNKNOWN, Role.DEAD_SHARD)
 """The roles of the queues that clients can fill at will, so that quotas must apply.
 
@@ -101,7 +102,6 @@ class Pipeline:
         """Whether the queue must no longer be consumed, so that this pipeline must not restart."""
         self.backlog_messages = 0
         """How many messages waited in the queue when the consuming channel subscribed."""
-        self._backpressure = Backpressure() if source.client_id is not None else None
         self.hand_over_by: float | None = None
         """The deadline for handing the queue to another worker even though messages are held.
 
@@ -156,8 +156,10 @@ class Pipeline:
         waiting = self.waiting
         if waiting.ready:
             delivery = waiting.ready.popleft()
-        elif inputs.pending[0].redelivered and not self._passes_triage():
-            return
+        elif inputs.pending[0].redelivered and self._suspects.must_come_alone(
+            inputs.pending[0], self.prefetch, shared.broker_series
+        ):
+            return self._resubscribe(1)
         else:
             delivery = inputs.take()
             if not waiting.admit(delivery, shared.rules.directory, shared.clock()):
@@ -170,21 +172,6 @@ class Pipeline:
         except Exception as error:
             self._handle_internal_error(delivery, error)
         shared.marks.survived()
-
-    def _passes_triage(self) -> bool:
-        """Return whether the next pending delivery, which is redelivered, may be decided on now.
-
-        If it may be a poison message, requeue it or subscribe again with a prefetch of 1 instead.
-        """
-        triage = self._suspects.triage(
-            self.inputs.pending[0], self.prefetch, self._shared.broker_series
-        )
-        if triage is Triage.REQUEUE:
-            self.inputs.requeue()
-            self._acknowledge()
-        elif triage is Triage.ALONE:
-            self._resubscribe(1)
-        return triage is Triage.DECIDE
 
     def _decide(self, delivery: Delivery) -> None:
         """Ask the core for a decision, or apply the fallback of a message held for too long."""
@@ -215,6 +202,7 @@ class Pipeline:
         if type(decision) is Wait:
             return self._hold(delivery, names.REASON_UNKNOWN_KEY)
         if is_first_attempt:
+            self._classify(delivery, decision)
             shared.observer.received(delivery, wall)
 
         if isinstance(decision, (Forward, Convert)):
@@ -238,6 +226,18 @@ class Pipeline:
         else:
             self._report(delivery)
 
+    def _classify(self, delivery: Delivery, decision: Decision) -> None:
+        """Note a delivery's kind of traffic, and the party that it counts against."""
+        rules = self._shared.rules
+        facts = decision.facts
+        if facts.use_case:
+            delivery.traffic = traffic_of(facts.kind, facts.use_case)
+        else:
+            delivery.traffic = scan_traffic(delivery.body, rules.pack)
+        if facts.sender != decision.client_id:
+            parties = self._shared.quotas.parties
+            delivery.party = parties.find(decision.client_id, facts.sender, rules.directory.routes)
+
     def _flag_if_possible_duplicate(
         self, delivery: Delivery, decision: Forward | Convert, is_first_attempt: bool, wall: float
     ) -> None:
@@ -259,27 +259,26 @@ class Pipeline:
         """Check the sender's quota in the recipient's inbox, which is in `vhost`.
 
         Return the sender's account in that inbox if the message may be published now. Otherwise
-        postpone, retry or refuse the message, and return None (docs/delivery.md#quota).
+        postpone or refuse the message, and return None (docs/delivery.md#quota).
         """
         shared = self._shared
         now = self._shared.clock()
         account = shared.quotas.account(
             decision.client_id, vhost, decision.queue, shared.rules.limits, now
         )
-        traffic = TRAFFIC_OF_USE_CASE.get(decision.facts.use_case, _CASE)
-        admission = account.admit(traffic, len(delivery.body), now, delivery.was_measured)
+        admission = account.admit(
+            delivery.party, delivery.traffic, len(delivery.body), now, delivery.was_measured
+        )
         delivery.was_measured = False
         if admission is _PASS:
             return account
         if admission is Admission.MEASURE:
-            self._pause_to_measure(delivery, account)
-        elif admission is Admission.FULL:
-            self._retry(delivery, names.REASON_NACKED)
+            self._pause_to_measure(delivery, decision.client, account)
         else:
             self._carry_out(delivery, over_quota(decision), wall)
         return None
 
-    def _pause_to_measure(self, delivery: Delivery, account: InboxAccount) -> None:
+    def _pause_to_measure(self, delivery: Delivery, client: Client, account: InboxAccount) -> None:
         """Put a delivery back in first place, and pause until its inbox has been measured."""
         delivery.was_measured = True
         self.inputs.move(delivery, DeliveryState.PENDING)
@@ -288,8 +287,9 @@ class Pipeline:
         # A backlog that built up while no worker consumed the queue is not a flood. Backpressure
         # would only delay the client's newest cases, which wait behind that backlog.
         is_catching_up = delivery.tag <= self.backlog_messages
-        backpressure = None if is_catching_up else self._backpressure
-        self._shared.outbox.requests.append(Measure(self.source.queue, account, backpressure))
+        has_other_senders = self.source.client_id is None or bool(client.speaks_for)
+        may_slow_down = not (is_catching_up or has_other_senders)
+        self._shared.outbox.requests.append(Measure(self.source.queue, account, may_slow_down))
 
     def awaits_confirm_of(self, inbox: str) -> bool:
         """Return whether a publish to `inbox` is unconfirmed, so a measurement could miss it."""
@@ -385,10 +385,9 @@ class Pipeline:
             is_refused = isinstance(decision, Park) and decision.refused is not None
             route = None if is_refused else rules.directory.route(decision.facts.recipient)
             is_within_quota = shared.quotas.reserve(
-                sender=decision.client_id,
+                Use(decision.client_id, delivery.party, output.exchange),
                 recipient="" if route is None else route.reader.id,
-                traffic=TRAFFIC_OF_USE_CASE.get(decision.facts.use_case, _CASE),
-                queue=output.exchange,
+                traffic=delivery.traffic,
                 size_bytes=len(output.body),
                 limits=rules.limits,
                 now=shared.clock(),
@@ -460,9 +459,7 @@ class Pipeline:
         delivery = output.delivery
         self._shared.observer.outcome(output.kind, outcome, now - output.published_at)
         if outcome is _CONFIRMED and output.account is not None:
-            output.account.confirmed(
-                TRAFFIC_OF_USE_CASE.get(delivery.decision.facts.use_case, _CASE), len(output.body)
-            )
+            output.account.confirmed(delivery.party, delivery.traffic, len(output.body))
         if output.unit is not None:
             decisive = outputs.collect(output, outcome)
             if decisive is None:

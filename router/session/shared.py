@@ -9,7 +9,7 @@ from typing import NamedTuple, Protocol
 
 from router import names
 from router.amqp.reader import OFFERED_FRAME_BYTES
-from router.core.limits.quota import Quotas
+from router.core.limits.quota import Quotas, Use
 from router.core.publishing.ledger import Sizes
 from router.core.publishing.outcomes import CircuitBreaker, Outcome, OutputKind
 from router.core.publishing.outputs import Output
@@ -80,7 +80,7 @@ class Observer(Protocol):
     def held(self, delivery: Delivery, reason: str) -> None:
         """Note that a message is kept unacknowledged until its next attempt."""
 
-    def quota_warning(self, sender: str, queue: str, used_ratio: float) -> None:
+    def quota_warning(self, use: Use, used_ratio: float) -> None:
         """Warn that a sender has used much of its quota in a queue."""
 
     def bug(self, delivery: Delivery, error: BaseException) -> None:

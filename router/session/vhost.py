@@ -19,7 +19,7 @@ from yarl import URL
 from router.broker.backoff import Backoff
 from router.broker.statistics import Statistics
 from router.core.assignment import Assignment
-from router.core.limits.quota import Quotas
+from router.core.limits.quota import Quotas, Use
 from router.core.publishing.outcomes import CircuitBreaker, Failure, Outcome
 from router.core.publishing.outputs import Output
 from router.core.routing.crash_markers import CrashMarkers
@@ -78,9 +78,9 @@ class VhostSession:
         self._breaker = CircuitBreaker()
         self._quotas = Quotas()
         self._measuring = Measuring(
-            self._quotas, lambda: self.rules, others.depth, statistics.ready_bytes, observer
+            self._quotas, lambda: self.rules, others.depth, statistics.ready_messages, observer
         )
-        self._shown_ratios: dict[tuple[str, str], float] = {}
+        self._shown_quotas: dict[tuple[str, Use], float] = {}
         self._connections: Connections | None = None
         self._isolate = False
         """Whether an unreadable message ended the previous connections.
@@ -145,14 +145,16 @@ class VhostSession:
             }
         return self._subscribed
 
-    def quota_ratios(self) -> dict[tuple[str, str], float]:
-        """Return the fraction of each quota in use, by sender and queue.
+    def sender_gauges(self) -> dict[tuple[str, Use], float]:
+        """Return the gauges of quotas and floods, by their name and by sender and queue.
 
-        A quota that is no longer in use is included one last time, as 0.
+        A gauge that no longer applies is included one last time, as 0.
         """
-        before = self._shown_ratios
-        self._shown_ratios = dict(self._measuring.used_ratios)
-        return dict.fromkeys(before, 0.0) | self._shown_ratios
+        before = self._shown_quotas
+        ratios = self._measuring.used_ratios
+        self._shown_quotas = {("quota_used_ratio", use): ratio for use, ratio in ratios.items()}
+        self._shown_quotas |= {("flooding", use): 1.0 for use in self._measuring.floods}
+        return dict.fromkeys(before, 0.0) | self._shown_quotas
 
     def connection_states(self) -> dict[str, str]:
         """Return "open", "blocked" or "down" for each connection, by role."""
@@ -231,6 +233,7 @@ class VhostSession:
             scope.spawn(self._follow_assignment(connections))
             scope.spawn(self._queues.resume_often(flow, connections.channels))
             scope.spawn(self._measuring.refresh_often())
+            scope.spawn(self._measuring.count_without_positions_often())
             return await scope.ended
         except BrokerError as error:
             return error.what

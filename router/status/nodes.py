@@ -23,7 +23,7 @@ UNREACHED: Final = "it is stopped, or cut off from the other nodes"
 STARTING: Final = "it does not serve, although the other nodes reach it: it is starting or stopping"
 BLOCKED: Final = "publishers are blocked"
 NO_GUARD: Final = (
-    "it has no guard, so a client can stop the hub by a transaction, and perhaps by AMQP 1.0: "
+    "it has no guard, so a client can stop the hub, and a transaction can lose messages: "
     "install the files of deploy/rabbitmq and restart it"
 )
 ACCEPTS_AMQP10: Final = (

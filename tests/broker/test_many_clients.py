@@ -158,7 +158,7 @@ def cause_one_fault_for_each_alert(hub: Hub) -> None:
         strict.send(strict.message(FULL.id))
 
     flooder = hub.party(FLOODER.id)
-    for _ in range(90):  # its quota is 64 MiB
+    for _ in range(180):  # a flood begins at 125 MiB
         case = flooder.message(FLOODED.id)
         inner(case)["createCase"]["freetext"] += ["x" * 400] * 2200
         flooder.send(encoded(case))
@@ -184,7 +184,7 @@ def test_each_critical_alert_about_a_client_reaches_the_on_call_after_its_defaul
 
     expected = [
         ("HubReportsUndeliverable", {"sender": DEAF.id}),
-        ("HubClientOverQuota", {"sender": FLOODER.id}),
+        ("HubClientFloods", {"sender": FLOODER.id}),
         ("HubShardWithoutConsumer", {}),
         ("HubParkedGrows", {}),
         ("HubClientWaiting", {"client": ABSENT.id}),

@@ -5,12 +5,13 @@ import secrets
 import time
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import replace
 
 import pytest
 
 from tests.support.model.ledger import Violation
 from tests.support.model.machine import NOBODY, explore
-from tests.support.model.oracle import BEHIND, NEXSIS, SDIS, A, B, C, E, Message
+from tests.support.model.oracle import BEHIND, NEXSIS, PARTNER, SDIS, A, B, C, E, Message
 from tests.support.model.world import MakeWorld
 
 pytest_plugins = ("tests.support.model.fixtures",)
@@ -67,6 +68,21 @@ def test_one_way_rules_and_multi_message_acknowledgements_still_work_after_a_pow
     )
     world.end()
     assert world.outcomes["501"] == 1 and not world.outcomes["loss reported"]
+
+
+def test_messages_whose_link_breaks_again_and_again_are_delivered_or_reported(
+    make_world: MakeWorld,
+) -> None:
+    world = make_world()
+    world.begin()
+    for client in (PARTNER, SDIS):
+        world.stop_reading(client)
+        case = Message(C, "fire", client, "RS-DR")
+        world.send(case, replace(case, rejected=True))
+        world.expect_settled()
+        world.break_repeatedly(client, 45)
+    world.end()
+    assert world.outcomes["500"] >= 3, "only the partner hub's inbox has no delivery limit"
 
 
 def draw_seeds() -> Iterator[int]:

@@ -6,10 +6,28 @@ from dataclasses import replace
 import pytest
 
 from router.core.routing.crash_markers import POISON_CRASHES
-from tests.support.model.ledger import OWN_QUOTA_ONLY, READER_NEVER_REFUSED, Violation
+from tests.support.model.ledger import (
+    NEVER_BEHIND_POSITIONS,
+    OWN_QUOTA_ONLY,
+    READER_NEVER_REFUSED,
+    Violation,
+)
 from tests.support.model.machine import NOBODY, Step
-from tests.support.model.oracle import HOSTILE, KIB, A, B, C, E, Inbox, Message
+from tests.support.model.oracle import (
+    HOSTILE,
+    KIB,
+    LOOPS_BEHIND,
+    PARTNER,
+    SPOKEN_FOR,
+    A,
+    B,
+    C,
+    E,
+    Inbox,
+    Message,
+)
 from tests.support.model.world import NOTHING_WAITS, SERVED, SET_ASIDE, MakeWorld, World
+from tests.support.needs import RABBITMQ_4_3
 
 pytest_plugins = ("tests.support.model.fixtures",)
 pytestmark = pytest.mark.long
@@ -25,10 +43,16 @@ REFUSED = (
     replace(VALID, flaw="invalid"),
     Message(HOSTILE, "v3", NOBODY, "RS-ERROR", "Error"),
 )
+THROUGH_PARTNER = Message(PARTNER, "fire", C, "RS-DR")
+LOOP = replace(THROUGH_PARTNER, speaks_as=LOOPS_BEHIND, padding_bytes=64 * KIB)
+BESIDE_LOOP = tuple(replace(THROUGH_PARTNER, speaks_as=party) for party in SPOKEN_FOR[PARTNER])
+POSITION = replace(VALID, use_case="GEO-POS")
 ATTACKS = {
     "few refused": Step("flood", (E, REFUSED, 2, NEIGHBOURS)),
     "many refused": Step("flood", (E, REFUSED, 200, NEIGHBOURS)),  # more than a worker has in hand
     "large": Step("flood", (E, (VALID, replace(VALID, padding_bytes=64 * KIB)), 80, NEIGHBOURS)),
+    "behind a partner": Step("flood", (C, (LOOP,), 40, BESIDE_LOOP)),
+    "positions": Step("send_behind_positions", (POSITION, 150, replace(VALID, client=B))),
     # An honest client.
     "read at once": Step("send_in_turn", (replace(VALID, client=B, padding_bytes=64 * KIB), 80)),
     "poison": Step("poison", (replace(VALID, poison=True), NEIGHBOURS)),
@@ -60,6 +84,13 @@ def test_well_behaved_clients_are_still_served_during_each_attack_by_a_hostile_c
         ("waits_for_room", "few refused", {NOTHING_WAITS}),
         ("no_quota", "large", {SERVED, NOTHING_WAITS}),
         ("one_quota", "large", {OWN_QUOTA_ONLY}),
+        ("one_sender", "behind a partner", {OWN_QUOTA_ONLY}),
+        pytest.param(
+            "no_priority",
+            "positions",
+            {NEVER_BEHIND_POSITIONS},
+            marks=pytest.mark.needs(RABBITMQ_4_3),
+        ),
         ("daily_quota", "read at once", {READER_NEVER_REFUSED}),
         ("forgetful", "poison", {SET_ASIDE}),
     ],

@@ -80,6 +80,16 @@ def message(
     }
 
 
+def position(sender: str, recipient: str, expires_in_seconds: float = 3600.0) -> Body:
+    """A valid GEO-POS about one vehicle."""
+    body = message(sender, recipient, expires_in_seconds=expires_in_seconds)
+    content = inner(body)
+    del content["createCase"]
+    place = {"datetime": content["sentAt"], "coord": {"lat": 48.1, "lon": -1.6}}
+    content["geoPositionsUpdate"] = {"position": [{"resourceId": f"{sender}.resource.V1", **place}]}
+    return body
+
+
 def inner(body: Body) -> Body:
     """The message inside the first content element."""
     found: Body = body["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]

@@ -55,10 +55,14 @@ class Need(NamedTuple):
     is_there: Callable[[], bool]
 
 
+def _series() -> tuple[int, ...]:
+    return tuple(map(int, find_broker().version().split(".")[:2]))
+
+
 RABBITMQ: Final = Need("RabbitMQ", "", lambda: _finds(find_broker))
 RABBITMQ_4: Final = Need("RabbitMQ 4", "", lambda: not find_broker().version().startswith("3."))
 RABBITMQ_4_2: Final = Need("RabbitMQ 4.2", "", lambda: find_broker().version().startswith("4.2."))
-RABBITMQ_4_3: Final = Need("RabbitMQ 4.3", "", lambda: find_broker().version() >= "4.3.")
+RABBITMQ_4_3: Final = Need("RabbitMQ 4.3", "", lambda: _series() >= (4, 3))
 HAPROXY: Final = Need("the balancer HAProxy", "haproxy", lambda: _finds(haproxy))
 NETWORK_TOOLS: Final = Need("the command ip", "iproute2", lambda: _has("ip"))
 MONITORING: Final = Need(

@@ -11,13 +11,13 @@ groups:
           summary: '{{ $value }} messages are parked on {{ $labels.vhost }}; they go after 24 hours'
           runbook_url: '{{ $externalLabels.runbooks }}#hubmessageparked'
       - alert: HubParkedGrows
-        # A sender's series begins with its first parked message.
+        # A sender's series begins with its first parked message. Positions and answers wake nobody.
         expr: |
           delta(queue:messages_ready:max{queue="hub.parked"}[30m]) > 10
           and on (vhost) sum by (vhost) (
-            (increase(hubex_sender_messages_total{outcome="parked"}[30m])
-              and hubex_sender_messages_total{outcome="parked"} offset 30m
-              or hubex_sender_messages_total{outcome="parked"})
+            (increase(hubex_sender_messages_total{outcome="parked",traffic=~"case|status"}[30m])
+              and hubex_sender_messages_total{outcome="parked",traffic=~"case|status"} offset 30m
+              or hubex_sender_messages_total{outcome="parked",traffic=~"case|status"})
             unless on (sender) hubex_muted > 0) > 10
         for: 5m
         labels: {severity: critical, team: hub}
@@ -49,54 +49,70 @@ groups:
         annotations:
           summary: '{{ $value | humanize }} messages expired or were rejected in {{ $labels.queue }} of {{ $labels.vhost }}'
           runbook_url: '{{ $externalLabels.runbooks }}#hubdeadletters'
+      # The routers count only the messages that are worth a page (docs/alerts.md#who-is-paged).
       - alert: HubReportsUndeliverable
-        # A message can fail in a vhost that it was converted for. There its sender's series begins above 0.
+        # Most series begin with their first event, and so above 0.
         expr: |
-          sum by (vhost, sender) (
+          sum by (vhost, sender, party, recipient) (
             increase(hubex_unreported_total[15m]) > 0
             or (hubex_unreported_total > 0 unless last_over_time(hubex_unreported_total[1h] offset 15m)))
           unless on (sender) last_over_time(hubex_muted[5m]) > 0
         labels: {severity: critical, team: hub}
         annotations:
-          summary: 'Messages of {{ $labels.sender }} failed on {{ $labels.vhost }}, and it was not told'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubreportsundeliverable'
-      # A quota fills only while a recipient does not read, so both rules name the queue as well as the sender.
-      - alert: HubClientOverQuota
-        expr: quota:hubex_used_unmuted:max1m{queue!~".+[.](ack|info)"} >= 1
-        labels: {severity: critical, team: partners}
-        annotations:
           summary: >-
-            Messages of {{ $labels.sender }} on {{ $labels.vhost }} are refused: its quota is full of messages that
-            their recipient has not taken, in {{ $labels.queue }}
-          runbook_url: '{{ $externalLabels.runbooks }}#hubclientoverquota'
-      # The sender of unread answers has only answered what it was sent. No case is refused for them.
+            {{ with $labels.recipient -}}
+            {{ . }} may not have a message that it was sent on {{ $labels.vhost }}, and the sender was not told
+            {{- else -}}
+            Messages of {{ or $labels.party $labels.sender }} failed on {{ $labels.vhost }}, and it was not told
+            {{- end }}
+          runbook_url: '{{ $externalLabels.runbooks }}#hubreportsundeliverable'
+      # A full quota wakes nobody by itself. If cases wait, HubClientWaiting or HubClientFloods pages.
+      # The sender of unread answers has only answered what it was sent, so it is not named.
       - alert: HubClientOverQuota
         expr: |
-          quota:hubex_used_unmuted:max1m{queue!~".+[.](ack|info)"} >= 0.5 < 1
-          or quota:hubex_used_unmuted:max1m{queue=~".+[.](ack|info)"} >= 0.5
+          quota:hubex_used_unmuted:max1m{queue!~".+[.](ack|info)"} >= 0.5
+          or max by (vhost, queue) (quota:hubex_used_unmuted:max1m{queue=~".+[.](ack|info)"}) >= 0.5
         labels: {severity: warning, team: partners}
         annotations:
           summary: >-
-            {{ if match "[.](ack|info)$" $labels.queue -}}
-            {{ reReplaceAll "([.]in)?[.](ack|info)$" "" $labels.queue }} does not read {{ $labels.queue }} on
-            {{ $labels.vhost }}: the answers of {{ $labels.sender }} fill {{ $value | humanizePercentage }} of their quota
+            {{ if $labels.sender -}}
+            Messages of {{ or $labels.party $labels.sender }} wait in {{ $labels.queue }} on {{ $labels.vhost }},
+            and fill {{ $value | humanizePercentage }} of their quota
             {{- else -}}
-            Messages of {{ $labels.sender }} on {{ $labels.vhost }} that their recipient has not taken fill
-            {{ $value | humanizePercentage }} of its quota in {{ $labels.queue }}
+            {{ reReplaceAll "([.]in)?[.](ack|info)$" "" $labels.queue }} does not read {{ $labels.queue }} on
+            {{ $labels.vhost }}: the answers of one sender fill {{ $value | humanizePercentage }} of their quota
             {{- end }}
           runbook_url: '{{ $externalLabels.runbooks }}#hubclientoverquota'
-      # A flood of bytes, of invalid messages, or of answers. Valid answers do not count as bytes, and many of them are a
-      # flood only if nobody has sent a flood to be answered. A large SAMU sends 40 KB a second.
+      # A flood of cases or statuses that piles up in front of other senders' cases, or that does not end.
       - alert: HubClientFloods
         expr: |
-          sender:hubex_bytes:rate45s > 256 * 1024
-          or sum by (vhost, sender) (rate(hubex_sender_messages_total{outcome="refused"}[45s])) > 50
-          or sum by (vhost, sender) (rate(hubex_sender_messages_total[45s])) > 500
-            unless on () max_over_time(sender:hubex_bytes:rate45s[15m]) > 256 * 1024
-        for: 45s
+          flood:hubex_flooding:max > 0
+          and (
+            quota:hubex_used_ratio:max > 0 and quota:hubex_used_ratio:max offset 30s > 0
+            or flood:hubex_flooding:max offset 3m > 0)
+          unless on (sender) last_over_time(hubex_muted[5m]) > 0
+        keep_firing_for: 5m
+        labels: {severity: critical, team: hub}
+        annotations:
+          summary: >-
+            {{ or $labels.party $labels.sender }} floods {{ $labels.queue }} on {{ $labels.vhost }}: other cases
+            for that recipient may wait behind its messages
+          runbook_url: '{{ $externalLabels.runbooks }}#hubclientfloods'
+      # A flood that delays no case. The hub works off a full dispatch queue in less than three minutes, so
+      # the backlog of an outage is no flood. Answers are a flood only if nobody has sent one to be answered.
+      - alert: HubClientFloods
+        expr: |
+          max by (vhost, sender, party) (
+            sender:hubex_messages:rate45s{traffic!="answer"} > 500
+            or sender:hubex_messages:rate45s{traffic="answer"} > 500
+              unless on () max_over_time(sender:hubex_messages:rate45s{traffic!="answer"}[15m]) > 100
+            or sum by (vhost, sender, party) (rate(hubex_sender_messages_total{outcome="refused"}[45s])) > 50)
+        for: 3m
         labels: {severity: warning, team: hub}
         annotations:
-          summary: '{{ $labels.sender }} floods {{ $labels.vhost }}: it sends far more than a control room does'
+          summary: >-
+            {{ or $labels.party $labels.sender }} floods {{ $labels.vhost }}: it sends far more than a control
+            room does
           runbook_url: '{{ $externalLabels.runbooks }}#hubclientfloods'
       - alert: HubRefusals
         expr: |
@@ -110,14 +126,16 @@ groups:
       # A refusal for quota says nothing against what is sent, and has its own alert.
       - alert: HubSenderRefused
         expr: |
-          sum by (vhost, sender, editor) (increase(hubex_sender_messages_total{outcome="refused"}[15m]))
-            / sum by (vhost, sender, editor) (increase(hubex_sender_messages_total{outcome!="dead_letter"}[15m])) > 0.5
-          and sum by (vhost, sender, editor)
+          sum by (vhost, sender, party, editor) (increase(hubex_sender_messages_total{outcome="refused"}[15m]))
+            / sum by (vhost, sender, party, editor) (increase(hubex_sender_messages_total{outcome!="dead_letter"}[15m])) > 0.5
+          and sum by (vhost, sender, party, editor)
             (increase(hubex_sender_messages_total{outcome="refused"}[15m])) >= 5
         for: 5m
         labels: {severity: warning, team: partners}
         annotations:
-          summary: '{{ $value | humanizePercentage }} of what {{ $labels.sender }} sends on {{ $labels.vhost }} is refused'
+          summary: >-
+            {{ $value | humanizePercentage }} of what {{ or $labels.party $labels.sender }} sends on
+            {{ $labels.vhost }} is refused
           runbook_url: '{{ $externalLabels.runbooks }}#hubsenderrefused'
       - alert: HubDeliverySlow
         expr: vhost:hubex_delivery_seconds:p99_5m > 1

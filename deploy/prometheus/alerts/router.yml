@@ -19,7 +19,7 @@ groups:
           unless on (kind, name) (
             label_replace(hubex_health{kind="link"}, "sender", "$1", "name", "(.+?) [(].+")
             and on (sender) hubex_muted > 0)
-        for: 90s
+        for: 105s
         labels: {severity: critical, team: hub}
         annotations:
           summary: >-

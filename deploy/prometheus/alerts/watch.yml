@@ -4,7 +4,7 @@ groups:
     rules:
       # Its only label is the client, so a new reason, vhost or watch does not start its time anew. The last verdict
       # holds for up to two minutes while no watch has been up to date for 45 s, or the broker does not answer it.
-      # A client that is back within a minute wakes nobody.
+      # A client that is back within a minute wakes nobody: `for` adds the range, and the time to reconnect.
       - alert: HubClientWaiting
         expr: |
           max by (client) (
@@ -13,7 +13,7 @@ groups:
               and on () (
                 absent(count_over_time((hubex_watch_behind_seconds < 10)[45s:15s]) >= 3)
                 or hubex_client_waiting{reason="unknown"}))
-        for: 90s
+        for: 105s
         keep_firing_for: 2m
         labels: {severity: critical, team: partners}
         annotations:

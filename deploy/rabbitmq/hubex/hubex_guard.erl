@@ -1,19 +1,14 @@
 %% Closes a client's connections before the client raises the memory alarm, which would block all
 %% publishers. See docs/concepts/broker.md#the-guard.
 %%
-%% RabbitMQ keeps two things in memory without a limit in bytes: the publishes of a transaction
-%% until its commit (`uncommitted`), and the deliveries that a client has not read from its socket
-%% yet (`unsent`).
+%% RabbitMQ keeps the deliveries that a client has not read from its socket yet (`unsent`) in memory,
+%% without a limit in bytes.
 %%
 %% Invariant: a message that was confirmed and not acknowledged stays in its queue.
 -module(hubex_guard).
 -export([run/0, close/4, report_closed/1, size_bytes/1]).
 
 -define(MIB, (1024 * 1024)).
-%% The most bytes in the open transactions of one user, on this node.
--define(CLIENT_MAX_BYTES, (16 * ?MIB)).
-%% The same for all users together. Above this limit, the user that holds most is disconnected.
--define(NODE_MAX_BYTES, (64 * ?MIB)).
 %% Unsent deliveries of all users together may always take this much, however short memory is.
 -define(UNSENT_MIN_BYTES, (32 * ?MIB)).
 %% A process that is smaller than this is not counted.
@@ -29,7 +24,7 @@ run() ->
     watch({0, 0}, #{}, #{}).
 
 watch({InputThen, BinariesThen} = MeasuredAt, Measuring, ClosedBefore) ->
-    [enforce(Kind, #{}) || Kind <- [uncommitted, unsent]],
+    enforce(#{}),
     Closed = closed(ClosedBefore, os:system_time(second)),
     hubex_node:tell(closed, Closed),
     % Watch the binaries too: deliveries from a backlog come from the disk, and do not count as
@@ -52,24 +47,22 @@ closed(Closed, Now) ->
 
 %% ---- measuring -----------------------------------------------------------------------------------
 
-%% Start to measure each channel that may hold much memory, unless it is still being measured.
+%% Start to measure each channel with unsent deliveries, unless it is still being measured.
 %% Return a map from each channel to the process that measures it.
 measure_all(Before) ->
     Busy = maps:filter(fun(_, Pid) -> is_process_alive(Pid) end, Before),
-    Channels = [Channel || rabbit:is_running(), Channel <- rabbit_channel:list_local(),
-                           size_bytes(Channel) > ?SMALL_BYTES orelse busy_writer(Channel) =/= []],
+    Channels = [Channel || rabbit:is_running(), Channel <- rabbit_channel:list_local(), busy_writer(Channel) =/= []],
     New = [{Channel, spawn(hubex_node, attempt, [?MODULE, fun() -> measure(Channel) end, ok])}
            || Channel <- Channels, not is_map_key(Channel, Busy)],
     maps:merge(Busy, maps:from_list(New)).
 
-%% Send the guard the number of bytes that a channel holds. This runs in a process of its own,
-%% because a channel may not answer.
+%% Send the guard the number of bytes that a channel's writer holds. This runs in a process of its
+%% own, because a channel may not answer.
 measure(Channel) ->
-    case catch rabbit_channel:info(Channel, [messages_uncommitted, user, connection]) of
-        [{_, Messages}, {_, User}, {_, Connection}] ->
-            Holders = [{uncommitted, Channel} || Messages > 0] ++ [{unsent, Pid} || Pid <- busy_writer(Channel)],
-            [?MODULE ! {holds, Kind, Pid, {User, Connection, Bytes}}
-             || {Kind, Pid} <- Holders, garbage_collect(Pid), Bytes <- [size_bytes(Pid)], Bytes > ?SMALL_BYTES];
+    case catch rabbit_channel:info(Channel, [user, connection]) of
+        [{_, User}, {_, Connection}] ->
+            [?MODULE ! {holds, Pid, {User, Connection, Bytes}}
+             || Pid <- busy_writer(Channel), garbage_collect(Pid), Bytes <- [size_bytes(Pid)], Bytes > ?SMALL_BYTES];
         {'EXIT', _} ->
             ok;
         timeout ->
@@ -91,41 +84,37 @@ busy_writer(Channel) ->
 
 %% ---- closing -------------------------------------------------------------------------------------
 
-%% Close the connections of the users that hold too many bytes of this kind (`uncommitted` or
-%% `unsent`), according to the measurements in the mailbox.
-enforce(Kind, Held) ->
+%% Close the connections of the users that hold too many bytes, according to the measurements in the
+%% mailbox.
+enforce(Held) ->
     receive
-        {holds, Kind, Pid, Holding} -> enforce(Kind, Held#{Pid => Holding})
+        {holds, Pid, Holding} -> enforce(Held#{Pid => Holding})
     after 0 ->
         Add = fun(_, {User, _, Bytes}, Sums) -> Sums#{User => Bytes + maps:get(User, Sums, 0)} end,
         ByUser = [{Bytes, User} || {User, Bytes} <- maps:to_list(maps:fold(Add, #{}, Held))],
-        Users = excessive(lists:reverse(lists:sort(ByUser)), Kind),
-        [close(Kind, User, Connection, Pid) || {Pid, {User, Connection, _}} <- maps:to_list(Held), lists:member(User, Users)]
+        Users = excessive(lists:reverse(lists:sort(ByUser))),
+        [close(unsent, User, Connection, Pid) || {Pid, {User, Connection, _}} <- maps:to_list(Held), lists:member(User, Users)]
     end.
 
-%% Return the users that hold too much, from a list of {Bytes, User} with the largest first.
-excessive([{Bytes, User} | Others] = All, Kind) ->
-    {OneMaxBytes, AllMaxBytes} = limits(Kind),
-    case Bytes > OneMaxBytes orelse lists:sum([Each || {Each, _} <- All]) > AllMaxBytes of
-        true -> [User | excessive(Others, Kind)];
+%% Return the users to disconnect so that the others fit the limit, from a list of {Bytes, User}
+%% with the largest first.
+excessive([{_, User} | Others] = All) ->
+    case lists:sum([Bytes || {Bytes, _} <- All]) > max_bytes() of
+        true -> [User | excessive(Others)];
         false -> []
     end;
-excessive([], _) ->
+excessive([]) ->
     [].
 
-%% Return the most bytes that one user, and all together, may hold. A recipient on a slow line that reads a backlog does
-%% nothing wrong, so unsent deliveries may take a third of what is left below the alarm.
-limits(uncommitted) ->
-    {?CLIENT_MAX_BYTES, ?NODE_MAX_BYTES};
-limits(unsent) ->
-    MaxBytes = max(?UNSENT_MIN_BYTES, (vm_memory_monitor:get_memory_limit() - vm_memory_monitor:get_process_memory()) div 3),
-    {MaxBytes, MaxBytes}.
+%% Return the most bytes that all users together may hold. A recipient on a slow line that reads a
+%% backlog does nothing wrong, so unsent deliveries may take a third of what is left below the alarm.
+max_bytes() ->
+    max(?UNSENT_MIN_BYTES, (vm_memory_monitor:get_memory_limit() - vm_memory_monitor:get_process_memory()) div 3).
 
 %% Close a user's connection, and report it. A client that does not read its socket delays the close, so the process that
 %% holds the bytes is killed: a channel after a second, a writer at once.
 close(Kind, User, Connection, Pid) ->
     {Why, KillMs} = case Kind of
-        uncommitted -> {"transaction trop volumineuse : validez plus souvent / transaction too large: commit more often", 1000};
         unsent -> {"lecture trop lente : baissez le prefetch / reading too slowly: lower the prefetch", 0};
         pinned -> {"acquittez votre plus ancien message / acknowledge your oldest message", 1000}
     end,

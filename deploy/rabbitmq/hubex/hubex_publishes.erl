@@ -1,11 +1,11 @@
 %% Protects what all clients share from one client's flood of publishes: the node's write-ahead log,
 %% and the dead-letter queue. Also keeps a client's messages in order, whatever low priorities it
-%% gives them. See docs/concepts/broker.md#publishes.
+%% gives them, and refuses a publish inside a transaction. See docs/concepts/broker.md#publishes.
 %%
-%% Invariant: only the flooding user's own channels are slowed, and only a flood of oversized
-%% properties is refused. The module changes only the decoded copy of the properties. The queue
-%% reads priority and expiration from that copy once, at the publish. It stores the client's
-%% original bytes, and those are what the hub's workers receive.
+%% Invariant: only the flooding user's own channels are slowed. Besides transactions, only a flood
+%% of oversized properties is refused. The module changes only the decoded copy of the properties.
+%% The queue reads priority and expiration from that copy once, at the publish. It stores the
+%% client's original bytes, and those are what the hub's workers receive.
 -module(hubex_publishes).
 -behaviour(rabbit_channel_interceptor).
 -export([run/0, channels_by_user/0, delay_new_channels/1]).
@@ -66,12 +66,23 @@ init(Channel) -> hubex_node:attempt(?MODULE, fun() -> element(2, rabbit_channel:
 applies_to() -> [].
 
 intercept({'basic.publish', _, ?ENTRANCE, _, _, _} = Method, Content, User) ->
+    refuse_in_transaction(),
     {Method, hubex_node:attempt(?MODULE, fun() -> admit(Content, User) end, Content)};
+intercept({'tx.select'} = Method, Content, _) ->
+    put({?MODULE, transactional}, true),
+    {Method, Content};
 intercept({'channel.open', _} = Method, Content, User) ->
     hubex_node:attempt(?MODULE, fun() -> wait_if_delayed(User) end, ok),
     {Method, Content};
 intercept(Method, Content, _) ->
     {Method, Content}.
+
+%% RabbitMQ answers `tx.commit` with success even if the queue was full or had no leader, and so
+%% stored nothing (rabbitmq-server#8966). A transaction that only acknowledges is harmless.
+refuse_in_transaction() ->
+    get({?MODULE, transactional}) =:= true andalso close_channel_once(
+        "pas de publication dans une transaction : utilisez les confirmations (confirm.select)"
+        " / no publish inside a transaction: use publisher confirms (confirm.select)").
 
 %% Apply the limits to one publish, and return its content as the queue is to see it. Properties
 %% that cannot be decoded are left for the channel to refuse.
@@ -99,17 +110,17 @@ properties_bytes(Content) ->
 %% RabbitMQ 4.2 counts only bodies against a queue's limit, so a flood of large headers could fill the disk.
 limit_outsized_properties(User, PropertiesBytes, BodyBytes) when PropertiesBytes > ?USUAL_PROPERTIES_BYTES, PropertiesBytes > BodyBytes ->
     {Before, _} = count({outsized, User}, PropertiesBytes, ?OUTSIZED_MS),
-    Before < ?OUTSIZED_MAX_BYTES orelse close_channel_once();
+    Before < ?OUTSIZED_MAX_BYTES orelse close_channel_once(
+        "trop de grands en-tetes : raccourcissez-les / too many large headers: shorten them");
 limit_outsized_properties(_, _, _) ->
     true.
 
 %% A closing channel drops the publishes that were under way, but it still shows them to this module.
 %% A second error would send a second `channel.close`, and the client's answer to it would make the
 %% broker close the whole connection.
-close_channel_once() ->
+close_channel_once(Why) ->
     IsClosing = put({?MODULE, closing}, true) =:= true,
-    IsClosing orelse rabbit_misc:protocol_error(
-        precondition_failed, "trop de grands en-tetes : raccourcissez-les / too many large headers: shorten them", []).
+    IsClosing orelse rabbit_misc:protocol_error(precondition_failed, Why, []).
 
 %% Make the channel wait while its user has used up the bytes of the current period. All queues of a
 %% node write to one log, so a flood into one queue delays the confirms of all. While a channel

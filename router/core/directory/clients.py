@@ -5,9 +5,9 @@ notice, partner hub, party, RC-REF, sharing policy.
 """
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from enum import StrEnum
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
@@ -438,3 +438,30 @@ def collisions(clients: Iterable[Client]) -> Iterable[DirectoryFault]:
             if owner != client.id:
                 detail = f"its inbox {name!r} is also that of client {owner!r}"
                 yield DirectoryFault(client.id, Rule.COLLISION, detail)
+
+
+ClientOf = Callable[[str], str]
+"""A function that returns the id of the client which receives the messages for a party.
+
+That client is the party itself or a partner hub. The result is "" if there is none.
+"""
+
+
+def client_finder(clients: Iterable[Client]) -> ClientOf:
+    """Build the `ClientOf` function for these clients.
+
+    A client's own id wins over a partner hub's prefix, and a long prefix over a short one.
+    """
+    clients = tuple(clients)
+    ids = {client.id for client in clients}
+    partners = {prefix: client.id for client in clients for prefix in client.speaks_for}
+
+    @lru_cache(maxsize=4096)
+    def client_of(party: str) -> str:
+        if party in ids:
+            return party
+        while party and party not in partners:
+            party = party.rpartition(".")[0]
+        return partners.get(party, "")
+
+    return client_of

@@ -1,47 +1,25 @@
 """Quotas on what one sender has waiting in queues shared with others (docs/delivery.md#quota).
 
-Invariant: only unread messages count, and each pair of sender and recipient is counted separately.
-Nothing is refused for an inbox that is being read.
-
-One worker publishes all messages of a client in a vhost, so it knows their sizes and their order.
-The broker reports only the total depth of a queue. Queues are first in, first out, so if the depth
-is N, at most the sender's newest N messages are still unread. All times are monotonic seconds.
-
-The glossary (docs/reference/glossary.md) defines: case, directory, parked.
+Invariant: only unread messages count, and each sender, recipient and kind of traffic is counted
+separately. A sender is a client, or a party behind a partner hub (see `parties`). All times are
+monotonic seconds.
 """
 
 from collections import Counter, deque
-from collections.abc import Iterable, Iterator
-from enum import Enum, IntEnum, auto
+from collections.abc import Iterator
+from enum import Enum, auto
 from math import inf
 from typing import Final, NamedTuple
 
 from msgspec import Struct
 
 from router import names
+from router.core.limits.backlog import Backlog, Source
+from router.core.limits.floods import FloodDetector
+from router.core.limits.parties import Parties
+from router.core.limits.traffic import Traffic
 
 _MIB: Final = 1024 * 1024
-
-
-class Traffic(IntEnum):
-    """The kinds of traffic, each with its own quota.
-
-    So frequent updates, such as vehicle positions, never crowd out messages about emergency cases.
-    """
-
-    CASE = 0
-    """Cases, requests, acknowledgements, and everything else that is not listed below."""
-    STATUS = 1
-    POSITION = 2
-
-
-TRAFFIC_OF_USE_CASE: Final = {
-    "RS-SR": Traffic.STATUS,
-    "RS-RI": Traffic.STATUS,
-    "RC-RI": Traffic.STATUS,
-    "GEO-POS": Traffic.POSITION,
-    "GEO-RES": Traffic.POSITION,
-}
 
 
 class QueueLimits(Struct, frozen=True):
@@ -53,44 +31,33 @@ class QueueLimits(Struct, frozen=True):
 
 
 class _Shares(NamedTuple):
-    """The quotas of one kind of traffic, as shares of a queue's byte limit."""
+    """The smaller quotas of one kind of traffic, as shares of a queue's byte limit."""
 
-    unread: float
-    """The quota in an inbox that nobody reads."""
-    unread_if_crowded: float
-    """The quota in an unread inbox that is crowded: all senders have filled `CROWDED_SHARE` of it.
-    """
+    minimum: float
+    """The quota in a crowded inbox, and for a sender that is beyond `ALL_INBOXES_SHARE`."""
     of_free_space: float
-    """The share of a crowded inbox's free space that is the quota, if above `unread_if_crowded`."""
-    full_at: float
-    """The fill level from which an inbox that is being read counts as full for a heavy sender.
-
-    A sender is heavy if it has `unread_if_crowded` or more in the inbox.
-    """
+    """The share of a crowded inbox's free space that is the quota, if that is above `minimum`."""
     shared: float
     """The quota in a retry queue, or in the parking queue."""
 
 
 _SHARES: Final = {
-    Traffic.CASE: _Shares(
-        unread=1 / 8, unread_if_crowded=1 / 128, of_free_space=1 / 2, full_at=3 / 4, shared=1 / 8
-    ),
-    Traffic.STATUS: _Shares(
-        unread=1 / 8, unread_if_crowded=1 / 512, of_free_space=0, full_at=1 / 2, shared=1 / 64
-    ),
-    Traffic.POSITION: _Shares(
-        unread=1 / 8, unread_if_crowded=1 / 1024, of_free_space=0, full_at=1 / 2, shared=1 / 64
-    ),
+    Traffic.CASE: _Shares(minimum=1 / 128, of_free_space=1 / 2, shared=1 / 8),
+    Traffic.ANSWER: _Shares(minimum=1 / 128, of_free_space=1 / 2, shared=1 / 8),
+    Traffic.STATUS: _Shares(minimum=1 / 512, of_free_space=0, shared=1 / 64),
+    Traffic.POSITION: _Shares(minimum=1 / 1024, of_free_space=0, shared=1 / 64),
 }
-CASE_QUOTA_SHARE: Final = _SHARES[Traffic.CASE].unread
-"""The share of an inbox that one sender's unread cases may use, unless the inbox is crowded."""
+QUOTA_SHARE: Final = 1 / 8
+"""The share of an inbox that one sender may fill with each kind of traffic."""
 CROWDED_SHARE: Final = 1 / 2
+"""An inbox is crowded once all senders together have filled this share of it."""
 ALL_INBOXES_SHARE: Final = 2
-"""The limit on one sender's total in all unread inboxes, as a multiple of one inbox's limit.
+"""The limit on one sender's total in all inboxes, as a multiple of one inbox's limit.
 
-Beyond this limit, the sender's quota in each of those inboxes drops to `unread_if_crowded`.
-Otherwise a flood to all absent recipients would fill the broker's disk, and stop every client.
+Without it, a flood to many recipients would fill the broker's disk, and stop every client.
 """
+PARTNER_SHARE: Final = 4
+"""A partner hub as a whole has the limits of this many clients."""
 ALL_UPDATES_SHARE: Final = 1 / 16
 """The share of a retry or parking queue that all statuses and positions of one worker may use."""
 WARNING_RATIO: Final = 0.5
@@ -103,18 +70,10 @@ BATCH_MAX_BYTES: Final = 8 * _MIB
 BATCH_SHARE: Final = 1 / 128
 """The three limits of a batch: in messages, in bytes, and as a share of the inbox's size.
 
-An inbox is measured each time that a sender's batch reaches one of them.
+An inbox is measured each time that a client's batch reaches one of them.
 """
 FRESH_SECONDS: Final = 0.25
-"""A measurement older than this is repeated before it may block or refuse a message."""
-READING_SECONDS: Final = 15.0
-"""An inbox counts as being read for this long after messages have left it."""
-BENEFIT_SECONDS: Final = 1.0
-"""The least time for which an inbox counts as being read, once a measurement shows reading.
-
-This matters if the previous measurement is older than `READING_SECONDS`, so that the time of the
-reading is unknown.
-"""
+"""A measurement older than this is repeated before it may refuse a message."""
 DOUBT_SECONDS: Final = 5.0
 """How long a queue must report no messages and no consumers before the worker trusts that.
 
@@ -122,6 +81,9 @@ A queue that times out reports the same. Until then, the worker remembers what a
 """
 SHARED_MIN_BYTES: Final = 1024
 """A retried or parked message counts as at least this size, to bound the tracking memory."""
+
+_EVERYBODY: Final = "*"
+"""Stands for all parties of a client, or for all clients. No id can equal it."""
 
 
 class QueueMeasurement(Struct, frozen=True):
@@ -141,27 +103,45 @@ class Admission(Enum):
     PASS = auto()
     MEASURE = auto()
     """Measure the inbox first, then ask again."""
-    FULL = auto()
-    """The inbox is being read, but its free space is kept for other senders. Retry later."""
     REFUSE = auto()
-    """Nobody reads the inbox, and the sender has used its quota there."""
+    """The sender has used its quota in the inbox."""
 
 
-_PASS: Final = Admission.PASS  # a global is faster to read than an Enum member
+# A global is faster to read than an Enum member.
+_PASS: Final = Admission.PASS
+_POSITION: Final = Traffic.POSITION
+
+
+class Use(NamedTuple):
+    """A sender and a queue that it writes to. `party` is "" unless `client` is a partner hub."""
+
+    client: str
+    party: str
+    queue: str
 
 
 class Totals(NamedTuple):
-    """The running totals of one sender's messages that an inbox has confirmed.
+    """How many of a client's messages an inbox has confirmed so far, by priority."""
 
-    `sizes_bytes` is indexed by `Traffic`.
+    normal_messages: int
+    positions: int
+
+
+class Batch(Struct):
+    """The messages that were admitted since the client was last paused for a measurement.
+
+    The `normal_…` fields leave out the positions.
     """
 
-    messages: int
-    sizes_bytes: tuple[int, ...]
+    began_at: float
+    messages: int = 0
+    size_bytes: int = 0
+    normal_messages: int = 0
+    normal_bytes: int = 0
 
 
 class InboxAccount:
-    """Estimates how much one sender has unread in one inbox, and applies the quota.
+    """Applies the quotas of one client, and of the parties behind it, in one inbox.
 
     To measure the inbox, call `snapshot`, then ask the broker for the queue's depth, then pass both
     results to `measured`.
@@ -169,95 +149,74 @@ class InboxAccount:
 
     def __init__(
         self,
-        sender: str,
+        client: str,
         vhost: str,
         inbox: str,
         inbox_bytes: int,
         now: float,
-        unread_by_sender: Counter[str] | None = None,
+        in_all_inboxes: Counter[str] | None = None,
     ) -> None:
         """Open an empty account.
 
-        All accounts share `unread_by_sender`: the bytes that each sender has in unread inboxes.
+        All accounts of the client share `in_all_inboxes`, the unread bytes of each of its parties.
         """
-        self._unread_by_sender = Counter() if unread_by_sender is None else unread_by_sender
-        self._counted_bytes = 0
-        """The bytes that this account contributes to `_unread_by_sender`."""
-        self.sender = sender
+        self.client = client
         self.vhost = vhost
         self.inbox = inbox
         self._inbox_bytes = inbox_bytes
+        self.quota_bytes = inbox_bytes * QUOTA_SHARE
         self._batch_max_bytes = min(BATCH_MAX_BYTES, inbox_bytes * BATCH_SHARE)
+        self._in_all_inboxes = Counter() if in_all_inboxes is None else in_all_inboxes
+        self._in_this_inbox = Counter[str]()
 
-        self.admitted_at = -inf
-        self.batch_messages = 0
-        self.batch_bytes = 0
-        self.batch_began_at = now
-        """A batch consists of the messages admitted since the last call of `begin_batch`."""
-
-        self._messages = 0
-        self._sizes_bytes = [0] * len(Traffic)
-        self._snapshots = deque([self.snapshot()])
-        """The totals at earlier measurements, oldest first.
-
-        All messages that the first snapshot counts have been read.
-        """
-        self._others_depth = 0
-        """The inbox's last measured depth, minus this sender's total of confirmed messages then.
-
-        The value falls when messages are read, and rises when other senders add messages.
-        """
-        self._others_most_depth = inf
-        """The upper bound of `_others_depth`.
-
-        It assumes that the measured depth missed the messages confirmed during the measurement.
-        """
+        self.used_at = now
+        self.batch = Batch(now)
+        self.floods = FloodDetector()
+        self._normal = Backlog()
+        self._positions = Backlog()
         self._measured_at = now
-        self._read_at = -inf
         self._doubted_since: float | None = None
+        self._refused: set[Source] = set()
 
+        self.has_consumer = False
         self.unread_messages = 0
         self.unread_bytes = 0
-        self.read_messages = 0
-        """How many messages of any sender are known to have left the inbox so far."""
-        self.used_ratio = 0.0
-        """The used fraction of the fullest quota. Refusals begin at 1.
+        """What the client had unread at the last measurement, without its positions."""
+        self.used_ratios: dict[str, float] = {}
+        """The used fraction of each party's fullest quota. Refusals begin at 1."""
 
-        It is 0 while the inbox is being read.
-        """
-        self._admissions = [_PASS] * len(Traffic)
-
-    def admit(self, traffic: Traffic, size_bytes: int, now: float, was_measured: bool) -> Admission:
-        """Return what to do with the sender's next message.
+    def admit(
+        self, party: str, traffic: Traffic, size_bytes: int, now: float, was_measured: bool
+    ) -> Admission:
+        """Return what to do with the client's next message.
 
         `was_measured` means that the inbox was just measured for this message. The result is then
         never MEASURE.
         """
-        admission = self._admissions[traffic]
+        batch = self.batch
+        refused = self._refused
+        is_refused = refused and ((party, traffic) in refused or (_EVERYBODY, traffic) in refused)
         if not was_measured:
-            is_batch_complete = (
-                self.batch_messages >= BATCH_MESSAGES or self.batch_bytes >= self._batch_max_bytes
-            )
-            if is_batch_complete:
+            if batch.messages >= BATCH_MESSAGES or batch.size_bytes >= self._batch_max_bytes:
                 return Admission.MEASURE
-            if admission is not _PASS and now - self._measured_at > FRESH_SECONDS:
+            if is_refused and now - self._measured_at > FRESH_SECONDS:
                 return Admission.MEASURE
-        if admission is _PASS:
-            self.admitted_at = now
-            self.batch_messages += 1
-            self.batch_bytes += size_bytes
-        return admission
 
-    def confirmed(self, traffic: Traffic, size_bytes: int) -> None:
+        self.used_at = now
+        self.floods.count(party, traffic, size_bytes, now)
+        if is_refused:
+            return Admission.REFUSE
+        batch.messages += 1
+        batch.size_bytes += size_bytes
+        if traffic is not _POSITION:
+            batch.normal_messages += 1
+            batch.normal_bytes += size_bytes
+        return _PASS
+
+    def confirmed(self, party: str, traffic: Traffic, size_bytes: int) -> None:
         """Count a message that the inbox has stored."""
-        self._messages += 1
-        self._sizes_bytes[traffic] += size_bytes
-
-    def begin_batch(self, now: float) -> None:
-        """Start a new batch. The inbox is measured again when the batch is complete."""
-        self.batch_messages = 0
-        self.batch_bytes = 0
-        self.batch_began_at = now
+        backlog = self._positions if traffic is _POSITION else self._normal
+        backlog.add((party, traffic), size_bytes)
 
     @property
     def holds_answers(self) -> bool:
@@ -265,25 +224,13 @@ class InboxAccount:
         return not self.inbox.endswith(names.MESSAGE)
 
     @property
-    def is_beyond_half_quota(self) -> bool:
-        """Whether the unread messages would use half of a quota, if nobody read the inbox."""
-        return 2 * self.unread_bytes >= self._inbox_bytes * CASE_QUOTA_SHARE
-
-    @property
-    def is_in_doubt(self) -> bool:
-        """Whether the broker last reported the inbox as empty, but that is not trusted yet.
-
-        A queue that has timed out may also report that it is empty.
-        """
-        return self._doubted_since is not None and len(self._snapshots) > 1
-
-    def is_being_read(self, now: float) -> bool:
-        """Return whether messages have left the inbox within the last `READING_SECONDS`."""
-        return now - self._read_at < READING_SECONDS
+    def all_unread_bytes(self) -> int:
+        """What the client had unread at the last measurement, with its positions."""
+        return self._in_this_inbox[_EVERYBODY]
 
     def snapshot(self) -> Totals:
-        """Return the current totals of the sender's confirmed messages."""
-        return Totals(self._messages, tuple(self._sizes_bytes))
+        """Return the current totals of the client's confirmed messages."""
+        return Totals(self._normal.confirmed_messages, self._positions.confirmed_messages)
 
     def measured(self, asked: Totals, depth: QueueMeasurement | None, now: float) -> None:
         """Update the account from a measurement of the inbox.
@@ -291,28 +238,27 @@ class InboxAccount:
         `asked` is the `snapshot` taken when the measurement was requested. `depth` is None if the
         broker did not answer; without a measurement, nothing is refused.
         """
-        measured_before = self._measured_at
         self._measured_at = now
-        if asked.messages > self._snapshots[-1].messages:
-            self._snapshots.append(asked)
+        self._refused = set()
+        self.has_consumer = depth is not None and depth.consumers > 0
         if depth is None:
-            self._admissions = [_PASS] * len(Traffic)
             return
+        is_trusted = self._is_trusted(depth, now)
+        if is_trusted:
+            self._normal.forget(asked.normal_messages - depth.messages)
+            self._positions.forget(asked.positions - depth.messages)
+        self._judge(depth.size_bytes)
+        if not is_trusted:  # the inbox may really be empty
+            self._refused = set()
+            self.used_ratios = {}
 
-        oldest_unread = max(self._snapshots[0].messages, asked.messages - depth.messages)
-        if self._is_trusted(depth, now):
-            self._note_reading(
-                asked, depth, max(measured_before, now - READING_SECONDS + BENEFIT_SECONDS)
-            )
-            while len(self._snapshots) > 1 and self._snapshots[1].messages <= oldest_unread:
-                self._snapshots.popleft()
+    def counted_without_positions(self, earlier: Totals, normal_messages: int) -> None:
+        """Note that the inbox held only so many messages besides positions, after `earlier`.
 
-        read_bytes = _sizes_at(self._snapshots, oldest_unread)
-        unread_bytes = [
-            max(0, sent - read) for sent, read in zip(asked.sizes_bytes, read_bytes, strict=True)
-        ]
-        self.unread_messages = max(0, asked.messages - oldest_unread)
-        self._judge(unread_bytes, depth.size_bytes, now)
+        Cases overtake positions, so behind a backlog of positions the inbox's depth says little
+        about them. The next measurement takes the new knowledge into account.
+        """
+        self._normal.forget(earlier.normal_messages - normal_messages)
 
     def _is_trusted(self, depth: QueueMeasurement, now: float) -> bool:
         """Return whether a measurement is certainly not the answer of a queue that timed out."""
@@ -323,55 +269,44 @@ class InboxAccount:
             self._doubted_since = now
         return now - self._doubted_since >= DOUBT_SECONDS
 
-    def _note_reading(self, asked: Totals, depth: QueueMeasurement, since: float) -> None:
-        """Detect from the change in depth whether the inbox may have been read.
+    def _judge(self, all_senders_bytes: int) -> None:
+        """Decide which parties have used up their quota for which kinds of traffic."""
+        unread_bytes = self._normal.unread_bytes()
+        self.unread_bytes = unread_bytes.total()
+        self.unread_messages = self._normal.confirmed_messages - self._normal.read_messages
+        unread_bytes.update(self._positions.unread_bytes())
+        for (_, traffic), size_bytes in list(unread_bytes.items()):
+            unread_bytes[_EVERYBODY, traffic] += size_bytes
 
-        If so, `since` becomes the time of the last reading.
-        """
-        left_messages = self._others_depth + asked.messages - depth.messages
-        self.read_messages += max(0, left_messages)
-        # If other senders have added messages, they may hide those that a consumer has taken.
-        others_have_added = depth.messages - self._messages > self._others_most_depth
-        may_hide_reading = others_have_added and depth.consumers > 0
-        if left_messages > 0 or may_hide_reading:
-            self._read_at = since
-        self._others_depth = depth.messages - self._messages
-        self._others_most_depth = depth.messages - asked.messages
+        self._in_all_inboxes.subtract(self._in_this_inbox)
+        self._in_this_inbox = Counter()
+        for (party, _), size_bytes in unread_bytes.items():
+            self._in_this_inbox[party] += size_bytes
+        self._in_all_inboxes.update(self._in_this_inbox)
 
-    def _judge(self, unread_bytes: list[int], all_senders_bytes: int, now: float) -> None:
-        """Decide what happens to the next messages of each kind of traffic."""
-        self.unread_bytes = sum(unread_bytes)
-        self.used_ratio = 0.0
-        filled = max(self.unread_bytes, all_senders_bytes) / self._inbox_bytes
-        counted_bytes = 0 if self.is_being_read(now) else self.unread_bytes
-        self._unread_by_sender[self.sender] += counted_bytes - self._counted_bytes
-        self._counted_bytes = counted_bytes
-        total_ratio = self._unread_by_sender[self.sender] / (ALL_INBOXES_SHARE * self._inbox_bytes)
-        for traffic, shares in _SHARES.items():
-            own = unread_bytes[traffic] / self._inbox_bytes
-            if self.is_being_read(now):
-                is_full = own >= shares.unread_if_crowded and filled >= shares.full_at
-                self._admissions[traffic] = Admission.FULL if is_full else _PASS
-                continue
-            crowded_quota = max(shares.unread_if_crowded, shares.of_free_space * (1 - filled))
-            ratio_if_crowded = min(filled / CROWDED_SHARE, own / crowded_quota)
-            ratio_of_total = min(total_ratio, own / shares.unread_if_crowded)
-            ratio = max(own / shares.unread, ratio_if_crowded, ratio_of_total)
-            self._admissions[traffic] = Admission.REFUSE if ratio >= 1 else _PASS
-            self.used_ratio = max(self.used_ratio, ratio)
+        filled = max(self.all_unread_bytes, all_senders_bytes) / self._inbox_bytes
+        self.used_ratios = {}
+        for (party, traffic), size_bytes in unread_bytes.items():
+            unit_bytes = self._inbox_bytes * (PARTNER_SHARE if party == _EVERYBODY else 1)
+            own = size_bytes / unit_bytes
+            own_in_all = self._in_all_inboxes[party] / unit_bytes
+            ratio = _used_ratio(_SHARES[traffic], own, own_in_all, filled)
+            if ratio >= 1:
+                self._refused.add((party, traffic))
+            named = "" if party == _EVERYBODY else party
+            self.used_ratios[named] = max(ratio, self.used_ratios.get(named, 0.0))
 
 
-def _sizes_at(snapshots: Iterable[Totals], messages: int) -> tuple[int, ...]:
-    """Estimate the bytes of a sender's first `messages` messages, by interpolating snapshots."""
-    remaining = iter(snapshots)
-    before = next(remaining)
-    for after in remaining:
-        if after.messages > messages:
-            share = (messages - before.messages) / (after.messages - before.messages)
-            pairs = zip(before.sizes_bytes, after.sizes_bytes, strict=True)
-            return tuple(low + int((high - low) * share) for low, high in pairs)
-        before = after
-    return before.sizes_bytes
+def _used_ratio(shares: _Shares, own: float, own_in_all: float, filled: float) -> float:
+    """Return the used fraction of the quota in force, which is the smallest one that applies.
+
+    The arguments are fractions of an inbox's limit: what the sender has unread of one kind in this
+    inbox, what it has unread in all inboxes, and what all senders have unread in this inbox.
+    """
+    crowded_quota = max(shares.minimum, shares.of_free_space * (1 - filled))
+    ratio_if_crowded = min(filled / CROWDED_SHARE, own / crowded_quota)
+    ratio_of_total = min(own_in_all / ALL_INBOXES_SHARE, own / shares.minimum)
+    return max(own / QUOTA_SHARE, ratio_if_crowded, ratio_of_total)
 
 
 class _Stored:
@@ -394,7 +329,6 @@ class _Stored:
             self.size_bytes -= messages.popleft()[1]
 
 
-_ALL_SENDERS: Final = ""
 _STAY_SECONDS: Final = {
     names.PARKED: names.KEPT_MAX_MS / 1000,
     **{delay.name: delay.ttl_ms / 1000 for delay in names.RETRY_QUEUES},
@@ -408,31 +342,30 @@ class Quotas:
     """
 
     def __init__(self) -> None:
+        self.parties = Parties()
         self._inboxes: dict[tuple[str, str, str], InboxAccount] = {}
-        """The inbox accounts by sender, vhost and inbox. The directory bounds their number."""
-        self._stored: dict[tuple[str, str, str, Traffic], _Stored] = {}
-        """What the retry and parking queues hold, by sender, queue, recipient and `Traffic`."""
+        """The inbox accounts by client, vhost and inbox. The directory bounds their number."""
+        self._in_all_inboxes: dict[str, Counter[str]] = {}
+        self._stored: dict[tuple[Use, str, Traffic], _Stored] = {}
+        """What the retry and parking queues hold, by sender and queue, recipient and `Traffic`."""
         self._parked_messages = inf
-        self._unread_by_sender: Counter[str] = Counter()
 
     def account(
-        self, sender: str, vhost: str, inbox: str, limits: QueueLimits, now: float
+        self, client: str, vhost: str, inbox: str, limits: QueueLimits, now: float
     ) -> InboxAccount:
-        """Return the account of a sender in an inbox, opening it if this is the first message."""
-        account = self._inboxes.get((sender, vhost, inbox))
+        """Return the account of a client in an inbox, opening it if this is the first message."""
+        account = self._inboxes.get((client, vhost, inbox))
         if account is None:
-            account = InboxAccount(
-                sender, vhost, inbox, limits.inbox_bytes, now, self._unread_by_sender
-            )
-            self._inboxes[sender, vhost, inbox] = account
+            in_all_inboxes = self._in_all_inboxes.setdefault(client, Counter())
+            account = InboxAccount(client, vhost, inbox, limits.inbox_bytes, now, in_all_inboxes)
+            self._inboxes[client, vhost, inbox] = account
         return account
 
     def reserve(
         self,
-        sender: str,
+        use: Use,
         recipient: str,
         traffic: Traffic,
-        queue: str,
         size_bytes: int,
         limits: QueueLimits,
         now: float,
@@ -441,10 +374,10 @@ class Quotas:
 
         Return False, and count nothing, if that quota is used up.
         """
-        queue_bytes = limits.parked_bytes if queue == names.PARKED else limits.retry_bytes
-        shares = {(sender, queue, recipient, traffic): _SHARES[traffic].shared}
-        if traffic is not Traffic.CASE:
-            shares[_ALL_SENDERS, queue, "", Traffic.POSITION] = ALL_UPDATES_SHARE
+        queue_bytes = limits.parked_bytes if use.queue == names.PARKED else limits.retry_bytes
+        shares = {(use, recipient, traffic): _SHARES[traffic].shared}
+        if traffic in (Traffic.STATUS, Traffic.POSITION):
+            shares[Use(_EVERYBODY, "", use.queue), "", Traffic.POSITION] = ALL_UPDATES_SHARE
 
         accounts = []
         for key, share in shares.items():
@@ -455,13 +388,13 @@ class Quotas:
         if any(stored.size_bytes >= stored.quota_bytes for stored in accounts):
             return False
         for stored in accounts:
-            stored.add(now + _STAY_SECONDS[queue], max(size_bytes, SHARED_MIN_BYTES))
+            stored.add(now + _STAY_SECONDS[use.queue], max(size_bytes, SHARED_MIN_BYTES))
         return True
 
     @property
     def has_parked(self) -> bool:
         """Whether any sender is counted as having messages in the parking queue."""
-        return any(queue == names.PARKED for _, queue, _, _ in self._stored)
+        return any(use.queue == names.PARKED for use, _, _ in self._stored)
 
     def parking_measured(self, depth: QueueMeasurement, now: float) -> None:
         """Free the quota of parked messages that have expired, or were replayed or dropped."""
@@ -469,8 +402,8 @@ class Quotas:
         # messages.
         most_messages = max(depth.messages, self._parked_messages)
         self._parked_messages = depth.messages
-        for (_, queue, _, _), stored in self._stored.items():
-            if queue == names.PARKED:
+        for (use, _, _), stored in self._stored.items():
+            if use.queue == names.PARKED:
                 stored.forget(now, most_messages)
 
     def forget_idle(self, now: float) -> None:
@@ -484,31 +417,38 @@ class Quotas:
         self._inboxes = {
             key: account
             for key, account in self._inboxes.items()
-            if max(account.batch_began_at, account.admitted_at) > oldest or account.unread_messages
+            if account.used_at > oldest or account.all_unread_bytes
         }
 
-    def accounts_to_measure(self, limits: QueueLimits) -> list[InboxAccount]:
+    def accounts_to_measure(self) -> list[InboxAccount]:
         """Return the accounts to measure periodically, so that the quota gauge stays accurate."""
-        least_share = SHOWN_RATIO * CASE_QUOTA_SHARE
         return [
             account
             for account in self._inboxes.values()
-            if account.used_ratio >= SHOWN_RATIO
-            or account.unread_bytes >= least_share * limits.inbox_bytes
-            or account.is_in_doubt
+            if account.all_unread_bytes >= SHOWN_RATIO * account.quota_bytes
+            or max(account.used_ratios.values(), default=0) >= SHOWN_RATIO
         ]
 
-    def used_ratios(self) -> dict[tuple[str, str], float]:
+    def floods(self, now: float) -> set[Use]:
+        """Return each sender that floods an inbox now, with that inbox."""
+        return {
+            Use(account.client, party, account.inbox)
+            for account in self._inboxes.values()
+            for party in account.floods.flooders(now)
+        }
+
+    def used_ratios(self) -> dict[Use, float]:
         """Return the used fraction of the fullest quota, for each pair of sender and queue."""
-        ratios: dict[tuple[str, str], float] = {}
-        for sender, queue, ratio in self._all_ratios():
-            if ratio >= ratios.get((sender, queue), SHOWN_RATIO):
-                ratios[sender, queue] = ratio
+        ratios: dict[Use, float] = {}
+        for use, ratio in self._all_ratios():
+            if ratio >= ratios.get(use, SHOWN_RATIO):
+                ratios[use] = ratio
         return ratios
 
-    def _all_ratios(self) -> Iterator[tuple[str, str, float]]:
+    def _all_ratios(self) -> Iterator[tuple[Use, float]]:
         for account in self._inboxes.values():
-            yield account.sender, account.inbox, account.used_ratio
-        for (sender, queue, _, _), stored in self._stored.items():
-            if sender != _ALL_SENDERS:
-                yield sender, queue, stored.size_bytes / stored.quota_bytes
+            for party, ratio in account.used_ratios.items():
+                yield Use(account.client, party, account.inbox), ratio
+        for (use, _, _), stored in self._stored.items():
+            if use.client != _EVERYBODY:
+                yield use, stored.size_bytes / stored.quota_bytes

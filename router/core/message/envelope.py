@@ -15,6 +15,7 @@ The glossary (docs/reference/glossary.md) defines: envelope, pack.
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from itertools import islice
 from typing import Final
 
@@ -23,6 +24,7 @@ import orjson
 from msgspec import Raw, Struct, structs
 
 from router.core.directory.clients import Format
+from router.core.limits.traffic import Traffic, traffic_of
 from router.core.protocol.error_codes import Code, cause, cause_of, cut
 from router.names import KIND_OF_DISTRIBUTION, NO_REFERENCE
 from validators import CROWDED, ContentFaults, Fault, Pack, is_crowded_json
@@ -241,6 +243,36 @@ def scan_sender(body: bytes) -> str:
     """Find the senderID in the raw bytes; return "" if there is none."""
     match = _SENDER_IN_BYTES.search(body)
     return (match[1] or match[2]).decode("utf-8", "replace") if match is not None else ""
+
+
+def scan_traffic(body: bytes, pack: Pack) -> Traffic:
+    """Tell the kind of traffic from the raw bytes, for a message whose content is not validated.
+
+    In doubt the message counts as a case. It is a position only if the root element of a position
+    occurs in it, and no root element of another use case.
+    """
+    traffic = traffic_of(scan_kind(body), "")
+    if traffic is Traffic.ANSWER:
+        return traffic
+    of_positions, of_others = _roots_of(pack)
+    is_position = of_positions.search(body) and not of_others.search(body)
+    return Traffic.POSITION if is_position else traffic
+
+
+@lru_cache(maxsize=16)
+def _roots_of(pack: Pack) -> tuple[re.Pattern[bytes], re.Pattern[bytes]]:
+    """Return patterns for the root elements of a pack's positions, and of its other use cases."""
+    positions: list[str] = []
+    others: list[str] = []
+    for each in pack.manifest.use_cases:
+        is_position = traffic_of("", each.model) is Traffic.POSITION
+        (positions if is_position else others).append(re.escape(each.root))
+
+    def pattern(roots: list[str]) -> re.Pattern[bytes]:
+        # A name ends with a quote in JSON, and with a bracket in XML. `(?!)` matches nothing.
+        return re.compile(f'(?:{"|".join(roots) or "(?!)"})[">]'.encode())
+
+    return pattern(positions), pattern(others)
 
 
 def is_error_report(body: bytes) -> bool:

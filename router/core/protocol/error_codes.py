@@ -139,13 +139,11 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "The hub has had this message for more than 24 hours: it is not routed any more.",
     ),
     "over_quota": (
-        "{reader} ne lit pas sa file {queue}, où vos messages non lus ont atteint votre quota : "
-        "celui-ci n'est pas"
-        " routé. Téléphonez au destinataire, "
+        "Vos messages que {reader} n'a pas encore lus dans sa file {queue} ont atteint votre "
+        "quota : celui-ci n'est pas routé. Téléphonez au destinataire, "
         "et vérifiez que votre logiciel n'envoie pas en boucle.",
-        "{reader} is not reading its queue {queue}, "
-        "where your unread messages have reached your quota: this one is"
-        " not routed. Telephone the recipient, "
+        "Your messages that {reader} has not yet read in its queue {queue} have reached your "
+        "quota: this one is not routed. Telephone the recipient, "
         "and check that your software does not send in a loop.",
     ),
     "id_too_long": (

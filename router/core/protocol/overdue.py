@@ -16,7 +16,7 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct
 
 from router.cause import Cause
-from router.core.limits.quota import TRAFFIC_OF_USE_CASE, Traffic
+from router.core.limits.traffic import TRAFFIC_OF_USE_CASE, Traffic
 from router.core.protocol.error_codes import utc_text
 from router.core.protocol.message_ids import DIGEST
 
@@ -43,8 +43,9 @@ def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
     """Return the seconds allowed for acknowledging a type of message, or 0 for no deadline.
 
     The site's `own` deadlines override the defaults. Among them, the longest matching pattern wins.
+    Answers and positions never have a deadline.
     """
-    if use_case in ANSWERS:
+    if use_case in ANSWERS or TRAFFIC_OF_USE_CASE.get(use_case) is Traffic.POSITION:
         return 0
     ordered = (*sorted(own, key=lambda each: -len(each.use_case)), *DEFAULT_DEADLINES)
     return next((each.seconds for each in ordered if fnmatchcase(use_case, each.use_case)), 0)
@@ -56,7 +57,7 @@ def most_urgent(own: tuple[Deadline, ...], use_cases: tuple[str, ...]) -> str:
     The message is logged and timed under that type.
 
     On a tie, an emergency case wins over a vehicle's status or position, because the result also
-    selects the message's quota. After that, the first use case wins.
+    selects the message's quota and priority. After that, the first use case wins.
     """
     if len(use_cases) == 1:
         return use_cases[0]

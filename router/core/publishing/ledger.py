@@ -58,8 +58,6 @@ class Inputs:
         """The number of deliveries in the state HELD."""
         self._left = 0
         """How many of the deliveries in `_taken` were left for the broker to redeliver."""
-        self.to_requeue: list[int] = []
-        """The tags to requeue. Do so before sending any ack: a cumulative ack would cover them."""
 
     def __len__(self) -> int:
         """Count the inputs that are being processed, which excludes pending and held inputs."""
@@ -101,12 +99,6 @@ class Inputs:
     def unsettled(self) -> list[Delivery]:
         """Return the deliveries that are waiting for the broker to confirm their outputs."""
         return [delivery for delivery in self._taken if delivery.state is _UNSETTLED]
-
-    def requeue(self) -> None:
-        """Give the first pending delivery back to the broker."""
-        delivery = self.pending.popleft()
-        self.move(delivery, _BROKER)
-        self.to_requeue.append(delivery.tag)
 
     def leave_to_broker(self, *states: DeliveryState) -> None:
         """Stop processing the pending deliveries and all deliveries in the given states.

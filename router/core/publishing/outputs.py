@@ -25,6 +25,7 @@ from router.amqp.properties import (
 from router.conversions.context import own_id
 from router.core.directory.clients import Client
 from router.core.limits.quota import InboxAccount
+from router.core.limits.traffic import POSITION_PRIORITY, Traffic
 from router.core.message.envelope import read_envelope, scan_sender
 from router.core.message.formats import CONTENT_TYPE, written_in
 from router.core.message.report import Report, report, report_id
@@ -40,6 +41,8 @@ _NOT_FINAL: Final = entry(names.HEADER_NOT_FINAL, True)
 _FIRST_SEEN: Final = entry(names.HEADER_FIRST_SEEN, 0)[:-8]
 """The encoded first-seen header, without the 8 bytes of its value."""
 _FORWARD: Final = OutputKind.FORWARD  # a global is faster to read than an Enum member
+_PRIORITY_OF: Final = {Traffic.POSITION: POSITION_PRIORITY}
+"""The traffic that has an AMQP priority in an inbox. The reports about it have the same one."""
 _NO_PROPERTIES: Final = own("application/octet-stream")
 """The properties for the parked copy of a message whose own properties are malformed."""
 _INFO_INBOX: Final = f".{names.INFO}"
@@ -93,7 +96,8 @@ def forward(delivery: Delivery, decision: Forward, rules: Rules, now: float) -> 
         headers += properties.client_headers(rules.forwarded_headers)
     if decision.converted_to is not None:
         headers += _conversion_header(decision.converted_to.value, decision.lost, decision.filled)
-    first, last = encode_halves(properties, headers, decision.expiration_ms)
+    priority = _PRIORITY_OF.get(delivery.traffic)
+    first, last = encode_halves(properties, headers, decision.expiration_ms, priority)
     return Output(
         _FORWARD, delivery, names.INBOX_EXCHANGE, decision.queue, first, last, decision.body
     )
@@ -110,7 +114,8 @@ def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list
             properties.client_headers(rules.forwarded_headers),
         )
     )
-    halves = encode_halves(properties, headers, decision.expiration_ms)
+    priority = _PRIORITY_OF.get(delivery.traffic)
+    halves = encode_halves(properties, headers, decision.expiration_ms, priority)
     unit: list[Output] = []
     for body in decision.bodies:
         output = Output(
@@ -336,7 +341,7 @@ def build_report(
     headers = _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b""
     if not refusal.is_final:
         headers += _NOT_FINAL
-    halves = encode_halves(own(content_type), headers, None)
+    halves = encode_halves(own(content_type), headers, None, _PRIORITY_OF.get(delivery.traffic))
     output = Output(kind, delivery, names.INBOX_EXCHANGE, route.inboxes[names.INFO], *halves, body)
     output.vhost = "" if route.vhost == rules.vhost else route.vhost
     return output

@@ -33,6 +33,7 @@ from router.core.directory.routes import Route
 from router.core.directory.sharing import EXERCISE, Sharing
 from router.core.directory.vhost_view import Directory
 from router.core.directory.vhosts import IN_ALL_PERIMETERS
+from router.core.limits.traffic import NORMAL_PRIORITY
 from router.core.message.answers import FREE_TEXTS, bare_answer, passes_only_as_answer
 from router.core.message.envelope import (
     Envelope,
@@ -83,7 +84,7 @@ from router.core.routing.decisions import (
     Wait,
     read_facts,
 )
-from router.core.routing.delivery import NORMAL_PRIORITY_MAX, Delivery, Role
+from router.core.routing.delivery import Delivery, Role
 from router.core.routing.parking import park
 from router.core.routing.poison import is_poison
 from validators import LEFT_OUT
@@ -187,7 +188,7 @@ def _from_client(delivery: Delivery, rules: Rules, now: float, owner: KeyOwner) 
         text = cause("copies")
     elif delivery.overtakes and owner.client.ordering is Ordering.STRICT:
         code = Code.INVALID_MESSAGE
-        text = cause("priority", most=NORMAL_PRIORITY_MAX)
+        text = cause("priority", most=NORMAL_PRIORITY)
     elif len(delivery.body) > rules.max_message_bytes:
         code = Code.INVALID_MESSAGE
         text = cause("too_large", limit=rules.max_message_bytes)

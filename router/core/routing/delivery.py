@@ -14,15 +14,10 @@ from msgspec import Struct
 
 from router import names
 from router.amqp.properties import Properties, parse
+from router.core.limits.traffic import NORMAL_PRIORITY, Traffic
 from router.core.routing.decisions import Decision, Wait
 from router.errors import MalformedProperties
 
-NORMAL_PRIORITY_MAX: Final = 4
-"""The highest AMQP priority that counts as normal.
-
-A quorum queue delivers messages with a higher priority ahead of the others
-(docs/delivery.md#order).
-"""
 UNDECIDED: Final = Wait("")
 """The placeholder in `Delivery.decision` before the first decision and after settlement."""
 
@@ -188,6 +183,12 @@ class Delivery(Struct, eq=False):
     decided_at: float = 0.0
     """When the decision was made, in epoch seconds. The message's events carry this time."""
     decision: Decision = UNDECIDED
+    traffic: Traffic = Traffic.CASE
+    party: str = ""
+    """The sender behind a partner hub that the message counts against, or "" for its client.
+
+    The first decision sets `traffic` and `party`.
+    """
     ledger: object = None
     """The `Inputs` of the channel that delivered the message.
 
@@ -209,10 +210,11 @@ class Delivery(Struct, eq=False):
             self.properties = properties
             self.has_copies = "CC" in properties.headers.reserved
             self.transient = not properties.persistent
-            self.overtakes = properties.priority > NORMAL_PRIORITY_MAX
+            self.overtakes = properties.priority > NORMAL_PRIORITY
             # Only on a redelivery: on a first one, newer brokers leave this header to whatever the
-            # client wrote.
-            if self.redelivered:
+            # client wrote. A dead letter brings the count of its old queue, which says nothing
+            # about the hub's workers.
+            if self.redelivered and exchange not in names.DEAD_QUEUES:
                 self.delivery_count = properties.number("x-delivery-count")
         self.raw_properties = b""
         if exchange == names.SHARD_EXCHANGE or (role is not _DISPATCH and role is not _UNKNOWN):

@@ -8,10 +8,9 @@ import pytest
 
 from router import names
 from router.broker.management import Management
-from router.broker.queues import DEAD_LETTER_DELIVERY_LIMIT
+from router.broker.queues import DELIVERY_LIMIT
 from router.core.directory.clients import Client
 from router.core.routing.crash_markers import POISON_CRASHES
-from router.core.routing.poison import POISON_COUNT
 from tests.support.amqp import Amqp, Properties
 from tests.support.hub import A, B, Hub
 from tests.support.messages import Body, encoded, inner, message
@@ -20,8 +19,8 @@ from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 CLIENTS = 20
 MESSAGES = 1000
-CRASHES = DEAD_LETTER_DELIVERY_LIMIT + 2
-"""Enough to use up a dead letter's deliveries, even if each crash costs it only one."""
+CRASHES = DELIVERY_LIMIT + 2
+"""More than a message may cause in an inbox or a dispatch queue."""
 
 
 def parked(api: Management, vhost: str) -> list[dict[str, Any]]:
@@ -137,6 +136,5 @@ def test_dead_letters_are_reported_after_a_long_run_of_crashes(
     hub.start(ready=False, sabotage="poisoned")
     wait_until("each message is reported", is_over, 4 * PATIENCE_SECONDS)
     assert hub.admin.depth(names.UNREADABLE) == 0
-    # Dead letters that came so often are no longer decoded, which ends their run early.
-    assert count_crashes() >= (CRASHES if killers == "inputs" else POISON_COUNT)
+    assert count_crashes() >= CRASHES
     assert all(words[identifier] in cause for identifier, cause in causes.items()), causes

@@ -10,7 +10,7 @@ import pytest
 from deploy.local import LocalCluster
 from router.broker.monitor import Monitor
 from router.core.directory.clients import Client
-from router.names import ENTRANCE, INBOX_EXCHANGE, dispatch_queue, in_out_key
+from router.names import INBOX_EXCHANGE, dispatch_queue
 from router.status.nodes import ACCEPTS_AMQP10, APPROVED_TAG, FOREIGN, NO_GUARD
 from tests.support.amqp import Closed, Lost, Properties
 from tests.support.hub import MIB, A, B, Hub, wait_until
@@ -38,27 +38,6 @@ def faults(hub: Hub) -> str:
 
 def facts(hub: Hub) -> str:
     return "\n".join(part["why"] for part in json.loads(hub.get("/health")[1])["parts"])
-
-
-def test_a_client_with_large_open_transactions_is_disconnected_but_not_one_that_commits(
-    hub: Hub,
-) -> None:
-    with closing(hub.another_party(B)) as honest, closing(hub.another_party(A)) as hog:
-        honest.amqp.begin_transactions()
-        for _ in range(20):
-            honest.amqp.publish(ENTRANCE, in_out_key(B, "message"), MEGABYTE, PERSISTENT)
-            honest.amqp.call("tx_commit")
-        honest.amqp.publish(ENTRANCE, in_out_key(B, "message"), MEGABYTE, PERSISTENT)
-        with pytest.raises((Closed, Lost, ConnectionError)):
-            for _ in range(90):  # no channel is large by itself
-                hog.amqp.begin_transactions()
-                for _ in range(2):
-                    hog.amqp.publish(ENTRANCE, in_out_key(A, "message"), MEGABYTE, PERSISTENT)
-        honest.amqp.call("tx_commit")
-    wait_until("health names the client", lambda: f"it has disconnected {A}," in facts(hub))
-    assert B not in facts(hub)
-    assert hub.metric("hubex_guard_closed_seconds", client=A) > 0
-    assert hub.metric("hubex_health", kind="broker node") == 0, "no client can page the team by it"
 
 
 def test_a_client_that_does_not_read_its_socket_is_disconnected_only_near_the_memory_alarm(
@@ -90,6 +69,8 @@ def test_a_client_that_does_not_read_its_socket_is_disconnected_only_near_the_me
             evaluate(f"set_vm_memory_high_watermark({{absolute, {limit_bytes}}})")
     wait_until("all are back in the inbox", lambda: hub.admin.depth(inbox) == count + 5)
     assert hub.metric("hubex_broker_failures_total", failure="blocked") == 0
+    assert hub.metric("hubex_guard_closed_seconds", client=B) > 0
+    assert hub.metric("hubex_health", kind="broker node") == 0, "no client can page the team by it"
 
 
 @contextmanager

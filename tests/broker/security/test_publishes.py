@@ -8,8 +8,8 @@ import pytest
 
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
-from router.names import DEAD_SHARD, dispatch_queue
-from tests.support.amqp import Closed
+from router.names import DEAD_SHARD, INBOX_EXCHANGE, dispatch_queue
+from tests.support.amqp import Closed, Properties
 from tests.support.hub import MIB, Hub, removed_afterwards, wait_until
 from tests.support.needs import RABBITMQ_4
 from tests.support.party import Party
@@ -115,3 +115,26 @@ def test_a_flood_of_large_headers_without_bodies_closes_its_channel(hub: Hub, pa
         "the broker logs the refusal", lambda: log.read_text().count("large headers")
     )
     assert errors == 1, "the publishes that were under way must not close the channel again"
+
+
+def test_a_publish_inside_a_transaction_closes_only_its_channel_and_stores_nothing(
+    hub: Hub, party: Party
+) -> None:
+    party.amqp.begin_transactions()
+    for _ in range(3):
+        party.publish(b"in a transaction")
+    with pytest.raises(Closed, match="use publisher confirms") as closed:
+        party.amqp.call("tx_commit")
+    assert closed.value.code == PRECONDITION_FAILED
+
+    party.send(b"with a confirm")
+    assert hub.admin.depth(dispatch_queue(party.id)) == 1
+
+
+def test_a_client_may_acknowledge_inside_a_transaction(hub: Hub, party: Party) -> None:
+    inbox = party.inbox("message")
+    hub.admin.publish(INBOX_EXCHANGE, inbox, b"a case", Properties(delivery_mode=2))
+    assert hub.admin.confirm()
+    party.amqp.begin_transactions()
+    party.take("message")
+    party.amqp.call("tx_commit")

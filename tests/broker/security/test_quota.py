@@ -7,13 +7,12 @@ default limits.
 
 import json
 from collections.abc import Callable
-from typing import Any
 
 import pytest
 
 from router.core.directory.clients import Client
 from tests.support.hub import MIB, Hub, budget_for
-from tests.support.messages import Body, encoded, inner
+from tests.support.messages import encoded, inner, position
 from tests.support.party import Party, error_of
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
@@ -49,16 +48,9 @@ def case(sender: Party, recipient: str) -> bytes:
 
 def positions(sender: Party, recipient: str) -> bytes:
     """Return a GEO-POS about as many vehicles as make it as large as a case."""
-    body: Body = sender.message(recipient)
-    at = inner(body)["sentAt"]
-    position: dict[str, Any] = {
-        "resourceId": f"{sender.id}.resource.VLM-1",
-        "datetime": at,
-        "coord": {"lat": 48.1, "lon": -1.6},
-    }
-    del inner(body)["createCase"]
-    count = (MESSAGE_BYTES - len(encoded(body))) // (len(encoded(position)) + 1)
-    inner(body)["geoPositionsUpdate"] = {"position": [position] * count}
+    body = position(sender.id, recipient)
+    vehicles = inner(body)["geoPositionsUpdate"]["position"]
+    vehicles *= (MESSAGE_BYTES - len(encoded(body))) // (len(encoded(vehicles[0])) + 1)
     return encoded(body)
 
 
@@ -92,7 +84,8 @@ def test_a_sender_beyond_its_quota_is_warned_then_refused_for_that_recipient_onl
     reports = samu.take_many("info", refusals(hub, samu))
     assert unread + len(reports) == QUOTA_MESSAGES * 7 // 4
     assert (
-        f"{ABSENT} is not reading its queue" in error_of(json.loads(reports[0].body))["errorCause"]
+        f"{ABSENT} has not yet read in its queue"
+        in error_of(json.loads(reports[0].body))["errorCause"]
     )
 
     hub.party(READER).receives(samu.send(case(samu, READER)))
@@ -117,7 +110,7 @@ def test_vehicle_position_messages_over_their_quota_are_refused_while_emergency_
     assert refusals(hub, samu) == refused_positions
 
 
-def test_the_quota_refuses_nothing_as_long_as_the_recipient_keeps_reading(
+def test_the_quota_refuses_nothing_as_long_as_the_recipient_keeps_up(
     hub: Hub, scale: Scale
 ) -> None:
     samu, reader = hub.party(SAMU), hub.party(READER)
@@ -126,6 +119,14 @@ def test_the_quota_refuses_nothing_as_long_as_the_recipient_keeps_reading(
         assert samu.amqp.confirm()
         assert [each.body for each in reader.take_many("message", len(sent))] == sent
     assert refusals(hub, samu) == 0
+
+
+def test_a_recipient_that_reads_slowly_does_not_lift_the_quota(hub: Hub) -> None:
+    samu, reader = hub.party(SAMU), hub.party(READER)
+    for _ in range(12):
+        send_all(hub, samu, [case(samu, READER) for _ in range(QUOTA_MESSAGES // 4)])
+        reader.take("message")
+    assert hub.admin.depth(reader.inbox("message")) <= QUOTA_MESSAGES * 1.2
 
 
 def test_a_flood_of_expiring_messages_fills_only_its_own_queue_and_no_other_client_is_nacked(

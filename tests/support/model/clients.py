@@ -25,6 +25,8 @@ from tests.support.model.words import Words
 from tests.support.party import KINDS, is_marked
 
 BALLAST = bytes(INBOX_MAX_BYTES // 5)
+GIVEN_SECONDS = 1.0
+"""If an inbox delivers nothing for so long, it is taken for empty, and its link breaks no more."""
 HUB_ID = "fr.health.hub"
 
 
@@ -59,6 +61,8 @@ class Clients:
         }
         """The inboxes that their client never reads."""
         self.ballast: Counter[Inbox] = Counter()
+        self.breaks: Counter[Inbox] = Counter()
+        """How often the link that read each inbox has broken."""
         self.removed: set[str] = set()
         """The clients that some directory of this story lacked."""
 
@@ -111,6 +115,14 @@ class Clients:
                 # The broker answers after the settlements.
                 link.amqp.depth(self.queue(Inbox(client, vhost, "info")))
         self.note_presence()
+
+    def break_link(self, inbox: Inbox, times: int) -> None:
+        """Subscribe to an inbox, and lose the connection before any acknowledgement."""
+        for _ in range(times):
+            with self._site.log_in(self._directory.login_of(inbox.client), inbox.vhost) as amqp:
+                amqp.consume(self.queue(inbox), prefetch=100)
+                if amqp.next(GIVEN_SECONDS) is None:
+                    return
 
     def disconnect(self) -> None:
         for link in self._links.values():

@@ -35,6 +35,7 @@ CANARY = "Canari-du-patient"
 UNDELIVERED, UNROUTABLE = 500, 501
 READER_NEVER_REFUSED = "nothing is refused for quota while its recipient reads"
 OWN_QUOTA_ONLY = "only a client that has used its own quota is refused for it"
+NEVER_BEHIND_POSITIONS = "no message waits behind positions"
 GROWTH_MAX = 4
 """How many times its size a message may take in an inbox: it may be converted, and delivered again
 after a crash."""
@@ -90,6 +91,8 @@ class Sent:
     """It was acknowledged, its sender has declined notices or was removed, or a killed worker may
     have lost its events.
     """
+    ahead_of: list["Sent"] = field(default_factory=list)
+    """The positions that lay unread in an inbox, as it did, when their recipient began to read."""
     notice_id: str = ""
     is_notice_recorded: bool = False
     needs_loss_report: bool = False
@@ -110,7 +113,7 @@ class Sent:
         reads."""
         return (
             bool(self.codes)
-            or self.message.client == HOSTILE
+            or self.message.is_hostile
             or (self.met_unread_inbox and self.is_held_up)
         )
 
@@ -156,6 +159,7 @@ class Ledger:
         self._unread_report_bytes = 0
         """The most that the hostile client's `info` inbox may hold."""
         self._newest_read: dict[tuple[str, str, Inbox], int] = {}
+        self._newest_position_read: dict[tuple[str, str, Inbox], int] = {}
         self._lists_known: list[Sent] = []
         """The RS-RI that reached a fire service since the broker was last restored."""
 
@@ -199,6 +203,13 @@ class Ledger:
 
     def resumed_reading(self, client: str) -> None:
         self._not_reading.discard(client)
+
+    def gave_back_too_often(self, inbox: Inbox) -> None:
+        """Note that the messages in an inbox may have reached its delivery limit."""
+        for sent in self.open():
+            if inbox in sent.inboxes:
+                sent.codes.add(UNDELIVERED)
+                self._judge(sent)
 
     def restored(self) -> None:
         self.full.clear()
@@ -279,7 +290,7 @@ class Ledger:
         same_way = [
             each
             for each in self.sent.values()
-            if each.message.client == sent.message.client
+            if each.message.sender == sent.message.sender
             and each.inboxes.keys() & sent.inboxes.keys()
         ]
         has_used_quota = GROWTH_MAX * sum(each.size_bytes for each in same_way) >= QUOTA_BYTES
@@ -340,11 +351,17 @@ class Ledger:
     def _check_order(self, sent: Sent, inbox: Inbox, is_marked: bool) -> None:
         way = sent.message.client, sent.message.vhost, inbox
         newest = self._newest_read.get(way, -1)
-        if sent.number < newest and not is_marked:
+        newest_position = self._newest_position_read.get(way, -1)
+        is_position = sent.message.is_position
+        if sent.number < (newest_position if is_position else newest) and not is_marked:
             raise Violation(
                 "overtaking is marked", "it came after a later one, without the mark", sent
             )
+        if any((inbox, 0) in position.parts for position in sent.ahead_of) and not is_marked:
+            raise Violation(NEVER_BEHIND_POSITIONS, "a position was read before it", sent)
         self._newest_read[way] = max(newest, sent.number)
+        if is_position:
+            self._newest_position_read[way] = max(newest_position, sent.number)
 
     def _read_whole(self, sent: Sent, inbox: Inbox, *, is_late: bool) -> None:
         text = "".join(text for (where, _), text in sent.parts.items() if where == inbox)

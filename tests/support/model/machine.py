@@ -35,10 +35,13 @@ from tests.support.model.oracle import (
     HEALTH,
     HOSTILE,
     KIB,
+    LOOPS_BEHIND,
     NEXSIS,
     PARTIES,
+    PARTNER,
     PLATFORM,
     POLICIES,
+    POSITIONS,
     SPOKEN_FOR,
     VHOSTS,
     Inbox,
@@ -73,6 +76,7 @@ USUAL = {
 NOBODY = "fr.health.model.nobody"
 """Who writes to it gets a report."""
 HOSTILE_VHOST = "v3"
+BEHIND_PARTNERS = {*itertools.chain(*SPOKEN_FOR.values())}
 
 _T = TypeVar("_T")
 
@@ -209,6 +213,24 @@ class Story(RuleBasedStateMachine):
         if self._pick(data, (True, False)):
             self._do("let_minutes_pass")
 
+    @rule(data=st.data())
+    def a_case_follows_many_positions(self, data: Any) -> None:
+        to = self._pick(data, [client for client in self._clients if is_health(client)] or PARTIES)
+        if self._ways:
+            position = Message(*self._pick(data, self._ways), to, self._pick(data, POSITIONS))
+            case = Message(*self._pick(data, self._ways), to, "RS-DR")
+            self._do("send_behind_positions", position, 20, case)
+
+    @rule(data=st.data())
+    def a_link_breaks_repeatedly(self, data: Any) -> None:
+        client = self._pick(data, self._clients)
+        self._do("stop_reading", client)
+        self._talk(data, client)
+        self._do("expect_settled")
+        self._do("break_repeatedly", client, self._pick(data, (3, 25, 45)))
+        self._do("resume_reading", client)
+        self._do("expect_due")
+
     # ---- the hostile client ----------------------------------------------------------------------
 
     @_at_most(2, "flood")
@@ -233,6 +255,15 @@ class Story(RuleBasedStateMachine):
         times = {0: 100, 64 * KIB: 20}.get(sizes[-1], 6)
         self._do("flood", victim, tuple(burst), times, self._neighbours(data, victim))
 
+    @_at_most(2, "flood")
+    @rule(data=st.data())
+    def hostile_party_floods_through_its_partner_hub(self, data: Any) -> None:
+        victim = self._pick(data, self._clients)
+        case = Message(PARTNER, "fire", victim, "RS-DR")
+        burst = (replace(case, speaks_as=LOOPS_BEHIND, padding_bytes=64 * KIB),)
+        neighbours = tuple(replace(case, speaks_as=party) for party in SPOKEN_FOR[PARTNER])
+        self._do("flood", victim, burst, 20, neighbours)
+
     @_at_most(2, "poison")
     @rule(data=st.data())
     def hostile_client_sends_poison(self, data: Any) -> None:
@@ -251,7 +282,7 @@ class Story(RuleBasedStateMachine):
 
     @rule(data=st.data())
     def the_operator_adds(self, data: Any) -> None:
-        client = self._pick(data, [party for party in PARTIES if party not in SPOKEN_FOR.values()])
+        client = self._pick(data, [party for party in PARTIES if party not in BEHIND_PARTNERS])
         self._do("add_client", client, self._pick(data, self.world.directory.vhosts))
         self._talk(data, client)
 
@@ -482,7 +513,7 @@ class Story(RuleBasedStateMachine):
         use_case = self._pick(data, list(bodies.use_cases(pack)) if rarely(4) else USUAL[perimeter])
         kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(use_case)
         speaks_as = (
-            SPOKEN_FOR[client]
+            self._pick(data, SPOKEN_FOR[client])
             if self.world.directory.members[client].speaks_for and not rarely(3)
             else ""
         )

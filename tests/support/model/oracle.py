@@ -39,6 +39,8 @@ BETWEEN_VERSIONS = (
 version."""
 ANSWERS = ("RC-REF", "RS-ERROR")
 ABOUT_VEHICLES = ("RS-RI", "RS-SR", "RC-RI")
+POSITIONS = ("GEO-POS", "GEO-RES")
+"""All other messages overtake these in an inbox."""
 INBOX_OF_KIND = {
     "Report": "message",
     "Update": "message",
@@ -78,16 +80,21 @@ VHOSTS = {
 A, B, C, D = (f"fr.health.model.{letter}" for letter in "abcd")
 SDIS, PARTNER, BEHIND = "fr.fire.model.sdis50", "fr.fire.model.hub", "fr.fire.model.sdis76"
 E, NEXSIS, BEHIND_NEXSIS = "fr.health.model.E76", "fr.health.model.fire", "fr.cisu.model.sdis14"
-PARTIES = (A, B, C, SDIS, BEHIND, D, PARTNER, E, NEXSIS, BEHIND_NEXSIS)
+ALSO_BEHIND = "fr.fire.model.sdis27"
+PARTIES = (A, B, C, SDIS, BEHIND, ALSO_BEHIND, D, PARTNER, E, NEXSIS, BEHIND_NEXSIS)
 """D is no client until a story adds it. NEXSIS has the id of a health client, and is of the fire
 force."""
-SPOKEN_FOR = {PARTNER: BEHIND, NEXSIS: BEHIND_NEXSIS}
-"""The party behind each partner hub, which is never a client."""
+SPOKEN_FOR = {PARTNER: (BEHIND, ALSO_BEHIND), NEXSIS: (BEHIND_NEXSIS,)}
+"""The honest parties behind each partner hub, which are never clients."""
+LOOPS_BEHIND = "fr.fire.model.loop"
+"""A party behind `PARTNER` that floods."""
 PLATFORM = "platform.model.example.org"
 """The login that A and E share."""
 HOSTILE = "fr.health.model.loop"
 """It floods, sends poison, rejects what it gets and reads no report. The operator never touches
 it."""
+DELIVERY_LIMIT = 20
+"""How often a client other than a partner hub may give a message back."""
 KIB = 1024
 INBOX_MAX_BYTES = 4096 * KIB
 QUOTA_BYTES = INBOX_MAX_BYTES // 8
@@ -169,6 +176,14 @@ class Message:
     @property
     def sender(self) -> str:
         return self.speaks_as or self.client
+
+    @property
+    def is_hostile(self) -> bool:
+        return self.client == HOSTILE or self.speaks_as == LOOPS_BEHIND
+
+    @property
+    def is_position(self) -> bool:
+        return self.use_case in POSITIONS
 
 
 @dataclass(frozen=True)

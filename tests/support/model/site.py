@@ -72,6 +72,11 @@ class Site:
 
     # ---- the broker ------------------------------------------------------------------------------
 
+    @property
+    def has_priorities(self) -> bool:
+        """Whether the broker delivers by strict priority, as RabbitMQ does from 4.3 on."""
+        return not self._hub.management.get("overview")["rabbitmq_version"].startswith("4.2.")
+
     def log_in(self, login: str, vhost: str) -> Amqp:
         cluster = self._hub.cluster
         return Amqp(

@@ -18,7 +18,7 @@ from tests.support.hub import Hub
 from tests.support.model.clients import Clients
 from tests.support.model.hub_log import HubLog
 from tests.support.model.ledger import Ledger, Sent, Violation
-from tests.support.model.oracle import FIRST, HOSTILE, LOG, Directory
+from tests.support.model.oracle import FIRST, LOG, Directory
 from tests.support.model.site import WORKERS, Site
 from tests.support.model.words import VERDICT, Words
 from tests.support.shell import Shell
@@ -28,7 +28,7 @@ from watch.api import ClientStatus
 REFUSED = 2
 """The exit code of a command that refuses."""
 PATIENCE_SECONDS = 180.0
-"""For every wait. After a restore the router's pauses between its attempts have grown to 30 s."""
+"""For every wait."""
 _IDENTIFIER = re.compile(rb"[\w.]+_S\d+-\d+")
 _POLL_SECONDS, _POLL_MAX_SECONDS = 0.01, 0.25
 _VERDICTS_SECONDS = 0.5
@@ -80,7 +80,7 @@ class Stage:
         # Of a story that failed.
         for inbox in () if is_new else self.ledger.full | self.clients.ignored:
             self.site.admin(inbox.vhost).call("queue_purge", queue=self.clients.queue(inbox))
-        if not is_new and any(sent.message.client == HOSTILE for sent in self.ledger.sent.values()):
+        if not is_new and any(sent.message.is_hostile for sent in self.ledger.sent.values()):
             self.stop_router()
         self._is_broken = True
         self.ledger = Ledger(FIRST)

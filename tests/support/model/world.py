@@ -17,9 +17,9 @@ from tests.support.amqp import Properties
 from tests.support.model.clients import BALLAST
 from tests.support.model.ledger import Sent, Violation
 from tests.support.model.oracle import (
+    DELIVERY_LIMIT,
     FIRST,
     GROUP,
-    HOSTILE,
     NEXSIS,
     PLATFORM,
     POLICIES,
@@ -145,6 +145,42 @@ class World(Stage):
             self.send(message)
             self.expect_due()
 
+    def send_behind_positions(self, position: Message, times: int, case: Message) -> None:
+        """Send many positions and then a case, while their recipient does not read."""
+        reader = self.directory.reader_of(case.to)
+        if self.hub.process is None or reader is None:
+            return
+        self.stop_reading(reader)
+        positions = self.send(*[position] * times)
+        self._expect_settled(SERVED, {*positions})
+        cases = self.send(case)
+        self._expect_settled(SERVED, {*cases})
+        for sent in cases:
+            if self.site.has_priorities and not sent.is_held_up:
+                sent.ahead_of = positions
+        self.resume_reading(reader)
+        self.expect_due()
+
+    def break_repeatedly(self, client: str, times: int) -> None:
+        """Let a client's link break so many times after it was given its waiting messages."""
+        member = self.directory.members.get(client)
+        if member is None or member.blocked or client in self.clients.absent:
+            return
+        self.stop_reading(client)
+        for vhost in member.vhosts:
+            inbox = Inbox(client, vhost, "message")
+            if inbox in self.ledger.full:  # its ballast has no sender to go back to
+                continue
+            self.clients.breaks[inbox] += times
+            if self.clients.breaks[inbox] > DELIVERY_LIMIT and not member.speaks_for:
+                self.ledger.gave_back_too_often(inbox)
+            self.clients.break_link(inbox, times)
+
+    def expect_settled(self) -> None:
+        """Wait until the hub is done with each message that nothing holds up."""
+        if self.hub.process is not None:
+            self._expect_none(SERVED, self.ledger.unsettled)
+
     # ---- steps of the hostile client -------------------------------------------------------------
 
     def flood(
@@ -162,7 +198,7 @@ class World(Stage):
         self.stop_reading(victim)
         sent = self.send(*burst * (times // 2), *neighbours)
         sent += self.send(*burst * (times - times // 2))
-        hostile = {each for each in sent if each.message.client == HOSTILE}
+        hostile = {each for each in sent if each.message.is_hostile}
         # The hub takes the clients in turn. So the neighbours would overtake the flood, and meet an
         # inbox that is still nearly empty.
         self._wait(
@@ -467,7 +503,7 @@ MakeWorld = Callable[..., World]
 
 
 def _is_own(message: Message) -> bool:
-    return message.client != HOSTILE and not message.about
+    return not message.is_hostile and not message.about
 
 
 def _content(directory: Directory) -> object:

@@ -7,7 +7,7 @@ from tests.support.sabotage.poisoned import main
 
 
 def measured(self: InboxAccount, asked: Totals, depth: QueueMeasurement | None, now: float) -> None:
-    real_measured(self, asked, QueueMeasurement(messages=asked.messages, consumers=1), now)
+    real_measured(self, asked, QueueMeasurement(messages=sum(asked), consumers=0), now)
 
 
 real_measured = InboxAccount.measured

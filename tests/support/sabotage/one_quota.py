@@ -3,7 +3,8 @@
 import sys
 
 from router.core.limits import quota
-from router.core.limits.quota import Admission, InboxAccount, QueueMeasurement, Totals, Traffic
+from router.core.limits.quota import InboxAccount, QueueMeasurement, Totals
+from router.core.limits.traffic import Traffic
 from router.session import measuring
 from tests.support.sabotage.poisoned import main
 from tests.support.waiting import PATIENCE_SECONDS
@@ -14,7 +15,7 @@ SHARED_QUOTA_MESSAGES = 12
 def measured(self: InboxAccount, asked: Totals, depth: QueueMeasurement | None, now: float) -> None:
     real_measured(self, asked, depth, now)
     if depth is not None and depth.messages >= SHARED_QUOTA_MESSAGES:
-        self._admissions = [Admission.REFUSE] * len(Traffic)
+        self._refused = {("", traffic) for traffic in Traffic}
 
 
 real_measured = InboxAccount.measured

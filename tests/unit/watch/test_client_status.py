@@ -463,3 +463,37 @@ def test_clients_are_listed_with_the_most_urgent_first() -> None:
     places = {("v", name): each for name, each in seen.items()}
     found = judge(replace(CONTENT, clients=clients), [], places, {}, HUB_NOW, NOW)
     assert [each.client for each in found.statuses] == list(seen)
+
+
+# ---- positions -----------------------------------------------------------------------------------
+
+OFF_AT_NIGHT = replace(ABSENT, messages=5003, ready_positions=5000, ready_others=0)
+"""The broker does not know the priority of three messages, which the client had not acknowledged.
+"""
+
+
+def test_positions_alone_never_count_as_waiting_or_late_even_with_a_deadline_for_all() -> None:
+    position = message(70, use_case="GEO-POS")
+    found = of_samu(judged(OFF_AT_NIGHT, position, deadlines=(Deadline("*", 5),)))
+    assert (found.reason, found.messages, found.waiting) == (Reason.NOT_CONNECTED, 5003, 0)
+
+
+def test_a_message_among_positions_counts_as_waiting_if_the_broker_or_the_watch_knows_it() -> None:
+    assert of_samu(judged(replace(OFF_AT_NIGHT, ready_others=2))).waiting == 2
+    assert of_samu(judged(OFF_AT_NIGHT, message(70, use_case="RS-SR"))).waiting == 1
+
+
+def test_a_case_is_not_taken_for_read_because_newer_positions_have_expired() -> None:
+    positions = [message(20 + at, use_case="GEO-POS") for at in range(3)]
+    found = judged(ABSENT, *positions, message(70), client=NEVER_ACKNOWLEDGES)
+    assert found.late == [message(70).rowid]
+
+
+def test_a_case_that_has_overtaken_a_backlog_of_positions_is_taken_for_read() -> None:
+    seen = replace(HUNG, messages=5000, ready_positions=5000, ready_others=0)
+    assert judged(seen, message(70), client=NEVER_ACKNOWLEDGES).gone == [message(70).rowid]
+
+
+def test_an_inbox_stays_stalled_while_only_its_positions_expire() -> None:
+    before, now = (replace(HUNG, messages=1 + count, ready_positions=count) for count in (9, 5))
+    assert now.after(before, 2).still_seconds == HUNG.still_seconds + 2

@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from router.core.directory.clients import client_finder
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take
 from watch.api import ClientDay
 from watch.daily import DAY_SECONDS, SLOT_SECONDS
 from watch.index import is_named
 from watch.metrics import OF_A_DAY, Registry, day_samples
-from watch.rate_limit import client_finder
 from watch.store import Store
 
 

@@ -4,17 +4,16 @@ from collections.abc import Iterable
 
 import pytest
 
-from router.core.directory.clients import Client
+from router.core.directory.clients import Client, client_finder
+from router.core.limits.traffic import Traffic
 from router.observe.events import MessageEvent
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, waiting_ids
 from watch.index import EVENTS_MAX
 from watch.rate_limit import (
     EVENTS_PER_HOUR,
     PRUNE_SECONDS,
-    RateClass,
     RateLimiter,
     _Bucket,
-    client_finder,
 )
 from watch.store import Store
 
@@ -24,8 +23,8 @@ FROM_SAMU = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": H
 @pytest.fixture
 def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
     """Allow 20 events an hour for each client, and so 10 for each pair."""
-    for rate_class in RateClass:
-        monkeypatch.setitem(EVENTS_PER_HOUR, rate_class, 20)
+    for traffic in Traffic:
+        monkeypatch.setitem(EVENTS_PER_HOUR, traffic, 20)
 
 
 def admitted(limiter: RateLimiter, events: Iterable[MessageEvent]) -> int:
@@ -34,9 +33,7 @@ def admitted(limiter: RateLimiter, events: Iterable[MessageEvent]) -> int:
 
 
 def test_one_client_and_the_replies_to_it_fill_less_than_half_of_the_event_index_in_a_day() -> None:
-    assert (
-        24 * (sum(EVENTS_PER_HOUR.values()) + EVENTS_PER_HOUR[RateClass.ANSWERS]) < EVENTS_MAX / 2
-    )
+    assert 24 * (sum(EVENTS_PER_HOUR.values()) + EVENTS_PER_HOUR[Traffic.ANSWER]) < EVENTS_MAX / 2
 
 
 def test_the_rate_limit_drops_no_case_event_of_a_large_ambulance_service_or_partner_hub() -> None:
@@ -51,7 +48,7 @@ def test_the_rate_limit_drops_no_case_event_of_a_large_ambulance_service_or_part
                 case = event("case", at, action, sender=f"fr.fire.sdis{number}")
                 cases += [case, event("status", at, action, sender=case.sender, use_case="RS-SR")]
             assert admitted(limiter, cases) == len(cases)
-    busy = [bucket for key, bucket in limiter._buckets.items() if key[0] is not RateClass.POSITIONS]
+    busy = [bucket for key, bucket in limiter._buckets.items() if key[0] is not Traffic.POSITION]
     assert all(bucket.tokens > 0.99 * bucket.size for bucket in busy), "they could go on for ever"
 
 
@@ -73,7 +70,11 @@ def test_inventing_recipients_neither_evades_the_rate_limit_nor_leaks_token_buck
     limiter = RateLimiter()
     assert (
         admitted(
-            limiter, (event("1", action="refused", recipient=f"r{number}") for number in range(100))
+            limiter,
+            (
+                event("1", action="refused", sender=HUB.id, recipient=f"r{number}")
+                for number in range(100)
+            ),
         )
         == 20
     )
@@ -143,3 +144,23 @@ def test_a_clock_that_steps_back_adds_no_tokens_and_stops_the_refill_for_an_hour
     for seconds in (0, 10):
         bucket.refill(10_000 - back_seconds + seconds)
     assert bucket.tokens == tokens
+
+
+@pytest.mark.parametrize("loops", (1, 5))
+def test_senders_that_loop_behind_a_partner_hub_leave_tokens_for_its_other_senders(
+    loops: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """For four hours, each loop sends more than the whole partner hub may."""
+    monkeypatch.setitem(EVENTS_PER_HOUR, Traffic.CASE, 600)
+    limiter = RateLimiter()
+    kept = 0
+    for minute in range(240):
+        at = NOW + 60 * minute
+        flood = (
+            event("loop", at, sender=f"fr.fire.loop{loop}", recipient=f"fr.health.s{number}")
+            for number in range(15)
+            for loop in range(loops)
+        )
+        kept += admitted(limiter, flood) + 1
+        assert admitted(limiter, [event("honest", at)]) == 1, minute
+    assert kept <= 5 * 600

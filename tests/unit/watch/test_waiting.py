@@ -453,3 +453,12 @@ def test_an_answer_to_several_messages_is_kept_only_if_all_are_within_the_rate_l
     verdicts = iter(admitted)
     both = answer("1", more_references=(Reference("2"),))
     assert store.waiting.take([both], 0.0, lambda _: next(verdicts)).kept == []
+
+
+def test_a_sender_that_loops_behind_a_partner_hub_evicts_only_its_own_waiting_messages(
+    store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("watch.waiting.CLIENT_ROWS_MAX", 3)
+    take(store, event("honest"), *(event(f"loop{n}", sender="fr.fire.loops") for n in range(5)))
+    assert store.waiting.trim(0.0) == 3
+    assert waiting_ids(store) == ["honest", "loop3", "loop4"]

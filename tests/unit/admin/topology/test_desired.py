@@ -33,9 +33,11 @@ def desired() -> DesiredVhost:
 
 
 def policy_of(desired: DesiredVhost, queue: str) -> Policy:
-    (policy,) = (
+    matching = [
         p for p in desired.policies if p.apply_to == "queues" and re.search(p.pattern, queue)
-    )
+    ]
+    highest = max(each.priority for each in matching)
+    (policy,) = (each for each in matching if each.priority == highest)
     return policy
 
 
@@ -84,9 +86,8 @@ def test_every_queue_of_messages_has_reject_publish_a_size_limit_and_a_delivery_
             "drop-head" if queue.name == names.CASES_COPY else "reject-publish"
         )
         assert int(definition["max-length-bytes"]) > 0
-        assert definition["delivery-limit"] == (
-            40 if queue.name in names.DEAD_QUEUES else 20 if _loops(queue.name) else 1_000_000
-        )
+        limit = 20 if _loops(queue.name) or queue.name == names.DEAD_SHARD else 1_000_000
+        assert definition["delivery-limit"] == limit * (2 if queue.name in names.DEAD_QUEUES else 1)
 
 
 def _loops(queue: str) -> bool:

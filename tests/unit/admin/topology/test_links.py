@@ -154,7 +154,8 @@ def test_inboxes_of_partner_hubs_have_no_delivery_limit(config: Config) -> None:
 
     This holds whichever of the two hubs runs the shovel.
     """
-    policy, *others = desired_vhost(config, VHOST, linked(A, FIRE)).policies
+    others = desired_vhost(config, VHOST, linked(A, FIRE)).policies
+    policy = next(each for each in others if each.name == "hub-partner")
     assert policy.definition["delivery-limit"] == NO_DELIVERY_LIMIT and policy.priority > PRIORITY
     inbox = next(each for each in others if each.name == "hub-inbox")
     assert {**policy.definition, "delivery-limit": 20} == inbox.definition

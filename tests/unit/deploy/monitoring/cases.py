@@ -30,7 +30,6 @@ MESSAGES_IN: Final = "rabbitmq_detailed_queue_messages"
 INBOX_ONLY: Final = 'queue="fr.health.essai.in.message"'
 CONSUMERS: Final = "rabbitmq_detailed_queue_consumers"
 SENT: Final = "hubex_sender_messages_total"
-BYTES: Final = "hubex_sender_bytes_total"
 QUOTA: Final = "hubex_quota_used_ratio"
 WATCH: Final = 'job="hubex-watch",instance="hub-1:9439"'
 NODE: Final = 'job="rabbitmq",instance="node-1:15692"'
@@ -98,7 +97,7 @@ MESSAGES: Final = (
             "HubParkedGrows",
             {
                 f"{READY}{{{PARKED}}}": depth,
-                f'{SENT}{{{VHOST},sender="a",editor="x",outcome="parked"}}': count,
+                f'{SENT}{{{VHOST},sender="a",traffic="case",outcome="parked"}}': count,
             },
             39,
             60,
@@ -128,12 +127,8 @@ MESSAGES: Final = (
         10,
         25,
     ),
-    # The warning, and the page in its place. HubClientFloods needs four samples a minute: see
-    # test_floods.py.
-    *(
-        level("HubClientOverQuota", f'{QUOTA}{{{VHOST},sender="a",{INBOX_ONLY}}}', 0.49, used)
-        for used in (0.5, 1)
-    ),
+    # HubClientFloods needs four samples a minute: see test_floods.py.
+    level("HubClientOverQuota", f'{QUOTA}{{{VHOST},sender="a",{INBOX_ONLY}}}', 0.49, 0.5),
     Case(
         "HubRefusals",
         {

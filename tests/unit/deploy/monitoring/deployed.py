@@ -40,9 +40,11 @@ def queries(dashboard: Path) -> list[str]:
     return [target["expr"].replace("$__rate_interval", "5m") for target in targets]
 
 
-def tool(*command: str | Path) -> str:
+def tool(*command: str | Path, timeout_seconds: float = 60) -> str:
     """What promtool or amtool says; an AssertionError with it when it does not like what it
     sees."""
-    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        list(map(str, command)), capture_output=True, text=True, timeout=timeout_seconds
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout

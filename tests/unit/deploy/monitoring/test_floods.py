@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import pytest
 
-from tests.unit.deploy.monitoring.cases import BYTES, CONSUMERS, HUB, QUOTA, SENT, VHOST
+from tests.unit.deploy.monitoring.cases import CONSUMERS, HUB, QUOTA, SENT, VHOST
 from tests.unit.deploy.monitoring.deployed import needs_monitoring
 from tests.unit.deploy.monitoring.stories import Series, run
 
@@ -22,55 +22,60 @@ def counter(per_second: int, scrapes: int = 20) -> str:
     return f"0x3 0+{step}x{scrapes} {step * scrapes}x170"
 
 
-def sent_bytes(sender: str) -> str:
-    return f'{BYTES}{{{VHOST},sender="{sender}"}}'
+def sent(sender: str, outcome: str = "forwarded", traffic: str = "case") -> str:
+    return f'{SENT}{{{VHOST},sender="{sender}",traffic="{traffic}",outcome="{outcome}"}}'
 
 
-def sent(sender: str, outcome: str) -> str:
-    return f'{SENT}{{{VHOST},sender="{sender}",editor="x",outcome="{outcome}"}}'
-
-
-FLOODS: Final[dict[str, Series]] = {
-    "valid messages, which a SAMU acknowledges until after the flood": {
-        sent_bytes(FLOODER): counter(6_000_000),
-        sent(FLOODER, "forwarded"): counter(2000),
-        sent(SAMU, "forwarded"): counter(1000, scrapes=40),
+HARMLESS_FLOODS: Final[dict[str, Series]] = {
+    "positions, which a SAMU acknowledges until after the flood": {
+        sent(FLOODER, traffic="position"): counter(2000),
+        sent(SAMU, traffic="answer"): counter(1000, scrapes=40),
     },
-    "valid messages, whose acknowledgements the flooder does not read": {
-        sent_bytes(FLOODER): counter(6_000_000),
-        sent(SAMU, "over_quota"): counter(2000),
-    },
-    "one large message a second": {sent_bytes(FLOODER): counter(1_000_000)},
-    "small invalid messages": {
-        sent_bytes(FLOODER): counter(1000),
-        sent(FLOODER, "refused"): counter(100),
-    },
-    "acknowledgements of nothing": {sent(FLOODER, "forwarded"): counter(2000)},
-    "beside a large SAMU whose recipient does not read, and a single burst": {
-        sent_bytes(FLOODER): counter(6_000_000),
-        sent_bytes(SAMU): counter(40_000),
-        sent(SAMU, "over_quota"): counter(60),
-        sent_bytes("fr.health.burst"): counter(10_000_000, scrapes=1),
+    "small invalid messages": {sent(FLOODER, "refused"): counter(100)},
+    "acknowledgements of nothing": {sent(FLOODER, traffic="answer"): counter(2000)},
+    "beside a large SAMU whose recipient does not read, and the backlog of an outage": {
+        sent(FLOODER, traffic="position"): counter(2000),
+        sent(SAMU, "over_quota", "position"): counter(60),
+        sent("fr.health.back", traffic="position"): counter(2000, scrapes=8),
     },
 }
 
 
-@pytest.mark.parametrize("flood", FLOODS)
-def test_the_flood_alert_names_only_the_flooder_within_75_seconds_and_resolves(
+@pytest.mark.parametrize("flood", HARMLESS_FLOODS)
+def test_a_flood_that_delays_no_case_gets_a_warning_that_names_only_the_flooder_and_resolves(
     flood: str, tmp_path: Path
 ) -> None:
     firing = 'ALERTS{alertname="HubClientFloods",alertstate="firing"}'
-    named = [{"labels": f'{{sender="{FLOODER}"}}', "value": 1}]
+    named = [{"labels": f'{{sender="{FLOODER}",severity="warning"}}', "value": 1}]
+    ever = f"max by (sender, severity) (max_over_time({firing}[1h]))"
     checks = [
-        {"expr": f"max by (sender) ({firing})", "eval_time": "135s", "exp_samples": named},
-        {
-            "expr": f"max by (sender) (max_over_time({firing}[1h]))",
-            "eval_time": "45m",
-            "exp_samples": named,
-        },
+        {"expr": ever, "eval_time": "5m", "exp_samples": named},
+        {"expr": ever, "eval_time": "45m", "exp_samples": named},
         {"expr": firing, "eval_time": "8m", "exp_samples": []},
     ]
-    run(tmp_path, FLOODS[flood], promql_expr_test=checks)
+    run(tmp_path, HARMLESS_FLOODS[flood], promql_expr_test=checks)
+
+
+@pytest.mark.parametrize(
+    ("flooding", "unread", "paged_at"),
+    [("1x8 0x100", "0.05x100", "45s"), ("1x100", "0x100", "195s"), ("1x9 0x100", "0.05 0x100", "")],
+    ids=("it piles up", "it does not end", "a burst that is read at once"),
+)
+def test_a_flood_of_cases_pages_with_the_name_of_the_sender_behind_a_partner_hub(
+    flooding: str, unread: str, paged_at: str, tmp_path: Path
+) -> None:
+    labels = {"sender": "fr.health.fire", "party": "fr.fire.sdis76", "queue": f"{SAMU}.in.message"}
+    pairs = ",".join(f'{name}="{value}"' for name, value in labels.items())
+    series = {f"hubex_flooding{{{VHOST},{pairs}}}": flooding, f"{QUOTA}{{{VHOST},{pairs}}}": unread}
+    summary = (
+        f"fr.fire.sdis76 floods {SAMU}.in.message on 15-18: "
+        "other cases for that recipient may wait behind its messages"
+    )
+    check = fires_alone(
+        "HubClientFloods", labels | {"severity": "critical", "team": "hub"}, summary
+    )
+    check |= {"eval_time": paged_at} if paged_at else {"exp_alerts": []}
+    run(tmp_path, series, alert_rule_test=[check])
 
 
 def fires_alone(alert: str, labels: dict[str, str], summary: str) -> dict[str, Any]:
@@ -81,39 +86,43 @@ def fires_alone(alert: str, labels: dict[str, str], summary: str) -> dict[str, A
     return {"eval_time": "5m", "alertname": alert, "exp_alerts": [expected]}
 
 
+def test_the_quota_warning_names_the_sender_and_the_inbox(tmp_path: Path) -> None:
+    queue = "fr.health.b.in.message"
+    series = {f'{QUOTA}{{{VHOST},sender="{SAMU}",queue="{queue}"}}': "1x200"}
+    labels = {"sender": SAMU, "queue": queue, "severity": "warning", "team": "partners"}
+    summary = f"Messages of {SAMU} wait in {queue} on 15-18, and fill 100% of their quota"
+    run(tmp_path, series, alert_rule_test=[fires_alone("HubClientOverQuota", labels, summary)])
+
+
+def test_the_quota_warning_about_unread_answers_does_not_name_the_client_that_answered(
+    tmp_path: Path,
+) -> None:
+    queue = "fr.health.b.in.ack"
+    series = {f'{QUOTA}{{{VHOST},sender="{SAMU}",queue="{queue}"}}': "0.5x200"}
+    labels = {"queue": queue, "severity": "warning", "team": "partners"}
+    summary = (
+        f"fr.health.b does not read {queue} on 15-18: "
+        "the answers of one sender fill 50% of their quota"
+    )
+    run(tmp_path, series, alert_rule_test=[fires_alone("HubClientOverQuota", labels, summary)])
+
+
 @pytest.mark.parametrize(
-    ("queue", "used", "severity", "summary"),
+    ("name", "summary"),
     [
+        ("party", "Messages of fr.x failed on 15-18, and it was not told"),
         (
-            "fr.health.b.in.message",
-            0.5,
-            "warning",
-            f"Messages of {SAMU} on 15-18 that their recipient has not taken fill 50% of its "
-            "quota in fr.health.b.in.message",
-        ),
-        (
-            "fr.health.b.in.message",
-            1,
-            "critical",
-            f"Messages of {SAMU} on 15-18 are refused: "
-            "its quota is full of messages that their recipient has not"
-            " taken, in fr.health.b.in.message",
-        ),
-        (
-            "fr.health.b.in.ack",
-            1,
-            "warning",
-            "fr.health.b does not read fr.health.b.in.ack on 15-18: "
-            f"the answers of {SAMU} fill 100% of their quota",
+            "recipient",
+            "fr.x may not have a message that it was sent on 15-18, and the sender was not told",
         ),
     ],
 )
-def test_the_quota_alert_names_both_clients_and_alerts_the_on_call_only_for_refused_cases(
-    queue: str, used: float, severity: str, summary: str, tmp_path: Path
+def test_the_page_about_an_undeliverable_report_names_who_can_mend_the_fault(
+    name: str, summary: str, tmp_path: Path
 ) -> None:
-    series = {f'{QUOTA}{{{VHOST},sender="{SAMU}",queue="{queue}"}}': f"{used}x200"}
-    labels = {"sender": SAMU, "queue": queue, "severity": severity, "team": "partners"}
-    run(tmp_path, series, alert_rule_test=[fires_alone("HubClientOverQuota", labels, summary)])
+    series = {f'hubex_unreported_total{{{VHOST},sender="fr.health.fire",{name}="fr.x"}}': "1x200"}
+    labels = {"sender": "fr.health.fire", name: "fr.x", "severity": "critical", "team": "hub"}
+    run(tmp_path, series, alert_rule_test=[fires_alone("HubReportsUndeliverable", labels, summary)])
 
 
 def test_many_dispatch_queues_without_a_consumer_make_one_alert_that_leaves_out_test_clients(

@@ -12,7 +12,6 @@ from tests.unit.deploy.monitoring.cases import (
     CONSUMERS,
     HUB,
     PARKED,
-    QUOTA,
     READY,
     SENT,
     SHARD,
@@ -65,14 +64,14 @@ def test_each_reason_for_a_waiting_client_has_an_expected_alert_text() -> None:
 
 
 @pytest.mark.parametrize("reason", WORDS)
-def test_a_client_with_three_waiting_emergency_cases_alerts_the_on_call_after_90_seconds(
+def test_a_client_with_three_waiting_emergency_cases_alerts_the_on_call_after_105_seconds(
     reason: Reason, tmp_path: Path
 ) -> None:
     text = f"{CLIENT} {WORDS[reason]}: 3 messages wait{END}"
     run(
         tmp_path,
         {verdict(reason): "3x200"},
-        alert_rule_test=[pages(90, text), pages(1800, text)],
+        alert_rule_test=[pages(105, text), pages(1800, text)],
         promql_expr_test=[ever_paged("HubClientWaiting")],
     )
     labels = ("alertname=HubClientWaiting", "severity=critical", "team=partners")
@@ -94,7 +93,7 @@ def test_the_waiting_client_alert_names_each_reason_and_a_missing_phone_number(
         f" {CLIENT} is connected and does not read its messages: 2 messages wait on 15-18."
         " The directory has no telephone number for it"
     )
-    run(tmp_path, series, alert_rule_test=[pages(90, text)])
+    run(tmp_path, series, alert_rule_test=[pages(105, text)])
 
 
 ABSENT: Final = verdict("not_connected")
@@ -131,13 +130,13 @@ UNSTEADY: Final[dict[str, Series]] = {
 def test_the_waiting_client_alert_fires_continuously_despite_unsteady_metrics(
     story: str, tmp_path: Path
 ) -> None:
-    # Each evaluation from 90 s to 30 minutes.
-    always = [{"labels": f'{{client="{CLIENT}"}}', "value": 115}]
+    # Each evaluation from 105 s to 30 minutes.
+    always = [{"labels": f'{{client="{CLIENT}"}}', "value": 114}]
     count = f'sum by (client) (count_over_time({PAGING[:-1]},alertname="HubClientWaiting"}}[1h]))'
     run(
         tmp_path,
         UNSTEADY[story],
-        alert_rule_test=[pages(90, f"{CLIENT} is not connected: 3 messages wait{END}")],
+        alert_rule_test=[pages(105, f"{CLIENT} is not connected: 3 messages wait{END}")],
         promql_expr_test=[{"expr": count, "eval_time": "30m", "exp_samples": always}],
     )
 
@@ -146,7 +145,7 @@ HARMLESS: Final[dict[str, Series]] = {
     "test clients": {verdict(reason, reason, test="true"): "3x200" for reason in WORDS},
     "a blocked client": {verdict("blocked"): "3x200"},
     "nothing waits": {ABSENT: "0x200"},
-    "it is back within a minute, again and again": {ABSENT: "3x3 stale _x6 " * 15},
+    "it is back within a minute, again and again": {ABSENT: "3x4 stale _x6 " * 15},
 }
 
 
@@ -158,20 +157,12 @@ def test_harmless_client_states_do_not_alert_the_on_call(story: str, tmp_path: P
 BY_ITS_SENDER: Final = f'{VHOST},sender="{CLIENT}"'
 ITS_DOING: Final[list[tuple[str, Series]]] = [
     ("HubReportsUndeliverable", {f"hubex_unreported_total{{{BY_ITS_SENDER}}}": "0+1x200"}),
-    (
-        "HubClientOverQuota",
-        {f'{QUOTA}{{{BY_ITS_SENDER},queue="fr.health.other.in.message"}}': "1x200"},
-    ),
-    ("HubClientOverQuota", {f'{QUOTA}{{{BY_ITS_SENDER},queue="hub.parked"}}': "1x200"}),
-    (
-        "HubClientOverQuota",
-        {f'{QUOTA}{{{VHOST},sender="fr.health.other",queue="{CLIENT}.in.message"}}': "1x200"},
-    ),
+    ("HubClientFloods", {f'hubex_flooding{{{BY_ITS_SENDER},queue="x.in.message"}}': "1x200"}),
     ("HubShardWithoutConsumer", {f"{CONSUMERS}{{{SHARD}}}": "0x200"}),
     (
         "HubParkedGrows",
         {
-            f'{SENT}{{{BY_ITS_SENDER},outcome="parked"}}': "1+1x200",
+            f'{SENT}{{{BY_ITS_SENDER},traffic="case",outcome="parked"}}': "1+1x200",
             f"{READY}{{{PARKED}}}": "1+1x200",
         },
     ),

@@ -27,6 +27,7 @@ from router.core.routing.delivery import Delivery, Role
 from router.core.routing.parking import report_due
 from tests.unit.router.conversions.making import conversion
 from validators import Fault, Pack, load_pack
+from validators.manifest import Manifest
 from validators.xml import XmlForm
 
 NOW = 1_750_000_000.0
@@ -58,6 +59,10 @@ class EasyPack:
 
     def check_message(self, body: bytes) -> tuple[Fault, ...]:
         return ()
+
+    @property
+    def manifest(self) -> Manifest:
+        return pack().manifest
 
     @property
     def xml(self) -> XmlForm:

@@ -1,5 +1,6 @@
 """Messages are counted and timed, with labels that come only from the directory and the pack."""
 
+import re
 import time
 from datetime import UTC, datetime
 
@@ -10,6 +11,7 @@ from router import names
 from router.core.directory.clients import Client
 from router.core.protocol.error_codes import Code
 from router.core.routing.decisions import Decision, Discard, Facts, Forward, Park, Refuse, Retry
+from router.core.routing.delivery import UNDECIDED, Delivery
 from router.observe import message_metrics as tallies_module
 from router.observe.message_metrics import MessageMetrics, outcome_of
 from router.observe.metrics import Counts
@@ -21,6 +23,7 @@ A, B = Client("fr.health.a", editor="X"), Client("fr.fire.b")
 KEY = A.publish_keys[0]
 FACTS = Facts("fr.health.a_1", A.id, B.id, "Report", "RC-EDA")
 INBOX = B.inboxes[0]
+USUAL_LABELS = re.compile(',(vhost="v"|party=""|traffic="case")')
 
 
 def at(seconds: int | None) -> datetime | None:
@@ -33,16 +36,22 @@ class Counted:
         self.tallies = MessageMetrics(self.counts, "v", (A, B))
 
     def series(self, name: str) -> dict[str, float]:
-        """Return the values of the series that are not 0, by their labels without the vhost."""
+        """Return the values of the series that are not 0, by their labels but the usual ones."""
         found = {}
         for line in self.text().splitlines():
             series, _, value = line.rpartition(" ")
             if series.startswith(name + "{") and float(value):
-                found[series.removeprefix(name).replace(',vhost="v"', "")] = float(value)
+                found[USUAL_LABELS.sub("", series.removeprefix(name))] = float(value)
         return found
 
     def text(self) -> str:
         return generate_latest(added_up(self.counts, self.totals)).decode()
+
+
+def decided(decision: Decision = UNDECIDED) -> Delivery:
+    taken = delivery(b"{}", KEY)
+    taken.decision = decision
+    return taken
 
 
 def forward(queue: str = INBOX, facts: Facts = FACTS, client: Client = A) -> Forward:
@@ -52,7 +61,7 @@ def forward(queue: str = INBOX, facts: Facts = FACTS, client: Client = A) -> For
 def test_a_forwarded_message_is_counted_by_sender_and_by_message_type() -> None:
     counted = Counted()
     for _ in range(3):
-        counted.tallies.forwarded(forward())
+        counted.tallies.forwarded(decided(), forward())
     assert counted.series("hubex_sender_messages_total") == {
         '{editor="X",outcome="forwarded",sender="fr.health.a"}': 3.0
     }
@@ -75,7 +84,7 @@ def test_a_message_that_is_not_forwarded_is_counted_with_its_outcome_label() -> 
     counted = Counted()
     for outcome, decision in ENDS.items():
         assert outcome_of(decision) == outcome
-        counted.tallies.ended(decision)
+        counted.tallies.ended(decided(decision))
     senders = counted.series("hubex_sender_messages_total")
     assert senders == {
         f'{{editor="X",outcome="{outcome}",sender="fr.health.a"}}': 1.0 for outcome in ENDS
@@ -86,7 +95,7 @@ def test_a_message_that_is_not_forwarded_is_counted_with_its_outcome_label() -> 
 
 def test_a_refusal_without_a_known_client_is_counted_with_the_sender_label_set_to_other() -> None:
     counted = Counted()
-    counted.tallies.ended(Refuse(Code.INVALID_MESSAGE, "", "", None, "made.up.key", FACTS))
+    counted.tallies.ended(decided(Refuse(Code.INVALID_MESSAGE, "", "", None, "made.up.key", FACTS)))
     assert counted.series("hubex_sender_messages_total") == {
         '{editor="other",outcome="refused",sender="other"}': 1.0
     }
@@ -98,7 +107,9 @@ def test_an_unknown_client_in_a_routing_key_creates_no_metric_series() -> None:
     counted = Counted()
     for number in range(3):
         stranger = Client(f"made.up.{number}")
-        counted.tallies.ended(Park(names.REASON_UNKNOWN_KEY, "", stranger, stranger.id, Facts()))
+        counted.tallies.ended(
+            decided(Park(names.REASON_UNKNOWN_KEY, "", stranger, stranger.id, Facts()))
+        )
     assert counted.series("hubex_sender_messages_total") == {
         '{editor="other",outcome="parked",sender="other"}': 3.0
     }
@@ -119,8 +130,8 @@ def test_a_client_added_by_a_reload_gets_its_own_metric_series() -> None:
     counted, new = Counted(), Client("fr.health.new")
     counted.tallies.know((A, new))
     assert f'hubex_dead_letters_total{{queue="{new.inboxes[0]}",vhost="v"}} 0.0' in counted.text()
-    counted.tallies.ended(Retry("publish_nacked", new.id, FACTS))
-    counted.tallies.ended(Retry("publish_nacked", B.id, FACTS))
+    counted.tallies.ended(decided(Retry("publish_nacked", new.id, FACTS)))
+    counted.tallies.ended(decided(Retry("publish_nacked", B.id, FACTS)))
     assert counted.series("hubex_sender_messages_total") == {
         '{editor="other",outcome="retried",sender="fr.health.new"}': 1.0,
         '{editor="other",outcome="retried",sender="other"}': 1.0,
@@ -132,7 +143,8 @@ def test_per_client_counters_are_exported_as_zero_from_the_start() -> None:
     for client in (A, B):
         editor = client.editor or "other"
         for outcome in ("forwarded", "refused"):
-            labels = f'editor="{editor}",outcome="{outcome}",sender="{client.id}",vhost="v"'
+            labels = f'editor="{editor}",outcome="{outcome}",party="",sender="{client.id}"'
+            labels += ',traffic="case",vhost="v"'
             assert f"hubex_sender_messages_total{{{labels}}} 0.0" in text
 
 
@@ -157,7 +169,7 @@ def test_alerts_are_muted_for_test_and_blocked_clients_but_not_for_logins_of_rea
 def test_a_client_of_another_vhost_is_counted_under_its_own_id() -> None:
     counted, far = Counted(), Client("fr.health.far", vhosts=("elsewhere",))
     counted.tallies.know((A, far))
-    counted.tallies.ended(Park(names.REASON_NACKED, "", far, far.id, FACTS))
+    counted.tallies.ended(decided(Park(names.REASON_NACKED, "", far, far.id, FACTS)))
     assert counted.series("hubex_sender_messages_total") == {
         f'{{editor="other",outcome="parked",sender="{far.id}"}}': 1
     }
@@ -169,7 +181,7 @@ def test_the_metric_label_cache_is_bounded_and_loses_no_count(
     monkeypatch.setattr(tallies_module, "CACHE_ENTRIES", 4)
     counted = Counted()
     for number in range(100):
-        counted.tallies.forwarded(forward(facts=Facts(use_case=f"U{number % 10}")))
+        counted.tallies.forwarded(decided(), forward(facts=Facts(use_case=f"U{number % 10}")))
         assert len(counted.tallies._forwards) <= 4
     assert list(counted.series("hubex_sender_messages_total").values()) == [100.0]
     assert set(counted.series("hubex_use_case_messages_total").values()) == {10.0}
@@ -206,7 +218,7 @@ def test_metric_series_used_by_alerts_keep_their_labels_with_thousands_of_client
     *_, metrics = [MessageMetrics(counts, vhost, clients) for vhost in vhosts]
     last = clients[-1]
     metrics.ended(
-        Refuse(Code.UNROUTABLE_MESSAGE, "", "", last, last.id, Facts(), is_over_quota=True)
+        decided(Refuse(Code.UNROUTABLE_MESSAGE, "", "", last, last.id, Facts(), is_over_quota=True))
     )
     rose = [change.series for part in counts.changes() for change in part if change.values[0]]
-    assert ("hubex_sender_messages_total", "c", last.id, "other", "over_quota") in rose
+    assert ("hubex_sender_messages_total", "c", last.id, "", "other", "case", "over_quota") in rose

@@ -118,8 +118,8 @@ def test_metric_names_are_unique_and_carry_their_unit() -> None:
         assert re.fullmatch(r"hubex_[a-z0-9_]+", metric.name)
         assert metric.name.endswith("_total") == (metric.kind is MetricType.COUNTER)
         assert metric.kind is not MetricType.HISTOGRAM or metric.name.endswith("_seconds")
-        assert not set(metric.labels) & {"recipient", "distribution_id", "inbox"}
-        # Pairs are no labels. The exception has a series only for a pair with much unread.
-        assert ({"sender", "queue"} <= set(metric.labels)) is (
-            metric.name == "hubex_quota_used_ratio"
-        )
+        assert not set(metric.labels) & {"distribution_id", "inbox"}
+        # There are too many pairs for labels. The exceptions have a series only after a fault.
+        is_by_pair = "sender" in metric.labels and bool({"queue", "recipient"} & {*metric.labels})
+        exceptions = ("hubex_quota_used_ratio", "hubex_flooding", "hubex_unreported_total")
+        assert is_by_pair is (metric.name in exceptions)

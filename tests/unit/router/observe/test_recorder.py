@@ -40,7 +40,7 @@ def test_counters_used_by_alerts_are_exported_as_zero_from_the_start(tmp_path: P
         'hubex_messages_retried_total{rung="hub.retry.60s",vhost="v"}',
         'hubex_messages_parked_total{reason="poison",vhost="v"}',
         'hubex_messages_parked_total{reason="unknown_key",vhost="v"}',
-        'hubex_unreported_total{sender="other",vhost="v"}',
+        'hubex_unreported_total{party="",recipient="",sender="other",vhost="v"}',
         'hubex_publishes_total{kind="forward",outcome="silent",vhost="v"}',
     ):
         assert f"\n{series} 0.0\n" in text, series

@@ -104,7 +104,7 @@ def test_an_undeliverable_error_report_is_logged_with_its_cause_and_counted_as_u
 
     (line,), counts = routes_of(tmp_path, tell)
     is_recorded = why is not None
-    assert counts.cell("hubex_unreported_total", "v", SAMU.id).n == is_recorded
+    assert counts.cell("hubex_unreported_total", "v", SAMU.id, "", "").n == is_recorded
     assert ("not told" in line["message"], line.get("hubex.unreported")) == (is_recorded, why)
     if is_recorded:
         assert (line["event.action"], line["hubex.distribution_id"]) == (
@@ -163,7 +163,7 @@ def test_an_undelivered_client_error_report_is_counted_under_its_intended_recipi
     (line,), counts = routes_of(tmp_path, tell)
     assert (line["event.reason"], line["hubex.status_code"]) == ("reads_no_reports", 300)
     assert (line["hubex.references"], line["hubex.unreported_to"]) == (f"{SDIS.id}_1", SDIS.id)
-    assert counts.cell("hubex_unreported_total", "v", SDIS.id).n == 1
+    assert counts.cell("hubex_unreported_total", "v", SDIS.id, "", SAMU.id).n == 1
 
 
 def test_a_refusal_for_an_exhausted_quota_is_flagged_in_the_log_and_counted_per_client(
@@ -180,7 +180,7 @@ def test_a_refusal_for_an_exhausted_quota_is_flagged_in_the_log_and_counted_per_
     assert line["hubex.over_quota"] is True
     assert (
         counts.cell(
-            "hubex_sender_messages_total", "v", SAMU.id, SAMU.editor or "other", "over_quota"
+            "hubex_sender_messages_total", "v", SAMU.id, "", "other", "case", "over_quota"
         ).n
         == 1
     )

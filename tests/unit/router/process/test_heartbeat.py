@@ -128,7 +128,7 @@ def counted(series: int) -> Counts:
     """Return as many metric counts as the clients of a large directory produce."""
     counts = Counts()
     for number in range(series):
-        metric = ("hubex_unreported_total", "hubex_dead_letters_total")[number % 2]
+        metric = ("hubex_sender_bytes_total", "hubex_dead_letters_total")[number % 2]
         counts.cell(metric, "v", f"fr.health.client{number:05}.in.message").n += 1
     return counts
 

@@ -8,6 +8,7 @@ from itertools import count
 from types import SimpleNamespace
 from typing import Any
 
+from router.broker.monitor import ReadyMessages
 from router.core.limits.quota import QueueMeasurement
 from router.session import connections, measuring
 
@@ -72,27 +73,30 @@ class Tasks:
 
 
 class Inbox:
-    """A first-in, first-out queue. While `keeps_up` is true, its recipient reads each message at
-    once."""
+    """A queue in which positions leave last, as on RabbitMQ 4.3.
+
+    While `keeps_up` is true, its recipient reads each message at once.
+    """
 
     def __init__(self) -> None:
         self.keeps_up = True
         self.consumers = 1
         self.size_bytes = 0
-        self._sizes: deque[int] = deque()
+        self._normal: deque[int] = deque()
+        self._positions: deque[int] = deque()
 
     def __len__(self) -> int:
-        return len(self._sizes)
+        return len(self._normal) + len(self._positions)
 
-    def store(self, size_bytes: int, messages: int = 1) -> None:
+    def store(self, size_bytes: int, messages: int = 1, is_position: bool = False) -> None:
         if not self.keeps_up:
-            self._sizes.extend([size_bytes] * messages)
+            (self._positions if is_position else self._normal).extend([size_bytes] * messages)
             self.size_bytes += size_bytes * messages
 
     def read(self, messages: int | None = None) -> None:
-        """Take the oldest messages, by default all."""
+        """Take the next messages, by default all."""
         for _ in range(len(self) if messages is None else min(messages, len(self))):
-            self.size_bytes -= self._sizes.popleft()
+            self.size_bytes -= (self._normal or self._positions).popleft()
 
     def lose_reader(self) -> None:
         self.keeps_up, self.consumers = False, 0
@@ -104,6 +108,10 @@ class Inbox:
     @property
     def depth(self) -> QueueMeasurement:
         return QueueMeasurement(len(self), self.consumers)
+
+    @property
+    def ready(self) -> ReadyMessages:
+        return ReadyMessages(self.size_bytes, len(self._normal))
 
 
 class Broker:
@@ -130,6 +138,6 @@ class Broker:
             else self.distort(self.queues[vhost, queue].depth)
         )
 
-    async def ready_bytes(self, vhost: str, queue: str) -> int:
+    async def ready_messages(self, vhost: str, queue: str) -> ReadyMessages:
         self.size_questions += 1
-        return self.queues[vhost, queue].size_bytes
+        return self.queues[vhost, queue].ready

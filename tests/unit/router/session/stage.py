@@ -15,7 +15,8 @@ from pamqp.header import ContentHeader
 from router import names
 from router.amqp.reader import Blocked, Confirm, Content
 from router.core.directory.clients import Client
-from router.core.limits.quota import Quotas
+from router.core.limits.quota import Quotas, Use
+from router.core.limits.traffic import POSITION_PRIORITY
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.outcomes import CircuitBreaker, Failure, Outcome, OutputKind
 from router.core.publishing.outputs import Output
@@ -191,8 +192,6 @@ class Stage:
         self.behind: list[Pipeline] = []
         """Those that want to know what others told of vehicles."""
         self.broken: list[Failure] = []
-        self.requeued: list[tuple[int, int]] = []
-        """Channel and tag of each requeued delivery."""
         self.blocks: list[bool] = []
         self.pauses: list[bool] = []
         self.failures: list[str] = []
@@ -205,8 +204,8 @@ class Stage:
         self.outcomes: list[tuple[OutputKind, Outcome, float]] = []
         self.bugs: list[BaseException] = []
         self.held_up: list[tuple[Delivery, str]] = []
-        self.warnings: list[tuple[str, str, float]] = []
-        """Sender, queue and used ratio of each warning about a quota."""
+        self.warnings: list[tuple[Use, float]] = []
+        """The sender and queue, and the used ratio, of each warning about a quota."""
         self.awaits_confirms = False
         """Whether a measurement first waits for the confirms of its inbox, as it does in a real
         session."""
@@ -230,10 +229,11 @@ class Stage:
             self.shared.quotas,
             lambda: self.shared.rules,
             self.broker.depth,
-            self.broker.ready_bytes,
+            self.broker.ready_messages,
             observer or self,
         )
         self.tasks.run(self.measuring.refresh_often())
+        self.tasks.run(self.measuring.count_without_positions_often())
         self._unconfirmed: dict[tuple[int, int], Publish] = {}
         """By channel and number."""
         self.connections = Unplugged(self)
@@ -256,18 +256,8 @@ class Stage:
         while data:
             length, channel, method = frame.unmarshal(data)
             data = data[length:]
-            if isinstance(method, Basic.Nack):
-                assert not method.multiple
-                covered = [
-                    tag for number, tag, multiple in self.acked if number == channel and multiple
-                ]
-                assert method.requeue and method.delivery_tag > max(covered, default=0), (
-                    "it is acknowledged: lost"
-                )
-                self.requeued.append((channel, method.delivery_tag))
-            else:
-                assert isinstance(method, Basic.Ack)
-                self.acked.append((channel, method.delivery_tag, method.multiple))
+            assert isinstance(method, Basic.Ack)
+            self.acked.append((channel, method.delivery_tag, method.multiple))
 
     def call_soon(self, _: Callable[[], None]) -> None:
         self.again += 1
@@ -307,7 +297,7 @@ class Stage:
                 self.pauses.append(not reading)
 
     async def _measure_at_once(self, request: Measure) -> None:
-        await self.measuring.after_batch(request.account, request.backpressure)
+        await self.measuring.after_batch(request.account, request.may_slow_down)
         self.flow.resume(request.queue)
         self.proceed()
 
@@ -388,8 +378,8 @@ class Stage:
     def held(self, delivery: Delivery, reason: str) -> None:
         self.held_up.append((delivery, reason))
 
-    def quota_warning(self, sender: str, queue: str, used_ratio: float) -> None:
-        self.warnings.append((sender, queue, used_ratio))
+    def quota_warning(self, use: Use, used_ratio: float) -> None:
+        self.warnings.append((use, used_ratio))
 
     def bug(self, delivery: Delivery, error: BaseException) -> None:
         self.bugs.append(error)
@@ -477,7 +467,7 @@ class Stage:
             if stored and publish is not None:
                 is_for_inbox = publish.exchange == names.INBOX_EXCHANGE
                 self.inbox(publish.key if is_for_inbox else publish.exchange).store(
-                    len(publish.body)
+                    len(publish.body), is_position=publish.properties.priority == POSITION_PRIORITY
                 )
         self.answered([Confirm(channel, number, multiple, stored)])
 

@@ -1,6 +1,7 @@
 """Tests that a flood is slowed to its recipient's pace, but never below a minimum rate."""
 
 import pytest
+from msgspec.structs import replace
 
 from router import names
 from router.core.limits.backpressure import (
@@ -8,18 +9,16 @@ from router.core.limits.backpressure import (
     AHEAD_MESSAGES,
     FLOOR_BYTES,
     FLOOR_MESSAGES,
-    Backpressure,
 )
 from router.core.limits.quota import (
     BATCH_MAX_BYTES,
     BATCH_MESSAGES,
     Admission,
     InboxAccount,
-    QueueLimits,
-    Traffic,
 )
+from router.core.limits.traffic import Traffic
 from router.core.routing.delivery import Role
-from tests.unit.router.core.making import SAMU, SDIS, body
+from tests.unit.router.core.making import FIRE, SAMU, SDIS, EasyPack, body, rules
 from tests.unit.router.session.stage import QUEUE, SHARED_QUEUE, Stage, message
 
 INBOX = SDIS.inboxes[0]
@@ -32,7 +31,9 @@ class Flood:
     """A sender that offers messages at a steady rate, through the stage's `Measuring` but without a
     pipeline."""
 
-    def __init__(self, size_bytes: int = 1000, inbox: str = INBOX) -> None:
+    def __init__(
+        self, size_bytes: int = 1000, inbox: str = INBOX, traffic: Traffic = Traffic.CASE
+    ) -> None:
         self.stage = Stage()
         self.inbox = self.stage.inbox(inbox)
         self.inbox.keeps_up = False
@@ -40,7 +41,7 @@ class Flood:
         self.deepest = 0
         self.paused_ticks = 0
         self._size_bytes = size_bytes
-        self._backpressure = Backpressure()
+        self._traffic = traffic
         self._is_paused = False
 
     def rate(self, seconds: int, offered: int, read: int) -> float:
@@ -59,18 +60,18 @@ class Flood:
         if self._is_paused:
             return False
         if (
-            self.account.admit(Traffic.CASE, self._size_bytes, self.stage.now, False)
+            self.account.admit("", self._traffic, self._size_bytes, self.stage.now, False)
             is Admission.MEASURE
         ):
             self.stage.tasks.run(self._measure())
             return self._send()
-        self.account.confirmed(Traffic.CASE, self._size_bytes)
+        self.account.confirmed("", self._traffic, self._size_bytes)
         self.inbox.store(self._size_bytes)
         return True
 
     async def _measure(self) -> None:
         self._is_paused = True
-        await self.stage.measuring.after_batch(self.account, self._backpressure)
+        await self.stage.measuring.after_batch(self.account, may_slow_down=True)
         self._is_paused = False
 
 
@@ -126,26 +127,29 @@ def test_a_flooding_sender_cannot_slow_the_client_that_acknowledges_its_messages
     assert answers.rate(10, offered=1000, read=150) == 1000
 
 
-def test_a_recipient_that_reads_nothing_does_not_pause_its_sender() -> None:
-    assert Flood().rate(5, offered=1000, read=0) == 1000
-
-
-def test_a_very_slow_recipient_pauses_its_sender_for_only_a_small_part_of_the_time() -> None:
+def test_a_recipient_without_a_consumer_does_not_pause_its_sender() -> None:
     flood = Flood()
-    assert flood.rate(60, offered=1000, read=5) > 700
+    flood.inbox.lose_reader()
+    assert flood.rate(5, offered=1000, read=0) == 1000
 
 
-def test_a_recipient_that_stops_reading_pauses_its_sender_for_a_few_seconds_only() -> None:
-    flood = Flood()
-    flood.rate(5, offered=1000, read=200)
-    flood.paused_ticks = 0
-    flood.rate(60, offered=1000, read=0)
-    assert flood.paused_ticks <= 6 * TICKS
+def test_a_flood_to_a_very_slow_recipient_is_slowed_to_the_minimum_rate() -> None:
+    assert Flood().rate(60, offered=1000, read=5) == pytest.approx(FLOOR_MESSAGES, rel=0.06)
+
+
+@pytest.mark.parametrize("read", [0, 20, 140])
+def test_positions_never_pause_their_sender(read: int) -> None:
+    flood = Flood(traffic=Traffic.POSITION)
+    flood.stage.inbox(names.DEAD_INBOX).lose_reader()
+    flood.stage.inbox(names.DEAD_INBOX).store(1000, messages=10_000)
+    assert flood.rate(5, offered=3000, read=read) == 3000
 
 
 def test_a_backlog_from_an_outage_shrinks_while_the_flood_goes_on() -> None:
     flood = Flood()
+    flood.inbox.consumers = 0
     flood.rate(5, offered=1000, read=0)
+    flood.inbox.consumers = 1
     assert flood.rate(40, offered=3000, read=500) >= FLOOR_MESSAGES
     assert len(flood.inbox) <= AHEAD_MESSAGES + BATCH_MESSAGES
 
@@ -169,18 +173,6 @@ def test_no_sender_is_paused_when_the_broker_does_not_report_queue_depths() -> N
     flood = Flood()
     flood.stage.broker.distort = lambda _: None
     assert flood.rate(5, offered=1000, read=200) == 1000
-
-
-def test_backpressure_ends_cleanly_if_another_queue_of_the_sender_starts_a_new_batch() -> None:
-    """`dispatch.unknown` uses the same account as the client's own queue."""
-    account, backpressure = (
-        InboxAccount(SAMU.id, "test", INBOX, QueueLimits().inbox_bytes, 0.0),
-        Backpressure(),
-    )
-    account.admit(Traffic.CASE, 8 * MIB, 0.0, was_measured=False)
-    assert backpressure.begin(account, 0.1)
-    account.begin_batch(0.2)
-    assert not backpressure.must_wait(account, returned_messages=0, now=0.3)
 
 
 # ---- in a pipeline -------------------------------------------------------------------------------
@@ -218,3 +210,13 @@ def test_backpressure_never_pauses_a_queue_that_clients_share(queue: str, role: 
     stage = stage_with_dead_letters()
     stage.deliver(stage.pipeline(queue, role), *[message("a")] * (BATCH_MESSAGES + 1))
     assert len(stage.published) == BATCH_MESSAGES + 1
+
+
+def test_backpressure_never_pauses_the_queue_of_a_partner_hub() -> None:
+    partner = replace(FIRE, speaks_for=("fr.fire",))
+    stage = Stage(rules(EasyPack(), (partner, SAMU)))
+    stage.inbox(names.DEAD_INBOX).lose_reader()
+    stage.inbox(names.DEAD_INBOX).store(1000, messages=AHEAD_MESSAGES)
+    cases = [body("fr.fire.sdis76", SAMU)] * (BATCH_MESSAGES + 1)
+    stage.deliver(stage.pipeline(partner.dispatch_queue), *cases, key=partner.publish_keys[0])
+    assert stage.kinds == ["forward"] * len(cases)

@@ -1,16 +1,12 @@
 """Tests that messages that crashed workers are parked, and that suspects are handled singly."""
 
-from unittest.mock import Mock
-
 import pytest
 
 from router import names
-from router.core.routing import dead_letters
 from router.core.routing.crash_markers import MARKS_BYTES, CrashMarkers, seed_of
 from router.core.routing.delivery import Role
-from router.session.pipeline import Pipeline
 from router.session.shared import PipelineState
-from tests.unit.router.core.making import SAMU, SDIS, body, error, published_by
+from tests.unit.router.core.making import SAMU, SDIS, body, published_by
 from tests.unit.router.session.stage import QUEUE, Stage, identifiers, message
 
 
@@ -133,66 +129,19 @@ def test_a_message_already_counted_as_poison_is_parked_without_reducing_the_pref
     assert stage.published[0].headers["x-hub-reason"] == names.REASON_POISON
 
 
-# ---- dead letters: only the hub's own deliveries count -------------------------------------------
-
-
-def dead_letter(stage: Stage, pipeline: Pipeline, count: int, name: str = "a") -> None:
-    headers = published_by() | {"x-delivery-count": count}
-    stage.deliver(
-        pipeline, message(name), exchange=names.DEAD_INBOX, redelivered=count > 0, headers=headers
-    )
-
-
-@pytest.mark.parametrize("inherited", (1, 3, 8, 21))
-def test_redeliveries_from_an_inbox_do_not_count_towards_treating_its_dead_letter_as_poison(
+@pytest.mark.parametrize("inherited", (1, 3, 8, 21, 45))
+def test_a_dead_letter_is_decoded_and_reported_at_once_whatever_count_it_brings(
     inherited: int,
 ) -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
-    dead_letter(stage, pipeline, inherited)
-    assert (stage.requeued, stage.published, stage.shared.sizes.pending_bytes) == ([(1, 1)], [], 0)
-    dead_letter(stage, pipeline, 1)
-    stage.confirm_all()
-    assert stage.kinds == ["report"] and not stage.last.possible_duplicate
-    assert stage.acked_tags() == [2] and stage.isolated == []
-
-
-@pytest.mark.parametrize("own", (1, 2, 4, 16))
-def test_the_report_about_a_dead_letter_redelivered_to_the_hub_is_flagged_as_a_duplicate(
-    own: int,
-) -> None:
-    stage = Stage()
-    pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
-    dead_letter(stage, pipeline, own)
-    dead_letter(stage, pipeline, own + 1)
-    stage.confirm_all()
-    assert stage.kinds == ["report"] and stage.last.possible_duplicate
-
-
-@pytest.mark.parametrize("own, is_decoded", ((7, True), (8, False)))
-def test_a_dead_letter_redelivered_through_eight_crashes_is_reported_without_parsing(
-    monkeypatch: pytest.MonkeyPatch, own: int, is_decoded: bool
-) -> None:
-    monkeypatch.setattr(dead_letters, "read_envelope", read := Mock(return_value=None))
-    stage = Stage()
-    stage.shared.marks.note_kill()
-    pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
-    dead_letter(stage, pipeline, 2 * own)
-    dead_letter(stage, pipeline, 2 * own + 1)
-    assert stage.kinds == ["report"] and read.called is is_decoded
-
-
-def test_a_dead_letter_is_requeued_before_a_later_one_is_acknowledged() -> None:
-    """The later acknowledgement is cumulative, so it would also cover the dead letter."""
-    stage = Stage()
-    pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
-    # Settled at once: it needs no report.
-    report = message("b", distributionKind="Error", content=[error()])
-    sent = {"exchange": names.DEAD_INBOX, "headers": published_by()}
-    stage.consumed(
-        [stage.content(pipeline, redelivered=True, **sent), stage.content(pipeline, report, **sent)]
+    headers = published_by() | {"x-delivery-count": inherited}
+    stage.deliver(
+        pipeline, message("a"), exchange=names.DEAD_INBOX, redelivered=True, headers=headers
     )
-    assert (stage.requeued, stage.acked) == ([(1, 1)], [(1, 2, True)])
+    assert stage.received_from[0].decision.facts.recipient == SDIS.id
+    stage.confirm_all()
+    assert (stage.kinds, stage.acked_tags(), stage.isolated) == (["report"], [1], [])
 
 
 @pytest.mark.parametrize("priority, is_marked", ((None, False), (4, False), (5, True)))
@@ -220,18 +169,3 @@ def test_a_delivery_count_header_forged_by_a_client_does_not_affect_poison_detec
     headers = {"x-delivery-count": failed, "x-acquired-count": acquired}
     stage.deliver(stage.pipeline(), message("a"), redelivered=True, headers=headers)
     assert stage.kinds == [first]
-
-
-@pytest.mark.parametrize("series, failed, acquired", (((4, 3), 21, 1), ((4, 2), 1, 99)))
-def test_the_first_dead_letter_report_is_not_flagged_as_a_duplicate_on_any_rabbitmq_version(
-    series: tuple[int, int], failed: int, acquired: int
-) -> None:
-    stage = Stage()
-    stage.shared.broker_series = series
-    pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
-    dead_letter(stage, pipeline, 21)
-    headers = published_by() | {"x-delivery-count": failed, "x-acquired-count": acquired}
-    stage.deliver(
-        pipeline, message("a"), exchange=names.DEAD_INBOX, redelivered=True, headers=headers
-    )
-    assert stage.kinds == ["report"] and not stage.last.possible_duplicate

@@ -80,7 +80,7 @@ def test_messages_beyond_the_quota_of_an_unread_inbox_are_refused_as_unroutable_
     stage.inbox(INBOX).lose_reader()
     assert send(stage, QUOTA_MESSAGES + 3) == ["forward"] * QUOTA_MESSAGES + ["report"] * 3
     assert (stage.last.key, stage.last.code) == (SAMU.inbox("info"), 501)
-    assert f"{SDIS.id} is not reading its queue {INBOX}" in stage.last.error["errorCause"]
+    assert f"{SDIS.id} has not yet read in its queue {INBOX}" in stage.last.error["errorCause"]
     assert stage.acked_tags()[-1] == len(stage.received_from) == QUOTA_MESSAGES + 3
 
 
@@ -104,6 +104,18 @@ def test_a_sender_at_its_quota_can_send_again_once_the_recipient_has_read_a_mess
     spent.advance(1.0)
     spent.inbox(INBOX).read(1)
     assert send(spent) == ["forward"]
+
+
+def test_cases_that_are_read_ahead_of_a_standing_backlog_of_positions_are_never_refused() -> None:
+    stage = stage_of()
+    inbox = stage.inbox(INBOX)
+    inbox.keeps_up = False
+    inbox.store(10, messages=10_000, is_position=True)
+    for _ in range(3 * QUOTA_MESSAGES):
+        assert send(stage) == ["forward"]
+        inbox.read(1)
+        stage.advance(2.0)
+    assert stage.warnings == []
 
 
 def test_messages_that_an_inbox_has_nacked_use_none_of_the_quota_there() -> None:
@@ -182,11 +194,11 @@ def test_one_quota_warning_is_logged_before_the_first_refusal_even_between_depth
     stage = stage_of()
     stage.inbox(INBOX).lose_reader()
     assert set(send(stage, QUOTA_MESSAGES // 2 + 1)) == {"forward"}
-    assert stage.warnings == [(SAMU.id, INBOX, 0.5)]
+    assert stage.warnings == [((SAMU.id, "", INBOX), 0.5)]
     send(stage, QUOTA_MESSAGES)
     stage.advance(60.0)
     assert len(stage.warnings) == 1
-    assert stage.measuring.used_ratios == {(SAMU.id, INBOX): 1.0}
+    assert stage.measuring.used_ratios == {(SAMU.id, "", INBOX): 1.0}
 
 
 def test_the_quota_gauge_clears_when_the_recipient_reads_again_without_new_messages(
@@ -211,7 +223,7 @@ def test_the_quota_gauge_recovers_after_a_failed_inbox_depth_query_without_new_m
     spent.advance(REFRESH_SECONDS)
     spent.broker.distort = lambda depth: depth
     spent.advance(REFRESH_SECONDS)
-    assert spent.measuring.used_ratios == {(SAMU.id, INBOX): 1.0}
+    assert spent.measuring.used_ratios == {(SAMU.id, "", INBOX): 1.0}
 
 
 # ---- the pause -----------------------------------------------------------------------------------
@@ -363,8 +375,8 @@ def test_the_parking_quota_is_exported_and_is_freed_when_an_operator_empties_the
     for _ in range(2 * SHARED_MESSAGES):
         nacked(stage)
     stage.advance(60.0)
-    assert stage.measuring.used_ratios == {(SAMU.id, names.PARKED): 1.0}
-    assert stage.warnings == [(SAMU.id, names.PARKED, 1.0)]
+    assert stage.measuring.used_ratios == {(SAMU.id, "", names.PARKED): 1.0}
+    assert stage.warnings == [((SAMU.id, "", names.PARKED), 1.0)]
     stage.inbox(names.PARKED).read()
     stage.advance(2 * REFRESH_SECONDS)
     assert stage.measuring.used_ratios == {}

@@ -320,15 +320,6 @@ class Books(RuleBasedStateMachine):
         for delivery, _ in self.stage.settlements[self.seen_settlements :]:
             self.inputs[self.name_of(delivery)].unreported = delivery.unreported
         self.seen_settlements = len(self.stage.settlements)
-        requeued = [
-            one for one in self.inputs.values() if (one.channel, one.tag) in self.stage.requeued
-        ]
-        self.stage.requeued.clear()
-        contents = []
-        for found in requeued:
-            assert not found.done and not found.publishes
-            contents.append(self.content(found))
-            found.begin(contents[-1])
         for channel, tag, multiple in self.stage.acked[self.seen_acks :]:
             said = [one for one in self.inputs.values() if one.channel == channel and not one.done]
             said = [one for one in said if one.tag == tag or (multiple and one.tag < tag)]
@@ -338,9 +329,6 @@ class Books(RuleBasedStateMachine):
                 self.check_settled(found)
                 found.done = True
         self.seen_acks = len(self.stage.acked)
-        if contents:
-            self.stage.consumed(contents)
-            self.look()
         if self.stage.broken:
             # A retry queue or a parking queue that does not take what it must: the session cuts
             # both connections.

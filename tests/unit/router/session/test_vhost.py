@@ -12,6 +12,7 @@ from yarl import URL
 from router import names
 from router.broker.statistics import Statistics
 from router.core.assignment import Assignment, QueueConsumers
+from router.core.limits.quota import Use
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.outcomes import SCOPES, CircuitBreaker, Failure, Scope
 from router.core.routing.crash_markers import CrashMarkers
@@ -394,7 +395,7 @@ def test_a_session_becomes_ready_when_it_is_the_active_consumer_or_after_a_timeo
         )
         return dict.fromkeys(made._queues.windows, consumers)
 
-    statistics = SimpleNamespace(consumers=read, ready_bytes=NOTHING_KNOWN.ready_bytes)
+    statistics = SimpleNamespace(consumers=read, ready_messages=NOTHING_KNOWN.ready_messages)
     made = session(lambda ready, _: said.append((ready, readings)), statistics)
 
     async def play() -> None:
@@ -428,10 +429,12 @@ def test_a_queue_whose_prefetch_is_full_of_held_messages_counts_as_stalled() -> 
 
 def test_the_gauge_of_a_quota_is_set_to_zero_once_when_the_quota_is_no_longer_in_use() -> None:
     made = session(lambda *_: None)
-    made._measuring.used_ratios = {(SAMU.id, "x.in.message"): 0.7}
-    assert made.quota_ratios() == {(SAMU.id, "x.in.message"): 0.7}
-    made._measuring.used_ratios = {}
-    assert [made.quota_ratios(), made.quota_ratios()] == [{(SAMU.id, "x.in.message"): 0.0}, {}]
+    use = Use(SAMU.id, "", "x.in.message")
+    made._measuring.used_ratios, made._measuring.floods = {use: 0.7}, {use}
+    gauges = {("quota_used_ratio", use): 0.7, ("flooding", use): 1}
+    assert made.sender_gauges() == gauges
+    made._measuring.used_ratios, made._measuring.floods = {}, set()
+    assert [made.sender_gauges(), made.sender_gauges()] == [dict.fromkeys(gauges, 0), {}]
 
 
 def test_the_session_keeps_and_exports_open_circuit_breakers_without_a_connection() -> None:

@@ -7,8 +7,8 @@ from typing import Final, NamedTuple
 
 import pytest
 
-from router.core.limits.backpressure import Backpressure
-from router.core.limits.quota import BATCH_MESSAGES, Admission, InboxAccount, Quotas, Traffic
+from router.core.limits.quota import Admission, InboxAccount, Quotas
+from router.core.limits.traffic import Traffic
 from router.session.measuring import Measuring
 from tests.support import seeds
 from tests.unit.router.core.making import DAY_SECONDS, EasyPack, rules
@@ -45,7 +45,7 @@ def large_samu(chance: random.Random) -> Seconds:
         recipient = chance.choice(("fire", "fire", "fire", "samu1", "samu2"))
         case = Sent(f"{recipient}.message", Traffic.CASE, chance.choice((4000, 8000, 60_000)))
         status = Sent(f"{recipient}.message", Traffic.STATUS, 2000)
-        acknowledgement = Sent(f"{recipient}.ack", Traffic.CASE, 1200)
+        acknowledgement = Sent(f"{recipient}.ack", Traffic.ANSWER, 1200)
         yield [*positions, case, *[status] * 10, *[acknowledgement] * 3]
 
 
@@ -53,7 +53,7 @@ def national_partner_hub(chance: random.Random) -> Seconds:
     """30 messages a second to 100 recipients, of which the largest gets a fifth."""
     kinds = (
         ("message", Traffic.CASE, 8000),
-        ("ack", Traffic.CASE, 1200),
+        ("ack", Traffic.ANSWER, 1200),
         ("message", Traffic.STATUS, 2000),
         ("message", Traffic.POSITION, 1500),
     )
@@ -76,22 +76,22 @@ class Simulation:
         self.observer = Stage()
         self._rules = rules(EasyPack(), max_message_bytes=1 << 20)
         self._quotas = Quotas()
-        self._backpressure = Backpressure()
         self._measuring = Measuring(
             self._quotas,
             lambda: self._rules,
             self.broker.depth,
-            self.broker.ready_bytes,
+            self.broker.ready_messages,
             self.observer,
         )
         self._tasks = Tasks(lambda: self.now)
         self._tasks.run(self._measuring.refresh_often())
+        self._tasks.run(self._measuring.count_without_positions_often())
         self._outage_ends: dict[Inbox, float] = {}
         self._is_paused = False
 
         self.messages = 0
         self.outages = 0
-        self.most_snapshots = 0
+        self.most_groups = 0
         self.highest_ratio = 0.0
 
     def inbox(self, name: str) -> Inbox:
@@ -110,22 +110,23 @@ class Simulation:
         now, vhost, limits = self.now, self._rules.vhost, self._rules.limits
         for name, traffic, size_bytes in messages:
             account = self._quotas.account(SENDER, vhost, name, limits, now)
-            admission = account.admit(traffic, size_bytes, now, False)
+            admission = account.admit("", traffic, size_bytes, now, False)
             if admission is Admission.MEASURE:
                 self._tasks.run(self._measure(account))
                 assert not self._is_paused, f"held back by {name} at second {now}"
-                admission = account.admit(traffic, size_bytes, now, True)
+                admission = account.admit("", traffic, size_bytes, now, True)
             assert admission is Admission.PASS, f"turned away from {name} at second {now}"
-            account.confirmed(traffic, size_bytes)
-            self.broker.queues[vhost, name].store(size_bytes)
+            account.confirmed("", traffic, size_bytes)
+            self.broker.queues[vhost, name].store(size_bytes, 1, traffic is Traffic.POSITION)
         self.messages += len(messages)
 
     async def _measure(self, account: InboxAccount) -> None:
         self._is_paused = True
-        await self._measuring.after_batch(account, self._backpressure)
+        await self._measuring.after_batch(account, may_slow_down=True)
         self._is_paused = False
-        self.most_snapshots = max(self.most_snapshots, len(account._snapshots))
-        self.highest_ratio = max(self.highest_ratio, account.used_ratio)
+        self.most_groups = max(self.most_groups, len(account._positions._groups))
+        self.highest_ratio = max(self.highest_ratio, *account.used_ratios.values(), 0)
+        assert self._measuring.floods == set()
 
     def pass_one_second(self) -> None:
         self.now += 1
@@ -159,12 +160,11 @@ def simulate(sender: Callable[[random.Random], Seconds], busiest_inbox: str, sec
     print(
         f"{sender.__name__}: {simulation.messages} messages, {simulation.outages} outages, "
         f"{simulation.broker.depth_questions} measurements, at most "
-        f"{simulation.highest_ratio:.0%} of a quota and {simulation.most_snapshots} snapshots"
+        f"{simulation.highest_ratio:.0%} of a quota and {simulation.most_groups} groups"
     )
     assert simulation.highest_ratio > 0.1, "the outages must have used some of a quota"
     assert simulation.observer.warnings == []
-    # In an outage, there is a snapshot for each refresh and for each batch.
-    assert simulation.most_snapshots <= OUTAGE_MAX_SECONDS * (1 / 5 + 30 / BATCH_MESSAGES)
+    assert simulation.most_groups < 150, "the memory grows with the logarithm of a backlog"
 
 
 SENDERS = pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Tests that only a sender which outruns a reading recipient is paused, and never for long."""
+"""Tests when a client counts as ahead of its recipient, and how long it may be paused."""
 
 import pytest
 
@@ -7,110 +7,64 @@ from router.core.limits.backpressure import (
     AHEAD_MESSAGES,
     FLOOR_BYTES,
     FLOOR_MESSAGES,
-    SLOW_PAUSES,
-    SLOW_SECONDS,
-    Backpressure,
+    is_ahead,
+    latest_resume_at,
 )
-from router.core.limits.quota import InboxAccount, QueueLimits, QueueMeasurement, Traffic
+from router.core.limits.quota import InboxAccount, QueueLimits, QueueMeasurement
+from router.core.limits.traffic import Traffic
 
-BATCH = 2 * FLOOR_MESSAGES
-"""A batch of this many small messages may take two seconds."""
-START, END = 100.0, 102.0
-
-
-class Flood:
-    """A sender that has just sent a batch, and whose recipient has read one message before."""
-
-    def __init__(
-        self,
-        unread: int = 1000,
-        size_bytes: int = 1,
-        inbox: str = "x.message",
-        inbox_bytes: int = QueueLimits().inbox_bytes,
-        is_read: bool = True,
-    ) -> None:
-        self.account = InboxAccount("a", "v", inbox, inbox_bytes, START)
-        self.account.batch_messages, self.account.batch_bytes = BATCH, BATCH
-        self.depth = unread + is_read
-        for _ in range(self.depth):
-            self.account.confirmed(Traffic.CASE, size_bytes)
-        self.read(is_read)
-        self.pressure = Backpressure()
-        assert self.pressure.begin(self.account, START)
-
-    def read(self, messages: int) -> None:
-        self.depth -= messages
-        self.account.measured(self.account.snapshot(), QueueMeasurement(self.depth, 1), START)
-
-    def must_wait(self, now: float = START, returned: int = 0) -> bool:
-        return self.pressure.must_wait(self.account, returned, now)
-
-    def sit_out_a_pause(self, read: int) -> None:
-        """End the pause after the recipient has read so many messages, and begin the next."""
-        self.read(read)
-        assert not self.must_wait(END)
-        self.pressure.begin(self.account, START)
+START = 100.0
 
 
-@pytest.mark.parametrize(("messages", "size_bytes"), [(BATCH, 1), (1, 2 * FLOOR_BYTES)])
-def test_a_sender_below_the_floor_rates_is_not_paused(messages: int, size_bytes: int) -> None:
-    account = InboxAccount("a", "v", "x.message", QueueLimits().inbox_bytes, START)
-    account.batch_messages, account.batch_bytes = messages, size_bytes
-    assert [Backpressure().begin(account, now) for now in (END - 0.1, END)] == [True, False]
+def after_sending(
+    messages: int = AHEAD_MESSAGES,
+    size_bytes: int = 1,
+    traffic: Traffic = Traffic.CASE,
+    inbox: str = "x.message",
+    inbox_bytes: int = QueueLimits().inbox_bytes,
+    consumers: int = 1,
+) -> InboxAccount:
+    """Return the account of a client that has sent one batch, none of which has been read."""
+    account = InboxAccount("a", "v", inbox, inbox_bytes, START)
+    for _ in range(messages):
+        account.admit("", traffic, size_bytes, START, was_measured=True)
+        account.confirmed("", traffic, size_bytes)
+    account.measured(account.snapshot(), QueueMeasurement(messages, consumers), START)
+    return account
+
+
+@pytest.mark.parametrize(
+    ("messages", "size_bytes"), [(2 * FLOOR_MESSAGES, 1), (1, 2 * FLOOR_BYTES)]
+)
+@pytest.mark.parametrize(("traffic", "seconds"), [(Traffic.STATUS, 2), (Traffic.POSITION, 0)])
+def test_a_pause_ends_when_the_batch_without_its_positions_is_down_to_the_floor_rates(
+    messages: int, size_bytes: int, traffic: Traffic, seconds: int
+) -> None:
+    assert latest_resume_at(after_sending(messages, size_bytes, traffic)) == START + seconds
 
 
 @pytest.mark.parametrize(
     ("situation", "waits"),
     [
-        ({"unread": AHEAD_MESSAGES}, True),
-        ({"unread": AHEAD_MESSAGES - 1}, False),
-        ({"unread": 1, "size_bytes": AHEAD_BYTES}, True),
-        ({"unread": 1, "size_bytes": AHEAD_BYTES - 1}, False),
-        ({"unread": 1, "size_bytes": 100, "inbox_bytes": 1600}, True),
-        ({"unread": 1, "size_bytes": 99, "inbox_bytes": 1600}, False),
-        ({"is_read": False}, False),
+        ({}, True),
+        ({"messages": AHEAD_MESSAGES - 1}, False),
+        ({"messages": 1, "size_bytes": AHEAD_BYTES}, True),
+        ({"messages": 1, "size_bytes": AHEAD_BYTES - 1}, False),
+        ({"messages": 1, "size_bytes": 100, "inbox_bytes": 1600}, True),
+        ({"messages": 1, "size_bytes": 99, "inbox_bytes": 1600}, False),
+        ({"traffic": Traffic.POSITION}, False),
+        ({"consumers": 0}, False),
         ({"inbox": "x.ack"}, False),
     ],
     ids=str,
 )
-def test_a_fast_sender_waits_only_for_its_backlog_in_a_message_inbox_that_is_being_read(
+def test_a_client_is_ahead_only_with_a_backlog_in_a_message_inbox_that_has_a_consumer(
     situation: dict, waits: bool
 ) -> None:
-    assert Flood(**situation).must_wait() is waits
+    assert is_ahead(after_sending(**situation), returned_messages=0) is waits
 
 
-def test_a_pause_ends_at_the_floor_rate_or_once_the_recipient_has_read_two_batches() -> None:
-    flood = Flood()
-    flood.read(2 * BATCH - 1)
-    assert flood.must_wait(END - 0.1) and not flood.must_wait(END)
-    flood.read(1)
-    assert not flood.must_wait()
-
-
-def test_a_fast_sender_waits_for_a_backlog_of_dead_letters_or_answers() -> None:
-    flood = Flood(unread=1)
-    assert flood.must_wait(returned=AHEAD_MESSAGES)
-    assert not flood.must_wait(returned=AHEAD_MESSAGES - 1)
-    flood.account.batch_bytes = BATCH * AHEAD_BYTES // 2
-    assert flood.must_wait(returned=2) and not flood.must_wait(returned=1)
-
-
-@pytest.mark.parametrize(("read", "is_ignored"), [(BATCH - 1, True), (BATCH, False)])
-def test_a_recipient_that_reads_less_than_a_batch_in_each_pause_stops_slowing_its_sender(
-    read: int, is_ignored: bool
-) -> None:
-    flood = Flood()
-    for _ in range(SLOW_PAUSES):
-        assert flood.must_wait()
-        flood.sit_out_a_pause(read)
-    assert flood.must_wait() is not is_ignored
-
-
-def test_a_very_slow_recipient_is_ignored_only_for_a_while() -> None:
-    flood = Flood()
-    for _ in range(SLOW_PAUSES):
-        flood.sit_out_a_pause(1)
-    later = END + SLOW_SECONDS
-    flood.account.batch_began_at = later - 1
-    flood.pressure.begin(flood.account, later - 1)
-    assert not flood.must_wait(later - 0.1) and flood.must_wait(later)
+def test_a_client_is_ahead_while_its_dead_letters_or_the_answers_to_it_pile_up() -> None:
+    small, large = after_sending(1), after_sending(1, AHEAD_BYTES // 2)
+    assert is_ahead(small, AHEAD_MESSAGES) and not is_ahead(small, AHEAD_MESSAGES - 1)
+    assert is_ahead(large, 2) and not is_ahead(large, 1)

@@ -12,15 +12,16 @@ from router.core.limits.quota import (
     BATCH_MESSAGES,
     DOUBT_SECONDS,
     FRESH_SECONDS,
-    READING_SECONDS,
     SHARED_MIN_BYTES,
     Admission,
+    Batch,
     InboxAccount,
     QueueLimits,
     QueueMeasurement,
     Quotas,
-    Traffic,
+    Use,
 )
+from router.core.limits.traffic import Traffic
 from tests.support import seeds
 
 KIB, MIB = 1 << 10, 1 << 20
@@ -50,25 +51,29 @@ class Inbox:
         )
 
     def send(
-        self, size_bytes: int = MIB, traffic: Traffic = Traffic.CASE, sender: str = "a"
+        self,
+        size_bytes: int = MIB,
+        traffic: Traffic = Traffic.CASE,
+        sender: str = "a",
+        party: str = "",
     ) -> Admission:
         account = self.account(sender)
-        admission = account.admit(traffic, size_bytes, self.now, was_measured=False)
+        admission = account.admit(party, traffic, size_bytes, self.now, was_measured=False)
         if admission is Admission.MEASURE:
             self.measure(sender)
-            account.begin_batch(self.now)
-            admission = account.admit(traffic, size_bytes, self.now, was_measured=True)
+            account.batch = Batch(self.now)
+            admission = account.admit(party, traffic, size_bytes, self.now, was_measured=True)
         if admission is Admission.PASS:
             self.sizes.append(size_bytes)
-            account.confirmed(traffic, size_bytes)
+            account.confirmed(party, traffic, size_bytes)
         return admission
 
-    def flood(self, traffic: Traffic = Traffic.CASE, sender: str = "a") -> int:
+    def flood(self, traffic: Traffic = Traffic.CASE, sender: str = "a", party: str = "") -> int:
         """Send messages of 1 MiB until one is turned away, and return how many passed."""
         return next(
             passed
             for passed in range(2000)
-            if self.send(MIB, traffic, sender) is not Admission.PASS
+            if self.send(MIB, traffic, sender, party) is not Admission.PASS
         )
 
     def read(self, messages: int) -> None:
@@ -92,33 +97,23 @@ def test_a_sender_is_refused_only_beyond_its_quota_in_an_unread_inbox(traffic: T
     inbox = Inbox()
     assert QUOTA_MIB <= inbox.flood(traffic) <= QUOTA_MIB + BATCH_MIB
     assert inbox.send(1, traffic) is Admission.REFUSE
-    assert inbox.account().used_ratio >= 1
+    assert inbox.account().used_ratios[""] >= 1
 
 
 def test_small_messages_cause_one_query_of_the_inbox_depth_per_batch() -> None:
     account = Inbox().account()
     admissions = [
-        account.admit(Traffic.CASE, 100, 100.0, was_measured=False)
+        account.admit("", Traffic.CASE, 100, 100.0, was_measured=False)
         for _ in range(BATCH_MESSAGES + 1)
     ]
     assert admissions == [Admission.PASS] * BATCH_MESSAGES + [Admission.MEASURE]
-
-
-def test_nothing_is_refused_while_the_recipient_reads_behind_a_backlog_larger_than_the_quota(
-    spent: Inbox,
-) -> None:
-    for _ in range(10_000):
-        spent.now += 1
-        spent.read(1)
-        assert spent.send() is Admission.PASS
-    assert spent.account().used_ratio == 0
 
 
 def test_an_exhausted_quota_affects_neither_another_sender_nor_another_inbox(spent: Inbox) -> None:
     assert spent.flood(sender="b") >= QUOTA_MIB
     for vhost, name in (("v", "y.message"), ("w", "x.message")):
         other = spent.quotas.account("a", vhost, name, LIMITS, spent.now)
-        assert other.admit(Traffic.CASE, MIB, spent.now, was_measured=False) is Admission.PASS
+        assert other.admit("", Traffic.CASE, MIB, spent.now, was_measured=False) is Admission.PASS
 
 
 def test_vehicle_positions_and_statuses_do_not_use_the_senders_quota_for_emergency_cases() -> None:
@@ -138,36 +133,16 @@ def test_vehicle_updates_from_twenty_senders_leave_inbox_space_for_their_emergen
         assert {inbox.send(8 * KIB, Traffic.CASE, sender) for _ in range(300)} == {Admission.PASS}
 
 
-def test_a_flood_to_a_very_slow_reader_is_retried_and_leaves_space_for_other_senders() -> None:
-    inbox = Inbox()
-    admissions = set()
-    for _ in range(200):
-        inbox.now += 1
-        inbox.read(1)
-        admissions |= {inbox.send() for _ in range(10)}
-    assert admissions == {Admission.PASS, Admission.FULL}
-    assert sum(inbox.sizes) < 0.8 * LIMITS.inbox_bytes
-    assert {inbox.send(8 * KIB, sender="b") for _ in range(300)} == {Admission.PASS}
-
-
 def test_no_message_is_refused_because_of_an_outdated_reading_of_the_inbox_depth(
     spent: Inbox,
 ) -> None:
     spent.read(1000)
     later = spent.now + 1.01 * FRESH_SECONDS
-    assert spent.account().admit(Traffic.CASE, 1, later, was_measured=False) is Admission.MEASURE
+    assert (
+        spent.account().admit("", Traffic.CASE, 1, later, was_measured=False) is Admission.MEASURE
+    )
     spent.now = later
     assert spent.send() is Admission.PASS
-
-
-def test_quota_refusals_begin_again_once_the_recipient_has_stopped_reading_its_inbox(
-    spent: Inbox,
-) -> None:
-    spent.read(1)
-    spent.now += 1
-    assert {spent.send() for _ in range(20)} == {Admission.PASS}
-    spent.now += READING_SECONDS
-    assert spent.flood() <= BATCH_MIB
 
 
 @pytest.mark.parametrize(
@@ -180,7 +155,7 @@ def test_after_a_failed_inbox_depth_query_messages_pass_and_the_unread_count_is_
     for _ in range(3):
         spent.now += 1
         account.measured(account.snapshot(), answer, spent.now)
-        assert account.admit(Traffic.CASE, 1, spent.now, was_measured=True) is Admission.PASS
+        assert account.admit("", Traffic.CASE, 1, spent.now, was_measured=True) is Admission.PASS
     spent.measure()
     assert account.unread_bytes == unread_bytes
     assert spent.send() is Admission.REFUSE
@@ -198,22 +173,10 @@ def test_an_inbox_that_stays_empty_without_consumers_is_eventually_trusted_to_be
     assert spent.flood() >= QUOTA_MIB
 
 
-def test_publishes_confirmed_during_an_inbox_depth_query_are_not_mistaken_for_consumption(
-    spent: Inbox,
-) -> None:
-    account = spent.account()
-    asked = account.snapshot()
-    spent.sizes.append(MIB)
-    account.confirmed(Traffic.CASE, MIB)
-    account.measured(asked, QueueMeasurement(len(spent.sizes), 1), spent.now)
-    spent.measure()
-    assert not account.is_being_read(spent.now)
-
-
 SMALL_LIMITS = QueueLimits(inbox_bytes=MIB)
 bursts = st.tuples(
     st.sampled_from("abcd"),
-    st.sampled_from(Traffic),
+    st.sampled_from((Traffic.CASE, Traffic.STATUS, Traffic.POSITION)),
     st.sampled_from((10, 1000, 4000)),
     st.integers(1, 25),
 )
@@ -254,7 +217,7 @@ def test_the_estimate_of_each_senders_unread_bytes_is_exact_when_nobody_reads_th
         stored_bytes[sender] += passed * size_bytes
     for sender, size_bytes in stored_bytes.items():
         inbox.measure(sender)
-        assert inbox.account(sender).unread_bytes == size_bytes
+        assert inbox.account(sender).all_unread_bytes == size_bytes
     assert sum(inbox.sizes) < SMALL_LIMITS.inbox_bytes
 
 
@@ -264,6 +227,54 @@ def test_the_quota_record_of_an_idle_sender_is_deleted_only_if_it_has_no_unread_
     unread, idle = spent.account("a"), spent.account("b")
     spent.quotas.forget_idle(spent.now + 3 * 86_400)
     assert spent.account("a") is unread and spent.account("b") is not idle
+
+
+def test_a_recipient_that_reads_slowly_does_not_lift_the_quota() -> None:
+    inbox = Inbox()
+    for _ in range(200):
+        inbox.now += 1
+        inbox.read(1)
+        admissions = [inbox.send() for _ in range(10)]
+    assert QUOTA_MIB <= len(inbox.sizes) <= QUOTA_MIB + BATCH_MIB
+    assert Admission.REFUSE in admissions
+
+
+def test_cases_that_have_overtaken_a_backlog_of_positions_no_longer_count(spent: Inbox) -> None:
+    spent.sizes = deque([100] * 1000)  # the cases are read, and positions have come
+    account = spent.account()
+    spent.measure()
+    assert spent.send() is Admission.REFUSE
+    account.counted_without_positions(account.snapshot(), normal_messages=3)
+    spent.measure()
+    assert account.unread_bytes == 3 * MIB and spent.send() is Admission.PASS
+
+
+# ---- partner hubs --------------------------------------------------------------------------------
+
+
+def test_a_sender_behind_a_partner_hub_uses_up_only_its_own_quota() -> None:
+    inbox = Inbox()
+    assert QUOTA_MIB <= inbox.flood(party="loops") <= QUOTA_MIB + BATCH_MIB
+    assert {inbox.send(party=party) for party in ("honest", "")} == {Admission.PASS}
+    inbox.measure()
+    full = [use for use, ratio in inbox.quotas.used_ratios().items() if ratio >= 1]
+    assert full == [Use("a", "loops", inbox.name)]
+
+
+def test_a_sender_behind_a_partner_hub_uses_up_only_its_own_total_of_all_inboxes() -> None:
+    inboxes = [Inbox(name=f"x{number}.message") for number in range(30)]
+    for inbox in inboxes:
+        inbox.quotas = inboxes[0].quotas
+        passed_mib = inbox.flood(party="loops")
+    assert passed_mib <= 8 + BATCH_MIB and inboxes[-1].flood(party="honest") >= QUOTA_MIB
+
+
+def test_a_partner_hub_that_invents_senders_leaves_space_in_an_inbox_for_other_clients() -> None:
+    inbox = Inbox()
+    for number in range(2000):
+        inbox.send(party=f"invented{number % 500}")
+    assert 4 * QUOTA_MIB <= len(inbox.sizes) <= 4 * QUOTA_MIB + BATCH_MIB
+    assert inbox.flood(sender="b") >= QUOTA_MIB
 
 
 # ---- retry queues and parking --------------------------------------------------------------------
@@ -280,7 +291,7 @@ def fill(
 ) -> int:
     """Reserve quota until it is used up, and return how many messages fitted."""
     reserved = 0
-    while quotas.reserve(sender, recipient, traffic, queue, size_bytes, LIMITS, now):
+    while quotas.reserve(Use(sender, "", queue), recipient, traffic, size_bytes, LIMITS, now):
         reserved += 1
     return reserved
 
@@ -293,7 +304,7 @@ def test_each_pair_of_sender_and_recipient_may_fill_an_eighth_of_a_shared_queue(
     assert [fill(quotas, queue, *pair) for pair in ("ax", "ay", "bx", "ax")] == [quota_mib] * 3 + [
         0
     ]
-    assert quotas.used_ratios() == {("a", queue): 1.0, ("b", queue): 1.0}
+    assert quotas.used_ratios() == {("a", "", queue): 1.0, ("b", "", queue): 1.0}
 
 
 def test_vehicle_updates_of_all_senders_together_may_fill_a_sixteenth_of_a_shared_queue() -> None:
@@ -334,16 +345,7 @@ def test_the_quota_in_the_parking_queue_is_freed_once_two_depth_queries_show_it_
     assert fill(quotas, names.PARKED) == 22
 
 
-def test_a_sender_is_not_refused_while_its_recipient_reads_more_slowly_than_others_send() -> None:
-    inbox = Inbox()
-    for _ in range(200):
-        inbox.now += 1
-        inbox.sizes.extend([KIB] * 20)  # of another sender
-        assert inbox.send() is Admission.PASS
-        inbox.read(19)
-
-
-def test_a_flood_to_many_absent_recipients_is_capped_but_each_keeps_a_small_quota() -> None:
+def test_a_flood_to_many_recipients_is_capped_but_each_keeps_a_small_quota() -> None:
     inboxes = [Inbox(name=f"x{number}.message") for number in range(30)]
     for inbox in inboxes:
         inbox.quotas = inboxes[0].quotas
@@ -363,24 +365,6 @@ def test_a_flood_to_many_absent_recipients_is_capped_but_each_keeps_a_small_quot
 
 
 @pytest.mark.parametrize(
-    ("added", "consumers", "admission"),
-    [
-        (1, 0, Admission.REFUSE),
-        (0, 1, Admission.REFUSE),
-        (1, 1, Admission.PASS),
-        (-1, 0, Admission.PASS),
-    ],
-)
-def test_an_inbox_that_other_senders_fill_counts_as_being_read_only_if_it_has_a_consumer(
-    spent: Inbox, added: int, consumers: int, admission: Admission
-) -> None:
-    account = spent.account()
-    depth = QueueMeasurement(len(spent.sizes) + added, consumers)
-    account.measured(account.snapshot(), depth, spent.now)
-    assert account.admit(Traffic.CASE, 1, spent.now, was_measured=True) is admission
-
-
-@pytest.mark.parametrize(
     ("depth", "is_trusted"), [((0, 0), False), ((0, 1), True), ((1, 0), True)], ids=str
 )
 def test_an_empty_inbox_without_consumers_is_measured_again_before_that_is_trusted(
@@ -388,8 +372,8 @@ def test_an_empty_inbox_without_consumers_is_measured_again_before_that_is_trust
 ) -> None:
     account = spent.account()
     account.measured(account.snapshot(), QueueMeasurement(*depth), spent.now)
-    assert account.is_being_read(spent.now) is is_trusted is not account.is_in_doubt
-    assert is_trusted or spent.quotas.accounts_to_measure(LIMITS) == [account]
+    assert (account.unread_messages == depth[0]) is is_trusted
+    assert is_trusted or spent.quotas.accounts_to_measure() == [account]
 
 
 def test_an_inbox_is_measured_regularly_only_while_a_sender_has_a_backlog_in_it() -> None:
@@ -401,7 +385,7 @@ def test_an_inbox_is_measured_regularly_only_while_a_sender_has_a_backlog_in_it(
         inbox.read(read)
         for sender in ("small", "large"):
             inbox.measure(sender)
-        assert inbox.quotas.accounts_to_measure(LIMITS) == [inbox.account("large")]
+        assert inbox.quotas.accounts_to_measure() == [inbox.account("large")]
 
 
 def test_the_unread_bytes_of_a_sender_fall_as_the_recipient_reads() -> None:
@@ -415,7 +399,6 @@ def test_the_unread_bytes_of_a_sender_fall_as_the_recipient_reads() -> None:
         inbox.read(read)
         inbox.measure()
         assert (account.unread_messages, account.unread_bytes) == (messages, unread_kib * KIB)
-    assert account.read_messages == 20
 
 
 def test_the_quota_record_of_a_sender_is_kept_for_two_days_after_its_last_message() -> None:

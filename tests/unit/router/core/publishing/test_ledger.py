@@ -288,13 +288,6 @@ def test_inputs_that_are_left_to_the_broker_are_never_acknowledged() -> None:
     assert ledger.take_acks() == [(2, False), (3, False)]
 
 
-def test_a_requeued_input_is_listed_for_requeueing_and_no_longer_counted() -> None:
-    ledger, (first, second) = inputs_in(pending=2)
-    ledger.requeue()
-    assert (ledger.to_requeue, first.state) == ([1], DeliveryState.BROKER)
-    assert (ledger.sizes.pending_bytes, ledger.take(), second.ledger) == (10, second, ledger)
-
-
 def test_the_memory_of_an_input_and_its_new_bodies_is_counted_until_it_is_settled() -> None:
     ledger, (held, unsettled, _) = inputs_in(HELD, UNSETTLED, pending=1)
     sizes = ledger.sizes

@@ -468,9 +468,9 @@ def test_a_dead_letter_that_is_poison_is_reported_without_decoding(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     forbid_decoding(monkeypatch)
-    decision = decide(
-        dead(body(), "rejected", redelivered=True, headers={"x-delivery-count": 8}), RULES, NOW
-    )
+    letter = dead(body(), "rejected", redelivered=True)
+    letter.crashes = 2
+    decision = decide(letter, RULES, NOW)
     assert isinstance(decision, Refuse) and (decision.client, decision.reference) == (
         SAMU,
         REFERENCE,

@@ -5,7 +5,7 @@ import pytest
 from router import names
 from router.core.routing.crash_markers import MARKS_BYTES, POISON_CRASHES, CrashMarkers
 from router.core.routing.delivery import Delivery, Role
-from router.core.routing.poison import ALONE_COUNT, POISON_COUNT, Suspects, Triage, is_poison
+from router.core.routing.poison import ALONE_COUNT, POISON_COUNT, Suspects, is_poison
 from tests.unit.router.core.making import delivery
 
 OLD, NEW = (4, 2), (4, 3)
@@ -15,13 +15,6 @@ PREFETCH = 100
 def redelivered(count: int, acquired: int = 0) -> Delivery:
     headers = {"x-delivery-count": count, **({"x-acquired-count": acquired} if acquired else {})}
     return delivery(b"body", redelivered=True, headers=headers)
-
-
-def dead_letter(count: int, number: int = 1, header: str = "x-delivery-count") -> Delivery:
-    headers = {header: count, names.HEADER_PUBLISH: number}
-    return delivery(
-        b"body", role=Role.DEAD_INBOX, exchange=names.DEAD_INBOX, redelivered=True, headers=headers
-    )
 
 
 def suspects(has_seen_a_kill: bool = False) -> Suspects:
@@ -49,19 +42,19 @@ def test_only_a_redelivered_message_with_enough_crashes_or_deliveries_is_poison(
 
 
 @pytest.mark.parametrize(
-    ("count", "prefetch", "has_seen_a_kill", "triage"),
+    ("count", "prefetch", "has_seen_a_kill", "is_alone"),
     [
-        (ALONE_COUNT - 1, PREFETCH, False, Triage.DECIDE),
-        (ALONE_COUNT, PREFETCH, False, Triage.ALONE),
-        (POISON_COUNT, PREFETCH, False, Triage.DECIDE),
-        (ALONE_COUNT, 1, False, Triage.DECIDE),
-        (ALONE_COUNT, PREFETCH, True, Triage.DECIDE),
+        (ALONE_COUNT - 1, PREFETCH, False, False),
+        (ALONE_COUNT, PREFETCH, False, True),
+        (POISON_COUNT, PREFETCH, False, False),
+        (ALONE_COUNT, 1, False, False),
+        (ALONE_COUNT, PREFETCH, True, False),
     ],
 )
 def test_a_suspect_is_processed_alone_unless_crash_markers_can_identify_the_poison(
-    count: int, prefetch: int, has_seen_a_kill: bool, triage: Triage
+    count: int, prefetch: int, has_seen_a_kill: bool, is_alone: bool
 ) -> None:
-    assert suspects(has_seen_a_kill).triage(redelivered(count), prefetch, OLD) is triage
+    assert suspects(has_seen_a_kill).must_come_alone(redelivered(count), prefetch, OLD) is is_alone
 
 
 @pytest.mark.parametrize(
@@ -72,39 +65,34 @@ def test_a_delivery_count_that_a_client_may_have_forged_is_limited_by_the_broker
     series: tuple[int, int], count: int, acquired: int, trusted: int
 ) -> None:
     message = redelivered(count, acquired)
-    suspects().triage(message, PREFETCH, series)
+    suspects().must_come_alone(message, PREFETCH, series)
     assert message.delivery_count == trusted
 
 
 def test_a_redelivery_with_malformed_properties_is_processed_as_usual() -> None:
     message = delivery(b"body", redelivered=True, raw=b"\xff")
-    assert suspects().triage(message, PREFETCH, NEW) is Triage.DECIDE
+    assert suspects().must_come_alone(message, PREFETCH, NEW) is False
 
 
-@pytest.mark.parametrize(
-    ("series", "header"), [(OLD, "x-delivery-count"), (NEW, "x-acquired-count")]
-)
-@pytest.mark.parametrize(("count", "failures"), [(1, 0), (2, 1), (5, 2)])
-def test_each_dead_letter_is_requeued_once_and_half_of_its_deliveries_count_as_failures(
-    series: tuple[int, int], header: str, count: int, failures: int
+@pytest.mark.parametrize("series", [OLD, NEW])
+@pytest.mark.parametrize("count", [ALONE_COUNT, POISON_COUNT, 45])
+def test_the_delivery_count_that_a_dead_letter_brings_with_it_is_no_evidence(
+    series: tuple[int, int], count: int
 ) -> None:
-    channel = suspects()
-    for number in (1, 2):
-        assert channel.triage(dead_letter(20, number), PREFETCH, series) is Triage.REQUEUE
-    again = dead_letter(count, header=header)
-    assert channel.triage(again, PREFETCH, series) is Triage.DECIDE
-    assert again.delivery_count == failures
-    assert again.redelivered is again.possible_duplicate is (failures > 0)
+    headers = {"x-delivery-count": count, "x-acquired-count": count}
+    dead = delivery(
+        b"body", role=Role.DEAD_INBOX, exchange=names.DEAD_INBOX, redelivered=True, headers=headers
+    )
+    assert not suspects().must_come_alone(dead, PREFETCH, series) and not is_poison(dead)
 
 
 @pytest.mark.parametrize("has_seen_a_kill", [False, True])
-def test_after_a_kill_a_delivery_count_without_a_crash_marker_counts_only_for_a_dead_letter(
+def test_after_a_kill_a_delivery_count_without_a_crash_marker_does_not_count(
     has_seen_a_kill: bool,
 ) -> None:
-    message, dead = redelivered(POISON_COUNT), dead_letter(POISON_COUNT)
-    for each in (message, dead):
-        suspects(has_seen_a_kill).mark(each)
-    assert is_poison(message) is not has_seen_a_kill and is_poison(dead)
+    message = redelivered(POISON_COUNT)
+    suspects(has_seen_a_kill).mark(message)
+    assert is_poison(message) is not has_seen_a_kill
 
 
 def test_after_a_kill_a_message_with_a_crash_marker_keeps_its_delivery_count() -> None:

@@ -1,0 +1,43 @@
+"""The kinds of traffic, which priorities, quotas, rate limits and alerts all tell apart."""
+
+from enum import IntEnum
+from typing import Final
+
+from router.core.protocol.message_ids import ABOUT_ANOTHER
+
+
+class Traffic(IntEnum):
+    """A kind of traffic. Each has limits of its own, so frequent updates never crowd out cases."""
+
+    CASE = 0
+    """Cases, requests, and everything else that is not listed below."""
+    STATUS = 1
+    """The statuses and lists of vehicles."""
+    POSITION = 2
+    """The positions and details of vehicles. Each one is soon replaced by the next."""
+    ANSWER = 3
+    """Acknowledgements and the error reports of clients."""
+
+
+TRAFFIC_OF_USE_CASE: Final = {
+    "RS-SR": Traffic.STATUS,
+    "RS-RI": Traffic.STATUS,
+    "RC-RI": Traffic.STATUS,
+    "GEO-POS": Traffic.POSITION,
+    "GEO-RES": Traffic.POSITION,
+}
+POSITION_PRIORITY: Final = 0
+"""The AMQP priority of positions in an inbox (docs/delivery.md#priority).
+
+All other messages have no priority, which the broker counts as `NORMAL_PRIORITY`.
+"""
+NORMAL_PRIORITY: Final = 4
+
+# A global is faster to read than an Enum member.
+_CASE: Final = Traffic.CASE
+_ANSWER: Final = Traffic.ANSWER
+
+
+def traffic_of(kind: str, use_case: str) -> Traffic:
+    """Return the kind of traffic of a message with this `distributionKind` and this use case."""
+    return _ANSWER if kind in ABOUT_ANOTHER else TRAFFIC_OF_USE_CASE.get(use_case, _CASE)
