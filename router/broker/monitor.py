@@ -38,6 +38,7 @@ there and a monitoring user can read it.
 """
 HUB_QUEUES: Final = r"^(dispatch\.|hub\.)"
 MESSAGE_INBOXES: Final = r"\.message$"
+PRIORITY_COLUMNS: Final = "messages_by_priority,messages_active_priorities"
 PAGE_SIZE: Final = 500
 """The largest page size that the management API allows."""
 LIST_ATTEMPTS: Final = 3
@@ -193,19 +194,22 @@ class QueueFlow(Struct, frozen=True):
     messages: int | None = None
     """The sum of ready and unacknowledged messages, or None if the broker has not counted them."""
     message_bytes_ready: int = 0
-    messages_by_priority: dict[str, int] | None = None
-    """The ready messages that no consumer has had yet, by priority. RabbitMQ 4.2 does not say."""
+    messages_by_priority: dict[str, int] = {}
+    """The ready messages that no consumer has had yet, by priority."""
+    messages_active_priorities: int | None = None
+    """The length of `messages_by_priority`, or None if the broker does not count by priority."""
 
     @property
     def ready_positions(self) -> int:
         """How many of the ready messages are known to be positions."""
-        return (self.messages_by_priority or {}).get(str(POSITION_PRIORITY), 0)
+        return self.messages_by_priority.get(str(POSITION_PRIORITY), 0)
 
     @property
     def ready_others(self) -> int | None:
         """How many of the ready messages are known not to be positions, or None if none can be."""
-        counts = self.messages_by_priority
-        return None if counts is None else sum(counts.values()) - self.ready_positions
+        if self.messages_active_priorities is None:
+            return None
+        return sum(self.messages_by_priority.values()) - self.ready_positions
 
 
 class ReadyMessages(Struct, frozen=True):
@@ -316,9 +320,9 @@ class Monitor:
 
     def ready_messages(self, vhost: str, queue: str) -> ReadyMessages:
         """Return the size and the number of a queue's ready messages."""
-        columns = "name,message_bytes_ready,messages_ready,messages_by_priority"
+        columns = f"name,message_bytes_ready,messages_ready,{PRIORITY_COLUMNS}"
         (flow,) = _rows(QueueFlow, [self._api.get("queues", vhost, queue, columns=columns)])
-        if flow.messages_by_priority is None:
+        if flow.ready_others is None:
             return ReadyMessages(flow.message_bytes_ready)
         return ReadyMessages(flow.message_bytes_ready, flow.messages_ready - flow.ready_positions)
 
@@ -338,7 +342,7 @@ class Monitor:
 
     def inboxes(self, vhost: str) -> list[QueueFlow]:
         """Return every `message` inbox, with `message_stats` and the counts `messages…` only."""
-        columns = "name,messages,messages_by_priority,message_stats.ack"
+        columns = f"name,messages,message_stats.ack,{PRIORITY_COLUMNS}"
         return self._flows(vhost, MESSAGE_INBOXES, columns)
 
     def all_queues(self, vhost: str) -> list[QueueDepth]:

@@ -66,7 +66,9 @@ def read_queues(hub: Hub) -> dict[str, Queue]:
                 policy = each.get("effective_policy_definition") or {}
                 exchange = policy.get("dead-letter-exchange")
                 bound = {it["destination"] for it in bindings if it["source"] == exchange}
-                queues[each["name"]] = Queue(each["name"], policy, each["name"] in consumed, bound)
+                queues[each["name"]] = Queue(
+                    each["name"], policy, each["name"] in consumed, bound - COPIES
+                )
         is_complete = all(queue.policy for queue in queues.values())
         return queues if is_complete and names.DEAD_PARKED in consumed else {}
 

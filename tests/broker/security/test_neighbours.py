@@ -184,7 +184,7 @@ def wait_until_the_flood_is_read(hub: Hub) -> None:
 
 
 def check_who_is_named(hub: Hub) -> None:
-    """Assert that the dashboard's metric of sent bytes sets the flooder apart, even from a client that
+    """Assert that the metric of sent bytes sets the flooder apart, even from a client that
     answers it."""
     flooded_bytes = hub.metric("hubex_sender_bytes_total", sender=FLOODER)
     print(f"the hub has read {flooded_bytes / MIB:.0f} MiB of the flood")
