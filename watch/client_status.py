@@ -93,6 +93,12 @@ class ClientObservation(Struct, frozen=True):
         """The most messages in the inbox that may be something else than positions."""
         return (self.messages or 0) - self.ready_positions
 
+    @property
+    def reads_positions(self) -> bool:
+        """Whether the client is working through a backlog that has only positions."""
+        has_only_positions = self.ready_positions > 0 and self.ready_others == 0
+        return has_only_positions and self.has_consumer and not self.still_seconds
+
     def after(self, before: "ClientObservation", seconds: float) -> "ClientObservation":
         """Return this observation, with durations continued from one taken `seconds` earlier."""
         # Positions are left out, because they expire even behind a message that nobody reads.
@@ -220,6 +226,7 @@ class _Inbox:
         self._is_unread = (
             seen is not None and self._is_stopped and seen.unread_seconds >= UNREAD_SECONDS
         )
+        self._reads_positions = seen is not None and seen.reads_positions
         self._positions_left = self._others_left = inf
         if seen is not None and seen.messages is not None:
             self._positions_left = seen.messages
@@ -243,7 +250,10 @@ class _Inbox:
                 judgement.gone.append(message.rowid)
             return False
         self._others_left -= is_counted
-        has_left_inbox = self._others_left < 0
+        # The positions that a consumer has prefetched count in `_others_left`. But they cannot
+        # have overtaken a message that came long before.
+        is_overtaken = self._reads_positions and age_seconds >= HUNG_SECONDS
+        has_left_inbox = self._others_left < 0 or (is_overtaken and not deadline_seconds)
         may_be_in_inbox = not has_left_inbox and (self._seen is None or self._seen.messages != 0)
         self._others_in_inbox += may_be_in_inbox
         expects_ack = (

@@ -219,6 +219,7 @@ class ReadyMessages(Struct, frozen=True):
     """The total size of the bodies."""
     normal_messages: int | None = None
     """The number of messages that are not known to be positions."""
+    positions: int = 0
 
 
 class _Page(Struct, frozen=True):
@@ -324,7 +325,8 @@ class Monitor:
         (flow,) = _rows(QueueFlow, [self._api.get("queues", vhost, queue, columns=columns)])
         if flow.ready_others is None:
             return ReadyMessages(flow.message_bytes_ready)
-        return ReadyMessages(flow.message_bytes_ready, flow.messages_ready - flow.ready_positions)
+        normal_messages = flow.messages_ready - flow.ready_positions
+        return ReadyMessages(flow.message_bytes_ready, normal_messages, flow.ready_positions)
 
     def are_drained(self, vhost: str, queues: Collection[str]) -> bool:
         """Return whether each of these queues is either deleted or known to be empty.

@@ -12,7 +12,7 @@ from typing import Final
 
 from router.core.directory.clients import Client, client_finder
 from router.core.limits.traffic import Traffic
-from router.core.message.envelope import is_error_report
+from router.core.message.envelope import is_error_report, quotes_a_position
 from router.core.protocol.error_codes import Code
 from router.core.protocol.message_ids import ABOUT_ANOTHER
 from router.core.protocol.overdue import Reason
@@ -186,8 +186,10 @@ class MessageMetrics:
         """
         is_answer = delivery.traffic is Traffic.ANSWER
         is_acknowledgement = is_answer and not is_error_report(delivery.body)
+        is_about_a_position = is_answer and quotes_a_position(delivery.body)
+        is_position = delivery.traffic is Traffic.POSITION or is_about_a_position
         is_declined = outcome_of(delivery.decision) == DECLINED
-        if delivery.traffic is Traffic.POSITION or is_acknowledgement or is_declined:
+        if is_position or is_acknowledgement or is_declined:
             return None
         name = client_id if client_id in self._by_id else OTHER
         recipient = self._failing_recipient(delivery, client_id)
@@ -207,7 +209,7 @@ class MessageMetrics:
             return self._client_of(reader_of(delivery.death()[1]))
         reason = decision.reason if isinstance(decision, Park | Discard) else ""
         is_overdue = delivery.role is Role.OVERDUE and reason != Reason.LOST
-        is_full = reason == REASON_NACKED
+        is_full = reason == REASON_NACKED or outcome_of(decision) == OVER_QUOTA
         return self._client_of(decision.facts.recipient) if is_overdue or is_full else ""
 
     def dead_letter(self, inbox: str) -> None:

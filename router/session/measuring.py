@@ -63,8 +63,8 @@ class Measuring:
         self._ask_depth = ask_depth
         self._ask_statistics = ask_statistics
         self._observer = observer
-        self._sizes: dict[tuple[str, str], _InboxSize] = {}
-        """The last known size of each inbox that may be crowded, by vhost and inbox."""
+        self._statistics: dict[tuple[str, str], _Statistics] = {}
+        """What is known of each inbox that has a backlog, by vhost and inbox."""
         self._warned: set[Use] = set()
         self.used_ratios: dict[Use, float] = {}
         """The fraction of each quota in use, at the last refresh or warning."""
@@ -155,32 +155,34 @@ class Measuring:
         snapshots = [account.snapshot() for account in accounts]
         depth = await self._ask_depth(vhost, inbox, ANSWER_SECONDS)
         if depth is not None:
-            depth = replace(depth, size_bytes=self._last_known_bytes(vhost, inbox, depth.messages))
+            depth = self._with_statistics(vhost, inbox, depth)
         for account, snapshot in zip(accounts, snapshots, strict=True):
             account.measured(snapshot, depth, time.monotonic())
 
-    def _last_known_bytes(self, vhost: str, inbox: str, messages: int) -> int:
-        """Return the bytes that all senders have in an inbox, or 0 if it is certainly not crowded.
+    def _with_statistics(self, vhost: str, inbox: str, depth: QueueMeasurement) -> QueueMeasurement:
+        """Add the size of an inbox and the number of its positions, if it has a backlog.
 
-        Only the management API reports bytes, and it is slow. So the request runs in the
-        background, at most once in `REFRESH_SECONDS`, and this method returns the previous answer.
+        Only the management API reports them, and it is slow. So the request runs in the
+        background, at most once in `REFRESH_SECONDS`, and this method uses the previous answer.
         """
         rules = self._rules()
         now = time.monotonic()
-        most_bytes = messages * rules.max_message_bytes
-        if most_bytes < CROWDED_SHARE * rules.limits.inbox_bytes:
-            self._sizes.pop((vhost, inbox), None)
-            return 0
-        size = self._sizes.setdefault((vhost, inbox), _InboxSize())
-        if size.request is not None and size.request.done():
-            size.size_bytes = size.request.result().size_bytes
-            size.request = None
-        if now - size.asked_at > STATISTICS_AGE_SECONDS:
-            size.size_bytes = 0
-        if size.request is None and now - size.asked_at >= REFRESH_SECONDS:
-            size.asked_at = now
-            size.request = asyncio.ensure_future(self._ask_statistics(vhost, inbox))
-        return min(size.size_bytes, most_bytes)
+        most_bytes = depth.messages * rules.max_message_bytes
+        may_be_crowded = most_bytes >= CROWDED_SHARE * rules.limits.inbox_bytes
+        if not may_be_crowded and depth.messages < backpressure.AHEAD_MESSAGES:
+            self._statistics.pop((vhost, inbox), None)
+            return depth
+        known = self._statistics.setdefault((vhost, inbox), _Statistics())
+        if known.request is not None and known.request.done():
+            known.ready = known.request.result()
+            known.request = None
+        if now - known.asked_at > STATISTICS_AGE_SECONDS:
+            known.ready = ReadyMessages()
+        if known.request is None and now - known.asked_at >= REFRESH_SECONDS:
+            known.asked_at = now
+            known.request = asyncio.ensure_future(self._ask_statistics(vhost, inbox))
+        size_bytes = min(known.ready.size_bytes, most_bytes)
+        return replace(depth, size_bytes=size_bytes, positions=known.ready.positions)
 
 
 def _by_inbox(accounts: list[InboxAccount]) -> dict[tuple[str, str], list[InboxAccount]]:
@@ -191,10 +193,10 @@ def _by_inbox(accounts: list[InboxAccount]) -> dict[tuple[str, str], list[InboxA
     return groups
 
 
-class _InboxSize:
+class _Statistics:
     """The management API's last answer about an inbox, and the request that is under way."""
 
     def __init__(self) -> None:
-        self.size_bytes = 0
+        self.ready = ReadyMessages()
         self.asked_at = float("-inf")
         self.request: asyncio.Future[ReadyMessages] | None = None

@@ -23,7 +23,7 @@ from router import names
 from router.core.directory.clients import Client
 from router.core.limits.quota import Admission, InboxAccount, Use
 from router.core.limits.traffic import traffic_of
-from router.core.message.envelope import scan_traffic
+from router.core.message.envelope import scan_sender, scan_traffic
 from router.core.publishing import outputs
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.ledger import Inputs, UnconfirmedOutputs
@@ -234,9 +234,10 @@ class Pipeline:
             delivery.traffic = traffic_of(facts.kind, facts.use_case)
         else:
             delivery.traffic = scan_traffic(delivery.body, rules.pack)
-        if facts.sender != decision.client_id:
+        sender = facts.sender or scan_sender(delivery.body)
+        if sender != decision.client_id:
             parties = self._shared.quotas.parties
-            delivery.party = parties.find(decision.client_id, facts.sender, rules.directory.routes)
+            delivery.party = parties.find(decision.client_id, sender, rules.directory.routes)
 
     def _flag_if_possible_duplicate(
         self, delivery: Delivery, decision: Forward | Convert, is_first_attempt: bool, wall: float
@@ -267,7 +268,12 @@ class Pipeline:
             decision.client_id, vhost, decision.queue, shared.rules.limits, now
         )
         admission = account.admit(
-            delivery.party, delivery.traffic, len(delivery.body), now, delivery.was_measured
+            delivery.party,
+            delivery.traffic,
+            len(delivery.body),
+            now,
+            delivery.was_measured,
+            decision.facts.recipient,
         )
         delivery.was_measured = False
         if admission is _PASS:

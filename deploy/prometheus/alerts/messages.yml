@@ -51,11 +51,14 @@ groups:
           runbook_url: '{{ $externalLabels.runbooks }}#hubdeadletters'
       # The routers count only the messages that are worth a page (docs/alerts.md#who-is-paged).
       - alert: HubReportsUndeliverable
-        # Most series begin with their first event, and so above 0.
+        # Most series begin with their first event, and so above 0. After a restart such a series may come back with the
+        # value that it had before: it is new if it has fewer samples than another series of its router.
         expr: |
           sum by (vhost, sender, party, recipient) (
             increase(hubex_unreported_total[15m]) > 0
-            or (hubex_unreported_total > 0 unless last_over_time(hubex_unreported_total[1h] offset 15m)))
+            or (hubex_unreported_total > 0 unless last_over_time(hubex_unreported_total[1h] offset 15m))
+            or (hubex_unreported_total > 0 and count_over_time(hubex_unreported_total[15m])
+              < on (instance) group_left max by (instance) (count_over_time(hubex_workers_ready[15m]))))
           unless on (sender) last_over_time(hubex_muted[5m]) > 0
         labels: {severity: critical, team: hub}
         annotations:

@@ -57,14 +57,14 @@ class Backlog:
         while self._groups and self._groups[0].end <= self.read_messages:
             self._groups.popleft()
 
-    def unread_bytes(self) -> Counter[Source]:
-        """Return the size of the messages that are not known to have left the inbox.
+    def unread_bytes(self, read_messages: int) -> Counter[Source]:
+        """Return the size of the messages after the oldest `read_messages`.
 
         In a group that has been read in part, all messages are taken to have the same size.
         """
         unread_bytes = Counter[Source]()
         for start, end, sizes_bytes in (*self._groups, self._newest_group()):
-            unread_messages = end - max(start, self.read_messages)
+            unread_messages = max(0, end - max(start, read_messages))
             for source, size_bytes in sizes_bytes.items():
                 unread_bytes[source] += size_bytes * unread_messages // (end - start)
         return unread_bytes

@@ -26,20 +26,28 @@ REMEMBERED_SECONDS: Final = 120.0
 
 
 class FloodDetector:
-    """A leaky bucket for each party that one client publishes for, in one inbox."""
+    """A leaky bucket for each pair of sender and recipient, for one client and one inbox.
+
+    The inbox of a partner hub has many recipients. `flooders` forgets the empty buckets, so the
+    memory is bounded by what the client sends between two calls.
+    """
 
     def __init__(self) -> None:
-        self._empty_at: dict[str, float] = {}
+        self._empty_at: dict[tuple[str, str], float] = {}
 
-    def count(self, party: str, traffic: Traffic, size_bytes: int, now: float) -> None:
+    def count(
+        self, party: str, recipient: str, traffic: Traffic, size_bytes: int, now: float
+    ) -> None:
         """Count a message, whether the hub delivers it or refuses it for quota."""
         messages_per_second = MESSAGES_PER_SECOND.get(traffic)
         if messages_per_second is None:
             return
         seconds = max(1 / messages_per_second, size_bytes / BYTES_PER_SECOND)
-        empty_at = max(now, self._empty_at.get(party, now)) + seconds
-        self._empty_at[party] = min(empty_at, now + BURST_SECONDS + REMEMBERED_SECONDS)
+        pair = (party, recipient)
+        empty_at = max(now, self._empty_at.get(pair, now)) + seconds
+        self._empty_at[pair] = min(empty_at, now + BURST_SECONDS + REMEMBERED_SECONDS)
 
-    def flooders(self, now: float) -> list[str]:
+    def flooders(self, now: float) -> set[str]:
         """Return the parties that flood the inbox now."""
-        return [party for party, at in self._empty_at.items() if at - now > BURST_SECONDS]
+        self._empty_at = {pair: at for pair, at in self._empty_at.items() if at > now}
+        return {party for (party, _), at in self._empty_at.items() if at - now > BURST_SECONDS}

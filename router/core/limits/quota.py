@@ -89,12 +89,14 @@ _EVERYBODY: Final = "*"
 class QueueMeasurement(Struct, frozen=True):
     """The broker's count of a queue's ready messages and of its consumers.
 
-    `size_bytes` is 0 if the size was not measured.
+    `size_bytes`, and the number of `positions` among the messages, are some seconds older than the
+    count. They are 0 if they were not measured.
     """
 
     messages: int
     consumers: int
     size_bytes: int = 0
+    positions: int = 0
 
 
 class Admission(Enum):
@@ -186,12 +188,18 @@ class InboxAccount:
         """The used fraction of each party's fullest quota. Refusals begin at 1."""
 
     def admit(
-        self, party: str, traffic: Traffic, size_bytes: int, now: float, was_measured: bool
+        self,
+        party: str,
+        traffic: Traffic,
+        size_bytes: int,
+        now: float,
+        was_measured: bool,
+        recipient: str = "",
     ) -> Admission:
         """Return what to do with the client's next message.
 
         `was_measured` means that the inbox was just measured for this message. The result is then
-        never MEASURE.
+        never MEASURE. `recipient` tells apart the services that share a partner hub's inbox.
         """
         batch = self.batch
         refused = self._refused
@@ -203,7 +211,7 @@ class InboxAccount:
                 return Admission.MEASURE
 
         self.used_at = now
-        self.floods.count(party, traffic, size_bytes, now)
+        self.floods.count(party, recipient, traffic, size_bytes, now)
         if is_refused:
             return Admission.REFUSE
         batch.messages += 1
@@ -247,7 +255,10 @@ class InboxAccount:
         if is_trusted:
             self._normal.forget(asked.normal_messages - depth.messages)
             self._positions.forget(asked.positions - depth.messages)
-        self._judge(depth.size_bytes)
+        # The positions may have left since they were counted. So the messages that have probably
+        # overtaken them are left out of this judgement, but are not forgotten.
+        probably_read = asked.normal_messages - max(0, depth.messages - depth.positions)
+        self._judge(depth.size_bytes, probably_read if depth.positions else 0)
         if not is_trusted:  # the inbox may really be empty
             self._refused = set()
             self.used_ratios = {}
@@ -269,12 +280,13 @@ class InboxAccount:
             self._doubted_since = now
         return now - self._doubted_since >= DOUBT_SECONDS
 
-    def _judge(self, all_senders_bytes: int) -> None:
+    def _judge(self, all_senders_bytes: int, probably_read_messages: int) -> None:
         """Decide which parties have used up their quota for which kinds of traffic."""
-        unread_bytes = self._normal.unread_bytes()
+        read_messages = max(self._normal.read_messages, probably_read_messages)
+        unread_bytes = self._normal.unread_bytes(read_messages)
         self.unread_bytes = unread_bytes.total()
-        self.unread_messages = self._normal.confirmed_messages - self._normal.read_messages
-        unread_bytes.update(self._positions.unread_bytes())
+        self.unread_messages = self._normal.confirmed_messages - read_messages
+        unread_bytes.update(self._positions.unread_bytes(self._positions.read_messages))
         for (_, traffic), size_bytes in list(unread_bytes.items()):
             unread_bytes[_EVERYBODY, traffic] += size_bytes
 

@@ -114,6 +114,9 @@ _SENDER_IN_BYTES: Final = re.compile(
     rb"|<(?:[\w.-]{1,99}:)?senderID[^<>]{0,999}>\s{0,99}([^<\s\x00-\x1f]{1,255})\s{0,99}<"
 )
 _HOLDS_ERROR: Final = re.compile(rb'"error"\s{0,99}:|<(?:[\w.-]{1,99}:)?error[\s/>]')
+_QUOTES_POSITION: Final = re.compile(rb'geo(?:PositionsUpdate|ResourcesDetails)[">]')
+_SCANNED_POSITION_MAX_BYTES: Final = 256 * 1024
+"""A larger body is not searched for root elements, because that could take 80 ms a MiB."""
 _CLOSING_TAG: Final = re.compile(rb"\s*</")
 
 
@@ -252,7 +255,7 @@ def scan_traffic(body: bytes, pack: Pack) -> Traffic:
     occurs in it, and no root element of another use case.
     """
     traffic = traffic_of(scan_kind(body), "")
-    if traffic is Traffic.ANSWER:
+    if traffic is Traffic.ANSWER or len(body) > _SCANNED_POSITION_MAX_BYTES:
         return traffic
     of_positions, of_others = _roots_of(pack)
     is_position = of_positions.search(body) and not of_others.search(body)
@@ -281,6 +284,11 @@ def is_error_report(body: bytes) -> bool:
     Reports are never answered with reports: two hubs that refused each other's would loop for ever.
     """
     return scan_kind(body) == "Error" and _HOLDS_ERROR.search(body) is not None
+
+
+def quotes_a_position(error_report: bytes) -> bool:
+    """Return whether the raw bytes of a client's error report quote a position as their subject."""
+    return _QUOTES_POSITION.search(error_report) is not None
 
 
 # ---- the whole message ---------------------------------------------------------------------------

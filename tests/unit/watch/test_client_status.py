@@ -494,6 +494,13 @@ def test_a_case_that_has_overtaken_a_backlog_of_positions_is_taken_for_read() ->
     assert judged(seen, message(70), client=NEVER_ACKNOWLEDGES).gone == [message(70).rowid]
 
 
+def test_an_old_status_is_taken_for_read_while_its_reader_works_through_positions() -> None:
+    status = message(70, use_case="RS-SR")
+    reading = replace(READS, messages=5000, ready_positions=4900, ready_others=0)
+    assert judged(reading, status).gone == [status.rowid]
+    assert judged(replace(reading, still_seconds=30), status).gone == []
+
+
 def test_an_inbox_stays_stalled_while_only_its_positions_expire() -> None:
     before, now = (replace(HUNG, messages=1 + count, ready_positions=count) for count in (9, 5))
     assert now.after(before, 2).still_seconds == HUNG.still_seconds + 2

@@ -127,6 +127,17 @@ MESSAGES: Final = (
         10,
         25,
     ),
+    # The same series again, with the same value, after the router has restarted.
+    Case(
+        "HubReportsUndeliverable",
+        {
+            f'hubex_unreported_total{{{VHOST},sender="a",instance="r"}}': "1x2 stale _x25 1x40",
+            'hubex_workers_ready{instance="r"}': "1x80",
+        },
+        28,
+        29,
+        45,
+    ),
     # HubClientFloods needs four samples a minute: see test_floods.py.
     level("HubClientOverQuota", f'{QUOTA}{{{VHOST},sender="a",{INBOX_ONLY}}}', 0.49, 0.5),
     Case(

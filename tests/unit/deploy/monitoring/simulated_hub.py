@@ -68,7 +68,7 @@ class Queue:
 
     @property
     def ready(self) -> ReadyMessages:
-        return ReadyMessages(normal_messages=len(self.others))
+        return ReadyMessages(normal_messages=len(self.others), positions=len(self.positions))
 
     def take(self, most: float) -> Iterator[Publish]:
         while len(self) and most > 0:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from router.cause import Cause
 from router.core.directory.clients import Format
+from router.core.limits.traffic import Traffic
 from router.core.message.envelope import Unread, read_xml
 from router.core.protocol.error_codes import Code, cause, cause_of
 from router.core.routing.decide import decide
@@ -148,14 +149,17 @@ def test_a_partly_delivered_message_is_logged_as_a_success_with_its_error_report
     )
 
 
-def test_an_undelivered_client_error_report_is_counted_under_its_intended_recipient(
-    tmp_path: Path,
+@pytest.mark.parametrize(("quoted", "pages"), [("createCase", 1), ("geoPositionsUpdate", 0)])
+def test_an_undelivered_client_error_report_pages_unless_it_quotes_a_position(
+    tmp_path: Path, quoted: str, pages: int
 ) -> None:
     deaf = replace(SDIS, reports=False)
 
     def tell(recorder: Recorder) -> None:
         recorder.know((SAMU, replace(deaf, vhosts=("elsewhere",))))
-        taken = delivery(body(distributionKind="Error", content=[error()]), SAMU.publish_keys[2])
+        report = error(sourceMessage={quoted: {}})
+        taken = delivery(body(distributionKind="Error", content=[report]), SAMU.publish_keys[2])
+        taken.traffic = Traffic.ANSWER
         taken.decision = decide(taken, rules(EasyPack(), (SAMU, deaf)), NOW)
         taken.unreported = UndeliverableReport(SDIS.id, UndeliverableReason.READS_NO_REPORTS)
         recorder.settled(taken, 0.001)
@@ -163,7 +167,7 @@ def test_an_undelivered_client_error_report_is_counted_under_its_intended_recipi
     (line,), counts = routes_of(tmp_path, tell)
     assert (line["event.reason"], line["hubex.status_code"]) == ("reads_no_reports", 300)
     assert (line["hubex.references"], line["hubex.unreported_to"]) == (f"{SDIS.id}_1", SDIS.id)
-    assert counts.cell("hubex_unreported_total", "v", SDIS.id, "", SAMU.id).n == 1
+    assert counts.cell("hubex_unreported_total", "v", SDIS.id, "", SAMU.id).n == pages
 
 
 def test_a_refusal_for_an_exhausted_quota_is_flagged_in_the_log_and_counted_per_client(

@@ -111,7 +111,7 @@ class Inbox:
 
     @property
     def ready(self) -> ReadyMessages:
-        return ReadyMessages(self.size_bytes, len(self._normal))
+        return ReadyMessages(self.size_bytes, len(self._normal), len(self._positions))
 
 
 class Broker:

@@ -8,12 +8,10 @@ from router.core.limits.traffic import Traffic
 KIB = 1024
 
 
-def flooders_after(
-    traffic: Traffic, size_bytes: int, messages: int, per_second: float
-) -> list[str]:
+def flooders_after(traffic: Traffic, size_bytes: int, messages: int, per_second: float) -> set[str]:
     detector = FloodDetector()
     for number in range(messages):
-        detector.count("sender", traffic, size_bytes, number / per_second)
+        detector.count("sender", "room", traffic, size_bytes, number / per_second)
     return detector.flooders(messages / per_second)
 
 
@@ -34,17 +32,25 @@ FLOODS = {
 
 @pytest.mark.parametrize("story", HONEST)
 def test_honest_traffic_is_no_flood(story: str) -> None:
-    assert flooders_after(*HONEST[story]) == []
+    assert flooders_after(*HONEST[story]) == set()
 
 
 @pytest.mark.parametrize("story", FLOODS)
 def test_more_than_a_control_room_could_send_to_one_recipient_is_a_flood(story: str) -> None:
-    assert flooders_after(*FLOODS[story]) == ["sender"]
+    assert flooders_after(*FLOODS[story]) == {"sender"}
 
 
 def test_a_flood_names_only_its_own_sender_and_is_forgotten_soon_after_its_end() -> None:
     detector = FloodDetector()
     for party in ["loops"] * 10_000 + ["honest"]:
-        detector.count(party, Traffic.CASE, KIB, 0.0)
-    assert detector.flooders(REMEMBERED_SECONDS - 1) == ["loops"]
-    assert detector.flooders(REMEMBERED_SECONDS) == []
+        detector.count(party, "room", Traffic.CASE, KIB, 0.0)
+    assert detector.flooders(REMEMBERED_SECONDS - 1) == {"loops"}
+    assert detector.flooders(REMEMBERED_SECONDS) == set()
+
+
+def test_updates_to_thirty_services_behind_one_partner_hub_are_no_flood() -> None:
+    detector = FloodDetector()
+    for seconds in range(0, 3600, 5):
+        for number in range(30):
+            detector.count("", f"fr.fire.sdis{number}", Traffic.CASE, 120 * KIB, seconds)
+    assert detector.flooders(3600) == set()

@@ -249,6 +249,25 @@ def test_cases_that_have_overtaken_a_backlog_of_positions_no_longer_count(spent:
     assert account.unread_bytes == 3 * MIB and spent.send() is Admission.PASS
 
 
+def test_counted_positions_excuse_cases_only_for_as_long_as_the_count_stands(spent: Inbox) -> None:
+    account = spent.account()
+    account.measured(account.snapshot(), QueueMeasurement(1003, 1, positions=1000), spent.now)
+    assert (account.unread_messages, account.unread_bytes) == (3, 3 * MIB)
+    account.measured(account.snapshot(), QueueMeasurement(1003, 1), spent.now)
+    assert account.unread_bytes >= QUOTA_MIB * MIB
+
+
+def test_statuses_that_are_read_at_once_pass_into_an_inbox_that_positions_crowd() -> None:
+    account = Inbox().account()
+    crowded = QueueMeasurement(300_000, 1, 600 * MIB, positions=300_000)
+    for _ in range(3000):
+        account.measured(account.snapshot(), crowded, 100.0)
+        assert (
+            account.admit("", Traffic.STATUS, 2 * KIB, 100.0, was_measured=True) is Admission.PASS
+        )
+        account.confirmed("", Traffic.STATUS, 2 * KIB)
+
+
 # ---- partner hubs --------------------------------------------------------------------------------
 
 
