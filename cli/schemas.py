@@ -25,7 +25,7 @@ from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder, pack_folders, shipped_packs
 from validators import Lang, Pack, PackError, load_pack, sentence
-from validators.code_maps import CODE_MAPS, CodeMaps, read_csv
+from validators.code_maps import CODE_MAPS, CodeMaps, find_unlisted_targets, read_csv
 from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
 from validators.manifest import MANIFEST, Manifest, read_manifest
 from validators.release import XSD_SUFFIX, Options
@@ -267,7 +267,8 @@ def codes(
     vhost, and from_rs_to_cisu_FIELD.csv for cases that enter it. FIELD is whats_happen,
     health_motive, risk_threat or location_kind.
 
-    If there are errors, nothing is written and the exit code is 1.
+    The command warns if the maps give codes that are not in the published code lists. If there are
+    errors, nothing is written and the exit code is 1.
     """
     settings = _load(config)
     source = pack_folder(pack, settings.packs.folder)
@@ -281,7 +282,7 @@ def codes(
             for file in source.rglob("*.json")
         }
         files |= {MANIFEST: files[MANIFEST] | {"pack": name}, CODE_MAPS: maps}
-        _write(files, target, Audit.of(settings))
+        made = _write(files, target, Audit.of(settings))
     except PackError as error:
         for fault in error.faults:
             say(f"{path}: {fault}", err=True)
@@ -291,6 +292,16 @@ def codes(
     say(f"{target}: {pack} with {len(maps)} code maps, {sum(map(len, maps.values()))} rows")
     for remark in remarks:
         say(f"  {remark}")
+    # An imported pack has no open code lists, so those of its generation count.
+    published = load_pack(shipped_packs() / (made.manifest.generation or GENERATIONS[-1]))
+    unlisted = find_unlisted_targets(maps, published.classes()[2])
+    for warning in unlisted:
+        say(f"warning: {warning}")
+    if unlisted:
+        say(
+            f"A SAMU that runs the code lists of {published.name} will not know these codes. "
+            "Ask which lists the SAMUs run before you use this pack."
+        )
 
 
 def _read_maps(path: Path) -> tuple[CodeMaps, list[str]]:

@@ -6,8 +6,6 @@ An operator writes the maps as CSV, or uses the national file. A model pack stor
 The glossary (docs/reference/glossary.md) defines: case, pack.
 """
 
-import csv
-import io
 import re
 from collections import Counter
 from collections.abc import Mapping
@@ -17,6 +15,7 @@ from msgspec import Struct
 
 from validators.explain import is_valid_text
 from validators.model import Object, Text, find_node
+from validators.spreadsheets import Unreadable, decode, parse_csv
 
 CODE_MAPS: Final = "code_maps.json"
 COLUMNS: Final = ("from", "to", "to_label")
@@ -50,19 +49,13 @@ class ParsedCodeMap(Struct):
 
 
 def read_csv(name: str, content: bytes) -> ParsedCodeMap:
-    """Parse a CSV file that holds either the single map `name` or all national maps.
-
-    Commas or semicolons separate the cells.
-    """
+    """Parse a CSV file that holds either the single map `name` or all national maps."""
     try:
-        text = content.decode("utf-8-sig")
-        delimiter = ";" if ";" in text.partition("\n")[0] else ","
-        header, *rest = list(csv.reader(io.StringIO(text, newline=""), delimiter=delimiter)) or [[]]
-    except (csv.Error, UnicodeDecodeError) as error:
-        return ParsedCodeMap(faults=[f"cannot be read: save it as CSV in UTF-8 ({error})"])
-    stripped = ([cell.strip() for cell in line] for line in rest)
-    lines = {number: cells for number, cells in enumerate(stripped, 2) if any(cells)}
-    if tuple(cell.strip() for cell in header) == COLUMNS:
+        (_, header), *rest = parse_csv(decode(content)) or [(1, [])]
+    except Unreadable as error:
+        return ParsedCodeMap(faults=[str(error)])
+    lines = dict(rest)
+    if tuple(filter(None, header)) == COLUMNS:
         return _read_one_map(name, lines)
     if len(header) >= _NATIONAL_COLUMNS:
         return _read_national(lines)
@@ -75,7 +68,7 @@ def _read_one_map(name: str, lines: _Lines) -> ParsedCodeMap:
     rows: Rows = {}
     faults = []
     for number, cells in lines.items():
-        if len(cells) != len(COLUMNS) or not cells[0]:
+        if len(cells) < len(COLUMNS) or any(cells[len(COLUMNS) :]) or not cells[0]:
             faults.append(f"line {number} must have a code, a new code and its label")
         elif rows.setdefault(cells[0], (cells[1], cells[2]))[0] != cells[1]:
             faults.append(f"line {number} gives {cells[0]} a second new code: keep one")
@@ -148,3 +141,24 @@ def find_faults(maps: CodeMaps, use_cases: Mapping[str, Object]) -> list[str]:
             more = f", like {len(refused) - 1} more" if refused[1:] else ""
             faults.append(f"{name}: {code} becomes {new}, which the models refuse{more}")
     return faults
+
+
+def find_unlisted_targets(maps: CodeMaps, national: Mapping[str, Object]) -> list[str]:
+    """Return a warning for each map that gives codes which the published code lists lack.
+
+    `national` has the use cases of the published models. Only the maps for cases that leave the
+    vhost are checked, because the others lead to the vhost's own codes.
+    """
+    warnings = []
+    for field, name in LEAVING.items():
+        node = find_node(national.get("createCaseHealth"), f"qualification.{field}.code")
+        if not isinstance(node, Text):
+            continue
+        published = node.codes or node.nomenclature_codes
+        targets = {new for new, _ in maps.get(name, {}).values() if new}
+        if published and (unlisted := sorted(targets.difference(published))):
+            warnings.append(
+                f"{len(unlisted)} of the {len(targets)} new codes for {field} are not in the "
+                f"published list {node.nomenclature or field}, such as {', '.join(unlisted[:3])}"
+            )
+    return warnings

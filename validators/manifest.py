@@ -34,7 +34,8 @@ class Manifest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     `namespace_aliases` are earlier base namespaces, which are accepted but never written.
     `generation` names the shipped pack whose conversion rules apply to this pack, or is "" if none
-    do.
+    do. `may_leave_health` names the pack's new models that health services may send to other
+    forces (docs/reference/model-packs.md#a-new-model-for-other-forces).
     """
 
     pack: str
@@ -45,6 +46,7 @@ class Manifest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     header: ModelEntry
     use_cases: tuple[UseCase, ...]
     generation: str = ""
+    may_leave_health: tuple[str, ...] = ()
 
 
 class ManifestError(Exception):
@@ -111,4 +113,10 @@ def _contradictions(manifest: Manifest) -> list[str]:
     faults = [] if roots else ["$.use_cases: is empty"]
     if len(set(roots)) < len(roots):
         faults.append("two use cases have the same root element")
+    models = {case.model for case in manifest.use_cases}
+    faults += [
+        f"$.may_leave_health: {model!r} is no use case of the pack"
+        for model in manifest.may_leave_health
+        if model not in models
+    ]
     return faults

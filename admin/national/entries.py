@@ -24,8 +24,8 @@ _HARMLESS: Final = {
     "lrm_test": "lrm_test is for the national test interface, and makes no test client here"
 }
 _FLAGS: Final = {
-    **dict.fromkeys(("true", "1", "yes", "on", "oui"), True),
-    **dict.fromkeys(("false", "0", "no", "off", "non"), False),
+    **dict.fromkeys(("true", "1", "yes", "on", "oui", "vrai"), True),
+    **dict.fromkeys(("false", "0", "no", "off", "non", "faux"), False),
 }
 _VERSION: Final = re.compile(r"[A-Za-z0-9]+([.-][A-Za-z0-9]+)*")
 _PERIMETER_COLUMN: Final = re.compile(r"(?:p: *)?([0-9]+-[a-z0-9-]+)")

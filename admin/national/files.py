@@ -26,7 +26,8 @@ from admin.national.entries import (
 )
 from admin.national.findings import Findings
 from admin.national.published import GENERATION_NAMES, PERIMETERS
-from admin.national.syntax import Unreadable, parse_csv, parse_yaml
+from admin.national.syntax import parse_yaml
+from validators.spreadsheets import SEPARATORS, Row, Unreadable, parse_csv
 
 COMMON: Final = "common"
 """The name of the line in `supported.messages.csv` that applies to all vhosts."""
@@ -36,7 +37,7 @@ _TOP_KEYS: Final = {plain(key): key for key in ("clients", GENERATIONS_KEY, PART
 _CHARTS: Final = ("annuaire", "hubsantetopology")
 """The top-level keys under which a file of Helm values lists the clients."""
 _NARROW_COLUMNS: Final = ("client_id", "useXML", "directCISU", "editor")
-_CSV_START: Final = re.compile(r"\s*[^\s#{][^\n:]*;")
+_CSV_START: Final = re.compile(rf"\s*[^\s#{{][^\n:]*[{SEPARATORS}]")
 _WHOLE_ENTRY: Final = ("useXML", "directCISU", "inhibitedUseCases", *map(versions_key, PERIMETERS))
 _HELM_ENTRY: Final = tuple(map(versions_key, ("15-15", "15-nexsis", "15-smur", "15-gps")))
 
@@ -134,7 +135,7 @@ class NationalFiles:
 
     # ---- CSV -------------------------------------------------------------------------------------
 
-    def _read_csv(self, file: str, rows: Sequence[tuple[int, list[str]]]) -> None:
+    def _read_csv(self, file: str, rows: Sequence[Row]) -> None:
         first = rows[0][1] if rows else [""]
         if "clientid" in map(plain, first):
             self._read_rows(file, first, rows[1:])
@@ -145,9 +146,7 @@ class NationalFiles:
         else:
             self._read_rows(file, _NARROW_COLUMNS, rows)
 
-    def _read_rows(
-        self, file: str, header: Sequence[str], rows: Iterable[tuple[int, list[str]]]
-    ) -> None:
+    def _read_rows(self, file: str, header: Sequence[str], rows: Iterable[Row]) -> None:
         columns = {at: name for at, name in enumerate(header) if name}
         if twice := [name for name, count in Counter(columns.values()).items() if count > 1]:
             raise Unreadable(f"the column {twice[0]} is there twice")
@@ -163,11 +162,11 @@ class NationalFiles:
                 entries[f"line {number}"] = {name: cells[at] for at, name in columns.items()}
         self._read_entries(file, entries, ())
 
-    def _read_use_cases(self, file: str, rows: Iterable[tuple[int, list[str]]]) -> None:
+    def _read_use_cases(self, file: str, rows: Iterable[Row]) -> None:
         for number, (vhost, *cells) in rows:
             try:
                 if not vhost or not cells or any(cells[1:]):
-                    raise WrongValue("is not a vhost, a semicolon, and classes with commas")
+                    raise WrongValue("is not a vhost, and one cell of classes with commas")
                 name = COMMON if vhost.lower() == COMMON else vhost
                 self._put(self.use_cases, name, use_cases(cells[0]), file, f"line {number}")
             except WrongValue as error:

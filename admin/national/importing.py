@@ -28,6 +28,7 @@ from router.settings.config import Config
 from router.settings.files import locked
 from router.settings.pack_folders import pack_folders
 from validators.manifest import MANIFEST, ManifestError, read_manifest
+from validators.spreadsheets import Unreadable, decode
 
 _GIB: Final = 1024**3
 
@@ -45,9 +46,9 @@ def import_files(
     national_files = NationalFiles(findings)
     for file in files:
         try:
-            national_files.read(str(file), file.read_bytes().decode("utf-8-sig"))
-        except UnicodeDecodeError:
-            findings.faults.add(f"{file}: is not UTF-8")
+            national_files.read(str(file), decode(file.read_bytes()))
+        except Unreadable as error:
+            findings.faults.add(f"{file}: {error}")
         except OSError as error:
             findings.faults.add(f"{file}: cannot be read ({error.strerror})")
     with locked(path.parent):

@@ -62,7 +62,11 @@ def merge(
         if vhost := nexsis_vhost(clients.by_id.values()):
             vhosts.give_pack(vhost, choices.nexsis_pack)
         else:
-            findings.faults.add("--nexsis-pack is given, but no file says where NexSIS receives")
+            findings.faults.add(
+                "--nexsis-pack is given, but no file says where NexSIS receives. Add the line "
+                f"`{PARTNERS_KEY}: {{fire: {ACTIVE_VHOST}}}` to the YAML file, which makes NexSIS "
+                f"the client {NEXSIS.id}; or leave the option out"
+            )
     _explain_packs(clients.by_id.values(), vhosts.by_name, findings)
     vhosts.restrict_use_cases(choices.adds_vehicles)
     listings = _listings(before.listings, entries, findings)

@@ -1,18 +1,14 @@
-"""Parses YAML and CSV, keeping every value as the string that was written."""
+"""Parses YAML, keeping every value as the string that was written."""
 
-import csv
-import io
 from collections.abc import Hashable
 from typing import Any, Final
 
 import yaml  # type: ignore[import-untyped]
 
+from validators.spreadsheets import Unreadable
+
 _MERGE: Final = "tag:yaml.org,2002:merge"
 _KEPT_TAGS: Final = (_MERGE, "tag:yaml.org,2002:null")
-
-
-class Unreadable(ValueError):
-    """The text is not valid YAML or CSV. The error's message is one line."""
 
 
 class _TextLoader(yaml.SafeLoader):  # type: ignore[misc]
@@ -52,13 +48,3 @@ def parse_yaml(text: str) -> object:
     except (yaml.YAMLError, RecursionError, ValueError, KeyError):
         # ValueError and KeyError come from a value that does not fit its explicit `!!tag`.
         raise Unreadable("is not YAML") from None
-
-
-def parse_csv(text: str) -> list[tuple[int, list[str]]]:
-    """Return the number and the cells of each line that is not empty. Raises Unreadable."""
-    reader = csv.reader(io.StringIO(text, newline=""), delimiter=";", strict=True)
-    try:
-        rows = [(reader.line_num, [cell.strip() for cell in row]) for row in reader]
-    except csv.Error as error:
-        raise Unreadable(f"line {reader.line_num}: is not CSV ({error})") from None
-    return [(number, cells) for number, cells in rows if any(cells)]

@@ -39,6 +39,7 @@ from admin.topology.departures import (
     with_kept,
 )
 from admin.topology.diff import Plan, has_directory, plan
+from admin.topology.forces import crossing_warnings
 from admin.topology.members import repair_members
 from admin.topology.operations import CreateQueue, DeleteQueue, DeleteSharedQueue, Operation
 from admin.topology.summary import SCREEN_LINES, format_operations, listed_clients
@@ -68,6 +69,7 @@ from router.settings.packs import Packs, PacksError
 from router.settings.sections import MIB
 from router.settings.strict import SettingsError, SettingsFault
 from router.settings.tls import file_ends
+from validators.manifest import Manifest
 
 DISK_FACTS_SECONDS: Final = 15.0
 """How long to wait for a node that has just started to report its free disk space."""
@@ -395,7 +397,7 @@ def _planned(
     before = _lock_and_read(config, api, writer)
     current = content_of(before)
     wanted = completed(edit(before), before)
-    digests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
+    digests, manifests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
     if faults := (
         *directory_faults(config, wanted, before.former if before else (), current),
         *pack_faults,
@@ -413,6 +415,7 @@ def _planned(
         *(f"into the file: {change}" for change in listed_clients(taken_from_hub)),
         *([BEGINS_ANEW] if is_lost else []),
         *blocks,
+        *(crossing_warnings(wanted, manifests) if manifests else ()),
     )
     if faults := tuple(_side_faults(api, writer, actual, changing_sides(before, wanted))):
         raise TopologyRefused(*faults)
@@ -526,27 +529,28 @@ def _lock_and_read(config: Config, api: Management, writer: Writer) -> Version |
 
 def _read_packs(
     config: Config, wanted: Content, before: Version | None, read: bool
-) -> tuple[Mapping[str, str], list[object]]:
-    """Return the digest of each model pack, and the errors found while loading the packs.
+) -> tuple[Mapping[str, str], Mapping[str, Manifest], list[object]]:
+    """Return the digest and the manifest of each model pack, and the errors in the packs.
 
     If the packs load, the errors are message types that the directory names and no pack defines.
-    Unless `read` is set, the previous version's digests are returned unchecked.
+    Unless `read` is set, the previous version's digests are returned unchecked, and no manifest.
     """
     if before is not None and not read:
-        return before.pack_digests, []
+        return before.pack_digests, {}, []
     packs = Packs(config.packs.folder)
     digests = dict[str, str]()
     faults = list[object]()
-    models = set[str]()
+    manifests = dict[str, Manifest]()
     for name in dict.fromkeys(vhost.pack for vhost in wanted.vhosts):
         try:
             digests[name], pack = packs.load(name)
         except PacksError as error:
             faults += error.faults
         else:
-            models |= {case.model for case in pack.manifest.use_cases}
+            manifests[name] = pack.manifest
+    models = {case.model for manifest in manifests.values() for case in manifest.use_cases}
     declined = declined_faults(wanted.clients, models)
-    return digests, faults or [*use_case_faults(wanted.sharing, models), *declined]
+    return digests, manifests, faults or [*use_case_faults(wanted.sharing, models), *declined]
 
 
 # ---- the client flags `blocked` and `test` -------------------------------------------------------

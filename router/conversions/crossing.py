@@ -2,9 +2,8 @@
 
 See docs/reference/shared-fields.md.
 
-Invariant: a model that is not in `CROSSING` stays among health actors, and a conversion lets out
-only the fields listed here. The directory, the sharing policy and a model pack can forbid more;
-they cannot allow more.
+Invariant: a conversion lets out only the models and the fields that are listed here. A pack may
+let a new model out unconverted (see `perimeter.may_leave`).
 
 The glossary (docs/reference/glossary.md) defines: case, directory, force, model, pack, sharing
 policy, use case.
@@ -20,6 +19,7 @@ from router.conversions.context import Context, Element, FieldPath, Rule, find_m
 from router.conversions.refusals import refusal
 from router.conversions.size_budget import SizeBudget
 from router.conversions.whitelist import Shape, keep
+from validators.manifest import Manifest
 
 
 class Crossing(Struct, frozen=True):
@@ -227,7 +227,9 @@ def stays_in_case(root: str, field: str) -> bool:
     return root in ("createCaseHealth", "createCaseHealthUpdate") and field not in _CASE
 
 
-def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
+def reduce_message(
+    text: bytes, manifest: Manifest
+) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
     """Strip a valid message of the unstructured content that may not leave health services.
 
     That content is the texts of error reports, each case's `customMap`, and unknown fields around
@@ -241,9 +243,9 @@ def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]
         if isinstance(case, dict) and get(case, _CUSTOM_MAP):
             del case["additionalInformation"]
             context.lost["additionalInformation"] = None
-        use_cases = {root: message.pop(root) for root in BY_ROOT if root in message}
-        if use_cases:  # any other use case must stay visible, so that the message is refused for it
-            KEEP_HEADER(message, context)
+        roots = (each.root for each in manifest.use_cases)
+        use_cases = {root: message.pop(root) for root in roots if root in message}
+        KEEP_HEADER(message, context)
         if "error" in use_cases:
             reduce_report(use_cases["error"], context)
         message.update(use_cases)

@@ -35,6 +35,10 @@ class ConfigError(SettingsError):
     """The configuration cannot be used."""
 
 
+CONNECTION_MAX_CHANNELS: Final = 2047
+"""RabbitMQ's `channel_max`."""
+
+
 class _Section(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The base of all tables of the configuration file. Unknown keys are an error."""
 
@@ -277,9 +281,7 @@ class TopologyConfig(_Section, frozen=True):
         int,
         Meta(
             ge=1,
-            description=(
-                "Connections of a client, on the whole broker; five times as many channels."
-            ),
+            description="Connections of a client, on the whole broker.",
         ),
     ] = 20
     # See docs/delivery.md#queue-limits.
@@ -290,11 +292,13 @@ class TopologyConfig(_Section, frozen=True):
 
     @property
     def client_max_channels(self) -> int:
-        """The limit on a client's channels, which stops a client that opens one for each message.
+        """The limit on a client's channels, at which the broker closes the whole connection.
 
-        A client normally needs four channels for each connection.
+        Spring AMQP opens a channel for each unconfirmed message. The limit lets one connection have
+        all the channels that the broker negotiates, so that such a library meets its own limit
+        first, and stays connected. Any other connection normally needs four channels.
         """
-        return 5 * self.client_max_connections
+        return CONNECTION_MAX_CHANNELS + 5 * self.client_max_connections
 
 
 class WorkersConfig(_Section, frozen=True):

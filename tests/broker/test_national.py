@@ -30,8 +30,11 @@ OLD, MIDDLE, NEW, DIRECT = (f"fr.health.samu{number}" for number in ("010", "020
 SEVERAL, WARY, PLATFORM = "fr.health.samu050", "fr.health.samu060", "fr.health.region"
 SDIS, LISTED_SDIS = "fr.fire.nexsis.sdisZ", "fr.fire.sdis-01"
 HOMES = {OLD: V1, MIDDLE: V2, NEW: V3, DIRECT: RC}
+PEERS = {each: f"{each}.peer" for each in (OLD, MIDDLE, NEW)}
+HOME_OF_PEER = {peer: HOMES[each] for each, peer in PEERS.items()}
 CLIENTS = {
     "clients": [
+        *(entry(peer, vhost) for peer, vhost in HOME_OF_PEER.items()),
         entry(OLD, V1),
         entry(MIDDLE, V2),
         entry(NEW, V3, SMUR, common_name=f"{NEW}.fr"),
@@ -62,6 +65,7 @@ class Software:
 
     def __init__(self, cluster: LocalCluster, client_id: str, vhost: str, login: str) -> None:
         self.is_nexsis, self.pack = client_id == NEXSIS, PACKS[GENERATIONS[vhost]]
+        self.writes_xml = self.is_nexsis
         self.id = SDIS if self.is_nexsis else client_id
         client = Client(
             client_id,
@@ -83,7 +87,7 @@ class Software:
         header = {name: content[name] for name in HEADER}
         content.clear()
         content.update(header | use_case)
-        if self.is_nexsis:
+        if self.writes_xml:
             self.party.send(
                 self.pack.xml.write_message(json.dumps(body).encode()),
                 content_type="application/xml",
@@ -150,7 +154,8 @@ def connect(hub: Hub) -> Iterator[Connect]:
 
     def connected(client_id: str, vhost: str = "", login: str = "") -> Software:
         login = login or (f"{NEW}.fr" if client_id == NEW else client_id)
-        made.append(Software(hub.cluster, client_id, vhost or HOMES.get(client_id, ACTIVE), login))
+        vhost = vhost or (HOMES | HOME_OF_PEER).get(client_id, ACTIVE)
+        made.append(Software(hub.cluster, client_id, vhost, login))
         return made[-1]
 
     yield connected
@@ -202,6 +207,69 @@ def test_the_fire_service_hub_and_an_ambulance_service_exchange_cases_and_vehicl
             "resource"
         ]
         assert (vehicle["resourceId"][-4:], vehicle["state"]["status"]) == ("VLM1", "ARRIVEE")
+
+
+# ---- the twelve scenarios of the national regression suite (`tools/tnr`) -------------------------
+
+HEALTH_CASE, SHARED_CASE = "createCaseHealth", "createCase"
+SCENARIOS = [
+    *((each, PEERS[each], HEALTH_CASE) for each in (OLD, MIDDLE, NEW)),
+    (OLD, NEW, HEALTH_CASE),
+    (NEW, OLD, HEALTH_CASE),
+    *((each, NEXSIS, SHARED_CASE) for each in (OLD, NEW, DIRECT)),
+    (NEXSIS, OLD, HEALTH_CASE),
+    (NEXSIS, NEW, HEALTH_CASE),
+    (NEXSIS, DIRECT, SHARED_CASE),
+]
+
+
+def as_in_the_suite(connect: Connect, client_id: str) -> Software:
+    """The suite plays NexSIS in JSON, and the hub answers it in XML."""
+    software = connect(client_id)
+    software.writes_xml = False
+    return software
+
+
+@pytest.mark.parametrize(("sender_id", "recipient_id", "root"), SCENARIOS)
+def test_a_case_of_the_national_regression_suite_arrives_under_its_id_and_is_acknowledged(
+    connect: Connect, sender_id: str, recipient_id: str, root: str
+) -> None:
+    sender, recipient = (as_in_the_suite(connect, each) for each in (sender_id, recipient_id))
+    if sender_id in (NEXSIS, DIRECT):
+        case = SAMPLES["RC-EDA"]
+    else:  # the hub writes the sample in the sender's models
+        case = connect(PEERS[NEW]).passes(SAMPLES["RS-EDA"], sender, HEALTH_CASE)
+    sender.passes(case, recipient, root)
+
+
+def test_the_seven_vehicle_lists_of_the_national_regression_suite_give_22_messages_not_12(
+    hub: Hub, connect: Connect
+) -> None:
+    """The national hub sends only what has changed, so a lost message is never made good."""
+    nexsis, samu = as_in_the_suite(connect, NEXSIS), connect(NEW)
+    lists = (
+        ["DECLENCHE"],
+        ["DEPART"],
+        ["DEPART", "DECLENCHE"],
+        ["ARRIVEE", "DECLENCHE"],
+        ["ARRIVEE", "ARRIVEE", "DECLENCHE"],
+        *[["REN-BASE", "FINPEC", "RETOUR"]] * 2,
+    )
+    messages = 0
+    for statuses in lists:
+        listed = fire_vehicles(f"{SDIS}.K3")
+        (engine,) = listed["resourcesInfoCisu"]["resource"]
+        listed["resourcesInfoCisu"]["resource"] = [
+            engine
+            | {"resourceId": f"{engine['resourceId']}{at}"}
+            | {"state": engine["state"] | {"status": status}}
+            for at, status in enumerate(statuses)
+        ]
+        nexsis.passes(listed, samu, "resourcesInfo")
+        arrived = [samu.take("resourcesStatus")[1]["resourcesStatus"] for _ in statuses]
+        assert [each["state"]["status"] for each in arrived] == statuses
+        messages += 1 + len(arrived)
+    assert (messages, samu.party.amqp.depth(samu.party.inbox("message"))) == (22, 0)
 
 
 def with_name(value: Body, health: Body, fire: Body | None, roots: tuple[Body, Body]) -> Body:

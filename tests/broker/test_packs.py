@@ -17,6 +17,7 @@ from router.settings.pack_folders import shipped_packs
 from tests.support.hub import A2, A, B, Hub, removed_afterwards, wait_until
 from tests.support.load import Load
 from tests.support.messages import Body, inner, to_the_second
+from tests.support.perimeter import with_new_model
 
 SENDERS = ("fr.health.samu001", "fr.health.samu002")
 RECIPIENT = "fr.health.samu003"
@@ -151,3 +152,17 @@ def counted(hub: Hub) -> list[str]:
         r"([0-9.]+)"
     )
     return [" ".join(found) for found in line.findall(hub.get("/metrics")[1])]
+
+
+@pytest.mark.parametrize("may_leave_health", ([], ["RC-XY"]), ids=("kept", "let out"))
+def test_topology_apply_names_a_new_model_of_a_shared_perimeter_that_cannot_cross(
+    cluster: LocalCluster, tmp_path: Path, may_leave_health: list[str]
+) -> None:
+    with_new_model(tmp_path / "packs", may_leave_health)
+    shared = {"name": "packs-shared", "pack": "next", "perimeter": "15-18"}
+    with (
+        Hub(cluster, tmp_path, (), vhost="packs-next", other_vhosts=[shared]) as hub,
+        removed_afterwards(hub),
+    ):
+        said = " ".join(hub.apply().split())
+    assert ("packs-shared carries RC-XY, which the hub refuses" in said) == (not may_leave_health)

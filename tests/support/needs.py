@@ -84,6 +84,11 @@ OPENSSL: Final = Need("the command openssl", "openssl", lambda: _has("openssl"))
 SYSTEMD: Final = Need("the command systemd-analyze", "systemd", lambda: _has("systemd-analyze"))
 COMPILER: Final = Need("a C compiler", "gcc libc6-dev", lambda: _has("cc"))
 NODE: Final = Need("Node and npm", "nodejs npm", lambda: _has("node", "npm"))
+PHP: Final = Need(
+    "PHP with php-amqplib",
+    "php-cli php-amqplib",
+    lambda: _has("php") and Path("/usr/share/php/PhpAmqpLib").is_dir(),
+)
 FUZZER: Final = Need(
     "the fuzzer atheris", "requirements/fuzz.lock", lambda: find_spec("atheris") is not None
 )
@@ -161,6 +166,15 @@ def in_java(folder: Path) -> Path:
         command = ["mvn", "--batch-mode", "--quiet", "dependency:copy", f"-Dartifact={jar}"]
         installed([*command, f"-DoutputDirectory={folder / 'lib'}"], jar)
     return folder / "lib"
+
+
+def in_go(folder: Path, source: Path, version: str) -> Path:
+    """Build a program with this version of amqp091-go in a folder; return the program."""
+    module = f"module client\ngo 1.20\nrequire github.com/rabbitmq/amqp091-go v{version}\n"
+    (folder / "go.mod").write_text(module)
+    shutil.copy(source, folder)
+    installed(["go", "build", "-C", str(folder), "-mod=mod", "-o", "client"], "amqp091-go")
+    return folder / "client"
 
 
 def need_namespaces() -> None:

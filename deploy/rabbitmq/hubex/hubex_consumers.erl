@@ -1,5 +1,5 @@
-%% Refuses a `basic.consume` on an inbox that has too many consumers, or with large arguments. An
-%% inbox is a queue from which a client of the hub reads. See docs/concepts/broker.md#consumers.
+%% Refuses a `basic.consume` on an inbox if it is exclusive, has large arguments, or is one too many.
+%% An inbox is a queue from which a client of the hub reads. See docs/concepts/broker.md#consumers.
 %%
 %% RabbitMQ limits only the consumers of one channel, and limits their arguments only to the size of
 %% a frame. It copies all consumers with their arguments whenever those of a vhost are listed.
@@ -29,9 +29,9 @@ init(Channel) -> hubex_node:attempt(?MODULE, fun() -> rabbit_channel:get_vhost(C
 %% plugin lists basic.consume.
 applies_to() -> [].
 
-intercept({'basic.consume', _, Queue, _, _, _, _, _, Arguments} = Method, Content, Vhost) ->
+intercept({'basic.consume', _, Queue, _, _, _, IsExclusive, _, Arguments} = Method, Content, Vhost) ->
     Name = {resource, Vhost, queue, Queue},
-    hubex_node:attempt(?MODULE, fun() -> is_inbox(Name) andalso check(Name, Arguments) end, ok),
+    hubex_node:attempt(?MODULE, fun() -> is_inbox(Name) andalso check(Name, IsExclusive, Arguments) end, ok),
     {Method, Content};
 intercept(Method, Content, _) ->
     {Method, Content}.
@@ -42,7 +42,11 @@ is_inbox(Name) ->
         none -> false
     end.
 
-check(Name, Arguments) ->
+check(Name, IsExclusive, Arguments) ->
+    % A quorum queue ignores the flag, so a stand-by server would take half of the messages.
+    IsExclusive andalso rabbit_misc:protocol_error(precondition_failed,
+        "pas de consommateur exclusif : ne lisez que depuis le serveur actif, sans exclusive"
+        " / no exclusive consumer: read only on the active server, without exclusive", []),
     erlang:external_size(Arguments) > ?ARGUMENTS_MAX_BYTES andalso
         refuse("arguments de plus de ~b octets / arguments of more than ~b bytes", ?ARGUMENTS_MAX_BYTES),
     consumers(Name) >= ?INBOX_MAX_CONSUMERS andalso

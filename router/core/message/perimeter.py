@@ -1,8 +1,8 @@
 """Keeps patient data out of messages that go from health services to fire or police services.
 
-Invariant: only the models in `CROSSING` leave the health force. Their unconstrained parts (free
-content, a quoted message) leave only if they contain no patient field. A refusal says which model
-to send instead.
+Invariant: only the models for which `may_leave` is true leave the health force. Their unconstrained
+parts (free content, a quoted message) leave only if they contain no patient field. `leaves_health`
+alone decides to which messages that applies.
 
 The glossary (docs/reference/glossary.md) defines: case, directory, force, model, partner hub, use
 case.
@@ -14,12 +14,14 @@ from typing import Final
 
 from router.conversions.crossing import CROSSING, HEALTH_ROOTS, PATIENT_FIELDS
 from router.core.directory.clients import Client
-from router.core.message.envelope import ValidMessage
+from router.core.message.envelope import Envelope, ValidMessage
 from router.core.protocol.error_codes import cause
 from router.names import HEALTH_PREFIX
 from validators import KnownWhole, Pack
+from validators.manifest import Manifest
 
 MAY_LEAVE: Final = frozenset(CROSSING)
+"""The published models that may leave the health services. A pack may add new ones."""
 CASE: Final = ("RC-EDA",)
 RESOURCES: Final = ("RC-RI", "EMSI")
 INSTEAD: Final[Mapping[str, tuple[str, ...]]] = {
@@ -48,35 +50,39 @@ _ESCAPE: Final = re.compile(rb"\\.")
 _ESCAPED_LETTER: Final = re.compile(rb"\\u00[4-7]").search
 
 
-def stays_in_health(reader: Client, recipient: str) -> bool:
-    """Return whether a message for this reader and recipient stays within the health services.
+def leaves_health(client: Client, reader: Client, envelope: Envelope) -> bool:
+    """Return whether a message comes from the health services and goes outside them.
 
-    The directory gives the force of the reading client. If that client is a partner hub, the
-    recipient behind it must have a health id too.
+    `client` has published the message, and `reader` would get it. Either may be a partner hub. A
+    message comes from the health services if its client or the sender behind that client belongs
+    to them. It stays with them only if both its reader and the recipient behind that reader do.
     """
-    return reader.is_health and (recipient == reader.id or recipient.startswith(HEALTH_PREFIX))
+    if not client.is_health:
+        sender = envelope.senderID
+        if sender == client.id or not sender.startswith(HEALTH_PREFIX):
+            return False
+    if not reader.is_health:
+        return True
+    recipient = envelope.descriptor.explicitAddress.explicitAddressValue
+    return recipient != reader.id and not recipient.startswith(HEALTH_PREFIX)
 
 
-def leaves_health(client: Client, reader: Client, recipient: str) -> bool:
-    """Return whether a message goes from a health service to a non-health one, in any vhost.
-
-    Such a message is forwarded without the client's AMQP properties, because they could name a
-    patient (docs/protocol.md#publishing).
-    """
-    return client.is_health and not stays_in_health(reader, recipient)
+def may_leave(model: str, manifest: Manifest) -> bool:
+    """Return whether health services may send this model of a pack to another force."""
+    return model in MAY_LEAVE or model in manifest.may_leave_health
 
 
-def must_reduce(message: ValidMessage, client: Client, reader: Client) -> bool:
-    """Return whether a message leaves the health services with parts that may need removing.
+def must_reduce(message: ValidMessage, client: Client) -> bool:
+    """Return whether a message that leaves the health services may have parts to remove.
 
     These parts are the texts of an error report, a case's `customMap`, and fields that the models
-    do not define. A message from a partner hub is never reduced: the hub that it came from has done
-    that.
+    do not define. An error report from a partner hub keeps its texts, because it may be that hub's
+    own, which tells a sender why its message has failed.
     """
     use_cases = message.use_cases
-    if client.speaks_for or not leaves_health(client, reader, message.envelope.recipient):
-        return False
-    if _ERROR_REPORT in use_cases or type(use_cases) is not KnownWhole:
+    if _ERROR_REPORT in use_cases:
+        return not client.speaks_for
+    if type(use_cases) is not KnownWhole:
         return True
     return CASE[0] in use_cases and (
         b"customMap" in message.text or _ESCAPED_LETTER(message.text) is not None
@@ -92,18 +98,27 @@ def kept_inside(message: ValidMessage, body: bytes, pack: Pack) -> str | None:
     """Return why a valid message may not leave the health services, or None if it may."""
     use_cases = message.use_cases
     if not MAY_LEAVE.issuperset(use_cases):
-        use_case = next(case for case in use_cases if case not in MAY_LEAVE)
-        choices = INSTEAD.get(use_case, CASE)
-        models = {case.model for case in pack.manifest.use_cases}
-        instead = next((model for model in choices if model in models), choices[-1])
-        return cause("health_only", use_case=use_case, instead=instead)
-    if type(use_cases) is KnownWhole and message.text is body and use_cases[0] != _ERROR_REPORT:
+        # Nobody has checked the fields of a model that a pack lets out, so it is always searched.
+        for use_case in use_cases:
+            if not may_leave(use_case, pack.manifest):
+                return _why_not(use_case, pack.manifest)
+    elif type(use_cases) is KnownWhole and message.text is body and use_cases[0] != _ERROR_REPORT:
         return None
     if names_a_patient(_unescaped(message.text)) or (
         message.text is not body and names_a_patient(body)
     ):
         return cause("patient_quoted", use_case=use_cases[0])
     return None
+
+
+def _why_not(use_case: str, manifest: Manifest) -> str:
+    """Return the cause for the refusal of a model that may not leave the health services."""
+    roots = {case.model: case.root for case in manifest.use_cases}
+    if roots[use_case] not in HEALTH_ROOTS:
+        return cause("not_released", use_case=use_case)
+    choices = INSTEAD.get(use_case, CASE)
+    instead = next((model for model in choices if model in roots), choices[-1])
+    return cause("health_only", use_case=use_case, instead=instead)
 
 
 def _unescaped(text: bytes) -> bytes:

@@ -154,6 +154,11 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "{use_case} est réservé aux acteurs de santé : à une autre force, envoyez {instead}.",
         "{use_case} is for health actors only: send {instead} to another force.",
     ),
+    "not_released": (
+        "L'exploitant du hub n'a pas autorisé {use_case} à sortir des services de santé : "
+        "demandez-le-lui.",
+        "The hub's operator has not allowed {use_case} to leave the health services: ask for that.",
+    ),
     "patient_quoted": (
         "Ce {use_case} cite les données d'un patient, qui restent entre acteurs de santé : "
         "envoyez RC-EDA, sans elles.",

@@ -58,7 +58,6 @@ from router.core.message.perimeter import (
     kept_inside,
     leaves_health,
     must_reduce,
-    stays_in_health,
 )
 from router.core.protocol.error_codes import Code, cause, cut, utc_text
 from router.core.protocol.field_names import mask_unknown_names
@@ -218,6 +217,7 @@ class _Message(Struct, gc=False):
     route: Route | None
     """Where the recipient receives the message, or None if there is no route to the recipient."""
     now: float
+    leaves_health: bool = False
     is_bare_answer: bool = False
     """Whether the sharing policy lets this answer pass only without free text (see `answers`)."""
 
@@ -257,10 +257,13 @@ def _parse_and_check(
     message = _Message(
         delivery, owner, parsed, recipient, kind, life_ms, rules.directory.route(recipient), now
     )
-    if references and message.route is not None:
-        message.is_bare_answer = passes_only_as_answer(
-            parsed, owner.client, message.route.reader, rules.sharing
-        )
+    if message.route is not None:
+        reader = message.route.reader
+        message.leaves_health = leaves_health(owner.client, reader, envelope)
+        if references:
+            message.is_bare_answer = passes_only_as_answer(
+                parsed, owner.client, reader, rules.sharing
+            )
 
     for check in _CHECKS:
         refusal = check(message, rules)
@@ -337,9 +340,7 @@ def _route(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decis
             return _refuse(message, refusal, facts)
 
     content_type = CONTENT_TYPE[route.format]
-    drops_properties = message.is_bare_answer or leaves_health(
-        client, route.reader, message.recipient
-    )
+    drops_properties = message.is_bare_answer or message.leaves_health
     return Forward(
         queue,
         expiration_ms,
@@ -369,8 +370,8 @@ def _write_for_reader(
     rewrite = route.format is not form
     lost: tuple[str, ...] = ()
     filled: tuple[str, ...] = ()
-    if must_reduce(reading, message.owner.client, route.reader):
-        text, lost, filled = reduce_message(text)
+    if message.leaves_health and must_reduce(reading, message.owner.client):
+        text, lost, filled = reduce_message(text, rules.pack.manifest)
         may_have_comments = form is _XML and ERROR_REPORT in reading.use_cases
         # Fewer strings after parsing reveal a repeated key, whose first value could hide anything.
         rewrite = (
@@ -476,20 +477,18 @@ def _check_expiry(message: _Message, rules: Rules) -> Refusal | None:
 
 
 def _check_force(message: _Message, rules: Rules) -> Refusal | None:
-    """Refuse health-only content that is addressed outside the health services, as to fire.
+    """Refuse health-only content that would leave the health services.
 
     The inbox of a fire or police hub counts as outside the health services, whoever the final
     recipient is. A message for another vhost is checked later, after its conversion (see `relay`).
     """
     route = message.route
     reading = message.reading
-    if route is None or route.vhost != rules.vhost:
-        return None
-    if stays_in_health(route.reader, message.recipient):
+    if route is None or route.vhost != rules.vhost or not message.leaves_health:
         return None
 
     is_report = reading.use_cases == (ERROR_REPORT,)
-    if is_report and must_reduce(reading, message.owner.client, route.reader):
+    if is_report and must_reduce(reading, message.owner.client):
         return None  # `_write_for_reader` removes the report's texts
 
     reason = kept_inside(reading, message.delivery.body, rules.pack)

@@ -23,7 +23,7 @@ from router.conversions.vehicles import Fleet
 from router.core.message.answers import FREE_TEXTS
 from router.core.message.envelope import Unread, ValidMessage, read_json
 from router.core.message.formats import convert_format
-from router.core.message.perimeter import kept_inside, leaves_health, must_reduce, stays_in_health
+from router.core.message.perimeter import kept_inside, leaves_health, must_reduce
 from router.core.protocol.error_codes import Code, cause_of_converted
 from router.core.protocol.field_names import mask_unknown_names
 from router.core.routing.decide import (
@@ -94,12 +94,11 @@ def convert_for_reader(
     bodies = []
     budget = SizeBudget(rules.max_message_bytes)
 
+    is_leaving = leaves_health(convert.client, convert.reader, convert.reading.envelope)
     # A conversion to the fire service's models removes health-only parts by itself. A client of
     # another force may also read the health models: then these parts must be removed here.
-    is_leaving = must_reduce(convert.reading, convert.client, convert.reader)
-    reduces = is_leaving and not (
-        other.conversion.changes_perimeter and other.conversion.target.is_fire
-    )
+    is_reduced_already = other.conversion.changes_perimeter and other.conversion.target.is_fire
+    reduces = is_leaving and not is_reduced_already and must_reduce(convert.reading, convert.client)
     try:
         converted = other.conversion.convert(
             convert.reading.text, fleet, rules.max_message_bytes, now
@@ -112,13 +111,13 @@ def convert_for_reader(
             lost += FREE_TEXTS
         for text in converted.messages:
             if reduces:
-                text, removed, added = reduce_message(text)
+                text, removed, added = reduce_message(text, other.pack.manifest)
                 lost += removed
                 filled += added
             parsed = read_json(text, other.pack, cause_of_converted)
             if isinstance(parsed, Unread):
                 raise NotConvertible(parsed.cause)
-            forbidden = _kept(parsed, convert, rules)
+            forbidden = _kept(parsed, convert, rules, is_leaving)
             if forbidden is not None:
                 return _refuse(convert, forbidden)
 
@@ -132,12 +131,7 @@ def convert_for_reader(
     except NotConvertible as error:
         return _refuse(convert, Refusal(rules.conversion_code(convert.client), error.cause))
 
-    is_to_other_force = leaves_health(
-        convert.client, convert.reader, convert.reading.envelope.recipient
-    )
-    drops_properties = (
-        is_to_other_force or other.conversion.changes_perimeter or convert.is_bare_answer
-    )
+    drops_properties = is_leaving or other.conversion.changes_perimeter or convert.is_bare_answer
     left_out = None
     if converted.left_out:
         left_out = _refuse(
@@ -177,11 +171,12 @@ def _refuse(convert: Convert, refusal: Refusal) -> Refuse:
     )
 
 
-def _kept(converted: ValidMessage, convert: Convert, rules: Rules) -> Refusal | None:
+def _kept(
+    converted: ValidMessage, convert: Convert, rules: Rules, is_leaving: bool
+) -> Refusal | None:
     """Return the refusal if a converted message may not reach its recipient, or else None."""
     reader = convert.reader
-    is_inside = stays_in_health(reader, converted.envelope.recipient)
-    reason = None if is_inside else kept_inside(converted, converted.text, convert.other.pack)
+    reason = kept_inside(converted, converted.text, convert.other.pack) if is_leaving else None
     if reason is not None:
         return Refusal(Code.UNROUTABLE_MESSAGE, reason)
     return (

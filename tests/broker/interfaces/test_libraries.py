@@ -18,7 +18,7 @@ from tests.support.amqp import EVERY_TYPE, RawProperties
 from tests.support.hub import A2, CHECKOUT, A, Hub, removed_afterwards
 from tests.support.kit import SHORT_LIVED_JVM
 from tests.support.messages import encoded
-from tests.support.needs import in_java, in_node, installed
+from tests.support.needs import in_go, in_java, in_node, installed
 from tests.support.tls import secret_of
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
@@ -117,12 +117,7 @@ def amqplib(folder: Path) -> list[str]:
 
 def amqp091_go(folder: Path) -> list[str]:
     """1.10.0 closes its connection on an unsigned integer."""
-    (folder / "go.mod").write_text(
-        "module read\ngo 1.20\nrequire github.com/rabbitmq/amqp091-go v1.10.0\n"
-    )
-    (folder / "read.go").write_bytes((READERS / "read.go").read_bytes())
-    installed(["go", "build", "-C", str(folder), "-mod=mod", "-o", "read"], "amqp091-go")
-    return [str(folder / "read")]
+    return [str(in_go(folder, READERS / "read.go", "1.10.0"))]
 
 
 def java(folder: Path) -> list[str]:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
+from pika import frame, spec
 
 from deploy.local import LocalCluster
 from router.broker.monitor import Monitor
@@ -14,6 +15,7 @@ from router.names import INBOX_EXCHANGE, dispatch_queue
 from router.status.nodes import ACCEPTS_AMQP10, APPROVED_TAG, FOREIGN, NO_GUARD
 from tests.support.amqp import Closed, Lost, Properties
 from tests.support.hub import MIB, A, B, Hub, wait_until
+from tests.support.party import Party
 
 MEGABYTE = bytes(1_000_000)
 PERSISTENT = Properties(delivery_mode=2)
@@ -116,6 +118,49 @@ def test_a_client_with_many_unstored_publishes_on_many_channels_is_disconnected(
         return False
 
     wait_until("no closed connection counts against the client", may_use_all_its_connections)
+
+
+def publish_on_new_channel(party: Party, number: int, body: bytes, announced_bytes: int) -> None:
+    """Open a channel and publish on it, without waiting for any answer of the broker."""
+    frames = [
+        frame.Method(number, spec.Channel.Open()),
+        frame.Method(number, spec.Basic.Publish(0, "hubsante", party.key("message"))),
+        frame.Header(number, announced_bytes, PERSISTENT),
+        *(frame.Body(number, body[at : at + 100_000]) for at in range(0, len(body), 100_000)),
+    ]
+    party.amqp.send_bytes(b"".join(each.marshal() for each in frames))
+
+
+def test_a_client_that_withholds_the_end_of_a_body_on_many_channels_is_disconnected(
+    make_hub: Callable[..., Hub],
+) -> None:
+    hoarder = "fr.health.unstored.hoarder"
+    hub = make_hub([Client(hoarder)])
+    party = hub.party(hoarder)
+    with suppress(Closed, Lost, ConnectionError):
+        for number in range(10, 210):
+            publish_on_new_channel(party, number, MEGABYTE, len(MEGABYTE) + 1)
+    wait_until("the guard names the client", lambda: hoarder in disconnected(hub))
+    party.close()
+
+
+def test_a_client_with_one_unstored_message_on_each_of_2000_channels_stays_connected(
+    make_hub: Callable[..., Hub],
+) -> None:
+    spring = "fr.health.unstored.spring"
+    hub = make_hub([Client(spring)])
+    party, body = hub.party(spring), bytes(30_000)
+    party.send(body)
+    with storing_nothing(hub, dispatch_queue(spring)):
+        for number in range(10, 2010):
+            publish_on_new_channel(party, number, body, len(body))
+        wait_until(
+            "the channels are open",
+            lambda: int(hub.cluster.ctl("eval", "length(rabbit_channel:list_local()).")) > 2000,
+        )
+    wait_until("all are stored", lambda: hub.admin.depth(dispatch_queue(spring)) == 2001)
+    party.send(b"the connection is still open")
+    assert spring not in disconnected(hub)
 
 
 @pytest.mark.long

@@ -92,6 +92,21 @@ def test_a_client_leaking_consumers_is_refused_while_others_are_still_told_of_la
         wait_until("a cancel makes room", lambda: subscribes(asks, leaks.inbox("ack")))
 
 
+def test_an_exclusive_consumer_is_refused_and_its_connection_works_on(hub: Hub) -> None:
+    party = hub.party(SLOW)
+    with party.another_connection() as amqp:
+        with pytest.raises(Closed, match=r"406.*no exclusive consumer"):
+            amqp.consume(party.inbox("message"), exclusive=True)
+        assert subscribes(amqp, party.inbox("message"))
+
+
+def test_a_global_prefetch_closes_the_connection_as_the_protocol_says(hub: Hub) -> None:
+    party = hub.party(SLOW)
+    with party.another_connection() as amqp, pytest.raises(Closed, match=r"540.*(?i:global)"):
+        amqp.call("basic_qos", prefetch_count=10, global_qos=True)
+        amqp.call("basic_consume", queue=party.inbox("message"), on_message_callback=print)
+
+
 def test_the_broker_limits_the_consumers_of_one_channel(hub: Hub) -> None:
     party = hub.party(SLOW)
     with party.another_connection() as amqp:

@@ -226,7 +226,7 @@ def test_a_client_has_connection_and_channel_limits_and_is_refused_an_excess_con
     place: Hub,
 ) -> None:
     limits = {each["user"]: each["value"] for each in place.management.get("user-limits")}
-    assert limits[A] == {"max-connections": 20, "max-channels": 100}
+    assert limits[A] == {"max-connections": 20, "max-channels": 2147}
     place.management.put("user-limits", A, "max-connections", body={"value": 1})
     try:
         secret = secret_of(place.cluster, A)

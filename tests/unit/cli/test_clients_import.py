@@ -502,7 +502,8 @@ WRONG: list[tuple[str | bytes, str]] = [
     ("clients: !!bool x", "is not YAML"),
     ("clients: 3", "not a list"),
     ("", "is no file of the national hub"),
-    (b"fr.x;true;true;\xe9\n", "is not UTF-8"),
+    (b"fr.x;true;true;\x81\n", "is not text"),
+    (b"PK\x03\x04", "is a workbook: save it as CSV"),
     (f"client_id;15-15;blocked\n{A};2.1;true\n", "blocked is unknown"),
     (f"client_id;15-15;15-15\n{A};2.1;1.5\n", "column 15-15 is there twice"),
     (
@@ -511,7 +512,7 @@ WRONG: list[tuple[str | bytes, str]] = [
     ),
     (f"client_id;15-15\n{A};2.1 1.5\n", "which is no version"),
     ('a;true;false;X\n"b"c;true;false;X\n', "line 2: is not CSV"),
-    (f"{SUPPORTED}{GPS},EmsiWrapper\n", "line 4 is not a vhost, a semicolon"),
+    (f"{SUPPORTED}{GPS},EmsiWrapper\n", "line 4 is not a vhost, and one cell"),
     (f"{SUPPORTED}{GPS};MoonWrapper\n", "unknown class MoonWrapper"),
 ]
 
@@ -626,3 +627,26 @@ def test_clients_import_names_the_ambulance_services_affected_by_schemas_for_the
         if warning in each
     )
     assert line.endswith(f": {A}.")
+
+
+@pytest.mark.parametrize("separator", ",\t")
+def test_clients_import_reads_files_that_a_french_spreadsheet_has_saved(
+    shell: Shell, separator: str
+) -> None:
+    clients = f"client_id;useXML;directCISU;editor;15-15\r\n{A};VRAI;FAUX;Éditeur;2.1\r\n"
+    supported = f'{V3};"CreateCaseHealthWrapper,ResourcesInfoWrapper"\r\n'
+    saved = (text.replace(";", separator).encode("cp1252") for text in (clients, supported))
+    assert run(shell, *saved)[::2] == (0, "")
+    assert (client(shell, A).editor, client(shell, A).format) == ("Éditeur", Format.XML)
+    assert {"RS-EDA", "RS-RI"} <= set(content(shell).vhosts[0].use_cases)
+
+
+def test_clients_import_names_the_line_that_a_file_without_the_fire_hub_lacks(shell: Shell) -> None:
+    text = file_of(entry(A, V3), entry("fr.fire.sdis01", ACTIVE))
+    (shell.folder / "file0").write_text(text)
+    command = ("clients", "import", "file0", "--nexsis-pack", "v3")
+    code, _, err = shell(*command)
+    assert code == 1
+    line = " ".join(err.split("`")[1].split())
+    (shell.folder / "file0").write_text(f"{text}{line}\n")
+    assert shell(*command)[0] == 0 and client(shell, NEXSIS).speaks_for

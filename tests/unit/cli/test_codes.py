@@ -1,11 +1,13 @@
 """`hubex schemas codes` makes a pack with code maps, and `hubex convert` applies them."""
 
 import json
+import shutil
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from router.settings.pack_folders import shipped_packs
 from tests.support.conversions import SAMPLES
 from tests.support.shell import Shell
 from validators import load_pack
@@ -55,7 +57,7 @@ def test_importing_the_national_code_translation_table_reports_each_skipped_line
         "from_cisu_to_rs_risk_threat": {"R36": ("", ""), "R35": ("", "")},
         "from_cisu_to_rs_location_kind": {"L01.01.01": ("L01.01.03", "Pavillon")},
     }
-    assert [line.strip().removeprefix("Export 2026.CSV: ") for line in out[1:]] == [
+    assert [line.strip().removeprefix("Export 2026.CSV: ") for line in out[1:8]] == [
         "the vhost has the code lists 1.9, the others have 1.10",
         "line 5 has no new code: R36 becomes text",
         "line 6 has no new label: R35 becomes text",
@@ -64,6 +66,21 @@ def test_importing_the_national_code_translation_table_reports_each_skipped_line
         "line 10 is left out: it has another field",
         "line 11 is left out: it has no code",
     ]
+
+
+@pytest.mark.parametrize(("new_code", "warns"), (("C02.18.00", True), ("C02.10.00", False)))
+@pytest.mark.parametrize("has_open_lists", (True, False), ids=("shipped", "imported"))
+def test_schemas_codes_warns_of_a_new_code_that_is_not_in_the_published_list(
+    shell: Shell, new_code: str, warns: bool, has_open_lists: bool
+) -> None:
+    source = shutil.copytree(shipped_packs() / "v3", Path("packs/source"))
+    for schema in () if has_open_lists else source.glob("*.schema.json"):
+        schema.write_text(schema.read_text().replace('"x-nomenclature"', '"$comment"'))
+    Path("from_cisu_to_rs_whats_happen.csv").write_text(f"{ONE_MAP}C02.05.03,{new_code},Autre\n")
+    code, out, err = shell("schemas", "codes", ".", "--pack", "source", "--name", "site")
+    said = " ".join(out)
+    assert (code, err) == (0, "")
+    assert (f"such as {new_code}" in said, "Ask which lists" in said) == (warns, warns)
 
 
 def test_hubex_convert_applies_the_code_translation_tables_of_the_target_schemas(

@@ -15,7 +15,7 @@ from router import names
 from router.core.directory.clients import Client, Format, Naming
 from router.core.directory.vhosts import Vhost
 from router.core.message.formats import JSON_TYPE
-from router.core.message.perimeter import MAY_LEAVE
+from router.core.message.perimeter import may_leave
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from validators.loading import OPAQUE
@@ -59,7 +59,9 @@ def sendable(models: Models, client: Client) -> list[UseCase]:
     Only clients of the health service may use the types that are reserved for that service.
     """
     return [
-        case for case in models.manifest.use_cases if client.is_health or case.model in MAY_LEAVE
+        case
+        for case in models.manifest.use_cases
+        if client.is_health or may_leave(case.model, models.manifest)
     ]
 
 

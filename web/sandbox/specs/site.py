@@ -21,7 +21,7 @@ from markdown_it import MarkdownIt
 
 from router.conversions.convert import PIVOT
 from router.core.directory.vhosts import Vhost
-from router.core.message.perimeter import MAY_LEAVE
+from router.core.message.perimeter import may_leave
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
 from validators import Pack, load_pack
@@ -145,7 +145,7 @@ class Site:
             "fr": about.french,
             "en": about.english,
             "is_case": any(root == case.root for case in models.manifest.use_cases),
-            "group": _group(entry),
+            "group": _group(entry, models),
             "since": next(name for name, each in self._models.items() if root in each.entries),
         }
 
@@ -172,7 +172,7 @@ def _render_protocol(language: str) -> list[list[str]]:
     return [section.split("</h2>") for section in page.split("<h2>")[1:]]
 
 
-def _group(entry: ModelEntry | UseCase) -> str:
+def _group(entry: ModelEntry | UseCase, models: Models) -> str:
     """Return the group in which the pages list a model.
 
     The group is `shared` if all emergency services (health, fire, police) use the model, `health`
@@ -180,7 +180,7 @@ def _group(entry: ModelEntry | UseCase) -> str:
     """
     if not isinstance(entry, UseCase) or not entry.header or entry.model.startswith("TECHNICAL"):
         return "around"
-    return "shared" if entry.model in MAY_LEAVE else "health"
+    return "shared" if may_leave(entry.model, models.manifest) else "health"
 
 
 def _field(field: Field, listed: str | None, count: int) -> dict[str, Any]:

@@ -55,7 +55,7 @@ def test_the_connection_instructions_of_a_client_list_the_address_queue_names_an
         "when no confirm comes for 30 s, connect anew and send it again as it is",
         *(f"queue fr.health.a.in.{kind}" for kind in ("message", "ack", "info")),
         "fr.health.a_<",
-        "at most 20, with 100 channels in all",
+        "at most 20, with 2147 channels in all",
         "1048576 bytes",
         "86400 s, and at most 1073741824 bytes",
     ):

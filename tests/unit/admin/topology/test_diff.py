@@ -250,11 +250,11 @@ def test_the_topology_plan_corrects_user_limits_that_differ_from_the_configurati
 ) -> None:
     actual = replace(applied(config, version(A)), user_limits={A.id: UserLimits(20, 5)})
     assert texts(repaired(config, actual, A).operations) == [
-        f"~ limits of {A.id}: 20 connections, 100 channels"
+        f"~ limits of {A.id}: 20 connections, 2147 channels"
     ]
     config = config_in(client_max_connections=3)
     assert texts(repaired(config, actual, A).operations) == [
-        f"~ limits of {A.id}: 3 connections, 15 channels"
+        f"~ limits of {A.id}: 3 connections, 2062 channels"
     ]
 
 

@@ -1,6 +1,7 @@
 """Tests that no patient data leaves the health force, in any model and however it is quoted."""
 
 import json
+from pathlib import Path
 from random import Random
 from typing import Any
 
@@ -18,7 +19,7 @@ from router.core.protocol.error_codes import Code
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Convert, Decision, Forward, Refuse, Relay
 from router.core.routing.relay import convert_for_reader
-from tests.support.perimeter import CANARY, full
+from tests.support.perimeter import CANARY, full, with_new_model
 from tests.unit.router.core.making import (
     CLIENTS,
     FIRE,
@@ -36,7 +37,7 @@ from tests.unit.router.core.making import (
     rules_between,
 )
 from tests.unit.validators.support import PACKS, header, pack
-from validators import KnownWhole
+from validators import KnownWhole, load_pack
 from validators.model import Array, Node, Object
 
 XML_SDIS = Client("fr.fire.xml", format=Format.XML)
@@ -105,31 +106,82 @@ def test_a_message_type_reserved_for_health_services_is_delivered_only_to_health
     refused(decided([reference(), *parts], SDIS, name), name)
 
 
-@pytest.mark.parametrize("hub_id", ("fr.health.hub", "fr.fire.hub"))
 @pytest.mark.parametrize(("name", "model", "root"), HEALTH_ONLY, ids=lambda value: str(value))
 def test_a_health_only_message_type_is_not_routed_via_the_hub_of_another_emergency_service(
-    name: str, model: str, root: str, hub_id: str
+    name: str, model: str, root: str
 ) -> None:
     """This holds for every such hub, whichever parties it claims to speak for."""
     parts = content({**header(), root: full(pack(name)._use_cases[root].node, Random(1))})
     police = Client("fr.police.hub", speaks_for=("fr.police", "fr.health", "sga-nexsis"))
-    health = Client(
-        "fr.health.partner", format=Format.JSON, speaks_for=("fr.health", "fr.gendarmerie")
-    )
-    sender = SAMU if hub_id == "fr.health.hub" else SDIS
-    for hub, recipient, may in (
-        (police, "fr.police.pn75", False),
-        (police, "sga-nexsis", False),
-        (police, "fr.health.samu", False),
-        (health, "fr.gendarmerie.x", False),
-        (health, "fr.health.samu", hub_id == "fr.fire.hub"),
+    health = Client("fr.health.partner", speaks_for=("fr.health", "fr.gendarmerie"))
+    for hub, recipient in (
+        (police, "fr.police.pn75"),
+        (police, "sga-nexsis"),
+        (police, "fr.health.samu"),
+        (health, "fr.gendarmerie.x"),
     ):
-        known = rules(pack(name), directory=Directory((sender, hub), "test", (), hub_id))
-        decision = decide(
-            delivery(body(sender, recipient, content=parts), sender.publish_keys[0]), known, NOW
-        )
-        there = isinstance(decision, Forward) and decision.queue in hub.inboxes
-        assert there == may, (recipient, decision)
+        known = rules(pack(name), directory=Directory((SAMU, hub), "test", (), "fr.health.hub"))
+        refused(decide(delivery(body(SAMU, recipient, content=parts)), known, NOW), name)
+
+
+def on_hub_of(force: str, partner: Client | None, parts: list[Any]) -> tuple[bytes, Decision]:
+    """Send a message to a room of another force's hub, from a neighbour or from a SAMU."""
+    room, neighbour = (Client(f"fr.{force}.{name}", format=Format.JSON) for name in "ab")
+    client = partner or neighbour
+    text = body(SAMU if partner else neighbour, room, content=parts)
+    directory = Directory((room, client), "test", (), f"fr.{force}.hub")
+    return text, decide(delivery(text, client.publish_keys[0]), rules(directory=directory), NOW)
+
+
+def with_patient_fields() -> list[list[Any]]:
+    case = full(pack()._use_cases["createCaseHealth"].node, Random(1))
+    truck = {"truck": "CCF 4", "weight": 12_000}
+    return [content({"customContent": truck}), content({**header(), "createCaseHealth": case})]
+
+
+@pytest.mark.parametrize("force", ("fire", "police"))
+def test_the_hub_of_another_force_carries_its_own_clients_messages_unchanged(force: str) -> None:
+    for parts in (*with_patient_fields(), case_with(additionalInformation=CUSTOM)):
+        text, made = on_hub_of(force, None, parts)
+        assert isinstance(made, Forward) and (made.body, made.drops_properties) == (text, False)
+
+
+@pytest.mark.parametrize("force", ("fire", "police"))
+@pytest.mark.parametrize("partner_id", ("fr.health.hub", "fr.gendarmerie.hub"))
+def test_patient_data_from_a_samu_behind_any_partner_do_not_reach_another_force(
+    force: str, partner_id: str
+) -> None:
+    partner = Client(partner_id, speaks_for=("fr.health",))
+    for parts in with_patient_fields():
+        refused(on_hub_of(force, partner, parts)[1])
+    _, made = on_hub_of(force, partner, case_with(additionalInformation=CUSTOM))
+    assert isinstance(made, Forward) and b"Verdurel" not in made.body and made.drops_properties
+
+
+def road_closed(folder: Path, may_leave_health: list[str], message: dict[str, Any]) -> Decision:
+    """Send a message to a fire service, with a pack that has a model which hubex does not know."""
+    known = rules(load_pack(with_new_model(folder, may_leave_health)))
+    text = body(SAMU, SDIS, content=content({**header(), **message}))
+    return decide(delivery(text), known, NOW)
+
+
+ROAD = {"roadClosed": {"road": "D 972"}}
+
+
+def test_a_new_model_stays_with_health_services_and_the_report_says_why(tmp_path: Path) -> None:
+    assert "operator has not allowed RC-XY to leave" in refused(road_closed(tmp_path, [], ROAD))
+
+
+def test_a_new_model_that_its_pack_lets_out_arrives_without_unknown_fields(tmp_path: Path) -> None:
+    made = road_closed(tmp_path, ["RC-XY"], ROAD | {"nom": "Verdurel"})
+    assert isinstance(made, Forward) and b"D 972" in made.body and b"Verdurel" not in made.body
+
+
+@pytest.mark.parametrize("root", ("roadClosed", "createCaseHealth"))
+def test_a_pack_cannot_let_a_patients_data_out(tmp_path: Path, root: str) -> None:
+    case = full(pack()._use_cases["createCaseHealth"].node, Random(1))
+    sent = case if root == "createCaseHealth" else {"road": "D 972", "patient": CANARY}
+    assert "patient's data" in refused(road_closed(tmp_path, ["RC-XY", "RS-EDA"], {root: sent}))
 
 
 def reduced(decision: Decision) -> None:
@@ -370,4 +422,4 @@ def test_a_case_with_only_known_fields_is_reduced_if_it_may_have_custom_key_valu
     text: bytes, is_reduced: bool
 ) -> None:
     case = ValidMessage(*fast_read(body()), KnownWhole(("RC-EDA",)), (), text)
-    assert must_reduce(case, SAMU, SDIS) is is_reduced
+    assert must_reduce(case, SAMU) is is_reduced

@@ -1,0 +1,33 @@
+"""Warns of models that a vhost carries between forces, but that may not leave health services."""
+
+from collections.abc import Iterator, Mapping
+
+from router.core.directory.version import Content
+from router.core.directory.vhosts import FIRE, SHIPPED_PERIMETERS, Vhost, perimeters_by_name
+from router.core.message.perimeter import may_leave
+from validators.manifest import MANIFEST, Manifest
+
+
+def crossing_warnings(content: Content, manifests: Mapping[str, Manifest]) -> Iterator[str]:
+    """Yield a warning for each such vhost. `manifests` has those of the packs, by name."""
+    perimeters = perimeters_by_name(content.perimeters)
+    for vhost in content.vhosts:
+        if not _is_shared(vhost, content):
+            continue
+        manifest = manifests[vhost.pack]
+        carried = filter(
+            vhost.carrying(perimeters).carries, (each.model for each in manifest.use_cases)
+        )
+        if kept := [model for model in carried if not may_leave(model, manifest)]:
+            yield (
+                f"warning: {vhost.name} carries {', '.join(kept)}, which the hub refuses from a "
+                "health service to another force. If a model has no patient's data, list it under "
+                f"may_leave_health in the {MANIFEST} of the pack {vhost.pack}"
+            )
+
+
+def _is_shared(vhost: Vhost, content: Content) -> bool:
+    """Return whether a vhost's perimeter is meant for exchanges with another force than health."""
+    if any(vhost.perimeter == each.name for each in SHIPPED_PERIMETERS):
+        return vhost.perimeter == FIRE
+    return any(client.is_on(vhost.name) and not client.is_health for client in content.clients)

@@ -1,0 +1,127 @@
+// Three clients of tests/cluster/test_conformance.py. The argument chooses one: `plain`, `spring` or `burst`.
+
+import static java.lang.System.getenv;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.rabbitmq.client.AMQP;
+import com.rabbitmq.client.Channel;
+import com.rabbitmq.client.ConnectionFactory;
+import com.rabbitmq.client.DefaultSaslConfig;
+import java.io.File;
+import java.io.FileInputStream;
+import java.security.KeyStore;
+import java.security.cert.CertificateFactory;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import javax.net.ssl.KeyManagerFactory;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManagerFactory;
+import org.springframework.amqp.AmqpException;
+import org.springframework.amqp.core.Message;
+import org.springframework.amqp.core.MessageBuilder;
+import org.springframework.amqp.rabbit.connection.CachingConnectionFactory;
+import org.springframework.amqp.rabbit.connection.CorrelationData;
+import org.springframework.amqp.rabbit.core.RabbitTemplate;
+import org.springframework.amqp.rabbit.listener.SimpleMessageListenerContainer;
+
+public class WithJava {
+    static final String EXCHANGE = "hubsante", KEY = getenv("KEY"), JSON = "application/json";
+
+    public static void main(String[] arguments) throws Exception {
+        switch (arguments[0]) {
+            case "plain" -> plain();
+            case "spring" -> spring(template());
+            default -> burst(template(), Integer.parseInt(arguments[1]));
+        }
+    }
+
+    /** The library's automatic recovery opens the connection, the channel and the consumer again. */
+    static void plain() throws Exception {
+        Channel channel = factory().newConnection().createChannel();
+        channel.confirmSelect();
+        channel.basicQos(100);
+        channel.basicConsume(getenv("INBOX"), false, (tag, delivery) -> {
+            System.out.println("read " + delivery.getProperties().getMessageId());
+            channel.basicAck(delivery.getEnvelope().getDeliveryTag(), false);
+        }, tag -> {});
+        for (int number = 0; ; Thread.sleep(200)) {
+            var properties = new AMQP.BasicProperties.Builder().contentType(JSON).deliveryMode(2).messageId("" + number);
+            try {
+                channel.basicPublish(EXCHANGE, KEY, properties.build(), body(number));
+                if (channel.waitForConfirms(30_000)) System.out.println("confirmed " + number++);
+            } catch (Exception error) {
+                System.out.println("error " + error);
+            }
+        }
+    }
+
+    /** Publishes 20 messages a second without waiting, so Spring opens a channel for each unconfirmed one. */
+    static void spring(RabbitTemplate template) throws Exception {
+        var failed = new ConcurrentLinkedQueue<Integer>();
+        for (int next = 0; ; Thread.sleep(50)) {
+            int number = failed.isEmpty() ? next++ : failed.remove();
+            var correlation = new CorrelationData();
+            try {
+                template.send(EXCHANGE, KEY, message(number), correlation);
+            } catch (AmqpException error) {
+                System.out.println("error " + error);
+                failed.add(number);
+                continue;
+            }
+            correlation.getFuture().thenAccept(confirm -> {
+                if (confirm.isAck()) System.out.println("confirmed " + number);
+                else failed.add(number);
+            });
+        }
+    }
+
+    /** `invoke` keeps one channel for all that is sent inside it. */
+    static void burst(RabbitTemplate template, int messages) {
+        template.invoke(operations -> {
+            for (int number = 0; number < messages; number++) operations.send(EXCHANGE, KEY, message(number));
+            operations.waitForConfirmsOrDie(30_000);
+            return null;
+        });
+    }
+
+    static RabbitTemplate template() throws Exception {
+        var factory = new CachingConnectionFactory(factory());
+        factory.setPublisherConfirmType(CachingConnectionFactory.ConfirmType.CORRELATED);
+        var listener = new SimpleMessageListenerContainer(factory);
+        listener.setQueueNames(getenv("INBOX"));
+        listener.setMissingQueuesFatal(false);
+        listener.setMessageListener(message -> System.out.println("read " + message.getMessageProperties().getMessageId()));
+        listener.start();
+        return new RabbitTemplate(factory);
+    }
+
+    static Message message(int number) {
+        return MessageBuilder.withBody(body(number)).setContentType(JSON).setMessageId("" + number).build();
+    }
+
+    static byte[] body(int number) {
+        return getenv("BODY").replace("NUMBER", "" + number).getBytes(UTF_8);
+    }
+
+    static ConnectionFactory factory() throws Exception {
+        char[] password = "secret".toCharArray();
+        var keys = KeyManagerFactory.getInstance("SunX509");
+        keys.init(KeyStore.getInstance(new File(getenv("KEYSTORE")), password), password);
+        var authorities = KeyStore.getInstance("PKCS12");
+        authorities.load(null);
+        var authority = CertificateFactory.getInstance("X.509").generateCertificate(new FileInputStream(getenv("AUTHORITY")));
+        authorities.setCertificateEntry("hub", authority);
+        var trust = TrustManagerFactory.getInstance("SunX509");
+        trust.init(authorities);
+        var tls = SSLContext.getInstance("TLS");
+        tls.init(keys.getKeyManagers(), trust.getTrustManagers(), null);
+
+        var factory = new ConnectionFactory();
+        factory.setHost(getenv("HOST"));
+        factory.setPort(Integer.parseInt(getenv("PORT")));
+        factory.setVirtualHost(getenv("VHOST"));
+        factory.useSslProtocol(tls);
+        factory.enableHostnameVerification();
+        factory.setSaslConfig(DefaultSaslConfig.EXTERNAL);
+        return factory;
+    }
+}

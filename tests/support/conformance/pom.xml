@@ -1,0 +1,19 @@
+<!-- The libraries of WithJava.java. -->
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>hubex</groupId>
+  <artifactId>conformance</artifactId>
+  <version>1</version>
+  <dependencies>
+    <dependency>
+      <groupId>org.springframework.amqp</groupId>
+      <artifactId>spring-rabbit</artifactId>
+      <version>3.2.5</version>
+    </dependency>
+    <dependency>
+      <groupId>com.rabbitmq</groupId>
+      <artifactId>amqp-client</artifactId>
+      <version>5.25.0</version>
+    </dependency>
+  </dependencies>
+</project>
