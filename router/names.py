@@ -164,6 +164,10 @@ KIND_OF_DISTRIBUTION: Final[dict[str, str]] = {
     "Error": INFO,
 }
 """The kind of inbox for each `distributionKind`. The envelope check refuses any other value."""
+ABOUT_ANOTHER: Final = frozenset(
+    kind for kind, inbox in KIND_OF_DISTRIBUTION.items() if inbox in (ACK, INFO)
+)
+"""The distributionKinds of messages about another message."""
 
 # ---- the hub's own headers -----------------------------------------------------------------------
 

@@ -17,8 +17,8 @@ from typing import Final
 
 from router import names
 from router.core.directory.clients import ClientOf
-from router.core.protocol.message_ids import ABOUT_ANOTHER
 from router.core.routing.delivery import UndeliverableReason
+from router.names import ABOUT_ANOTHER
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
 from watch.api import ClientDay, Minute

@@ -68,7 +68,7 @@ def sheet(config: Config, vhost: str, client: Client, sample_of: Sample | None) 
         (
             "connections",
             f"at most {topology.client_max_connections}, "
-            f"with {topology.client_max_channels} channels in all",
+            f"with {topology.max_channels()} channels in all",
         ),
         ("largest body", f"{delivery.max_message_bytes} bytes"),
         (

@@ -283,7 +283,7 @@ def _set_limits(
     for user, count in served.items():
         wanted = UserLimits(
             count * config.topology.client_max_connections,
-            count * config.topology.client_max_channels,
+            config.topology.max_channels(count),
         )
         if limits.get(user) != wanted:
             yield operations.SetUserLimits(user, wanted, limits.get(user))

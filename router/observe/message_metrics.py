@@ -14,11 +14,18 @@ from router.core.directory.clients import Client, client_finder
 from router.core.limits.traffic import Traffic
 from router.core.message.envelope import is_error_report, quotes_a_position
 from router.core.protocol.error_codes import Code
-from router.core.protocol.message_ids import ABOUT_ANOTHER
 from router.core.protocol.overdue import Reason
 from router.core.routing.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry
 from router.core.routing.delivery import Delivery, Role
-from router.names import ACK, ENTRANCE, MESSAGE, REASON_NACKED, REASON_PARKED_EXPIRED, reader_of
+from router.names import (
+    ABOUT_ANOTHER,
+    ACK,
+    ENTRANCE,
+    MESSAGE,
+    REASON_NACKED,
+    REASON_PARKED_EXPIRED,
+    reader_of,
+)
 from router.observe.metrics import OTHER, Cell, Counts
 
 FORWARDED = "forwarded"

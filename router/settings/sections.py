@@ -290,15 +290,14 @@ class TopologyConfig(_Section, frozen=True):
         Meta(ge=0, description="What the hub's own queues share; 0: 3 GiB for each vhost."),
     ] = 0
 
-    @property
-    def client_max_channels(self) -> int:
-        """The limit on a client's channels, at which the broker closes the whole connection.
+    def max_channels(self, clients: int = 1) -> int:
+        """Return the limit on the channels of a login that acts for this many clients.
 
-        Spring AMQP opens a channel for each unconfirmed message. The limit lets one connection have
-        all the channels that the broker negotiates, so that such a library meets its own limit
-        first, and stays connected. Any other connection normally needs four channels.
+        At this limit the broker closes the whole connection. Spring AMQP opens a channel for each
+        unconfirmed message, so one connection may have all the channels that the broker negotiates:
+        such a library meets its own limit first. Any other connection normally needs four channels.
         """
-        return CONNECTION_MAX_CHANNELS + 5 * self.client_max_connections
+        return CONNECTION_MAX_CHANNELS + 5 * self.client_max_connections * clients
 
 
 class WorkersConfig(_Section, frozen=True):

@@ -125,7 +125,7 @@ def test_a_message_rejected_by_its_recipient_is_reported_to_its_sender_as_a_dead
     sent = a.message(b, kind)
     a.send(sent)
     b.take(inbox, settle="reject")
-    a.reported(500, sent["distributionID"], "rejected", b.inbox(inbox))
+    a.reported(500, sent["distributionID"], "rejected", b.inbox(inbox), marked=True)
     hub.quiet(a, b)
 
 
@@ -623,7 +623,7 @@ def test_a_message_rejected_by_an_xml_recipient_is_reported_to_its_sender_as_a_d
     body = a.message(b)
     a.send(body)
     b.take("message", settle="reject")
-    a.reported(500, body["distributionID"], "rejected")
+    a.reported(500, body["distributionID"], "rejected", marked=True)
     hub.quiet(a, b)
 
 

@@ -100,7 +100,7 @@ def test_forged_hub_headers_do_not_alter_or_redirect_a_dead_letter_report(
     body = a.message(b)
     a.send(body, headers=FORGED)
     b.take("message", settle="reject")
-    error = a.reported(500, body["distributionID"], "rejected", b.inbox("message"))
+    error = a.reported(500, body["distributionID"], "rejected", b.inbox("message"), marked=True)
     assert f"dispatch.{A}" not in error["errorCause"]
     hub.quiet(a, b, s)
 
@@ -116,7 +116,7 @@ def test_a_message_that_hits_the_inbox_delivery_limit_is_reported_and_not_parked
         with b.another_connection() as crashing:
             crashing.consume(b.inbox("message"))
             assert crashing.next() is not None
-    a.reported(500, body["distributionID"], "delivery_limit", b.inbox("message"))
+    a.reported(500, body["distributionID"], "delivery_limit", b.inbox("message"), marked=True)
     assert hub.admin.depth("hub.parked") == 0
     hub.quiet(a, b)
 

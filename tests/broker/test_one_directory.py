@@ -265,7 +265,7 @@ def test_a_client_that_left_a_vhost_gets_its_reports_in_the_new_one(operator: Op
     leaves.reported(400, refused)
     operator.run("topology", "apply")
     next_id(peer, settle="reject")
-    operator.party(LEAVES, V3).reported(500, identifier, "rejected")
+    operator.party(LEAVES, V3).reported(500, identifier, "rejected", marked=True)
     with pytest.raises(Closed):
         operator.party(LEAVES, V2).amqp.look()
 

@@ -314,7 +314,7 @@ def test_a_message_rejected_in_another_vhost_is_reported_in_the_vhost_of_its_sen
     case = holding(new, old, SAMPLES["RS-EDA"])
     new.send(case)
     old.take("message", settle="reject")
-    new.reported(500, case["distributionID"], "rejected")
+    new.reported(500, case["distributionID"], "rejected", marked=True)
 
 
 def test_a_trace_follows_a_message_into_the_other_vhost_and_back(hub: Hub) -> None:
@@ -344,7 +344,7 @@ def test_a_trace_follows_a_message_into_the_other_vhost_and_back(hub: Hub) -> No
     sdis.send(engines)
     taken(new)
     new.take("message", settle="reject")  # the second of the two messages that it became
-    sdis.reported(500, engines["distributionID"], "rejected")
+    sdis.reported(500, engines["distributionID"], "rejected", marked=True)
     hub.wait_event("refused", distribution_id=engines["distributionID"])
     assert (
         "not delivered: rejected" in hub.hubex("trace", engines["distributionID"], *source).stdout

@@ -30,7 +30,10 @@ def running_hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory)
         assert hub.stop() == 0, hub.tail()
         assert hub.waiting() == {}, hub.tail()
         assert hub.clear() == {}
-        assert hub.events("received", redelivered=True) == []
+        # The broker calls a dead letter redelivered if its inbox had delivered it.
+        redelivered = hub.events("received", redelivered=True)
+        dead = {line["distribution_id"] for line in hub.events("refused") if "dead_in" in line}
+        assert [line for line in redelivered if line["distribution_id"] not in dead] == []
         warnings = [line for line in hub.events("notice") if line.get("level", "info") != "info"]
         # That notice says only that the management API took more than 2 s to answer.
         assert [line for line in warnings if line["name"] != "consumers_unread"] == []

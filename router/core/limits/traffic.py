@@ -3,7 +3,7 @@
 from enum import IntEnum
 from typing import Final
 
-from router.core.protocol.message_ids import ABOUT_ANOTHER
+from router.names import ABOUT_ANOTHER
 
 
 class Traffic(IntEnum):

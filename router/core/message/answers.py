@@ -20,8 +20,9 @@ from router.conversions.crossing import STATUS_NAMES
 from router.core.directory.clients import Client
 from router.core.directory.sharing import Sharing
 from router.core.message.envelope import ValidMessage
-from router.core.protocol.message_ids import ABOUT_ANOTHER, STEPS, look_like_ids, redact
+from router.core.protocol.message_ids import STEPS, look_like_ids, redact
 from router.core.protocol.overdue import ANSWERS
+from router.names import ABOUT_ANOTHER
 
 WITHHELD_CAUSE: Final = (
     "La politique de partage ne laisse pas passer le motif : appelez l'émetteur de ce rapport. / "

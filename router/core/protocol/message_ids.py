@@ -20,7 +20,6 @@ from msgspec import Raw, Struct
 from router.conversions.context import PART_SUFFIX, own_id
 from router.core.protocol.error_codes import MAX_ID_CHARACTERS, cut
 from router.core.protocol.reference import Reference
-from router.names import ACK, INFO, KIND_OF_DISTRIBUTION
 from validators.xml.lexical import BLANKS
 
 _CHARACTERS: Final = "[0-9A-Za-z._:/-]"
@@ -93,10 +92,6 @@ def first_id(content: bytes, field: IdField) -> str:
 ERROR_STEP: Final = "ERREUR"
 STEPS: Final = frozenset(("RECU", ERROR_STEP, "INTEGRE", "CONSULTE", "SUPPRIME"))
 """The known steps of an acknowledgement. Other values are not logged."""
-ABOUT_ANOTHER: Final = frozenset(
-    kind for kind, inbox in KIND_OF_DISTRIBUTION.items() if inbox in (ACK, INFO)
-)
-"""The distributionKinds of messages about another message."""
 
 
 class _Reference(Struct, gc=False):

@@ -62,7 +62,6 @@ from router.core.message.perimeter import (
 from router.core.protocol.error_codes import Code, cause, cut, utc_text
 from router.core.protocol.field_names import mask_unknown_names
 from router.core.protocol.message_ids import (
-    ABOUT_ANOTHER,
     read_references,
     reference_to,
     within_limit,
@@ -248,7 +247,9 @@ def _parse_and_check(
 
     envelope = parsed.envelope
     references = (
-        read_references(envelope.content) if envelope.distributionKind in ABOUT_ANOTHER else ()
+        read_references(envelope.content)
+        if envelope.distributionKind in names.ABOUT_ANOTHER
+        else ()
     )
     facts = read_facts(envelope, rules, most_urgent(rules.deadlines, parsed.use_cases), references)
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue

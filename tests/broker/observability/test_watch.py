@@ -116,7 +116,7 @@ def test_the_delivery_watch_tracks_a_message_that_was_rejected_and_then_sent_aga
     body = fence.message(a)
     fence.send(body)
     a.take("message", settle="reject")
-    fence.reported(500, body["distributionID"])
+    fence.reported(500, body["distributionID"], marked=True)
     a.receives(fence.send(body), marked=True)
 
     def stages() -> int:

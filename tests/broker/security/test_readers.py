@@ -221,7 +221,7 @@ def test_a_consumer_pinning_too_much_disk_is_disconnected_until_the_message_is_d
         # A consumer that is cancelled keeps its message, and the API does not list it.
         second.cancel(second.consume(inbox))
         assert "acknowledge your oldest message" in closing_text(second)
-    sender.reported(500, skipped["distributionID"])
+    sender.reported(500, skipped["distributionID"], marked=True)
     wait_until("the disk is free", lambda: disk_bytes(hub, inbox) < 200 * MIB)
     wait_until(
         "the alert has the client",

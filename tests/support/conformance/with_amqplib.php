@@ -11,8 +11,8 @@ $options = ['login_method' => 'EXTERNAL', 'heartbeat' => 30, 'read_write_timeout
 $number = 0;
 while (true) {
     try {
-        // EXTERNAL ignores the user and the password, but the library wants both.
-        $connection = new AMQPSSLConnection(getenv('HOST'), getenv('PORT'), '-', '-', getenv('VHOST'), $tls, $options);
+        // With EXTERNAL, the user and the password must be empty.
+        $connection = new AMQPSSLConnection(getenv('HOST'), getenv('PORT'), '', '', getenv('VHOST'), $tls, $options);
         $channel = $connection->channel();
         $channel->confirm_select();
         $channel->set_nack_handler(fn () => throw new Exception('not confirmed'));

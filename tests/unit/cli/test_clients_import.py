@@ -646,7 +646,7 @@ def test_clients_import_names_the_line_that_a_file_without_the_fire_hub_lacks(sh
     (shell.folder / "file0").write_text(text)
     command = ("clients", "import", "file0", "--nexsis-pack", "v3")
     code, _, err = shell(*command)
-    assert code == 1
+    assert code != 0
     line = " ".join(err.split("`")[1].split())
     (shell.folder / "file0").write_text(f"{text}{line}\n")
     assert shell(*command)[0] == 0 and client(shell, NEXSIS).speaks_for

@@ -224,7 +224,7 @@ def test_user_limits_are_set_for_clients_only_and_before_their_permissions() -> 
         replace(applied(config, version(vhosts=TWO)), user_limits={}),
     )
     limited = [each for each in result.operations if isinstance(each, SetUserLimits)]
-    assert limited == [SetUserLimits(user, UserLimits(20, 100)) for user in (A.id, B.id)]
+    assert limited == [SetUserLimits(user, UserLimits(20, 2147)) for user in (A.id, B.id)]
     for user in (A.id, B.id):
         kinds = [
             type(each)

@@ -176,8 +176,8 @@ def test_the_connection_limits_of_a_shared_login_are_the_sum_for_its_clients() -
     now = version(A, B, C)
     result = plan(CONFIG, now, now, replace(applied(CONFIG, now), user_limits={}))
     assert result.operations == (
-        SetUserLimits(LOGIN, UserLimits(40, 200)),
-        SetUserLimits(C.id, UserLimits(20, 100)),
+        SetUserLimits(LOGIN, UserLimits(40, 2247)),
+        SetUserLimits(C.id, UserLimits(20, 2147)),
     )
 
 
