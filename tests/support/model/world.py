@@ -177,9 +177,14 @@ class World(Stage):
             self.clients.break_link(inbox, times)
 
     def expect_settled(self) -> None:
-        """Wait until the hub is done with each message that nothing holds up."""
+        """Wait until the hub is done with each message that nothing holds up.
+
+        Only the log tells that. A killed worker loses its last lines, so messages from before a
+        kill are left out.
+        """
+        logged = {sent for sent in self.ledger.sent.values() if not sent.may_lack_notice}
         if self.hub.process is not None:
-            self._expect_none(SERVED, self.ledger.unsettled)
+            self._expect_none(SERVED, partial(self._unsettled, logged))
 
     # ---- steps of the hostile client -------------------------------------------------------------
 
