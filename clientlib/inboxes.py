@@ -1,7 +1,7 @@
 """Consumes the three inboxes of a client: `message`, `ack` and `info`.
 
-Invariant: an inbox is never read alongside another consumer. Quorum queues accept a second consumer
-in spite of `exclusive` (measured on 3.10.8). So the consumers are counted before subscribing, after
+Invariant: an inbox is never read alongside another consumer. Quorum queues have no exclusive
+consumers. So the consumers are counted before subscribing, after
 subscribing, and then every second, and no message is returned before the second count.
 
 Only `Inboxes.done` acknowledges a message. All other messages return to their queues when the
@@ -175,7 +175,6 @@ class Inboxes:
                 await channel.basic_consume(
                     queue,
                     self._consumer(queue, kind, is_sole_consumer),
-                    exclusive=True,
                     timeout=RPC_TIMEOUT_SECONDS,
                 )
         await self._check(count_channel, allowed=1)

@@ -55,7 +55,7 @@ def read_csv(name: str, content: bytes) -> ParsedCodeMap:
     except Unreadable as error:
         return ParsedCodeMap(faults=[str(error)])
     lines = dict(rest)
-    if tuple(filter(None, header)) == COLUMNS:
+    if ",".join(header).rstrip(",").lower() == ",".join(COLUMNS):
         return _read_one_map(name, lines)
     if len(header) >= _NATIONAL_COLUMNS:
         return _read_national(lines)

@@ -37,7 +37,7 @@ _TOP_KEYS: Final = {plain(key): key for key in ("clients", GENERATIONS_KEY, PART
 _CHARTS: Final = ("annuaire", "hubsantetopology")
 """The top-level keys under which a file of Helm values lists the clients."""
 _NARROW_COLUMNS: Final = ("client_id", "useXML", "directCISU", "editor")
-_CSV_START: Final = re.compile(rf"\s*[^\s#{{][^\n:]*[{SEPARATORS}]")
+_CSV_START: Final = re.compile(rf"\s*(?!---)[^\s#{{][^\n:]*[{SEPARATORS}]")
 _WHOLE_ENTRY: Final = ("useXML", "directCISU", "inhibitedUseCases", *map(versions_key, PERIMETERS))
 _HELM_ENTRY: Final = tuple(map(versions_key, ("15-15", "15-nexsis", "15-smur", "15-gps")))
 

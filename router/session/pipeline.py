@@ -237,7 +237,8 @@ class Pipeline:
         sender = facts.sender or scan_sender(delivery.body)
         if sender != decision.client_id:
             parties = self._shared.quotas.parties
-            delivery.party = parties.find(decision.client_id, sender, rules.directory.routes)
+            partner = rules.directory.routes.partner_of(sender)
+            delivery.party = parties.find(decision.client_id, sender, partner.id if partner else "")
 
     def _flag_if_possible_duplicate(
         self, delivery: Delivery, decision: Forward | Convert, is_first_attempt: bool, wall: float

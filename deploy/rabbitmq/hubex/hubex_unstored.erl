@@ -19,7 +19,6 @@
 %% a channel for each unconfirmed message.
 -define(IDLE_BYTES, (32 * 1024)).
 -define(ROUND_MS, 100).
--define(LARGE_CONNECTION_BYTES, (2 * 1024 * 1024)).
 -define(KILL_CHANNEL_MS, 500).
 -define(END_CONNECTION_MS, 1000).
 -define(WHY, "trop de publications en cours : attendez les confirmations / too many publishes under way: wait for confirms").
@@ -34,7 +33,7 @@ watch(MeasuredAt) ->
     case Input - MeasuredAt >= ?STEP_BYTES andalso rabbit:is_running() of
         true ->
             maps:foreach(fun enforce/2, hubex_publishes:channels_by_user()),
-            maps:foreach(fun enforce_unfinished/2, large_connections_by_user()),
+            maps:foreach(fun enforce_unfinished/2, connections_by_user()),
             watch(Input);
         false ->
             watch(MeasuredAt)
@@ -46,18 +45,16 @@ enforce(User, Channels) ->
     Sizes = measure(Channels),
     lists:sum(Sizes) - lists:max(Sizes) > ?MAX_BYTES andalso close(User, Channels).
 
+%% The first sum includes garbage, and only spares most users the slower measurement.
 enforce_unfinished(User, Connections) ->
-    lists:sum(measure(Connections)) > ?MAX_BYTES andalso
+    lists:sum(lists:map(fun hubex_guard:size_bytes/1, Connections)) > ?MAX_BYTES andalso
+        lists:sum(measure(Connections)) > ?MAX_BYTES andalso
         close(User, [Channel || {Channel, Facts} <- ets:tab2list(channel_created),
                                 lists:member(proplists:get_value(connection, Facts), Connections)]).
 
-%% Return a map from each user to its connections that hold more than one large body. Garbage counts
-%% here, so this only chooses what to measure.
-large_connections_by_user() ->
-    Large = [{proplists:get_value(user, Facts), Connection}
-             || {Connection, Facts} <- ets:tab2list(connection_created), node(Connection) =:= node(),
-                hubex_guard:size_bytes(Connection) > ?LARGE_CONNECTION_BYTES],
-    maps:groups_from_list(fun({User, _}) -> User end, fun({_, Connection}) -> Connection end, Large).
+connections_by_user() ->
+    Rows = [Row || {Connection, _} = Row <- ets:tab2list(connection_created), node(Connection) =:= node()],
+    maps:groups_from_list(fun({_, Facts}) -> proplists:get_value(user, Facts) end, fun({Connection, _}) -> Connection end, Rows).
 
 %% Return the bytes that each channel or connection holds. They are measured in parallel: on a flooded
 %% node each answer is slow, and measuring them in turn would take seconds.

@@ -7,8 +7,6 @@ partner hub, or "" for a message that counts against the client itself.
 from collections import defaultdict
 from typing import Final
 
-from router.core.directory.routes import Routes
-
 PARTIES_MAX: Final = 500
 """The most senders that are counted separately behind one partner hub.
 
@@ -23,14 +21,14 @@ class Parties:
     def __init__(self) -> None:
         self._seen = defaultdict[str, set[str]](set)
 
-    def find(self, client_id: str, sender: str, routes: Routes) -> str:
+    def find(self, client_id: str, sender: str, partner_id: str) -> str:
         """Return the party that a message with this `senderID` counts against.
 
-        The result is "" if the client may not publish for that sender, so that nobody can have
-        another party accused. It is also "" for new senders beyond `PARTIES_MAX`.
+        `partner_id` is the partner hub that may publish for that sender, if any. The result is ""
+        for any other client, so that nobody can have another party accused.
+        It is also "" for new senders beyond `PARTIES_MAX`.
         """
-        partner = routes.partner_of(sender)
-        if partner is None or partner.id != client_id:
+        if partner_id != client_id:
             return ""
         seen = self._seen[client_id]
         if len(seen) < PARTIES_MAX:

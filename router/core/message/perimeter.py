@@ -59,7 +59,7 @@ def leaves_health(client: Client, reader: Client, envelope: Envelope) -> bool:
     """
     if not client.is_health:
         sender = envelope.senderID
-        if sender == client.id or not sender.startswith(HEALTH_PREFIX):
+        if sender == client.id or not f"{sender}.".lower().startswith(HEALTH_PREFIX):
             return False
     if not reader.is_health:
         return True
@@ -76,12 +76,13 @@ def must_reduce(message: ValidMessage, client: Client) -> bool:
     """Return whether a message that leaves the health services may have parts to remove.
 
     These parts are the texts of an error report, a case's `customMap`, and fields that the models
-    do not define. An error report from a partner hub keeps its texts, because it may be that hub's
-    own, which tells a sender why its message has failed.
+    do not define. Only a partner hub's own error report keeps its texts, because that tells a
+    sender why its message has failed.
     """
     use_cases = message.use_cases
     if _ERROR_REPORT in use_cases:
-        return not client.speaks_for
+        is_by_partner_hub = client.speaks_for and message.envelope.senderID == client.id
+        return not (is_by_partner_hub and len(use_cases) == 1)
     if type(use_cases) is not KnownWhole:
         return True
     return CASE[0] in use_cases and (

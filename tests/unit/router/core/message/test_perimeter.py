@@ -423,3 +423,22 @@ def test_a_case_with_only_known_fields_is_reduced_if_it_may_have_custom_key_valu
 ) -> None:
     case = ValidMessage(*fast_read(body()), KnownWhole(("RC-EDA",)), (), text)
     assert must_reduce(case, SAMU) is is_reduced
+
+
+@pytest.mark.parametrize(
+    ("sender", "parts", "is_reduced"),
+    [
+        ("fr.health.hub", [error(errorCause="Verdurel")], False),
+        ("fr.health.samu", [error(errorCause="Verdurel")], True),
+        ("fr.health.hub", [*case_with(additionalInformation=CUSTOM), error()], True),
+    ],
+    ids=("its own report", "a SAMU's report", "a case beside a report"),
+)
+def test_only_the_own_error_report_of_a_health_partner_keeps_its_texts(
+    sender: str, parts: list[Any], is_reduced: bool
+) -> None:
+    partner = Client("fr.health.hub", speaks_for=("fr.health",))
+    directory = Directory((SDIS, partner), "test", (), "fr.fire.hub")
+    sent = delivery(body(Client(sender), SDIS, content=parts), partner.publish_keys[0])
+    made = decide(sent, rules(directory=directory), NOW)
+    assert isinstance(made, Forward) and (b"Verdurel" not in made.body) == is_reduced
