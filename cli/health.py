@@ -1,6 +1,6 @@
 """`hubex health`: show the state of the local hub and of its dependencies."""
 
-from typing import Annotated
+from typing import Annotated, Final
 
 import msgspec
 import typer
@@ -10,7 +10,12 @@ from cli.parts.fail import failing
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from clientlib.messages import printable
+from router.settings.config import Config
+from router.settings.strict import SettingsError
 from router.status.health import Health
+from watch.api import EventsError, WatchClient
+
+WATCH_TIMEOUT_SECONDS: Final = 3.0
 
 
 def register(app: typer.Typer) -> None:
@@ -38,4 +43,15 @@ def health(
             for each in found.parts
         ]
         print_table(rows, wrap_last=True)
+        if late := _count_late(settings):
+            say(f"Messages that are late for real clients: {late}. See `hubex trace --late`.")
     raise typer.Exit(1 if found.health is Health.DOWN else 0)
+
+
+def _count_late(settings: Config) -> int:
+    """Return how many messages are late for real clients, or 0 if the watch does not say."""
+    try:
+        statuses = WatchClient(settings.watch, WATCH_TIMEOUT_SECONDS).summary().verdicts
+    except (EventsError, SettingsError):
+        return 0
+    return sum(max(each.overdue, each.waiting) for each in statuses if not each.is_test)

@@ -22,7 +22,7 @@ from router.settings.config import Config
 from router.settings.tls import PkiError
 
 if TYPE_CHECKING:
-    from web.sandbox.connection.downloads import Download
+    from admin.downloads import Download
     from web.shared.access import Access
 
 
@@ -107,8 +107,8 @@ def revoke(
     The command also lists the private keys that this guest downloaded, even if the invitation has
     expired. Those keys work until their certificates are revoked.
     """
+    from admin.downloads import downloaded_keys
     from router.observe.audit import Audit
-    from web.sandbox.connection.downloads import downloaded_keys
 
     with _access(context, config) as (settings, access):
         _note(settings, "ihm revoke", guest=guest)

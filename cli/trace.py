@@ -11,6 +11,7 @@ from typing import Annotated, Final
 import msgspec
 import typer
 
+from admin.trace.context import remarks
 from admin.trace.live import Following, events_after
 from admin.trace.search import MOST_EVENTS, NOT_HEARING, by_filters, by_id, find_events
 from admin.trace.story import (
@@ -103,6 +104,9 @@ def trace(
         _show(message, json)
     if not messages:
         tell(f"no event has {printable(id)}")
+    for remark in remarks(settings, messages):
+        tell(remark)
+    if not messages:
         raise typer.Exit(1)
 
 

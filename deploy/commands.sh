@@ -1,9 +1,9 @@
 # `. commands.sh systemd`, `compose` or `kubernetes`, in bash or zsh: from then on the commands of docs/alerts.md and
 # docs/how-to/ work in this shell. docs/how-to/respond-to-an-alert.md#commands lists them.
 #
-# A PART is router, watch, ihm, broker, prometheus, alertmanager or lists; on machines also
-# sandbox and backup. Kubernetes: the namespace is that of kubectl's
-# context, and the broker is broker-0, or the pod that BROKER names.
+# A PART is router, watch, ihm, broker, prometheus, alertmanager, lists or backup; on machines also sandbox.
+# Kubernetes: read this file in the site's folder. The namespace is that of kubectl's context, and the broker is broker-0, or the
+# pod that BROKER names.
 # Compose: set COMPOSE_FILE as for `docker compose`.
 
 case ${1-} in
@@ -66,6 +66,7 @@ kubernetes)
         case $1 in
         router) kubectl scale deployment/router --replicas=2 ;;
         lists) kubectl create job "revocation-lists-$(date +%s)" --from cronjob/revocation-lists ;;
+        backup) _publish_pilot && kubectl create job "backup-$(date +%s)" --from cronjob/backup ;;
         *) state "$1" ;; # Kubernetes starts it by itself
         esac
     }
@@ -79,13 +80,37 @@ kubernetes)
     logs() {
         case $1 in
         lists) kubectl logs --selector app.kubernetes.io/name=revocation-lists --timestamps --tail 20 | sort ;;
+        backup) kubectl logs --selector app.kubernetes.io/name=backup --container hubex --timestamps --tail 20 | sort ;;
         *) _pods "$1" | xargs -I POD kubectl logs POD -c "$(_container "$1")" --tail 100000 ;;
         esac
     }
+    _as_operator() { on "$1" env HUBEX_OPERATOR="$(kubectl auth whoami --output 'jsonpath={.status.userInfo.username}')" "${@:2}"; }
+    _pilot=$PWD/pilot/tls
+    # Give the nodes a pilot's revocation lists, and the backup its authority. The backup needs no key of a client.
+    _publish_pilot() {
+        [ -e "$_pilot/books.json" ] || return 0
+        kubectl create configmap revocation-lists --from-file "$_pilot/crl" --dry-run=client --output yaml | kubectl apply -f - >&2 &&
+            tar -czf - -C "$_pilot" books.json ca crl |
+            kubectl create secret generic pilot-authority --from-file authority.tar.gz=/dev/stdin --dry-run=client --output yaml |
+            kubectl apply --server-side -f - >&2
+    }
+    # A pilot's authority is in the site's folder. It goes to the pod for one command, because `revoke` also needs the broker.
+    _pki() {
+        local folder=/var/lib/hubex/pilot/tls code=0
+        tar -cf - -C "$_pilot" . | on administration sh -c "rm -rf $folder && mkdir -p $folder && tar -xf - -C $folder" || return
+        _as_operator administration hubex "$@" --folder pilot/tls </dev/null || code=$?
+        on administration tar -cf - -C $folder . </dev/null >"$_pilot/.changed.tar" &&
+            tar -xf "$_pilot/.changed.tar" -C "$_pilot" --no-same-owner &&
+            rm "$_pilot/.changed.tar" && on administration rm -r $folder </dev/null && _publish_pilot && return $code
+    }
     hubex() {
-        local part=administration
-        [ "${1-}" != ihm ] || part=ihm # the invitations are on the pages' volume
-        on $part env HUBEX_OPERATOR="$(kubectl auth whoami --output 'jsonpath={.status.userInfo.username}')" hubex "$@"
+        case ${1-}:${2-} in
+        ihm:*) _as_operator ihm hubex "$@" ;; # the invitations are on the pages' volume
+        pki:issue | pki:renew | pki:revoke | pki:list)
+            if [ -e "$_pilot/books.json" ]; then _pki "$@"; else _as_operator administration hubex "$@"; fi
+            ;;
+        *) _as_operator administration hubex "$@" ;;
+        esac
     }
     ;;
 *)

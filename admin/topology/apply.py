@@ -40,7 +40,9 @@ from admin.topology.departures import (
 )
 from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.forces import crossing_warnings
+from admin.topology.guest_keys import guest_key_faults
 from admin.topology.members import repair_members
+from admin.topology.old_routers import new_format, old_router_faults
 from admin.topology.operations import CreateQueue, DeleteQueue, DeleteSharedQueue, Operation
 from admin.topology.summary import SCREEN_LINES, format_operations, listed_clients
 from admin.topology.upgrade import undrained_queues
@@ -61,6 +63,7 @@ from router.core.directory.version import (
 from router.directory.capacity import capacity_faults, capacity_warnings
 from router.directory.faults import declined_faults, directory_faults, kept_faults
 from router.directory.file import DirectoryFile
+from router.directory.release import releases_of_routers
 from router.directory.writer import Writer
 from router.observe.audit import Audit, AuditError, AuditFact
 from router.observe.person import command_person
@@ -68,7 +71,7 @@ from router.settings.config import Config
 from router.settings.packs import Packs, PacksError
 from router.settings.sections import MIB
 from router.settings.strict import SettingsError, SettingsFault
-from router.settings.tls import file_ends
+from router.settings.tls import PkiError, file_ends
 from validators.manifest import Manifest
 
 DISK_FACTS_SECONDS: Final = 15.0
@@ -417,7 +420,10 @@ def _planned(
         *blocks,
         *(crossing_warnings(wanted, manifests) if manifests else ()),
     )
-    if faults := tuple(_side_faults(api, writer, actual, changing_sides(before, wanted))):
+    if faults := (
+        *_side_faults(api, writer, actual, changing_sides(before, wanted)),
+        *_guest_key_faults(config, before, wanted),
+    ):
         raise TopologyRefused(*faults)
 
     # Find the clients that cannot leave a vhost yet.
@@ -469,6 +475,11 @@ def _planned(
     version = replace(version, pack_digests=digests, shared_queues=shared_queues)
     if before is not None and _says_the_same(version, before):
         version = before
+    if needed_format := new_format(before, version, manifests):
+        consumers = Monitor(api).consumers(config.hub.vhost)
+        routers = releases_of_routers(consumers, config.broker.user)
+        if faults := tuple(old_router_faults(needed_format, routers)):
+            raise TopologyRefused(*faults)
     # A site that accepts larger messages than the default has raised the broker's limit too.
     max_message_bytes = max(config.delivery.max_message_bytes, MIB)
     if faults := tuple(capacity_faults(version, before, max_message_bytes)):
@@ -606,6 +617,14 @@ def _side_faults(
             yield SettingsFault(
                 f"client {client.id}", problem, "this change once they are read or have expired"
             )
+
+
+def _guest_key_faults(config: Config, before: Version | None, wanted: Content) -> list[object]:
+    """Return the errors of `guest_key_faults`. A file that cannot be read is an error too."""
+    try:
+        return list(guest_key_faults(config, before, wanted))
+    except (AuditError, PkiError, OSError) as error:
+        return [error]
 
 
 def _close_inboxes(config: Config, api: Management, writer: Writer, planned: Planned) -> bool:

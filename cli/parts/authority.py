@@ -3,18 +3,13 @@
 from pathlib import Path
 from typing import Final
 
-from deploy.pki.authority import Authority
+from deploy.pki.authority import MACHINE_FILE, Authority
 from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.tls import PkiError
 
 PKI: Final = Path("pki")
 """The default folder of an authority that the configuration does not name."""
-MACHINE_FILE: Final = "authority-machine"
-"""The file that names the machine which keeps a pilot's authority.
-
-The playbook writes this file beside `broker.ca_file`.
-"""
 
 
 def authority_of(option: Path | None, config: Config) -> Authority:

@@ -20,7 +20,8 @@ route:
       receiver: watchdog
       group_wait: 0s
       group_interval: 1m
-      repeat_interval: 1m
+      # Alertmanager repeats at the first tick at which MORE than this has passed.
+      repeat_interval: 50s
     # An old backup delays no message, so it wakes nobody.
     - matchers: [alertname = HubUnhealthy, kind = backup]
       receiver: hub

@@ -40,6 +40,6 @@
   <<: *usual
   tasks:
     - ansible.builtin.include_role: {name: hubex, tasks_from: topology}
-      vars: {may_move_clients: true}
+      vars: {are_all_upgraded: true}
       when: inventory_hostname == keeper and is_whole_run
     - ansible.builtin.import_role: {name: hubex, tasks_from: monitoring}

@@ -38,6 +38,11 @@ LIFETIME: Final = timedelta(days=365)
 """How long a certificate is valid: a year, as with public authorities, so people learn to renew."""
 PUBLIC: Final = 0o644
 AUTHORITY_NAME: Final = "hubex CA"
+MACHINE_FILE: Final = "authority-machine"
+"""The file that names the machine which keeps a pilot's authority.
+
+The playbook writes this file beside `broker.ca_file`.
+"""
 
 Note = Callable[..., None]
 """A function that writes a command and its details to the audit log.

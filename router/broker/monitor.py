@@ -135,6 +135,8 @@ class Guard(Struct, frozen=True):
     has_cluster_tls: bool
     broken: dict[str, str]
     """The reason for each module that does not work, by the name of the module."""
+    modules: str = ""
+    """The digest of the modules' sources at the node's start; "" for those of 3.0.0 or older."""
     closed: dict[str, int] = {}
     administrators: dict[str, frozenset[str]] = {}
     """The tags of each user who administers the whole broker, by user name."""

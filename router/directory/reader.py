@@ -27,6 +27,7 @@ from yarl import URL
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, PersistentLink, broker_errors
 from router.core.directory.release_2_0 import upgraded_version
 from router.core.directory.version import Version
+from router.directory.release import own_release
 from router.errors import BrokerError
 from router.names import DIRECTORY, DIRECTORY_COPY
 
@@ -122,7 +123,13 @@ async def subscribe(
 
     await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
     arguments: dict[str, FieldValue] = {"x-stream-offset": offset}
-    await channel.basic_consume(DIRECTORY, taken, arguments=arguments, timeout=RPC_TIMEOUT_SECONDS)
+    await channel.basic_consume(
+        DIRECTORY,
+        taken,
+        arguments=arguments,
+        consumer_tag=own_release().tag(),
+        timeout=RPC_TIMEOUT_SECONDS,
+    )
 
 
 async def last_version(channel: AbstractChannel) -> Version:

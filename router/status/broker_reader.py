@@ -23,6 +23,7 @@ from router.broker.monitor import Consumer, Monitor, Revocations
 from router.broker.objects import Queue, policies_in
 from router.broker.queue_consumers import group_by_queue
 from router.broker.queues import DISPATCH_PATTERN, INBOX_PATTERN, hub_policies, hub_queues
+from router.directory.release import releases_of_routers
 from router.names import PROBE, UNREADABLE, client_of_dispatch_queue
 from router.settings.config import Config
 from router.settings.sections import host_and_port
@@ -93,6 +94,8 @@ class BrokerReader:
         self._clock = clock
         self._nodes = Nodes()
         self._replicas = Replicas()
+        self._wanted_modules = ""
+        """The digest of the routers' Erlang modules; "" while they are of several releases."""
         self._inboxes: dict[str, tuple[float, set[str]]] = {}
         self.certificates = CertificateExpiry(config, monitor, clock)
         self.revocations: dict[str, Revocations] = {}
@@ -198,6 +201,10 @@ class BrokerReader:
     def _read_watch(self, monitor: Monitor) -> list[Part]:
         consumers = monitor.consumers(self._config.hub.vhost)
         self.certificates.take_watches(consumers)
+        modules = {
+            each.modules for each in releases_of_routers(consumers, self._config.broker.user)
+        }
+        self._wanted_modules = modules.pop() if len(modules) == 1 else ""
         return watch_parts(consumers, is_needed=self._layout().needs_watch)
 
     def _read_nodes(self, monitor: Monitor) -> list[Part]:
@@ -210,7 +217,12 @@ class BrokerReader:
         lists = revocation_parts(self.revocations, own)
         queues = (*member_parts(nodes, vhosts), *pinned_parts(nodes, vhosts))
         administrators = administrator_parts(nodes, self._config.management.user)
-        return [*self._nodes.parts(nodes, self._clock()), *administrators, *queues, *lists]
+        return [
+            *self._nodes.parts(nodes, self._clock(), self._wanted_modules),
+            *administrators,
+            *queues,
+            *lists,
+        ]
 
     def _read_queues(self, monitor: Monitor, vhost: str, movement: Movement) -> list[Part]:
         """Check a vhost for stalled queues, unreadable messages and missing dispatch queues."""

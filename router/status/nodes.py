@@ -32,6 +32,10 @@ ACCEPTS_AMQP10: Final = (
 IN_CLEAR: Final = (
     "it sends messages to the other nodes in clear: see docs/how-to/renew-a-certificate.md"
 )
+OTHER_RELEASE: Final = (
+    "its Erlang modules are of another release than the routers: "
+    "install the files of deploy/rabbitmq and restart it"
+)
 APPROVED_TAG: Final = "hubex-approved"
 """The user tag by which an operator vouches for an administrator that is not the hub's."""
 DEFAULT_ADMINISTRATOR: Final = "guest"
@@ -62,8 +66,10 @@ class Nodes:
             self._earlier = closed
         return sorted(closed - self._earlier)
 
-    def parts(self, nodes: Sequence[Node], now: float) -> list[Part]:
+    def parts(self, nodes: Sequence[Node], now: float, modules: str = "") -> list[Part]:
         """Return the health of each broker node.
+
+        `modules` is the digest that each node's Erlang modules must have, or "" if any will do.
 
         A node that has disconnected a client reports that, but stays UP. Otherwise any client could
         raise an alert that calls the on-call operator, and that alert could hide a real failure of
@@ -80,7 +86,7 @@ class Nodes:
             ends = sorted(end for link in cut if node.name in link for end in link - {node.name})
             faults = [f"its link to {end} is cut" for end in ends]
             if node.running:
-                faults += _faults(node, nodes)
+                faults += _faults(node, nodes, modules)
             if node.running or faults:
                 users = (user for name, user, _ in closed if name == node.name)
                 facts = (
@@ -166,7 +172,7 @@ def _cut_links(nodes: Sequence[Node]) -> Iterable[Link]:
             yield frozenset(pair)
 
 
-def _faults(node: Node, cluster: Sequence[Node]) -> Iterable[str]:
+def _faults(node: Node, cluster: Sequence[Node], modules: str) -> Iterable[str]:
     """Yield what is wrong with a running node."""
     if len(cluster) > 1 and sum(each.running for each in cluster) == 1:
         yield "it reaches no other node"
@@ -180,6 +186,8 @@ def _faults(node: Node, cluster: Sequence[Node]) -> Iterable[str]:
     if guard is None:
         yield NO_GUARD if node.applications else "not known: it has reported no figures yet"
         return
+    if modules and guard.modules != modules:
+        yield OTHER_RELEASE
     if guard.accepts_amqp10:
         yield ACCEPTS_AMQP10
     if len(cluster) > 1 and not guard.has_cluster_tls:

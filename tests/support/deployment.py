@@ -43,22 +43,21 @@ class Cluster:
 
 
 def built(folder: Path, resource: str, *components: str) -> Cluster:
-    """Build `base` or `example` with these components, in a copy of deploy/."""
-    kubernetes = (
-        shutil.copytree(DEPLOY, folder / "deploy", ignore=shutil.ignore_patterns("made", "site"))
-        / "kubernetes"
-    )
-    subprocess.run(
-        ["sh", kubernetes / "components/prometheus-operator/rules.sh", RUNBOOKS], check=True
-    )
-    wanted = {"resources": [resource], "components": [f"components/{each}" for each in components]}
-    if resource == "example":  # a site lists its components beside its image
-        wanted["images"] = yaml.safe_load((kubernetes / "example/kustomization.yaml").read_text())[
-            "images"
-        ]
-    (kubernetes / "kustomization.yaml").write_text(yaml.safe_dump(wanted))
+    """Build `base` alone, or the site `example`, with these components of the release."""
+    site = shutil.copytree(DEPLOY / "kubernetes" / "example", folder / "site")
+    (site / "release").symlink_to(DEPLOY)
+    file = site / "kustomization.yaml"
+    wanted = yaml.safe_load(file.read_text())
+    if resource == "base":
+        wanted = {"resources": ["release/kubernetes/base"], "components": []}
+    wanted["components"] += [f"release/kubernetes/components/{each}" for each in components]
+    if "prometheus-operator" in components:
+        script = DEPLOY / "kubernetes/components/prometheus-operator/rules.sh"
+        (site / "rules.yaml").write_bytes(subprocess.check_output(["sh", script, RUNBOOKS]))
+        wanted["resources"].append("rules.yaml")
+    file.write_text(yaml.safe_dump(wanted))
     done = subprocess.run(
-        [f"{sys.prefix}/bin/kustomize", "build", kubernetes],
+        [f"{sys.prefix}/bin/kustomize", "build", site],
         capture_output=True,
         text=True,
         timeout=60,

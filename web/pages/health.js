@@ -85,6 +85,7 @@ const REASONS = [
   [/^the broker has not answered yet$/, "le broker n'a pas encore répondu"],
   [/^the broker has not answered for (\d+) s$/, "le broker n'a pas répondu depuis $1 s"],
   [/^it has no guard, [^;]*$/, "il n'a pas de garde, un client peut donc arrêter le hub : installez les fichiers de deploy/rabbitmq et redémarrez-le"],
+  [/^its Erlang modules are of another release [^;]*$/, "ses modules Erlang sont d'une autre version que les routeurs : installez les fichiers de deploy/rabbitmq et redémarrez-le"],
   [/^it accepts AMQP 1\.0: [^;]*$/, "il accepte AMQP 1.0 : installez deploy/rabbitmq/advanced.config et redémarrez-le"],
   [/^it has disconnected (\S+), which held too much of its memory or disk$/, "il a déconnecté $1, qui occupait trop de sa mémoire ou de son disque"],
   [/^it sends messages to the other nodes in clear: [^;]*$/, "il transmet les messages en clair aux autres nœuds : voyez docs/how-to/renew-a-certificate.md"],

@@ -42,14 +42,15 @@ function firstScreen(figures, isFresh) {
   // The headline is about real rescues. A test client has its row below.
   const cut = figures.calls?.filter((call) => !call.is_test && isCutOff(call) && !isIdle(call)) ?? [];
   const overQuota = figures.sender_calls.filter((call) => !call.is_test && call.reason === "over_quota");
-  const health = !isFresh ? "unknown" : passing === "none" ? "DOWN" : passing !== "all" || causes.length || cut.length || overQuota.length ? "DEGRADED" : "UP";
+  const health = !isFresh ? "unknown" : passing === "none" ? "DOWN" : passing !== "all" || causes.length || cut.length || overQuota.length || figures.overdue ? "DEGRADED" : "UP";
   const except = (words, all, plural) => (all.length ? text(words) + (all.length > 1 ? counted(all.length, plural) : short(all[0].client)) : "");
   const recipients = [...new Set(overQuota.map(recipientOf))];
   const towards = recipients.length ? text("towards") + (recipients.length > 1 ? counted(recipients.length, "rooms") : recipients[0]) : "";
   const but = passing === "all" ? except("exceptTo", cut, "rooms") + except(cut.length ? "andFrom" : "exceptFrom", overQuota, "senders") + towards : "";
+  const late = passing === "all" && !but && figures.overdue ? text("butLate") + counted(figures.overdue, "areOverdue") : "";
   const lastOne = last ? `${text("lastDelivery").replace("{}", span(at - last))} · ` : figures.minutes ? `${text("noDelivery")} · ` : "";
   return html`<section id="verdict" class="note ${health}">
-      <h1 id="health" aria-live="polite">${isFresh ? text(`passing ${passing}`) + but : text("passing unknown")}</h1>
+      <h1 id="health" aria-live="polite">${isFresh ? text(`passing ${passing}`) + but + late : text("passing unknown")}</h1>
       ${causes.length ? html`<ul id="causes">${causes.map(cause)}</ul>` : ""}
       <p class="quiet">${lastOne}${text("updated")}${new Intl.DateTimeFormat(locale(), { timeStyle: "medium" }).format(1000 * at)}</p>
     </section>

@@ -63,7 +63,7 @@ function draw() {
   const across = !isOperating ? link("operating", "/exploitation") : client ? link("editors", of(client.name)) : link("reference", "/specs/");
   const extras = html`${guest?.is_operator ? across : ""}
     <button class="plain" lang=${language() === "fr" ? "en" : "fr"} @click=${() => { otherLanguage(); location.reload(); }}>${text("other")}</button>
-    ${login.name ? html`<button class="plain" @click=${leave}>${text("logOut")} (${login.name})</button>` : ""}`;
+    ${guest ? html`<button class="plain" @click=${leave}>${text("logOut")}${login.name ? ` (${login.name})` : ""}</button>` : ""}`;
   header.className = isOperating ? "operator" : "";
   render(html`
     <a class="brand" href=${isOperating ? "/exploitation" : hasHub ? "/" : "#/"}>hubex${isOperating ? ` · ${text("operating")}` : ""}</a>

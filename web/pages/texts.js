@@ -93,6 +93,7 @@ const TEXTS = {
   "passing unproven": ["Rien ne prouve que les messages passent", "Nothing proves that messages pass"],
   lastDelivery: ["Dernier message transmis il y a {}", "Last message forwarded {} ago"], noDelivery: ["Aucun message transmis depuis un jour", "No message forwarded for a day"],
   exceptTo: [", sauf vers ", ", except to "], rooms: ["salle|salles", "control room|control rooms"], nothingWaiting: ["rien en attente", "nothing waits"],
+  butLate: [", mais ", ", but "], areOverdue: ["message est en retard|messages sont en retard", "message is overdue|messages are overdue"],
   exceptFrom: [", sauf ceux de ", ", except those of "], andFrom: [" et ceux de ", " and those of "], senders: ["client|clients", "client|clients"],
   towards: [" vers ", " to "], aRecipient: ["un destinataire", "a recipient"],
   toCall: ["Qui appeler", "Whom to call"], nobodyToCall: ["Aucune salle n'est coupée.", "No control room is cut off."],

@@ -130,9 +130,11 @@ def national_health(snapshot: HealthSnapshot) -> dict[str, Any]:
 
 
 def _overall(broker: Status, routers: Status, perimeters: tuple[Status, ...]) -> Status:
-    if Status.DOWN in (broker, routers, _joined(perimeters)):
+    # A perimeter without a vhost is UNKNOWN. If a vhost's status is unknown, so is the routers'.
+    known = {*perimeters} - {Status.UNKNOWN}
+    if Status.DOWN in (broker, routers, _joined(known)):
         return Status.DOWN
-    return Status.UP if {broker, routers, *perimeters} == {Status.UP} else Status.DEGRADED
+    return Status.UP if {broker, routers, *known} == {Status.UP} else Status.DEGRADED
 
 
 def _joined(statuses: Iterable[Status]) -> Status:

@@ -36,10 +36,17 @@ start() ->
         ets:new(?MODULE, [named_table, public]),
         {ok, Text} = application:get_key(rabbit, vsn),
         Version = [element(1, string:to_integer(Part)) || Part <- string:lexemes(Text, ".")],
+        tell(modules, digest_of_sources()),
         [load(Module) || {Module, {First, End}} <- ?MODULES, First =< Version, Version < End],
         process_flag(priority, high),
         show(none)
     end).
+
+%% Return what router/directory/release.py computes for the modules of its own release.
+digest_of_sources() ->
+    Files = filelib:wildcard("*.erl", os:getenv("HUBEX_MODULES")),
+    Sources = [Text || File <- lists:sort(Files), {ok, Text} <- [file:read_file(filename:join(os:getenv("HUBEX_MODULES"), File))]],
+    string:lowercase(binary:encode_hex(binary:part(crypto:hash(sha256, Sources), 0, 6))).
 
 load(Module) ->
     case compile:file(filename:join(os:getenv("HUBEX_MODULES"), Module), [binary, report_errors]) of

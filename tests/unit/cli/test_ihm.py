@@ -2,10 +2,10 @@
 
 import pytest
 
+from admin.downloads import note_download
 from deploy.pki.authority import Authority
 from router.observe.audit import Audit
 from tests.support.shell import Shell
-from web.sandbox.connection.downloads import note_download
 
 A, B = "fr.health.a", "fr.fire.b"
 

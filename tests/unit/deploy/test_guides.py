@@ -22,8 +22,6 @@ TOP_FOLDERS = "|".join(
 PATH = re.compile(rf"(?<![\w/.~$:*-])(?:{TOP_FOLDERS})/[\w./*-]*[\w*]")
 MADE_BY_THE_READER = (
     "build/",
-    "deploy/kubernetes/site",
-    "deploy/kubernetes/components/pilot/made",
     "bench/results",
 )
 COMMAND = re.compile(r"(?:^|[ (;'\"]|\./)hubex ([a-z][^|;&#>`\n]*)", re.M)

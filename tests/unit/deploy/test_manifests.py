@@ -3,6 +3,8 @@ cannot show: limits, network policies, and the components whose programs it lack
 """
 
 import re
+import subprocess
+import sys
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
@@ -26,7 +28,7 @@ VERSION: Final = tomllib.loads((DEPLOY.parent / "pyproject.toml").read_text())["
 KUBERNETES: Final = "1.37"
 EXAMPLE: Final = DEPLOY / "kubernetes" / "example"
 OPTIONAL: Final = ("revocation-lists", "prometheus-operator", "grafana")
-COMPONENTS: Final = ("broker", "monitoring", "logs", "pages", *OPTIONAL)
+COMPONENTS: Final = ("broker", "monitoring", "logs", "pages", "backup", *OPTIONAL)
 NAME: Final = "app.kubernetes.io/name"
 JOBS: Final = [
     job for job in load(PROMETHEUS / "prometheus.yml")["scrape_configs"] if "dns_sd_configs" in job
@@ -187,7 +189,7 @@ def asked(site: Cluster) -> Iterator[tuple[str, str | None, int | None]]:
             for name, value in environment(container).items()
             if name.startswith("ELASTICSEARCH_")
         ]
-        if "/hubex:" in container["image"]:
+        if "/hubex:" in container["image"] and pod != "monitoring":
             config = configuration(container)
             urls += [config.management.url, *[config.elasticsearch.url] * (pod == "router")]
             yield pod, config.broker.host, config.broker.port
@@ -278,3 +280,39 @@ def test_the_kubernetes_rules_and_dashboards_match_the_shipped_files(site: Clust
         assert site.get("PrometheusRule", f"hubex-{file.stem}")["spec"] == wanted
     dashboards = {file.name: file.read_text() for file in (DEPLOY / "grafana").glob("*.json")}
     assert site.get("ConfigMap", "hubex-dashboards")["data"] == dashboards
+
+
+def test_a_sites_receivers_are_merged_into_the_routes_of_the_release(tmp_path: Path) -> None:
+    release, merged = DEPLOY / "alertmanager" / "alertmanager.yml", tmp_path / "merged.yml"
+    script = DEPLOY / "kubernetes/components/monitoring/merge.py"
+    subprocess.run(
+        [sys.executable, script, release, EXAMPLE / "alertmanager.yml", merged], check=True
+    )
+    assert load(merged)["route"] == load(release)["route"]
+    assert load(merged)["receivers"] == load(EXAMPLE / "alertmanager.yml")["receivers"]
+    assert [each["name"] for each in load(merged)["receivers"]] == [
+        each["name"] for each in load(release)["receivers"]
+    ]
+    assert load(merged)["global"].keys() == load(release)["global"].keys()
+
+
+def test_the_operators_cluster_mounts_the_files_of_the_release_and_stays_behind_the_balancer(
+    tmp_path: Path,
+) -> None:
+    need(KUSTOMIZE)
+    site = built(tmp_path, "base", "broker", "cluster-operator")
+    override = site.get("RabbitmqCluster", "broker")["spec"]["override"]
+    pod = override["statefulSet"]["spec"]["template"]["spec"]
+    names = {
+        each["name"]: each["configMap"]["name"] for each in pod["volumes"] if "configMap" in each
+    }
+    modules = {file.name for file in (DEPLOY / "rabbitmq" / "hubex").iterdir()}
+    assert site.get("ConfigMap", names["hubex-modules"])["data"].keys() == modules
+    mounted = {
+        each["subPath"] for each in pod["containers"][0]["volumeMounts"] if "subPath" in each
+    }
+    assert site.get("ConfigMap", names["hubex"])["data"].keys() - mounted == {"enabled_plugins"}
+    assert not site.all("StatefulSet")
+    variables = [each["name"] for each in dict(site.containers())["balancer"]["env"]]
+    assert variables[:3] == ["NAMESPACE", "NODES", "HUBEX_NODE_1"]
+    assert environment(dict(site.containers())["balancer"])["NODES"].startswith("broker-nodes.")

@@ -80,7 +80,7 @@ def test_the_dockerfile_copies_only_existing_paths_and_runs_as_an_unprivileged_u
     copied = {line[1:] for line in ignored if line.startswith("!")}
     assert (
         ignored[0] == "*"
-        and {"router", "validators", "schemas", "bench", "deploy", "web", "demo", "examples"}
+        and {"router", "validators", "schemas", "bench", "deploy/pki", "web", "demo", "examples"}
         <= copied
     )
     assert {"docs/protocol.md", "docs/fr"} <= copied

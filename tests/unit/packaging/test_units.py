@@ -38,7 +38,9 @@ def test_runbook_commands_name_exactly_the_shipped_systemd_units() -> None:
 
 def test_the_backup_unit_runs_the_script_that_the_playbook_installs() -> None:
     (script,) = re.findall(
-        r"^ExecStart=/bin/sh /usr/local/share/hubex/(.+)$", UNITS["hubex-backup"], re.MULTILINE
+        r"^ExecStart=/bin/sh /usr/local/share/hubex/(.+) --scheduled$",
+        UNITS["hubex-backup"],
+        re.MULTILINE,
     )
     assert (DEPLOY / "ansible" / "hubex" / "files" / script).is_file()
 

@@ -1,6 +1,7 @@
 """The wheel: built without a network, it holds everything that runs and gives the same `hubex`."""
 
 import os
+import shutil
 import subprocess
 import sys
 import tomllib
@@ -25,6 +26,32 @@ PACKAGES = (
     "validators",
     "schemas",
     "examples",
+)
+NOT_READ_BY_THE_PROGRAM = (
+    "bench/results/",
+    *(f"web/vendor/{name}" for name in ("make.sh", "package")),
+    *(
+        f"deploy/{name}/"
+        for name in (
+            "alertmanager",
+            "ansible",
+            "elk",
+            "grafana",
+            "kubernetes",
+            "prometheus",
+            "systemd",
+        )
+    ),
+    *(
+        f"deploy/{name}"
+        for name in (
+            "README.md",
+            "commands.sh",
+            "compose.yaml",
+            "local/apt_install.sh",
+            "rabbitmq/containers.conf",
+        )
+    ),
 )
 
 
@@ -73,11 +100,12 @@ def _files_of_the_checkout() -> set[str]:
         for file in (ROOT / package).rglob("*")
         if file.is_file()
         and "__pycache__" not in file.parts
-        and ROOT / "bench/results" not in file.parents
+        and not file.relative_to(ROOT).as_posix().startswith(NOT_READ_BY_THE_PROGRAM)
+        and file.name != "kustomization.yaml"
     }
 
 
-def test_every_file_of_every_package_is_in_the_wheel(wheel: Path) -> None:
+def test_every_file_that_the_program_reads_is_in_the_wheel(wheel: Path) -> None:
     held = set(zipfile.ZipFile(wheel).namelist())
     assert _files_of_the_checkout() - held == set()
     for pack in ("v1", "v2", "v3"):
@@ -129,3 +157,32 @@ def test_the_installed_wheel_includes_the_protocol_and_the_french_pages(installe
     )
     shown = subprocess.check_output([sys.executable, "-c", show], cwd=installed, text=True)
     assert shown.startswith(str(installed)) and "## Publishing" in shown and "## Publier" in shown
+
+
+def test_files_that_an_operator_has_left_in_the_checkout_stay_out_of_the_wheel(
+    wheel: Path, tmp_path: Path
+) -> None:
+    ignored = shutil.ignore_patterns(".*", "tests", "build", "__pycache__")
+    checkout = shutil.copytree(ROOT, tmp_path / "checkout", ignore=ignored)
+    for folder in (
+        "deploy/kubernetes/site",
+        "deploy/pki",
+        "deploy/rabbitmq",
+        "router",
+        "web",
+        "docs/fr",
+    ):
+        (checkout / folder).mkdir(exist_ok=True)
+        for name in (
+            "clients.toml",
+            "admin.password",
+            "key.pem",
+            "site.conf",
+            "books.json",
+            "a.yml",
+        ):
+            (checkout / folder / name).write_text("secret")
+    build = [sys.executable, "-m", "hatchling", "build", "-t", "wheel"]
+    subprocess.run(build, cwd=checkout, check=True, capture_output=True)
+    (built,) = checkout.glob("dist/*.whl")
+    assert set(zipfile.ZipFile(built).namelist()) <= set(zipfile.ZipFile(wheel).namelist())

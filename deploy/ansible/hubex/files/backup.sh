@@ -1,28 +1,59 @@
 #!/bin/sh
-# backup.sh: saves /etc/hubex and the directory in force with restic (docs/how-to/back-up.md). Runs as hubex-admin.
+# backup.sh [--scheduled]: saves /etc/hubex and the directory in force with restic (docs/how-to/back-up.md). Runs as hubex-admin.
+#
+# Without --scheduled, the run is the first set-up, which may make the repository. With HUBEX_BACKUP_PRUNES=yes, the first run of
+# each day also removes old backups.
 set -eu
 umask 077
 cd /etc/hubex
+host=${RESTIC_HOST:-$(uname -n)}
+fail() {
+    echo "$*" >&2
+    exit 1
+}
+
+# The file `repository` has the id of the repository that was set up, behind a digest of its address. A share that is not mounted
+# has the same address, and no repository or another one.
+address=$(printf %s "$RESTIC_REPOSITORY" | sha256sum | cut -c1-16)
+known_id=$(sed -n "s/^$address //p" repository 2>/dev/null || true)
+status=0
+config=$(restic --no-lock cat config) || status=$?
+# Exit code 10 means that there is no repository.
+if [ $status = 10 ]; then
+    [ "${1-}" != --scheduled ] || fail "There is no repository. Is its storage mounted? Only the first set-up makes one."
+    # Release 3.0.0 left only the stamp.
+    if [ -n "$known_id" ] || { [ -e last-backup ] && [ ! -e repository ]; }; then
+        fail "The repository of the earlier backups is gone. Is its storage mounted? See docs/how-to/back-up.md."
+    fi
+    restic init
+    config=$(restic --no-lock cat config)
+elif [ $status != 0 ]; then
+    exit $status
+fi
+id=$(printf %s "$config" | sed -n 's/.*"id": *"\([0-9a-f]*\)".*/\1/p')
+[ "$id" = "${known_id:-$id}" ] || fail "This is not the repository that was set up. Is its storage mounted?"
+echo "$address $id" >.repository && mv .repository repository
 
 # Keys and revocations are saved even while the broker is away. Only a complete backup counts for health.
 is_complete=true
 if hubex topology export >.export; then mv .export directory-backup.toml; else is_complete=false; fi
 
-status=0
-restic --no-lock cat config >/dev/null 2>&1 || status=$?
-# Exit code 10 means that there is no repository yet.
-[ $status != 10 ] || restic init
-
 tag=machine
 [ ! -e tls/books.json ] || tag=authority
 # A machine that is cut off still has an old export, which a restore must not take for the newest.
 ! $is_complete || tag=$tag,directory
+# A prune that was interrupted leaves a lock that stops every backup. restic removes only the locks of processes that have ended.
+restic unlock --quiet
 # A command of the authority locks this folder, so no half-made change is saved.
-flock tls restic backup --quiet --retry-lock 5m --tag $tag --exclude last-backup --exclude .export /etc/hubex
+flock tls restic backup --quiet --retry-lock 5m --host "$host" --tag $tag --exclude last-backup --exclude .export /etc/hubex
+# restic checks the hash of all that it reads.
+restic dump --quiet --retry-lock 5m --no-cache --host "$host" latest /etc/hubex >/dev/null
 $is_complete
 touch last-backup
 
+[ "${HUBEX_BACKUP_PRUNES-}" = yes ] || exit 0
+backups_today=$(restic --no-lock snapshots --json --host "$host" | grep -o "\"time\":\"$(date +%F)" | wc -l)
+[ "$backups_today" = 1 ] || exit 0
 # A storage that only appends refuses this. The backup has succeeded all the same.
-restic unlock --quiet &&
-    restic forget --quiet --retry-lock 5m --host "$(uname -n)" --keep-within 2d --keep-daily 30 --keep-monthly 12 --prune ||
+restic forget --quiet --retry-lock 5m --keep-within 2d --keep-daily 30 --keep-monthly 12 --prune ||
     echo "Old backups were not removed."

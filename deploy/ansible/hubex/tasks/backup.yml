@@ -3,6 +3,12 @@
   ansible.builtin.shell: |
     [ -z "$(find /etc/hubex/last-backup -newer /etc/default/hubex-backup -mmin -120)" ] || exit 0
     systemctl start hubex-backup && exec echo made
+    {% if inventory_hostname == machines[0] and (is_new or found.has_router) %}
+    # The first set-up, which may make the repository. A machine that replaces another knows too little for that.
+    systemd-run --wait --pipe --collect --quiet --uid hubex-admin --property EnvironmentFile=/etc/default/hubex-backup \
+        --property PrivateTmp=yes --setenv RESTIC_CACHE_DIR=/tmp/restic sh /usr/local/share/hubex/backup.sh >&2 &&
+        systemctl reset-failed hubex-backup && exec echo made
+    {% endif %}
     journalctl -u hubex-backup -o cat -n 20
     exit 1
   register: backup

@@ -22,7 +22,6 @@
       retries: 3
 
 - ansible.builtin.include_tasks: topology.yml
-  vars: {may_move_clients: "{{ goes_first }}"}
 
 - ansible.builtin.include_tasks: service.yml
   loop: "{{ services }}"

@@ -1,7 +1,6 @@
 # The directory in force is applied from an export, because clients.toml may hold edits that nobody wants applied yet.
 #
-# Routers of release 2.0 cannot read the clients' own dispatch queues. So a plan that moves the clients there waits
-# until `may_move_clients` is true (docs/delivery.md#upgrade-from-20).
+# The command refuses to write what a running router cannot read. That is a failure only when all machines are upgraded.
 - name: Make queues, users and rights fit the release
   become_user: hubex-admin
   environment: {HUBEX_OPERATOR: "{{ lookup('env', 'USER') or 'playbook' }}"}
@@ -11,11 +10,13 @@
       umask 027
       hubex topology export >playbook.toml
       export HUBEX_DIRECTORY__FILE=$PWD/playbook.toml
-      {% if not may_move_clients %}
-      plan=$(hubex topology plan)
-      case $plan in *"exchange hub.upgrade"*) exit 0 ;; esac
+      status=0
+      said=$(hubex topology apply 2>&1) || status=$?
+      {% if not are_all_upgraded | default(false) %}
+      case $said in *"a router of an older release"*) exit 0 ;; esac
       {% endif %}
-      hubex topology apply
+      echo "$said"
+      [ $status = 0 ]
       if [ -e clients.toml ]; then rm playbook.toml; else mv playbook.toml clients.toml; fi
     chdir: /etc/hubex
   throttle: 1

@@ -40,6 +40,7 @@ restored_machine: "{{ (machines | reject('in', with_secrets) | list + machines) 
 
 backup_environment: >-
   {{ {'RESTIC_REPOSITORY': hubex_backup_repository, 'RESTIC_PASSWORD': hubex_backup_password}
+     | combine({'HUBEX_BACKUP_PRUNES': 'yes'} if inventory_hostname == machines[0] else {})
      | combine(hubex_backup_environment) }}
 shipped_prometheus: "{{ lookup('file', shipped ~ '/prometheus/prometheus.yml') }}"
 alertmanager: >-

@@ -58,9 +58,9 @@ spec:
           readinessProbe:
             tcpSocket: {port: management}
           resources:
-            # Two buffers of 16 KiB for each of 2000 connections, twice.
-            requests: {cpu: 50m, memory: 256Mi}
-            limits: {memory: 256Mi}
+            # Two buffers of 16 KiB for each of 8 200 connections, twice.
+            requests: {cpu: 50m, memory: 512Mi}
+            limits: {memory: 512Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

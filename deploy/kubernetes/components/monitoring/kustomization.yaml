@@ -2,3 +2,6 @@
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [../../../prometheus, ../../../alertmanager, monitoring.yaml, network.yaml]
+configMapGenerator:
+  - name: monitoring-merge
+    files: [merge.py]

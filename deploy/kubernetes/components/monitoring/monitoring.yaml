@@ -20,6 +20,25 @@ spec:
         runAsGroup: 65534
         fsGroup: 65534
         seccompProfile: {type: RuntimeDefault}
+      initContainers:
+        # The site's receivers and addresses go into the release's two configurations.
+        - name: merge
+          image: hubex:3.0.0
+          command:
+            - sh
+            - -euc
+            - for each in prometheus alertmanager; do python /merge/merge.py /$each/$each.yml /site/$each.yml /merged/$each.yml; done
+          resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 64Mi}}
+          securityContext: &closed
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: merge, mountPath: /merge}
+            - {name: prometheus, mountPath: /prometheus}
+            - {name: alertmanager, mountPath: /alertmanager}
+            - {name: site, mountPath: /site, readOnly: true}
+            - {name: merged, mountPath: /merged}
       containers:
         - name: prometheus
           image: prom/prometheus:v3.5.0
@@ -38,12 +57,9 @@ spec:
             failureThreshold: 6 # a minute: it reads its log of writes first
           # 50 MB without data. Queries over a month need the rest.
           resources: {requests: {cpu: 100m, memory: 1Gi}, limits: {memory: 1Gi}}
-          securityContext: &closed
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          securityContext: *closed
           volumeMounts:
-            - {name: prometheus, mountPath: /etc/prometheus/prometheus.yml, subPath: prometheus.yml}
+            - {name: merged, mountPath: /etc/prometheus/prometheus.yml, subPath: prometheus.yml}
             - {name: prometheus, mountPath: /etc/prometheus/recording.yml, subPath: recording.yml}
             - {name: alerts, mountPath: /etc/prometheus/alerts}
             - {name: data, mountPath: /prometheus, subPath: prometheus}
@@ -62,9 +78,12 @@ spec:
           resources: {requests: {cpu: 10m, memory: 128Mi}, limits: {memory: 128Mi}} # 35 MB without alerts
           securityContext: *closed
           volumeMounts:
-            - {name: alertmanager, mountPath: /etc/alertmanager}
+            - {name: merged, mountPath: /etc/alertmanager/alertmanager.yml, subPath: alertmanager.yml}
             - {name: data, mountPath: /alertmanager, subPath: alertmanager}
       volumes:
+        - {name: merge, configMap: {name: monitoring-merge}}
+        - {name: site, secret: {secretName: monitoring, defaultMode: 0440}}
+        - {name: merged, emptyDir: {medium: Memory}} # it holds the pager's key
         - {name: prometheus, configMap: {name: prometheus}}
         - {name: alerts, configMap: {name: prometheus-alerts}}
         - {name: alertmanager, configMap: {name: alertmanager}}

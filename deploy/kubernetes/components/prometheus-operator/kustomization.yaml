@@ -1,5 +1,5 @@
-# For a platform with the Prometheus operator, in the place of the component `monitoring`. `sh rules.sh URL` writes
-# rules.yaml first.
+# For a platform with the Prometheus operator, in the place of the component `monitoring`. The site lists what rules.sh prints
+# among its own resources.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
-resources: [monitors.yaml, rules.yaml, network.yaml]
+resources: [monitors.yaml, network.yaml]

@@ -168,7 +168,7 @@ def test_public_health_shows_a_service_group_without_a_vhost_as_unknown_but_hide
     None
 ):
     content = Content(vhosts=VHOSTS[:2])
-    assert words(health(content=content)) == "DEGRADED UP UNKNOWN UP UP"
+    assert words(health(content=content)) == "UP UP UNKNOWN UP UP"
     assert (
         words(health(NO_ROUTER, broker=view(READ), content=content)) == "DOWN DOWN UNKNOWN UP DOWN"
     )

@@ -42,3 +42,8 @@ def downloaded_keys(audit: Audit, guest: str) -> list[Download]:
     """
     downloads = dict.fromkeys(audit.read(_ACTION, Download))
     return [download for download in downloads if download.guest == guest and download.serial != ""]
+
+
+def downloaded_serials(audit: Audit) -> set[str]:
+    """Return the serial numbers of the certificates that any guest has. Raises AuditError."""
+    return {download.serial for download in audit.read(_ACTION, Download)}

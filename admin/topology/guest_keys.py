@@ -1,0 +1,70 @@
+"""Keeps a client from becoming real while a guest of the sandbox may have its key.
+
+The sandbox notes each download of a kit in its audit log. A command that shares that log knows
+which keys were handed out. Any other command must assume that every key of a test client was.
+See docs/how-to/invite-testers.md#when-a-test-client-goes-live.
+"""
+
+import shlex
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from pathlib import Path
+
+from admin.downloads import downloaded_serials
+from deploy.pki.authority import MACHINE_FILE, Authority
+from router.core.directory.version import Content, Version
+from router.observe.audit import Audit
+from router.settings.config import Config
+from router.settings.strict import SettingsFault
+from router.settings.tls import certificate_file, read_certificates
+
+
+def guest_key_faults(
+    config: Config, before: Version | None, wanted: Content
+) -> Iterator[SettingsFault]:
+    """Yield an error for each login of a test client that `wanted` would let read real messages.
+
+    Raises AuditError, PkiError or OSError if it cannot tell.
+    """
+    if before is None or not config.ihm.vhosts:
+        return
+    known = (*(former.client for former in before.former), *before.content.clients)
+    of_tests = {login for client in known if client.test for login in client.users}
+    real_before = {each.id: each.users for each in before.content.clients if not each.test}
+    for client in (each for each in wanted.clients if not each.test):
+        for login in sorted(
+            of_tests.intersection(client.users).difference(real_before.get(client.id, ()))
+        ):
+            if remedy := _remedy(config, login):
+                problem = f"it would be real, but a guest of the sandbox may have a key of {login}"
+                yield SettingsFault(f"client {client.id}", problem, remedy)
+
+
+def _remedy(config: Config, login: str) -> str:
+    """Return what must happen before a login may be real, or "" if no guest has a valid key."""
+    shares_audit_log = (
+        config.ihm.file.exists() and config.ihm.file.parent == config.directory.file.parent
+    )
+    downloaded = downloaded_serials(Audit.of(config)) if shares_audit_log else None
+
+    def is_exposed(serials: set[str]) -> bool:
+        return bool(serials if downloaded is None else serials & downloaded)
+
+    revoke = f"`hubex pki revoke {shlex.quote(login)}`"
+    authority = Authority(Path(config.broker.ca_file).parent)
+    if config.broker.ca_file and authority.exists():
+        now = datetime.now(UTC)
+        valid = {
+            each.serial for each in authority.issued() if each.name == login and each.valid(now)
+        }
+        return f"this change after {revoke}; then issue a new key" if is_exposed(valid) else ""
+    if (keeper := authority.folder / MACHINE_FILE).exists():
+        return f"this change on {keeper.read_text().strip()}, after {revoke} there"
+
+    folder = config.directory.clients_certificates
+    file = certificate_file(folder, login)
+    if folder and file.exists() and is_exposed({f"{read_certificates(file)[0].serial_number:x}"}):
+        return (
+            f"this change after {revoke} or your PKI has revoked {file}, and that file is removed"
+        )
+    return ""

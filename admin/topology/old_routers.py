@@ -1,0 +1,32 @@
+"""Refuses a version of the directory that a running router could not read. No I/O."""
+
+from collections.abc import Iterable, Iterator, Mapping
+
+from router.core.directory.version import Version
+from router.directory.release import CLIENT_QUEUES_FORMAT, MAY_LEAVE_HEALTH_FORMAT, Release
+from router.settings.strict import SettingsFault
+from validators.manifest import Manifest
+
+
+def new_format(before: Version | None, version: Version, manifests: Mapping[str, Manifest]) -> int:
+    """Return the format that `version` needs for what it adds to `before`; 0 if any will do."""
+    if before is None:
+        return 0
+    changed_packs = (
+        manifest
+        for name, manifest in manifests.items()
+        if version.pack_digests.get(name) != before.pack_digests.get(name)
+    )
+    if any(manifest.may_leave_health for manifest in changed_packs):
+        return MAY_LEAVE_HEALTH_FORMAT
+    return 0 if before.has_client_queues else CLIENT_QUEUES_FORMAT
+
+
+def old_router_faults(needed_format: int, routers: Iterable[Release]) -> Iterator[SettingsFault]:
+    """Yield an error if one of the running routers does not read this format."""
+    if any(router.format < needed_format for router in routers):
+        yield SettingsFault(
+            "routers",
+            "a router of an older release runs, and cannot read what this command would write",
+            "this command when all routers are upgraded",
+        )

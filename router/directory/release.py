@@ -1,0 +1,60 @@
+"""What a router says of its release, so that health and commands can tell an unfinished upgrade.
+
+A router writes that into the tag of its consumer of `hub.directory`, where the management API shows
+it. See docs/how-to/upgrade.md#the-order-of-an-upgrade.
+"""
+
+from collections.abc import Iterable
+from functools import cache
+from hashlib import sha256
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from router.broker.monitor import Consumer
+from router.names import DIRECTORY
+
+CLIENT_QUEUES_FORMAT: Final = 3
+"""From this format on, each client has a dispatch queue of its own."""
+MAY_LEAVE_HEALTH_FORMAT: Final = 4
+"""From this format on, a pack's manifest may have `may_leave_health`."""
+NEWEST_FORMAT: Final = MAY_LEAVE_HEALTH_FORMAT
+"""The newest format of the directory and its packs that this release reads."""
+
+_TAG_PREFIX: Final = "hubex-release"
+_MODULES: Final = Path(__file__).parents[2] / "deploy" / "rabbitmq" / "hubex"
+
+
+class Release(NamedTuple):
+    """The digest of a release's Erlang modules, and the newest format that it reads.
+
+    The defaults stand for a router of 3.0.0 or older, which says neither.
+    """
+
+    modules: str = ""
+    format: int = 0
+
+    def tag(self) -> str:
+        return f"{_TAG_PREFIX} {self.modules} {self.format}"
+
+
+@cache
+def own_release() -> Release:
+    """Return this release. hubex_node.erl computes the same digest from a node's files."""
+    sources = b"".join(file.read_bytes() for file in sorted(_MODULES.glob("*.erl")))
+    return Release(sha256(sources).hexdigest()[:12], NEWEST_FORMAT)
+
+
+def releases_of_routers(consumers: Iterable[Consumer], router_user: str) -> set[Release]:
+    """Return the releases of the running routers, given the consumers of the hub's own vhost."""
+    return {
+        _release_in(each.consumer_tag)
+        for each in consumers
+        if (each.queue.name, each.channel_details.user) == (DIRECTORY, router_user)
+    }
+
+
+def _release_in(tag: str) -> Release:
+    match tag.split():
+        case [prefix, modules, number, *_] if prefix == _TAG_PREFIX and number.isdecimal():
+            return Release(modules, int(number))
+    return Release()
