@@ -186,6 +186,7 @@ def test_the_overview_page_and_trace_show_the_vhost_and_cause_of_an_overdue_case
         ]
 
     wait_until("it does not acknowledge", lambda: calls() == [("not_acknowledging", [HERE], 1)])
+    assert "hubex trace --late" in hub.hubex("health", "--config", str(hub.config)).stdout
     late = hub.hubex("trace", "--late", "--config", str(hub.config)).stdout
     said = (
         rf"{taker.id}: does not acknowledge\n  vhost {HERE}  at least since .*\n  1 "
@@ -205,6 +206,7 @@ def test_the_overview_page_and_trace_show_the_vhost_and_cause_of_an_overdue_case
         ):
             expect(row).to_contain_text(words)
         expect(row).not_to_contain_text(THERE)
+        expect(tab.locator("#verdict.DEGRADED")).to_be_visible()
         tab.locator("#clients").scroll_into_view_if_needed()
         look(tab, "overview-two-vhosts", "light")
 

@@ -491,3 +491,12 @@ def test_the_open_page_of_a_revoked_user_asks_for_an_invitation(
             with contextlib.suppress(Error):
                 page.evaluate(SEARCH)
         expect(page.get_by_text("Ouvrez le lien de votre invitation pour entrer.")).to_be_visible()
+
+
+def test_a_guest_who_entered_by_an_invitation_can_log_out(site: Site, browser: Browser) -> None:
+    with window(browser) as context:
+        page = enter(context, site.invite(A))
+        page.get_by_role("button", name="Se déconnecter").click()
+        expect(page.locator("header .menu")).to_have_count(0)
+        page.wait_for_url(f"{site.url}/")
+        assert context.cookies() == []

@@ -14,10 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from deploy.local.balancer import Balancer
+from deploy.local.balancer import CONFIGURATION, Balancer
 from deploy.local.broker_files import install
 from deploy.local.layout import Layout
 from deploy.local.ports import Ports, free_base_port
+from router.directory.capacity import TESTED_MAX_CLIENTS
 from tests.support.needs import HAPROXY, need
 from tests.support.waiting import wait_until
 
@@ -196,3 +197,10 @@ def test_the_haproxy_log_maps_the_address_that_a_node_sees_to_the_real_client(
         "it is told", lambda: re.search(line, (balancer.folder / "haproxy.log").read_text())
     )
     assert told.groups() == (str(number), peer)
+
+
+def test_clients_cannot_take_the_connections_of_the_administrators() -> None:
+    whole, clients, administrators = map(
+        int, re.findall(r"(?m)^ +maxconn (\d+)", CONFIGURATION.read_text())
+    )
+    assert clients + administrators <= whole and clients >= 4 * TESTED_MAX_CLIENTS

@@ -138,6 +138,6 @@ def fresh_box() -> Iterator[Box]:
         shutil.copytree(
             ROOT / "deploy",
             box.checkout / "deploy",
-            ignore=shutil.ignore_patterns("made", "__pycache__"),
+            ignore=shutil.ignore_patterns("__pycache__"),
         )
         yield box

@@ -12,7 +12,7 @@ from tests.deployed import images
 from tests.deployed.box import RIG, ROOT, obstacle, outside, own_cache
 from tests.deployed.documents import NEWER, SECRET, VERSION
 
-SECRETS = ("hubex.toml", "admin.password", "deploy/kubernetes/components/pilot/made/admin.password")
+SECRETS = ("hubex.toml", "admin.password", "deploy/pki/admin.password")
 """Where an operator may have some beside the sources."""
 
 
@@ -22,7 +22,7 @@ def programs() -> Iterator[None]:
     if why := obstacle():
         pytest.exit(f"these tests cannot run here: {why}", 2)
     with own_cache():
-        outside(f'"{RIG}/install.sh" unpack conda base')
+        outside(f'"{RIG}/install.sh" unpack conda backups base')
         outside(f'sh "{ROOT}/tests/support/unstable.sh" "{images.UNSTABLE}"')
         yield
 

@@ -1,25 +1,37 @@
 """What the documents tell an operator to type."""
 
 import re
+import subprocess
 import tomllib
+from pathlib import Path
 from typing import Final
 
 from tests.deployed.box import ROOT
 
 VERSION: Final[str] = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
 NEWER: Final = re.sub(r"\d+$", lambda last: str(int(last[0]) + 1), VERSION)
+BROKEN: Final = f"{NEWER}.dev0"
+"""A version whose router does not start."""
+LAST_RELEASE, LAST_RELEASE_COMMIT = "3.0.0", "fd7d7514"
 SECRET: Final = "9d1c1fe0a7f04c1fb0b7"
 """It lies beside the sources of the image."""
 VHOST: Final = "15-nexsis_v1.9"
 SENDER, RECIPIENT = "fr.health.hub.samu050", "fr.fire.nexsis.sdis-50"
 
 
-def commands(words: str) -> str:
+def commands(words: str, checkout: Path = ROOT) -> str:
     """Return the one block of commands in docs/how-to/ that has these words."""
-    guides = "".join(page.read_text() for page in (ROOT / "docs" / "how-to").glob("*.md"))
+    guides = "".join(page.read_text() for page in (checkout / "docs" / "how-to").glob("*.md"))
     blocks = re.findall(r"(?ms)^ *```sh\n(.*?)^ *```$", guides)
     (found,) = (block for block in blocks if words in block)
     return str(found)
+
+
+def unpack_last_release(folder: Path) -> Path:
+    """Put the sources of the last release into a folder, and return it."""
+    archive = subprocess.check_output(["git", "archive", LAST_RELEASE_COMMIT], cwd=ROOT)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+    return folder
 
 
 def first_looks() -> list[str]:

@@ -35,6 +35,7 @@ STAND_INS: Final[dict[str, dict[str, Any]]] = {
         "Cmd": ["haproxy", "-W", "-db", "-f", "/usr/local/etc/haproxy/haproxy.cfg"],
         "StopSignal": "SIGUSR1",
     },
+    "restic/restic": {"Entrypoint": ["/usr/bin/restic"]},
     "prom/prometheus": {
         "Entrypoint": ["prometheus"],
         "Cmd": ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"],
@@ -91,7 +92,8 @@ def stand_ins() -> Path:
     digest = hashlib.sha256(f"{wanted}{recipe.read_text()}".encode()).hexdigest()[:8]
     if not (file := FOLDER / f"stand-ins-{digest}.tar").exists():
         rabbitmq, others = (
-            build(e, UNSTABLE, f'--file="{recipe}" --target={e}') for e in ("rabbitmq", "others")
+            build(e, UNSTABLE, f'--file="{recipe}" --target={e} --volume={CACHE}/k3/bin:/mnt:ro')
+            for e in ("rabbitmq", "others")
         )
         folders = {tag: rabbitmq if tag.startswith("rabbitmq:") else others for tag in wanted}
         _pack(

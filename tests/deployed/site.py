@@ -2,20 +2,23 @@
 
 import json
 import re
+import shutil
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any, Final, TypeVar
 
 import msgspec
 
-from tests.deployed.box import ROOT, Box
-from tests.deployed.documents import commands
+from tests.deployed.box import ROOT, STATE, Box
+from tests.deployed.documents import VERSION, commands
 from tests.deployed.traffic import Outcome
 from tests.support.waiting import wait_until
 
 PATIENCE_SECONDS: Final = 420.0
 ADDRESS: Final = "mq.example.org"
+REGISTRY: Final = "registry.example.org/hubex"
 MESSAGES: Final = 20
 _T = TypeVar("_T")
 
@@ -32,23 +35,37 @@ def eventually(what: str, test: Callable[[], _T | None]) -> _T:
 
 
 class Site:
-    def __init__(self, box: Box) -> None:
+    def __init__(self, box: Box, folder: Path = STATE / "site") -> None:
         self.box = box
-        self.folder = box.checkout / "deploy" / "kubernetes" / "site"
+        self.folder = folder
 
     def run(self, script: str) -> str:
         """Run commands in the site's folder, in a shell that has read commands.sh."""
-        return self.box.run(f'cd "{self.folder}"; . ../../commands.sh kubernetes\n{script}')
+        # Release 3.0.0 had the site's folder inside deploy/kubernetes.
+        deploy = "release" if (self.folder / "release").exists() else "../.."
+        return self.box.run(f'cd "{self.folder}"; . {deploy}/commands.sh kubernetes\n{script}')
 
     def install(self) -> None:
         """Install as a pilot, on a platform that collects logs itself."""
-        self.box.run(commands("cp -r"))
-        self.edit("kustomization.yaml", "components/logs", "components/pilot")
-        self.edit("hubex.toml", r"\[elasticsearch\]\n.*\n", "")
+        self.box.run(commands("cp -r deploy"))
+        self.leave_out_logs("pilot", "release/kubernetes/components/logs")
         self.box.run(f'cd "{self.folder}"\n{commands("pilot.sh")}')
-        self.run(commands("create secret"))
+        self.run(commands("create secret generic test-clients"))
         self.run("kubectl label namespace hubex pod-security.kubernetes.io/enforce=restricted")
         self.run(commands("# the first start"))
+
+    def leave_out_logs(self, pilot: str, logs: str) -> None:
+        """List the component `pilot` in the place of the component `logs`."""
+        self.edit("kustomization.yaml", logs, pilot)
+        self.edit("hubex.toml", r"\[elasticsearch\]\n.*\n", "")
+
+    def checkout_of(self, version: str) -> Path:
+        """Return a copy of the checkout whose manifests name this version of the image."""
+        folder = STATE / f"checkout-{version}"
+        shutil.copytree(self.box.checkout, folder, dirs_exist_ok=True)
+        for file in folder.rglob("*.yaml"):
+            file.write_text(file.read_text().replace(f"hubex:{VERSION}", f"hubex:{version}"))
+        return folder
 
     def edit(self, file: str, pattern: str, replacement: str) -> None:
         text, count = re.subn(pattern, replacement, (self.folder / file).read_text())
@@ -112,7 +129,9 @@ class Site:
         self.run(f"""address=$(kubectl get service broker-clients \
             --output 'jsonpath={{.spec.clusterIP}}')
             rm /etc/hosts; printf '127.0.0.1 localhost\\n%s {ADDRESS}\\n' $address >/etc/hosts""")
-        tls = self.folder.parent / "components" / "pilot" / "made" / "tls"
+        tls = self.folder / "pilot" / "tls"
+        if not tls.exists():
+            tls = self.folder.parent / "components" / "pilot" / "made" / "tls"
         with self.box.start(
             f'cd "{ROOT}"; exec python -m tests.deployed.traffic {ADDRESS} "{tls}"'
         ) as process:

@@ -12,9 +12,8 @@ import pytest
 from tests.deployed import images
 from tests.deployed.box import RIG, fresh_box
 from tests.deployed.documents import NEWER, RECIPIENT, SENDER, VERSION, VHOST, commands, first_looks
-from tests.deployed.site import Site, eventually
+from tests.deployed.site import REGISTRY, Site, eventually
 
-REGISTRY = "registry.example.org/hubex"
 GONE = "fr.health.gone"
 
 
@@ -166,7 +165,9 @@ def test_messages_keep_flowing_while_a_kubernetes_node_is_drained(site: Site) ->
 def test_an_upgrade_and_a_rollback_on_kubernetes_keep_messages_flowing(site: Site) -> None:
     with site.traffic() as passes:
         for version in (NEWER, VERSION):
-            assert "nothing to change" in site.run(f"VERSION={version}\n{commands('newTag')}")
+            assert "nothing to change" in site.run(
+                f"CHECKOUT={site.checkout_of(version)}\n{commands('ln -sfn')}"
+            )
             for part in ("administration", "router", "watch", "ihm"):
                 assert version in site.run(f"on {part} hubex --version")
             site.wait_whole()
@@ -176,9 +177,11 @@ def test_an_upgrade_and_a_rollback_on_kubernetes_keep_messages_flowing(site: Sit
 def test_the_revocation_list_cron_job_makes_the_broker_refuse_a_revoked_certificate(
     site: Site,
 ) -> None:
-    made = "../components/pilot/made"
+    made = "pilot"
     site.edit(
-        "kustomization.yaml", "components/pilot", "components/pilot, ../components/revocation-lists"
+        "kustomization.yaml",
+        "- pilot",
+        "- pilot\n  - release/kubernetes/components/revocation-lists",
     )
     site.run("kubectl apply -k .")
     # Outside the cluster `revoke` cannot block the client, and fails for that: only the list can
@@ -213,10 +216,10 @@ def test_routers_are_stopped_started_and_restarted_as_the_runbooks_say(site: Sit
 
 
 def test_the_site_loss_runbook_restores_service_after_the_namespace_is_deleted(site: Site) -> None:
-    site.run(commands("mv current.toml"))
+    site.run("hubex topology export >current.toml && mv current.toml clients.toml")
     site.run(commands("delete namespace"))
     began = time.monotonic()
-    site.run(commands("create secret"))
+    site.run(commands("create secret generic test-clients"))
     site.run(commands("# the first start"))
     with site.traffic():
         print(f"messages pass {time.monotonic() - began:.0f} s after the first command")

@@ -22,8 +22,18 @@ import msgspec
 import pytest
 import yaml
 
+from router.directory.release import own_release
 from tests.deployed.box import ROOT
-from tests.deployed.documents import NEWER, RECIPIENT, SENDER, VERSION, VHOST, commands
+from tests.deployed.documents import (
+    BROKEN,
+    NEWER,
+    RECIPIENT,
+    SENDER,
+    VERSION,
+    VHOST,
+    commands,
+    unpack_last_release,
+)
 from tests.deployed.machines import (
     BACKUPS,
     NAMES,
@@ -42,7 +52,6 @@ UNITS: Final = "hubex hubex-watch hubex-ihm hubex-sandbox haproxy rabbitmq-serve
 NOTHING: Final = dict.fromkeys(NAMES, 0)
 IMPATIENT: Final = "-e hubex_patience_seconds=20"
 NOT_UP: Final = "The hub is not UP"
-BROKEN: Final = f"{NEWER}.dev0"
 STOLEN: Final = "fr.health.hub.samu440"
 """The client of the guide "Add a client"."""
 PILOT: Final = {
@@ -579,3 +588,63 @@ class TestFilesOfASite:
 
     def test_no_playbook_run_prints_a_secret(self, hub: Machines) -> None:
         assert_no_secret_was_printed(hub)
+
+
+class TestLifeOfASiteOfTheLastRelease:
+    """These tests run in this order."""
+
+    @pytest.fixture(scope="class")
+    @staticmethod
+    def hub(wheels: dict[str, str], tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
+        old = unpack_last_release(tmp_path_factory.mktemp("old"))
+        subprocess.run(
+            [sys.executable, "-m", "hatchling", "build", "-t", "wheel"], cwd=old, check=True
+        )
+        with fresh_machines(tmp_path_factory.mktemp("life")) as machines:
+            backups = {name: value for name, value in PILOT.items() if "backup" in name}
+            machines.set(hubex_wheel=str(next(old.glob("dist/*.whl"))), **backups)
+            machines.run(f"cd {old}; {machines.playbook()} &>>{machines.log}")
+            add_clients(machines)
+            machines.on("mq1", commands(f"hubex clients add {STOLEN}"))
+            for client in (STOLEN, SENDER, RECIPIENT):
+                machines.on("mq1", f"hubex pki issue {client}")
+            machines.run("cp -r ~/mq1/root/etc/hubex/tls ~")
+            yield machines
+
+    def test_a_broken_release_leaves_the_old_routers_routing_and_the_next_one_upgrades_all(
+        self, hub: Machines, wheels: dict[str, str]
+    ) -> None:
+        others = processes(hub, "hubex")[1:]
+        with ledger(hub):
+            hub.set(hubex_wheel=wheels[BROKEN])
+            assert NOT_UP in hub.play("-e hubex_patience_seconds=60", fails=True).output
+            assert processes(hub, "hubex")[1:] == others
+            hub.set(hubex_wheel=wheels[NEWER])
+            hub.play()
+        assert versions(hub) == [NEWER] * 3
+        for facts in hub.on_each("rabbitmqctl eval 'ets:lookup(hubex_node, {fact, modules}).'"):
+            assert own_release().modules in facts
+
+    def test_the_guide_ends_with_a_case_that_is_acknowledged(self, hub: Machines) -> None:
+        assert "RC-REF" in hub.on("mq1", f"exec 2>&1; {commands('fr.health.first-case')}")
+
+    def test_three_empty_machines_are_restored_from_the_automatic_backup(
+        self, hub: Machines, wheels: dict[str, str]
+    ) -> None:
+        hub.on("mq1", f"hubex pki revoke {STOLEN}; hubex clients unblock {STOLEN}")
+        # The path unit starts a backup at each change of the authority, but not during another.
+        hub.on("mq1", "while systemctl is-active hubex-backup | grep -q ing; do sleep 1; done")
+        hub.on("mq1", "hubex pki issue fr.health.last; sleep 1; touch /run/revoked")
+        saved = "find /etc/hubex/last-backup -newer /run/revoked"
+        wait_until("the backup has run", lambda: hub.on("mq1", f"sleep 1; {saved}"), 120)
+        for name in NAMES:
+            hub.power_off(name)
+        for name in NAMES:
+            hub.boot_empty(name)
+        hub.set(hubex_wheel=wheels[NEWER])
+        assert "NEW hub" not in "".join(hub.play().output.splitlines()[-8:])
+        with ledger(hub):
+            assert [connects(hub, name, f"tls/clients/{STOLEN}.pem") for name in NAMES] == [
+                False
+            ] * 3
+        assert STOLEN in hub.on("mq2", "hubex topology export")

@@ -10,12 +10,14 @@ import msgspec
 import pytest
 
 from admin.topology import operations
-from admin.topology.apply import STILL_DRAINING, version_in_force
+from admin.topology.apply import STILL_DRAINING, TopologyRefused, version_in_force
 from admin.topology.file import apply
 from bench.ledger import LedgerResult
 from router import names
+from router.broker.monitor import Monitor
 from router.broker.objects import Binding, Queue
 from router.core.directory.clients import Client
+from router.directory.release import releases_of_routers
 from tests.support.amqp import Amqp, Properties
 from tests.support.hub import FENCE, A, Hub
 from tests.support.messages import encoded
@@ -105,6 +107,27 @@ def test_an_upgrade_under_traffic_delivers_every_message_once_and_in_order(
     assert shared_queues(hub) == []
     assert "shards" not in hub.bench.config.directory.file.read_text()
     assert upgrade(hub) == ["nothing to change"]
+
+
+def test_a_command_writes_nothing_that_a_running_router_of_an_older_release_cannot_read(
+    make_hub: Callable[..., Hub],
+) -> None:
+    hub = make_hub(CLIENTS)
+    make_as_release_2_0(hub)
+    config, cluster = hub.bench.config, hub.cluster
+    user = config.broker.user
+
+    def is_listed() -> bool:
+        return bool(releases_of_routers(Monitor(hub.management).consumers(config.hub.vhost), user))
+
+    with Amqp(
+        cluster.address, cluster.amqp_port, config.hub.vhost, user, config.broker.secret()
+    ) as old:
+        old.consume(names.DIRECTORY)
+        wait_until("the broker lists the old router", is_listed)
+        with pytest.raises(TopologyRefused, match="a router of an older release"):
+            upgrade(hub)
+    assert shared_queues(hub) == list(SHARED_QUEUES)
 
 
 def test_an_upgrade_keeps_shared_queues_with_messages_though_the_management_api_counts_none(

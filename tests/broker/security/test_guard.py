@@ -11,8 +11,9 @@ from pika import frame, spec
 from deploy.local import LocalCluster
 from router.broker.monitor import Monitor
 from router.core.directory.clients import Client
+from router.directory.release import own_release
 from router.names import INBOX_EXCHANGE, dispatch_queue
-from router.status.nodes import ACCEPTS_AMQP10, APPROVED_TAG, FOREIGN, NO_GUARD
+from router.status.nodes import ACCEPTS_AMQP10, APPROVED_TAG, FOREIGN, NO_GUARD, OTHER_RELEASE
 from tests.support.amqp import Closed, Lost, Properties
 from tests.support.hub import MIB, A, B, Hub, wait_until
 from tests.support.party import Party
@@ -177,6 +178,19 @@ def test_a_client_with_a_burst_on_one_channel_and_a_shovel_on_another_stays_conn
         burst.amqp.confirm()
         shovel.amqp.confirm()
     assert honest not in disconnected(hub)
+
+
+def test_the_health_check_names_a_node_whose_modules_are_of_another_release(hub: Hub) -> None:
+    def tell(digest: str) -> None:
+        hub.cluster.ctl("eval", f'hubex_node:tell(modules, <<"{digest}">>).')
+
+    assert OTHER_RELEASE not in faults(hub)
+    tell("another")
+    try:
+        wait_until("health says it", lambda: OTHER_RELEASE in faults(hub))
+    finally:
+        tell(own_release().modules)
+    wait_until("all is well again", lambda: OTHER_RELEASE not in faults(hub))
 
 
 def test_the_health_check_flags_a_node_that_accepts_amqp_1_0(hub: Hub) -> None:

@@ -23,6 +23,11 @@ conda() {
     "${create[@]}" --prefix "$PWD/k2" coredns=1.8.4
 }
 
+backups() {
+    rm -rf k3
+    micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$PWD/k3" restic=0.18 rclone
+}
+
 # A Debian in the place of the Dockerfile's base, which only a registry of images has.
 base() {
     rm -rf base

@@ -3,7 +3,7 @@
 FROM python:3.11-slim-bookworm AS others
 RUN apt-get update && apt-get install --yes --no-install-recommends haproxy prometheus prometheus-alertmanager \
  && rm -rf /var/lib/apt/lists /var/cache/apt /etc/prometheus/* \
- && mkdir /prometheus /alertmanager && chown 65534 /prometheus /alertmanager
+ && cp /mnt/restic /usr/bin && mkdir /prometheus /alertmanager && chown 65534 /prometheus /alertmanager
 
 FROM scratch AS rabbitmq
 COPY usr /usr

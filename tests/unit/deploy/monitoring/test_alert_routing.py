@@ -134,3 +134,11 @@ def _named(matchers: list[Any]) -> set[str]:
     }
     assert all(by_word.values()), by_word
     return set().union(*by_word.values())
+
+
+def test_the_watchdog_is_called_at_every_tick_of_its_route() -> None:
+    """Alertmanager repeats only at a tick at which more than `repeat_interval` has passed."""
+    (route,) = (
+        each for each in load(ALERTMANAGER)["route"]["routes"] if each["receiver"] == "watchdog"
+    )
+    assert route["group_interval"] == "1m" and int(route["repeat_interval"].removesuffix("s")) < 60

@@ -12,6 +12,7 @@ from router.status.nodes import (
     CUT_SECONDS,
     IN_CLEAR,
     NO_GUARD,
+    OTHER_RELEASE,
     STARTING,
     UNREACHED,
     Nodes,
@@ -123,3 +124,19 @@ def test_a_node_that_is_reachable_but_not_running_is_reported_as_starting() -> N
         "its peers may not have noticed its end yet"
     )
     assert said(nodes, CUT_SECONDS)[1] == (Health.DOWN, STARTING)
+
+
+def test_a_node_whose_modules_are_of_another_release_is_named_once_the_routers_agree() -> None:
+    def with_modules(name: str, **facts: str) -> Node:
+        return Node(name, True, applications=(Application(GUARD, json.dumps(WELL | facts)),))
+
+    def why(node: Node, modules: str) -> str:
+        return Nodes().parts([node], 0.0, modules)[0].why
+
+    assert why(with_modules("a", modules="new"), "new") == ""
+    assert (
+        why(with_modules("a", modules="old"), "new")
+        == why(with_modules("a"), "new")
+        == OTHER_RELEASE
+    )
+    assert why(with_modules("a", modules="old"), "") == ""

@@ -66,6 +66,11 @@ def test_the_overview_gets_the_clients_to_phone_and_overdue_count_from_the_deliv
     assert (found.calls, found.overdue, found.clients[0].verdicts) == ([hung], 3, [hung])
 
 
+def test_the_overdue_count_leaves_out_test_clients(monkeypatch: pytest.MonkeyPatch) -> None:
+    late = ClientStatus("fr.health.a", Reason.NOT_READING, (VHOST,), 5.0, overdue=2, is_test=True)
+    assert watched(monkeypatch, late).overdue == 0
+
+
 def test_the_overview_shows_overdue_figures_as_unknown_when_the_delivery_watch_is_behind(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -1,0 +1,105 @@
+"""A pilot of release 3.0.0 on Kubernetes is upgraded, and then backed up and restored, by the
+commands of docs/how-to/. The tests share one cluster, and run in this order."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from router.directory.release import own_release
+from tests.deployed import images
+from tests.deployed.box import RIG, STATE, fresh_box
+from tests.deployed.documents import (
+    BROKEN,
+    LAST_RELEASE,
+    NEWER,
+    VHOST,
+    commands,
+    unpack_last_release,
+)
+from tests.deployed.site import REGISTRY, Site, eventually
+
+STOLEN = "fr.health.hub.samu440"
+
+
+@pytest.fixture(scope="module")
+def site(newer_image: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    old = unpack_last_release(tmp_path_factory.mktemp("old"))
+    tags = {LAST_RELEASE: images.build("last", old), NEWER: newer_image}
+    hubs = images.archive("hubs", {f"{REGISTRY}:{tag}": image for tag, image in tags.items()})
+    others = images.stand_ins()
+    with fresh_box() as box:
+        box.run(f'"{RIG}/kubernetes.sh" "{others}" "{hubs}"')
+        made = Site(box, old / "deploy/kubernetes/site")
+        box.run(f'cd "{old}"\n{commands("cp -r", old)}')
+        made.leave_out_logs("components/pilot", "components/logs")
+        box.run(f'cd "{made.folder}"\n{commands("pilot.sh", old)}')
+        for words in ("create secret", "# the first start", "<sample.json"):
+            made.run(commands(words, old))
+        made.wait_whole()
+        yield made
+
+
+def test_the_upgrade_from_3_0_0_brings_routers_modules_and_rules_and_loses_nothing(
+    site: Site,
+) -> None:
+    checkout = f"CHECKOUT={site.checkout_of(NEWER)}\n"
+    with site.traffic():
+        site.run(checkout + commands("cp -r . ~/site"))
+        site.folder = STATE / "site"
+        assert "nothing to change" in site.run(checkout + commands("ln -sfn"))
+        site.wait_whole()
+    for part in ("administration", "router", "watch", "ihm"):
+        assert NEWER in site.run(f"on {part} hubex --version")
+    for number in range(3):
+        facts = site.run(
+            f"BROKER=broker-{number} rabbitmqctl eval 'ets:lookup(hubex_node, {{fact, modules}}).'"
+        )
+        assert own_release().modules in facts
+    assert "hubex_flooding" in site.run("on prometheus cat /etc/prometheus/recording.yml")
+
+
+def test_a_new_router_that_fails_to_start_leaves_the_old_ones_routing(site: Site) -> None:
+    routers = site.machines("router")
+    with site.traffic() as passes:
+        site.run(f"kubectl set image deployment/router hubex={REGISTRY}:{BROKEN}")
+        eventually("the new router fails", lambda: "Image" in site.run("kubectl get pods"))
+        passes()
+        assert site.machines("router") == routers
+        site.run("kubectl apply -k .; kubectl rollout status deployment/router")
+
+
+def is_refused_as_revoked(site: Site) -> bool:
+    return "revoked" in site.run("""address=$(kubectl get service broker \
+            --output 'jsonpath={.spec.clusterIP}')
+        timeout 5 openssl s_client -quiet -connect $address:5671 -cert ~/stolen.pem 2>&1 || true""")
+
+
+def test_the_guides_commands_issue_and_revoke_a_certificate_of_a_pilot(site: Site) -> None:
+    site.run(f"""hubex clients add {STOLEN} --vhost {VHOST}
+        {commands(f"hubex pki issue {STOLEN}")}
+        cp pilot/tls/clients/{STOLEN}.pem ~/stolen.pem""")
+    assert not is_refused_as_revoked(site)
+    assert "1 certificates revoked" in site.run(f"hubex pki revoke {STOLEN}")
+    eventually("the broker refuses it", lambda: is_refused_as_revoked(site))
+
+
+def test_the_cron_job_saves_what_a_restore_needs(site: Site) -> None:
+    site.edit(
+        "kustomization.yaml",
+        r"components: \[",
+        "components: [release/kubernetes/components/backup, ",
+    )
+    site.run(f"""daemon backups rclone serve restic --addr 10.244.0.1:8002 ~/backups
+        echo RESTIC_REPOSITORY=rest:http://10.244.0.1:8002/ >backup.env
+        echo RESTIC_PASSWORD=invented >>backup.env
+        kubectl apply -k .
+        {commands("restic init")}
+        mv pilot ~/lost
+        {commands("restic restore")}""")
+    assert STOLEN in (site.folder / "clients.toml").read_text()
+    assert "revoked" in site.run(". release/commands.sh kubernetes; hubex pki list")
+    changes = site.run("kubectl apply -k .").splitlines()
+    assert [
+        line for line in changes if line.startswith("secret/") and "unchanged" not in line
+    ] == []
