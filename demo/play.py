@@ -51,13 +51,13 @@ _NOT_FORWARDED: Final = frozenset({"refused", "retried", "parked", "discarded"})
 _STEPS: Final = {
     1: ("SDIS 50 publie le message", "SDIS 50 publishes"),
     2: ("l'échange le met en file", "the exchange queues it"),
-    3: ("le répartiteur le prend", "the dispatcher takes it"),
-    4: ("le répartiteur le transmet", "the dispatcher forwards it"),
+    3: ("le routeur le prend", "the dispatcher takes it"),
+    4: ("le routeur le transmet", "the dispatcher forwards it"),
     5: ("SAMU 50 le prend", "SAMU 50 takes it"),
     6: ("SAMU 50 publie l'acquittement", "SAMU 50 acknowledges"),
     7: ("l'échange le met en file", "the exchange queues it"),
-    8: ("le répartiteur le prend", "the dispatcher takes it"),
-    9: ("le répartiteur le transmet", "the dispatcher forwards it"),
+    8: ("le routeur le prend", "the dispatcher takes it"),
+    9: ("le routeur le transmet", "the dispatcher forwards it"),
     10: ("SDIS 50 prend l'acquittement", "SDIS 50 takes it"),
 }
 
@@ -186,7 +186,7 @@ class _Leg:
             await self._recipient.inboxes.done(received)
             if received.read.distribution_id == identifier and received.queue == self._inbox:
                 return received
-            left = translate("reste d'un essai précédent dans", "left from before in")
+            left = translate("reste d'une démo précédente dans", "left from before in")
             self._show(f"   ({left} {received.queue})")
 
     async def _step(self, offset: int, task: asyncio.Task[Any], what: str) -> Any:

@@ -179,12 +179,12 @@ public class Client {
         }
     }
 
-    /** Chaque vhost a sa boîte d'envoi, car un message est écrit dans les modèles d'un vhost. */
+    /** Chaque vhost a sa file d'envoi, car un message est écrit dans les modèles d'un vhost. */
     static Path outbox(String vhost) {
         return BOX.resolve(vhost.equals(VHOST) ? "a-envoyer" : "a-envoyer-" + URLEncoder.encode(vhost, UTF_8));
     }
 
-    /** Donne au message un identifiant et des dates, et le met dans la boîte d'envoi du vhost. */
+    /** Donne au message un identifiant et des dates, et le met dans la file d'envoi du vhost. */
     static void send(Message message, String vhost) throws Exception {
         String id = CLIENT + "_" + UUID.randomUUID();
         OffsetDateTime now = OffsetDateTime.now();
@@ -197,7 +197,7 @@ public class Client {
             content.replace("sentAt", now.format(form));
         }
         byte[] body = message.body();
-        if (body.length > MAX_BYTES) { // le broker fermerait le canal à chaque essai
+        if (body.length > MAX_BYTES) { // le broker fermerait le canal à chaque tentative
             say("non envoyé : plus de " + MAX_BYTES + " octets");
             return;
         }
@@ -315,12 +315,12 @@ public class Client {
             process(message, delivery.getBody(), headers == null ? Map.of() : headers, vhost);
             channel.basicAck(tag, false);
         } catch (CharacterCodingException | SAXException | JsonParseException error) {
-            say("message illisible, rendu à son expéditeur");
+            say("message illisible, rendu à son émetteur");
             channel.basicReject(tag, false);
         }
     }
 
-    /** Règle 1 : un message ne quitte la boîte d'envoi que confirmé. Sinon il repart tel quel. */
+    /** Règle 1 : un message ne quitte la file d'envoi que confirmé. Sinon il repart tel quel. */
     static void publishOutbox(Channel channel, String vhost, CompletableFuture<String> end) throws Exception {
         AtomicBoolean isBlocked = new AtomicBoolean();
         channel.getConnection().addBlockedListener(reason -> {

@@ -111,10 +111,10 @@ function store(file, body) {
   if (process.platform !== 'win32') flush(dirname(file), 'r');
 }
 
-/** Chaque vhost a sa boîte d'envoi, car un message est écrit dans les modèles d'un vhost. */
+/** Chaque vhost a sa file d'envoi, car un message est écrit dans les modèles d'un vhost. */
 const outbox = (vhost) => join(BOX, vhost === VHOST ? 'a-envoyer' : `a-envoyer-${encodeURIComponent(vhost)}`);
 
-/** Donne au message un identifiant et des dates, et le met dans la boîte d'envoi du vhost. */
+/** Donne au message un identifiant et des dates, et le met dans la file d'envoi du vhost. */
 function send(message, vhost) {
   const id = `${CLIENT}_${randomUUID()}`, now = Date.now();
   message.replace('distributionID', id);
@@ -125,7 +125,7 @@ function send(message, vhost) {
     content.replace('sentAt', dateTime(now));
   }
   const body = message.body();
-  // Le broker fermerait le canal à chaque essai.
+  // Le broker fermerait le canal à chaque tentative.
   if (body.length > MAX_BYTES) return say(`non envoyé : plus de ${MAX_BYTES} octets`);
   if (!ANSWERS.includes(message.get('distributionKind'))) store(join(UNACKNOWLEDGED, fileName(id)), id);
   store(join(outbox(vhost), `${now}-${String(sequence++).padStart(9, '0')}`), body);
@@ -211,7 +211,7 @@ async function readInboxes(channel, vhost, signal, end) {
     try {
       message = parse(delivery.content, withPlainNames);
     } catch {
-      say('message illisible, rendu à son expéditeur');
+      say('message illisible, rendu à son émetteur');
       return channel.reject(delivery, false);
     }
     processMessage(message, delivery.content, delivery.properties.headers ?? {}, vhost);
@@ -233,7 +233,7 @@ async function readInboxes(channel, vhost, signal, end) {
   end('réabonnement périodique');
 }
 
-/** Règle 1 : un message ne quitte la boîte d'envoi que confirmé. Sinon il repart tel quel. */
+/** Règle 1 : un message ne quitte la file d'envoi que confirmé. Sinon il repart tel quel. */
 async function publishOutbox(channel, vhost, signal, end) {
   let isBlocked = false;
   function alarm(hasBegun) {

@@ -162,12 +162,12 @@ def store(file, body):
 
 
 def outbox(vhost):
-    """Chaque vhost a sa boîte d'envoi, car un message est écrit dans les modèles d'un vhost."""
+    """Chaque vhost a sa file d'envoi, car un message est écrit dans les modèles d'un vhost."""
     return BOX / ("a-envoyer" if vhost == VHOST else f"a-envoyer-{quote(vhost, safe='')}")
 
 
 def send(message, vhost):
-    """Donne au message un identifiant et des dates, et le met dans la boîte d'envoi du vhost."""
+    """Donne au message un identifiant et des dates, et le met dans la file d'envoi du vhost."""
     identifier = f"{CLIENT}_{uuid.uuid4()}"
     now = datetime.now().astimezone().replace(microsecond=0)
     message.replace("distributionID", identifier)
@@ -177,7 +177,7 @@ def send(message, vhost):
         content.replace("messageId", identifier)
         content.replace("sentAt", now.isoformat())
     body = message.body()
-    if len(body) > MAX_BYTES:  # le broker fermerait le canal à chaque essai
+    if len(body) > MAX_BYTES:  # le broker fermerait le canal à chaque tentative
         return say(f"non envoyé : plus de {MAX_BYTES} octets")
     if message.get("distributionKind") not in ANSWERS:
         store(UNACKNOWLEDGED / file_name(identifier), identifier.encode())
@@ -278,7 +278,7 @@ def read_inboxes(channel, vhost, end):
         try:
             message = parse(body, with_plain_names)
         except ValueError:
-            say("message illisible, rendu à son expéditeur")
+            say("message illisible, rendu à son émetteur")
             return channel.basic_reject(method.delivery_tag, requeue=False)
         with PROCESSING:  # un doublon peut arriver en même temps sur un autre vhost
             process(message, body, properties.headers or {}, vhost)
@@ -296,7 +296,7 @@ def read_inboxes(channel, vhost, end):
 
 
 def publish_outbox(channel, vhost, end):
-    """Règle 1 : un message ne quitte la boîte d'envoi que confirmé. Sinon il repart tel quel."""
+    """Règle 1 : un message ne quitte la file d'envoi que confirmé. Sinon il repart tel quel."""
     loop = channel.connection.ioloop
     file = message = timer = None
     is_blocked = False

@@ -74,6 +74,11 @@ class Status(Struct, frozen=True):
     """The recipient's answer, if it decides the state."""
     delivered_at: datetime | None
     """Since when the recipient owes an answer, or None if the message never reached an inbox."""
+    is_with_recipient: bool
+    """Whether the message reached the inbox, and neither came back nor was refused there.
+
+    The hub's refusal of a later body with the same id changes `state`, but not this.
+    """
 
 
 def statuses(events: Iterable[MessageEvent]) -> list[Status]:
@@ -148,11 +153,13 @@ def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
             ending = after
             answer = event if is_answering else None
             delivered_at = delivered_at if ending else event.at
-    if ending and answer and _decides(answer, last, has_arrived=delivered_at is not None):
-        return Status(ending, tuple(own), last, subject, answer, delivered_at)
-    return Status(
-        STATE_AFTER.get(last.action, State.UNKNOWN), tuple(own), last, subject, None, delivered_at
+    is_with_recipient = ending == State.ACKNOWLEDGED or (
+        ending is None and delivered_at is not None
     )
+    if ending and answer and _decides(answer, last, has_arrived=delivered_at is not None):
+        return Status(ending, tuple(own), last, subject, answer, delivered_at, is_with_recipient)
+    state = STATE_AFTER.get(last.action, State.UNKNOWN)
+    return Status(state, tuple(own), last, subject, None, delivered_at, is_with_recipient)
 
 
 def ending_after(

@@ -4,6 +4,7 @@ form's victims."""
 import json
 import re
 from collections.abc import Iterator
+from datetime import UTC, datetime, timedelta
 from hashlib import sha256
 from typing import Any
 from urllib.parse import quote, urlencode
@@ -12,6 +13,7 @@ import psutil
 import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
+from clientlib.messages import date_time
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
 from router.core.directory.listing import Listing
@@ -108,16 +110,17 @@ def test_the_message_list_shows_an_emergency_case_as_one_row_with_its_state_and_
     case["patient"][0]["detail"] = {"age": "P67Y"}
     first = send(site, page, opening)
 
-    def send_status(status: str, at: str) -> str:
+    def send_status(status: str, at: str, later_seconds: int) -> str:
         message = draft(site, page, "chest-case")
+        message["dateTimeSent"] = date_time(datetime.now(UTC) + timedelta(seconds=later_seconds))
         del inner(message)["createCaseHealth"]
         vehicle = {"caseId": case["caseId"], "resourceId": f"{OWN}.resource.VLM1"}
         inner(message)["resourcesStatus"] = vehicle | {"state": {"datetime": at, "status": status}}
         return send(site, page, message)
 
-    send_status("ARRIVEE", "2026-01-12T15:10:00+01:00")
-    stale = send_status("DEPART", "2026-01-12T15:00:00+01:00")
-    refused = send_status("no status", "2026-01-12T15:20:00+01:00")
+    send_status("ARRIVEE", "2026-01-12T15:10:00+01:00", 5)
+    stale = send_status("DEPART", "2026-01-12T15:00:00+01:00", 10)
+    refused = send_status("no status", "2026-01-12T15:20:00+01:00", 15)
     expect(row(page, refused)).to_contain_text(
         re.compile("arrêt cardiaque.*4.messages.*refusé 300", re.DOTALL)
     )
@@ -128,9 +131,111 @@ def test_the_message_list_shows_an_emergency_case_as_one_row_with_its_state_and_
     line = page.locator(".timeline li", has=page.locator(".contradiction", has_text="daté d'avant"))
     row(page, refused).click()
     look(page, "case", "light")
-    line.get_by_role("link", name="JSON").click()
+    page.set_viewport_size({"width": 1280, "height": 800})
+    line.get_by_role("link", name="VLM1 part").click()
+    page.get_by_role("tab", name="JSON").click()
     expect(page.locator(".reading pre")).to_contain_text(stale)
     expect(page.locator(".reading pre")).to_be_in_viewport()
+
+
+def state_when(site: Site, page: Page, message: Any, *states: tuple[str, int]) -> Any:
+    """Return the state of a message's exchange, once its case has these states and codes."""
+    case_id = next(
+        each["caseId"]
+        for each in inner(message).values()
+        if isinstance(each, dict) and "caseId" in each
+    )
+    address = f"{site.url}/api/c/{OWN}/cases/{case_id}?message={message['distributionID']}"
+
+    def listed() -> list[tuple[str, int]]:
+        return [
+            (each["state"], each["code"]) for each in page.request.get(address).json()["messages"]
+        ]
+
+    wait_until("the page lists the messages", lambda: listed() == list(states))
+    return page.request.get(address).json()["state"]
+
+
+def test_a_refused_body_under_an_acknowledged_id_changes_no_state_and_is_not_green(
+    site: Site, page: Page
+) -> None:
+    message = draft(site, page, "chest-case", to=ABSENT)
+    details = inner(message)["createCaseHealth"]["qualification"].setdefault("details", {})
+    details["priority"] = "P2"
+    sent = send(site, page, message)
+    absent = site.hub.party(ABSENT)
+    state_when(site, page, message, ("delivered", 0))
+    absent.send(absent.message(OWN, "Ack", about=sent))
+    state_when(site, page, message, ("acknowledged", 0))
+
+    details["priority"] = "P9"
+    site.hub.party(OWN).send(message)
+
+    expect(row(page, sent).locator(".badge.resent")).to_contain_text("renvoi refusé 300")
+    row(page, sent).click()
+    expect(page.locator(".case")).to_contain_text("P2")
+
+
+@pytest.mark.long
+def test_a_case_cancelled_towards_one_partner_stays_open_towards_the_other(
+    site: Site, page: Page
+) -> None:
+    kept = draft(site, page, "chest-case", to=LISTED)
+    case_id = inner(kept)["createCaseHealth"]["caseId"]
+    mistaken, cancel = (draft(site, page, "chest-case", case_id, ABSENT) for _ in range(2))
+    cancel["distributionKind"] = inner(cancel)["kind"] = "Cancel"
+    for message in (kept, mistaken, cancel):
+        send(site, page, message)
+    delivered = [("delivered", 0)] * 3
+
+    assert not state_when(site, page, kept, *delivered)["is_cancelled"]
+    assert state_when(site, page, mistaken, *delivered)["is_cancelled"]
+    page.goto(f"{site.url}/c/{OWN}/m/{cancel['distributionID']}")
+    expect(page.locator(".case")).to_contain_text(re.compile(r"SAMU.10.*annulé", re.DOTALL))
+    expect(page.locator(".timeline li").last).to_contain_text("Annulation")
+    look(page, "case-cancelled", "light")
+
+
+@pytest.mark.long
+def test_a_request_whose_answer_the_page_cannot_read_is_not_called_unanswered(
+    site: Site, page: Page
+) -> None:
+    guest = Guest(site.invite(OWN, PEER))
+    request = draft(site, page, "chest-request")
+    case_id = inner(request)["resourcesRequest"]["caseId"]
+    query = urlencode({"story": "chest-answer", "to": OWN, "case": case_id})
+    answer = json.loads(guest.ask(f"/api/c/{PEER}/draft?{query}"))
+    guest.ask(f"/api/c/{OWN}/player", b"software")
+    try:
+        site.hub.party(OWN).send(request)
+        site.hub.party(PEER).send(answer)
+        page.goto(f"{site.url}/c/{OWN}/")
+        row(page, request["distributionID"]).click()
+        expect(page.locator(".case")).to_contain_text(re.compile(r"État inconnu\s*:\s*demandes"))
+        expect(page.locator(".case")).not_to_contain_text("sans réponse")
+        look(page, "case-unknown", "light")
+    finally:
+        guest.ask(f"/api/c/{OWN}/player", b"page")
+
+
+@pytest.mark.long
+def test_a_list_of_vehicles_that_was_delivered_in_part_is_not_green_and_gives_no_state(
+    site: Site, page: Page
+) -> None:
+    message = draft(site, page, "chest-case", to=S)
+    case_id = inner(message).pop("createCaseHealth")["caseId"]
+    at = message["dateTimeSent"]
+    left, left_out = (
+        {"datetime": at, "resourceId": f"{OWN}.resource.{name}", "vehicleType": "SMUR"}
+        for name in ("VLM1", "VLM2")
+    )
+    listed = [left | {"state": [{"datetime": at, "status": "DEPART"}]}, left_out]
+    inner(message)["resourcesInfo"] = {"caseId": case_id, "resource": listed}
+    sent = send(site, page, message)
+
+    expect(row(page, sent).locator(".badge.partial")).to_contain_text("remis en partie 600")
+    state = state_when(site, page, message, ("delivered", 600))
+    assert (state["vehicles"], state["unknown_parts"]) == ([], ["vehicles"])
 
 
 @pytest.mark.long
@@ -156,7 +261,7 @@ def test_a_case_is_shown_as_overdue_until_acknowledged_while_the_overall_status_
     operator = page.context.new_page()
     operator.goto(f"{site.url}/exploitation")
     waiting = operator.locator("#calls li", has_text=re.compile(r"SAMU.10\b"))
-    expect(waiting).to_contain_text("client d'essai")
+    expect(waiting).to_contain_text("client de test")
     expect(operator.locator("#verdict.UP h1")).to_have_text("Les messages passent")
     waiting.get_by_role("link", name="en attente").click()
     expect(operator.locator("#search table")).to_contain_text("RS-DR")

@@ -10,7 +10,7 @@ from tests.support.ihm import Site, enter, send_story
 
 SAID = {
     "received and checked": "reçu et vérifié",
-    "attempt 2, redelivered": "essai 2, redonné par le broker",
+    "attempt 2, redelivered": "tentative 2, redistribué par le broker",
     "500 expired in q.in.message, marked possible duplicate": (
         "500 expiré dans q.in.message, marqué comme doublon possible"
     ),

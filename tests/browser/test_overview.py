@@ -275,7 +275,7 @@ def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(
         tab.locator("#senders button", has_text="non remis").click()
         tab.locator("#search tr", has_text="rapport non remis").first.get_by_role("button").click()
         for words in (
-            f"{LOOPING.id} n'a pas été prévenu (501) : sa boîte info était pleine",
+            f"{LOOPING.id} n'a pas été prévenu (501) : sa file info était pleine",
             "atteint votre quota",
         ):
             expect(tab.locator("#search")).to_contain_text(words)

@@ -188,12 +188,16 @@ def test_the_web_ui_shows_message_states_as_unknown_while_the_delivery_watch_is_
         page = enter(context, site.invite(S))
         site.stop("watch")
         try:
-            expect(page.locator(".list > .tools")).to_contain_text("Le hub n'est pas entendu")
+            expect(page.locator(".list > .tools")).to_contain_text(
+                "La page ne reçoit plus les événements du hub"
+            )
             send_story(page)
             expect(page.locator(".rows li a[aria-current]")).to_contain_text("inconnu")
         finally:
             site.start("watch")
-        expect(page.locator(".list > .tools")).not_to_contain_text("Le hub n'est pas entendu")
+        expect(page.locator(".list > .tools")).not_to_contain_text(
+            "La page ne reçoit plus les événements du hub"
+        )
 
 
 @pytest.mark.long
@@ -302,7 +306,7 @@ def test_downloading_the_starter_kit_stops_the_web_ui_from_reading_the_inbox_unt
                 assert arrived is not None and taken.encode() in arrived.body
                 play_by(page, "la page")
                 expect(page.locator(".list > .tools")).to_contain_text(
-                    "Un logiciel lit déjà les boîtes"
+                    "Un logiciel lit déjà les files"
                 )
             finally:
                 reader.close()
@@ -379,7 +383,7 @@ def test_for_a_production_client_the_web_ui_shows_only_message_states_and_no_way
             "vous voyez ses états, pas ses messages"
         )
         page.get_by_role("link", name="Raccorder un logiciel").click()
-        expect(page.get_by_text("Jamais pour une salle en service")).to_be_visible()
+        expect(page.get_by_text("Jamais pour un centre en service")).to_be_visible()
         assert not page.get_by_text("Écrire").count()
 
 
@@ -389,7 +393,7 @@ def test_the_onboarding_page_ticks_off_each_step_that_the_client_software_comple
     with window(browser) as context:
         link = site.invite(NEW, S)
         sheet, page = accept(context, link), enter(context, link)
-        expect(page.locator(".detail")).to_contain_text("Aucun message encore")
+        expect(page.locator(".detail")).to_contain_text("Aucun message pour l'instant")
         context.grant_permissions(["clipboard-read", "clipboard-write"])
         sheet.get_by_role("button", name="Node").click()
         sheet.get_by_role("button", name="Copier").click()

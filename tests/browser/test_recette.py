@@ -412,7 +412,7 @@ def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(
         "affiché sans accent",
         "seul choix de notre écran",
         "Signature",
-        "essai n° 2",
+        "tentative n° 2",
     ):
         assert words in printed
     assert all(

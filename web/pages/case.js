@@ -1,4 +1,4 @@
-// A case: its state as the server has folded it (web/sandbox/case/), its contradictions, and one timeline of its messages.
+// A case: the state of the exchange with one partner (web/sandbox/case/), and one timeline of all its messages.
 
 import { html, nothing } from "/vendor/lit-html.js";
 import { age, ago, badge, counted, exact, hour, short, troubleOf } from "./names.js";
@@ -27,14 +27,15 @@ const when = (written) => {
 const born = (day) => day && `${text("born")} ${day.split("-").reverse().join("/")}`;
 const lastPart = (id) => id.split(".").at(-1);
 
-/** Draws what the partner believes. Draws nothing while no content of the case is known. */
-export function caseState({ state, labels, unread }) {
+/** Draws the state of the exchange between the client `own` and one partner, and says which parts are not known. */
+export function caseState({ state, labels, unread, parties }, own) {
   const label = (field, code) => labels[field]?.[code] || code;
   const { place, priority, victims, vehicles, requests } = state;
   const note = (each) => html`<p class="quiet">${each.text}</p>`;
   const victim = (each, index) => html`<div><b>${each.name || `${text("victim")} ${index + 1}`}</b>
     ${joined([age(each.age) || born(each.birth_date), label("sex", each.sex), each.diagnosis?.label, label("orientation", each.orientation)])}${each.notes.map(note)}</div>`;
-  const vehicle = (each) => html`<p><b>${each.name || lastPart(each.id)}</b> ${label("status", each.status)} ${when(each.status_at)}</p>`;
+  const vehicle = (each) => html`<p><b>${each.name || lastPart(each.id)}</b>
+    ${each.is_cancelled ? text("cancelledVehicle") : label("status", each.status) || text("noStatus")} ${when(each.status_at)}</p>`;
   const answer = (each) => html`<b class=${ANSWER_COLOURS[each.answer] ?? "warn"}>${text(`answer ${each.answer}`).replace(/^answer /, "")}</b> ${when(each.at)}`;
   const request = (each) => html`<p>${label("purpose", each.purpose) || lastPart(each.id)} :
     ${each.is_cancelled ? html`<b>${text("cancelledRequest")}</b>` : each.answers.length ? answer(each.answers.at(-1)) : html`<b class="warn">${text("noAnswer")}</b> ${when(each.at)}`}</p>`;
@@ -49,22 +50,32 @@ export function caseState({ state, labels, unread }) {
     ["requests", requests.length && requests.map(request)],
     ["vehicles", vehicles.length && vehicles.map(vehicle)],
   ].filter(([, value]) => value);
-  return facts.length ? html`<section class="box case" aria-label=${text("caseState")}>
-      <dl>${facts.map(([name, value]) => html`<dt>${text(name)}</dt><dd>${value}</dd>`)}</dl>
-      ${unread ? html`<p class="hint">${counted(unread, "unreadMessages")}</p>` : ""}</section>` : "";
+  const unknown = ["situation", "requests", "vehicles"].filter((part) => state.unknown_parts.includes(part));
+  if (!facts.length && !unknown.length) return "";
+  const partners = parties.filter((each) => each !== own).map(short).join(", ") || short(own);
+  return html`<section class="box case" aria-label=${text("caseState")}>
+      <h2>${text("exchangeWith")} ${partners}</h2>
+      ${unknown.length ? html`<p class="warn unknown-state"><b>${text("stateUnknown")}</b> ${unknown.map((part) => text(`part ${part}`)).join(", ")}.
+        ${unread ? counted(unread, "unreadMessages") : text("undefinedMeaning")}</p>` : ""}
+      ${facts.length ? html`<dl>${facts.map(([name, value]) => html`<dt>${text(name)}</dt><dd>${value}</dd>`)}</dl>` : ""}
+      ${state.has_other_models ? html`<p class="hint">${text("otherModels")}</p>` : ""}</section>`;
 }
 
-/** Draws a line for each message, with its contradictions. `link(message, words, tab)` draws a link that opens one. */
-export function timeline({ messages, state, is_cut }, chosen, { modelOf, link, redraw }) {
+/** Draws a line for each message, with its contradictions. `link(message, words)` draws a link that opens one. */
+export function timeline({ messages, sentences = {}, contradictions = [], is_cut }, chosen, { own, modelOf, link, redraw }) {
   const { case_id: caseId } = chosen, hidden = wholeCase === caseId ? 0 : Math.max(0, messages.length - LINES_SHOWN);
-  const contradictions = (message) => state?.contradictions.filter((each) => each.message_id === message.id) ?? [];
+  const contradictionsOf = (message) => contradictions.filter((each) => each.message_id === message.id);
+  const partner = (message) => (message.publisher === own ? `→ ${short(message.recipient) || "?"}` : `← ${short(message.sender)}`);
+  const words = (message) => {
+    const sentence = told(sentences[message.id]) || modelOf(message);
+    return message.kind === "Cancel" ? html`<b class="bad">${text("cancellation")}</b> <s>${sentence}</s>` : sentence;
+  };
   const line = (message) => html`<li aria-current=${message.id === chosen.id ? "true" : nothing}>
-      <span class="quiet" title=${exact(1000 * message.at)}>${hour(message.at)}</span>
-      <span>${short(message.sender)} → ${short(message.recipient) || "?"}</span>
-      ${link(message, modelOf(message))}${badge(message)}${link(message, "JSON", "json")}
-      ${contradictions(message).map((each) => html`<p class="warn contradiction"><b>${text("contradiction")}</b> ${told(each)}
+      <span class="hint" title=${exact(1000 * message.at)}>${hour(message.at, "medium")}</span>
+      <span class="hint">${partner(message)}</span>${link(message, words(message))}${badge(message)}
+      ${contradictionsOf(message).map((each) => html`<p class="warn contradiction"><b>${text("contradiction")}</b> ${told(each)}
         <span class="code">${each.path.replace(/^.*?\.message\./, "")}</span></p>`)}</li>`;
-  const shown = messages.filter((message, index) => index >= hidden || message.id === chosen.id || contradictions(message).length);
+  const shown = messages.filter((message, index) => index >= hidden || message.id === chosen.id || contradictionsOf(message).length);
   return html`<section class="box timeline" aria-label=${text("timeline")}>
       ${hidden ? html`<button class="plain" @click=${() => { wholeCase = caseId; redraw(); }}>${text("more")}</button>` : ""}
       ${is_cut && !hidden ? html`<p class="hint">${text("olderLeftOut")}</p>` : ""}

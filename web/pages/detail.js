@@ -1,4 +1,4 @@
-// The open case, and below it one of its messages: the way it took, what it says, its answers, what can be done with it.
+// The open case, and one of its messages: what it says, the way it took, its answers, what can be done with it.
 
 import { html, render } from "/vendor/lit-html.js";
 import { post } from "./api.js";
@@ -6,11 +6,12 @@ import { caseState, summarise, timeline } from "./case.js";
 import { causeList, fieldList, sentencesOf } from "./cause.js";
 import { causeOf, said } from "./hub.js";
 import { guided, rootOf } from "./model.js";
-import { ago, badge, duration, exact, hour, short, sign, troubleOf } from "./names.js";
+import { ago, badge, duration, exact, hour, short, shownState, sign, troubleOf } from "./names.js";
 import { copyButton } from "./parts.js";
 import { reading } from "./reading.js";
 import { language, text } from "./texts.js";
 
+const NARROW_PIXELS = 900; // as in style.css
 let tab = "reading"; // stays from one message to the next
 let drawLatest = () => {}; // a model that comes late must not bring back what an earlier answer said
 let scrollsTo = ""; // the id of the message that was chosen in the timeline, until it is drawn
@@ -44,14 +45,14 @@ export async function detail(place, found, whole, page) {
   };
   const draft = (query) => of(client.name, `ecrire?${new URLSearchParams(query)}`);
 
-  function link(other, words, wantedTab) {
+  function link(other, words) {
     const follow = (event) => {
       if (event.ctrlKey || event.metaKey) return; // a tab of its own
       event.preventDefault();
-      [tab, scrollsTo] = [wantedTab ?? "reading", other.id];
+      scrollsTo = other.id;
       open(other.id);
     };
-    return html`<a href=${of(client.name, `m/${encodeURIComponent(other.id)}`)} @click=${follow}>${words}</a>`;
+    return html`<a href=${of(client.name, `m/${encodeURIComponent(other.id)}`)} title=${modelOf(other)} @click=${follow}>${words}</a>`;
   }
 
   function draw() {
@@ -61,10 +62,14 @@ export async function detail(place, found, whole, page) {
           <h1>${title || modelOf(messages[0])}</h1>${badge(worst)}<span class="hint push">${text("lastMessage")} ${ago(messages.at(-1).at)}</span></div>
         ${why()}
         ${troubleOf(message) === "overdue" ? html`<div class="note bad why"><h2>${text("overdueTitle")}</h2><p>${notice ? readableNotice(notice, message.recipient) : text(received ? "overdueHere" : "overdueAdvice")}</p></div>` : ""}
-        ${whole ? caseState(whole) : ""}
-        ${timeline({ ...whole, messages }, message, { modelOf, link, redraw })}
+        <div class="story">${whole ? caseState(whole, client.id) : ""}<div class="stack">
+        ${timeline({ ...whole, messages }, message, { own: client.id, modelOf, link, redraw })}
         <div class="row opened"><h2>${modelOf(message)}</h2>
           <div class="row push"><span role="status">${status}</span>${content && !content.robot_pack ? actions() : ""}</div></div>
+        <div class="box stack"><div class="tabs" role="tablist">
+          ${tabs.map((name) => html`<button role="tab" aria-selected=${tab === name} @click=${() => { tab = name; draw(); }}>${name.length > 4 ? text(name) : name.toUpperCase()}</button>`)}
+        </div><div role="tabpanel" class="reading">${tab === "journal" ? journal(stages) : conversion ? bothSides() : panel(content)}</div>
+          ${content?.robot_pack && !conversion ? html`<p class="hint">${text("robotsCopy")} ${content.format.toUpperCase()}, ${content.robot_pack}.</p>` : ""}</div>
         <div class="box stack">${way(message, stages)}<div>
           ${answers.map((answer) => html`<p class=${answer.kind === "Error" ? "bad" : ""}>↳ ${short(answer.sender || "hub")}
             <a href=${of(client.name, `m/${encodeURIComponent(answer.id)}`)}>${answer.use_case || answer.kind} ${answer.title}</a>
@@ -72,12 +77,9 @@ export async function detail(place, found, whole, page) {
           ${message.case_id ? html`<p class="hint">${text("case")} <button class="plain code" @click=${() => showCase(message.case_id)}>${message.case_id}</button></p>` : ""}
           <div class="row hint"><p class="code">${message.id}</p>
             ${copyButton(location.origin + of(client.name, `m/${encodeURIComponent(message.id)}`), text("link"))}</div></div></div>
-        <div class="box stack"><div class="tabs" role="tablist">
-          ${tabs.map((name) => html`<button role="tab" aria-selected=${tab === name} @click=${() => { tab = name; draw(); }}>${name.length > 4 ? text(name) : name.toUpperCase()}</button>`)}
-        </div><div role="tabpanel" class="reading">${tab === "journal" ? journal(stages) : conversion ? bothSides() : panel(content)}</div>
-          ${content?.robot_pack && !conversion ? html`<p class="hint">${text("robotsCopy")} ${content.format.toUpperCase()}, ${content.robot_pack}.</p>` : ""}</div>
-      </div>`, place);
-    if (scrollsTo === message.id) place.querySelector(tab === "json" ? "[role=tablist]" : ".why, .opened").scrollIntoView();
+      </div></div></div>`, place);
+    // A wide window shows the content beside the state. A narrow one has it below the whole timeline.
+    if (scrollsTo === message.id && innerWidth <= NARROW_PIXELS) place.querySelector(".why, .opened").scrollIntoView();
     scrollsTo = "";
   }
   function actions() {
@@ -146,7 +148,7 @@ function pretty(written) {
 function way(message, stages) {
   const done = stages.findLast((stage) => stage.duration_ms && stage.queue), hasLeft = done && !["refused", "lost"].includes(message.state);
   return html`<div class="way"><b>${short(message.sender)}</b><i class="quiet">▸</i><b>hub</b>
-      <i class=${troubleOf(message) === "overdue" ? "overdue" : message.state}>${sign(message.state)} ${hasLeft ? duration(done.duration_ms) : ""}</i><b>${short(message.recipient) || "?"}</b></div>`;
+      <i class=${shownState(message)}>${sign(shownState(message))} ${hasLeft ? duration(done.duration_ms) : ""}</i><b>${short(message.recipient) || "?"}</b></div>`;
 }
 
 const journal = (stages) => html`<div class="scroll"><table>

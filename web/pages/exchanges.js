@@ -149,7 +149,7 @@ export async function show(main, { client, rest, of }) {
     try {
       const found = await get(`${address}/messages/${encodeURIComponent(id)}`);
       const { message, answers } = found;
-      const whole = message.case_id ? await get(`${address}/cases/${encodeURIComponent(message.case_id)}`) : null;
+      const whole = message.case_id ? await get(`${address}/cases/${encodeURIComponent(message.case_id)}?message=${encodeURIComponent(id)}`) : null;
       await learnNames(partiesOf([message, ...answers, ...whole?.messages ?? []]));
       if (request < drawnRequest) return; // a later answer has overtaken this one
       drawnRequest = request;

@@ -5,7 +5,7 @@ import { language } from "./texts.js";
 
 // For each kind of cause (`web/shared/causes.py`): what it means and what to do, in French, then in English.
 const KINDS = {
-  "broker": ["Le broker (RabbitMQ) est arrêté ou injoignable.", "Vérifiez RabbitMQ, son répartiteur et le réseau. Le hub reprendra tout seul.",
+  "broker": ["Le broker (RabbitMQ) est arrêté ou injoignable.", "Vérifiez RabbitMQ, son équilibreur de charge et le réseau. Le hub reprendra tout seul.",
     "The broker (RabbitMQ) is down or cannot be reached.", "Check RabbitMQ, its balancer and the network. The hub resumes by itself."],
   "alarm": ["Le broker manque de disque ou de mémoire et n'accepte plus rien.", "Libérez-en sur ce nœud. Le hub reprendra tout seul.",
     "The broker is short of disk or memory and accepts nothing.", "Free some on this node. The hub resumes by itself."],
@@ -34,7 +34,7 @@ const KINDS = {
     "A machine has not been backed up for a day. Messages do not depend on it.", "Repair the storage of the backups (docs/alerts.md)."],
   "clock": ["L'horloge d'une machine n'est pas à l'heure du broker.", "Réparez la synchronisation de l'heure (NTP) de cette machine ou du broker.",
     "A machine's clock disagrees with the broker's.", "Repair the time synchronisation (NTP) of this machine or of the broker."],
-  "balancer": ["L'adresse du broker fait défaut aux nouvelles connexions.", "Vérifiez le répartiteur et les certificats.",
+  "balancer": ["L'adresse du broker fait défaut aux nouvelles connexions.", "Vérifiez l'équilibreur de charge et les certificats.",
     "The broker's address fails new connections.", "Check the balancer and the certificates."],
   "log": ["Le journal perd des lignes ou prend du retard.", "", "The log loses lines or is behind.", ""],
   "file": ["Un fichier de configuration est inutilisable.", "Corrigez-le avant tout redémarrage.",

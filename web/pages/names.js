@@ -6,19 +6,32 @@ import { locale, text } from "./texts.js";
 
 const SIGNS = {
   sent: "→", delivered: "●", acknowledged: "✓", failed: "✕", retried: "↻", parked: "‖", refused: "✕", expired: "⌛",
-  discarded: "–", lost: "!", overdue: "!", unknown: "?",
+  discarded: "–", lost: "!", overdue: "!", partial: "!", resent: "✕", unknown: "?",
 };
 export const sign = (state) => SIGNS[state] ?? "?";
 
-/** Returns "overdue" or "wrong" for a message that needs somebody's attention, else "". */
-export function troubleOf({ state, reason }) {
+/**
+ * Returns the state that a message is shown in. Beyond the hub's own states, it is "overdue", "partial" if the hub left a
+ * part out, or "resent" if the hub refused another body with the id of an acknowledged message.
+ */
+export function shownState({ state, reason, code, kind }) {
   if (state === "delivered" && reason === "overdue") return "overdue";
-  return ["failed", "refused", "expired", "parked", "lost"].includes(state) ? "wrong" : "";
+  // An error report has the code that it reports. 500 is about a spare copy of a message that has arrived.
+  const hasFault = code && code !== 500 && kind !== "Error" && ["delivered", "acknowledged"].includes(state);
+  if (!hasFault) return state;
+  return code === 600 ? "partial" : "resent";
+}
+
+/** Returns "overdue" or "wrong" for a message that needs somebody's attention, else "". */
+export function troubleOf(message) {
+  const state = shownState(message);
+  if (state === "overdue") return "overdue";
+  return ["failed", "refused", "expired", "parked", "lost", "partial", "resent"].includes(state) ? "wrong" : "";
 }
 
 /** Draws a message's state, such as "✕ refusé 300". */
 export function badge(message) {
-  const state = troubleOf(message) === "overdue" ? "overdue" : message.state;
+  const state = shownState(message);
   const hasCode = message.code && !(message.code === 500 && state === "acknowledged");
   return html`<span class="badge ${state}">${sign(state)} ${text(state)}${hasCode ? ` ${message.code}` : ""}</span>`;
 }
@@ -47,10 +60,10 @@ export const short = (id) => names.get(id) ?? id.split(".").at(-1);
 
 const sameDay = (one, other) => one.toDateString() === other.toDateString();
 
-/** Epoch seconds as the hour, with the day when it is another one. */
-export function hour(seconds) {
+/** Epoch seconds as the hour, with the day when it is another one. The `timeStyle` "medium" adds the seconds. */
+export function hour(seconds, timeStyle = "short") {
   const at = new Date(1000 * seconds);
-  const form = sameDay(at, new Date()) ? { timeStyle: "short" } : { dateStyle: "short", timeStyle: "short" };
+  const form = sameDay(at, new Date()) ? { timeStyle } : { dateStyle: "short", timeStyle };
   return new Intl.DateTimeFormat(locale(), form).format(at);
 }
 

@@ -129,8 +129,8 @@ export async function showRun(main, { api, home, runId, start }) {
           <p>${step.description} <i>${step.strict}</i></p>
           ${run.case_id ? html`<p class="hint">${say("Dossier", "Case")} <code>${run.case_id}</code></p>` : ""}
           ${events(step)}
-          ${isLive() ? absent(connected, step.answer_id || (step.type === "send" && step.sent_at) ? [] : [run.vhost]) : html`<p class="quiet">${run.is_closed ? say("Ce passage est clos.", "This run is closed.") : say("Ce passage se joue sans navigateur.", "This run is played without a browser.")}</p>`}
-          ${run.hub_away && !step.ended_at ? html`<p class="warn" role="status">${say("Le hub ne passe pas les messages ; le temps est arrêté.", "The hub passes no messages; the clock is stopped.")}</p>` : ""}
+          ${isLive() ? absent(connected, step.answer_id || (step.type === "send" && step.sent_at) ? [] : [run.vhost]) : html`<p class="quiet">${run.is_closed ? say("Cette exécution est terminée.", "This run is closed.") : say("Cette exécution se déroule sans navigateur.", "This run is played without a browser.")}</p>`}
+          ${run.hub_away && !step.ended_at ? html`<p class="warn" role="status">${say("Le hub ne transmet plus les messages : le délai est suspendu.", "The hub passes no messages; the clock is stopped.")}</p>` : ""}
           <div class="row">${isLive() ? html`${step.type === "receive" ? html`<button @click=${() => act({ action: "resend" })}>${say("Renvoyer", "Send again")}</button>` : ""}
             <button @click=${() => act({ action: "redo" })}>${say("Recommencer", "Start over")}</button>`
             : html`<button @click=${() => start(run.book.key, run.number).catch((error) => { wrong = error.message; draw(); })}>${say("Rejouer ce cas", "Play this case again")}</button>`}</div>

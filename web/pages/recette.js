@@ -7,7 +7,7 @@ import { absent, showRun, verdict, watchSoftware } from "./recette-run.js";
 import { language, say } from "./texts.js";
 
 export async function show(main, { client, rest: [runId] }) {
-  if (!client?.playable) return render(html`<p>${say("La recette se joue avec un client d'essai.", "The acceptance book is played with a test client.")}</p>`, main);
+  if (!client?.playable) return render(html`<p>${say("La recette se joue avec un client de test.", "The acceptance book is played with a test client.")}</p>`, main);
   const api = `/api/c/${encodeURIComponent(client.name)}/recette`, home = `/recette/${encodeURIComponent(client.name)}/`;
   const start = async (book, number) => location.assign(home + (await post(`${api}/runs`, JSON.stringify({ book, number }))).id);
   try {

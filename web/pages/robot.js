@@ -52,7 +52,7 @@ export async function show(main, { client, of }) {
             <input type="radio" name="behaviour" .checked=${state.behaviour === name} @change=${() => behave(name)}>
             <span>${say(...title)} <span class="hint">${say(...what)}</span></span></label>`)}
         </fieldset>
-        <div class="row"><h2>${say("Un clic, et il vous envoie", "One click, and it sends you")}</h2>
+        <div class="row"><h2>${say("Faites-vous envoyer un message", "One click, and it sends you")}</h2>
           ${state.robots.length > 1 ? html`<select aria-label=${say("Quel robot", "Which robot")} @change=${(event) => { from = event.target.value; draw(); }}>
             ${state.robots.map((each) => html`<option value=${each.id}>${each.id}</option>`)}</select>` : ""}</div>
         ${groups.filter((group) => cards(group).length).map((group) => html`<section><h3>${told(group.title)}</h3><div class="cards">

@@ -53,7 +53,7 @@ export async function show(main, { client, of }) {
       <a class="button ${sheet.steps.some((step) => step.done) ? "" : "main"}" href="/api${of(client.name, "kit")}">${say("Télécharger le kit", "Download the kit")}</a></li>
     <li class="stack"><h2>${say("Lancez un client", "Run a client")}</h2>
       <p class="quiet">${say("Il envoie un exemple, lit vos files et acquitte.", "It sends an example, reads your queues and acknowledges.")}</p>
-      ${client.playable ? "" : html`<p class="note warn">${say("Jamais pour une salle en service : il prendrait ses vrais messages.", "Never for a control room in service: it would take its real messages.")}</p>`}
+      ${client.playable ? "" : html`<p class="note warn">${say("Jamais pour un centre en service : il prendrait ses vrais messages.", "Never for a control room in service: it would take its real messages.")}</p>`}
       <div class="tabs">${Object.keys(sheet.commands).map((name) => html`
         <button aria-pressed=${name === chosen} @click=${() => { chosen = name; draw(); }}>${name}</button>`)}</div>
       ${command(`unzip ${client.id}.zip -d kit && cd kit\n${sheet.commands[chosen]}`)}</li></ol>`;
@@ -70,7 +70,7 @@ export async function show(main, { client, of }) {
     if (!sheet) return render(failed(problem), main);
     render(html`<div class="stack">
         <h1>${say("Raccorder", "Connect")} ${short(client.id)}</h1>
-        <p class="quiet">${say("Deux gestes jusqu'au premier message acquitté. Les coches se mettent seules.", "Two steps to the first acknowledged message. The ticks turn by themselves.")}</p>
+        <p class="quiet">${say("Deux étapes suffisent pour faire acquitter un premier message. Cette page suit votre progression.", "Two steps lead to a first acknowledged message. This page follows your progress.")}</p>
         ${problem ? html`<p class="note bad" role="alert">${problem}</p>` : ""}
         ${sheet.steps.some((step) => step.name === "firstAnswered" && step.done) ? success() : ""}
         <div class="columns">${actions()}

@@ -91,6 +91,17 @@ CREATE TABLE sent_copy (
 );
 CREATE INDEX sent_copy_at ON sent_copy (at);
 """,
+    """
+ALTER TABLE sent_copy RENAME TO last_sent_copy;
+CREATE TABLE sent_copy (
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    at REAL NOT NULL, title TEXT NOT NULL, content BLOB NOT NULL, sha256 TEXT NOT NULL,
+    PRIMARY KEY (id, publisher, client, sha256)
+);
+INSERT INTO sent_copy SELECT *, '' FROM last_sent_copy;
+DROP TABLE last_sent_copy;
+CREATE INDEX sent_copy_at ON sent_copy (at);
+""",
 )
 """The migration steps of the main database, which the setting `ihm.file` names.
 
@@ -100,7 +111,8 @@ CREATE INDEX sent_copy_at ON sent_copy (at);
 - `recent` has the hub's events. `recent.id` is the message that an event is about: the event's own
   id, or the id that it answers.
 - `robot_copy` has a body as a robot, in its own vhost, read it from a client or wrote it to one.
-- `sent_copy` has a body as the router received it from a client.
+- `sent_copy` has a body as the router received it from a client. A client may send several bodies
+  under one id. `sha256` tells them apart, and is "" in rows from release 3.0.0.
 - `revocations_known` has one row: the time since which this file stores revoked names.
 """
 

@@ -171,7 +171,7 @@ def test_the_specification_search_tree_and_version_comparison_work_by_keyboard(t
     assert page.url.endswith("#/RC-EDA/qualification.locationKind.code")
     assert "L01.01.00" in page.locator("article").inner_text()
     page.goto(page.url.partition("#")[0] + "#/comparer/v2/v3")
-    page.get_by_text("casse les expéditeurs : 29").focus()
+    page.get_by_text("casse les émetteurs : 29").focus()
     page.keyboard.press("Enter")
     page.locator("a", has_text="resource.vehicleType").first.focus()
     page.keyboard.press("Enter")

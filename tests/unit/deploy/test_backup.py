@@ -102,12 +102,12 @@ def test_the_lock_of_an_interrupted_prune_does_not_stop_the_next_backup(machine:
 
 def test_only_the_first_backup_of_a_day_on_the_chosen_machine_prunes(machine: Machine) -> None:
     def add_old_backups() -> None:
-        for hour in (1, 2, 3):
+        for day in (10, 20, 30):
             machine.restic(
-                "backup", "--host=old", f"--time=2020-01-0{hour} 00:00:00", str(machine.etc)
+                "backup", "--host=old", f"--time=2020-01-{day} 00:00:00", str(machine.etc)
             )
             machine.restic(
-                "backup", "--host=old", f"--time=2020-01-0{hour} 01:00:00", str(machine.etc)
+                "backup", "--host=old", f"--time=2020-01-{day} 01:00:00", str(machine.etc)
             )
 
     def count_old() -> int:

@@ -1,13 +1,8 @@
-"""The API of one emergency case: its messages, and the state that their contents add up to.
-
-The glossary (docs/reference/glossary.md) defines: pack.
-"""
+"""The API of one emergency case: its messages, and the state of the exchange with one partner."""
 
 import time
-from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
-from itertools import chain
-from typing import Final
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
 
 import orjson
 from starlette.requests import Request
@@ -16,16 +11,15 @@ from starlette.responses import Response
 from validators import Pack
 from validators.documents import judge
 from validators.model import Text, find_node
-from watch.state import State
-from web.sandbox.case import Case, fold_case
+from web.sandbox.case.exchange import Message, Parties, state_between
+from web.sandbox.case.timeline import sentence_of
 from web.sandbox.messages.history import CASE_ROWS, Copy, History, MessageRow
 from web.sandbox.state import sandbox_of
 from web.shared.fairness import turn
+from web.shared.parties import Party
 from web.shared.requests import answer, guest_of, off_loop, party_of
 
 MOST_FOLDED_BYTES: Final = 4_000_000
-_NOT_ACCEPTED: Final = (State.REFUSED, State.FAILED, State.EXPIRED, State.DISCARDED, State.PARKED)
-"""The states of messages that the recipient did not accept, which a case's state ignores."""
 _CODED_FIELDS: Final = (
     ("priority", "createCaseHealth", "qualification.details.priority"),
     ("sex", "createCaseHealth", "patient.identity.strictFeatures.sex"),
@@ -38,60 +32,91 @@ _CODED_FIELDS: Final = (
 
 
 async def case(request: Request) -> Response:
-    """Return a case's `messages`, oldest first, its `state`, and the `labels` of the state's codes.
+    """Return a case's `messages`, oldest first, and the `state` of one of its exchanges.
 
-    `unread` counts the messages that the state ignores because their bodies are not available.
-    `is_cut` says that older messages are left out.
+    The exchange is that of the message which the parameter `message` names, or else of the first
+    message. `parties` names its two parties, and `labels` has the labels of the state's codes.
+
+    `sentences` tells the readable messages, by id, and `contradictions` covers all exchanges.
+    `unread` counts the exchange's delivered messages that the page cannot read. `is_cut` says that
+    older messages are left out.
     """
     party = await party_of(request)
     sandbox = sandbox_of(request)
     async with turn(guest_of(request)):
-        messages = sandbox.history.case_messages(
+        rows = sandbox.history.case_messages(
             party.vhost, party.client.id, request.path_params["id"]
         )
-        accepted = [message for message in messages if message.state not in _NOT_ACCEPTED]
-        copies = _copies_of(sandbox.history, party.client.id, accepted) if party.playable else []
+        copies = _delivered_copies(sandbox.history, party, rows)
+    chosen_id = request.query_params.get("message")
+    chosen = next((row for row in rows if row.id == chosen_id), rows[0] if rows else None)
+    parties = _parties_of(chosen) if chosen else Parties()
     packs = dict(sandbox.parties.packs)
-    state = await off_loop(request, lambda: _fold(chain.from_iterable(copies), packs))
-    return answer(
-        {
-            "messages": messages,
-            "state": state,
-            "labels": _labels(packs[party.vhost]) if copies else {},
-            "unread": len(accepted) - len(copies),
-            "is_cut": len(messages) == CASE_ROWS,
-        }
-    )
+    told = await off_loop(request, lambda: _tell(rows, copies, parties, packs, party.vhost))
+    return answer({"messages": rows, "is_cut": len(rows) == CASE_ROWS, **told})
 
 
-def _copies_of(history: History, client: str, messages: Sequence[MessageRow]) -> list[list[Copy]]:
-    """Return the stored bodies of the newest messages, up to `MOST_FOLDED_BYTES`, oldest first.
+def _parties_of(row: MessageRow) -> Parties:
+    return Parties((row.sender, row.recipient))
 
-    A message has several bodies if a conversion has split it. A message without a known body is
-    left out.
+
+def _delivered_copies(
+    history: History, party: Party, rows: Sequence[MessageRow]
+) -> list[list[Copy] | None]:
+    """Return `History.delivered_copies` for each row.
+
+    Older messages beyond `MOST_FOLDED_BYTES` count as unreadable, and so do all messages of a real
+    client.
     """
-    found: list[list[Copy]] = []
+    found: list[list[Copy] | None] = []
     size_bytes = 0
-    for message in reversed(messages):
-        copies = history.copies_at(message, client) or history.copies_at(
-            message, client, by_robot=True
-        )
-        size_bytes += sum(len(copy.body) for copy in copies)
-        if size_bytes > MOST_FOLDED_BYTES:
-            break
-        if copies:
-            found.append(copies)
+    for row in reversed(rows):
+        copies = history.delivered_copies(row, party.client.id)
+        size_bytes += sum(len(copy.body) for copy in copies or ())
+        is_withheld = size_bytes > MOST_FOLDED_BYTES or not party.playable
+        found.append([] if copies and is_withheld else copies)
     return found[::-1]
 
 
-def _fold(copies: Iterable[Copy], packs: Mapping[str, Pack]) -> Case:
-    """Compute a case's state from its bodies. `packs` has the pack of each vhost, by name."""
-    envelopes = []
-    for copy in copies:
-        # The body is unreadable, or its vhost is gone.
-        with suppress(orjson.JSONDecodeError, KeyError):
-            envelopes.append(orjson.loads(judge(packs[copy.vhost], copy.body).json or b""))
-    return fold_case(envelopes, time.time(), packs.values())
+def _tell(
+    rows: Sequence[MessageRow],
+    copies: Sequence[list[Copy] | None],
+    parties: Parties,
+    packs_by_vhost: Mapping[str, Pack],
+    vhost: str,
+) -> dict[str, Any]:
+    """Return the fields of the answer that come from the bodies."""
+    packs = list(packs_by_vhost.values())
+    messages = [
+        Message(_parties_of(row), row.use_case, own and _parse(own, packs_by_vhost))
+        for row, own in zip(rows, copies, strict=True)
+    ]
+    exchanges = dict.fromkeys((*(each.parties for each in messages), parties))
+    states = {each: state_between(each, messages, time.time(), packs) for each in exchanges}
+    labels = _labels(packs_by_vhost[vhost]) if any(copies) else {}
+    names = {each.id: each.name for state in states.values() for each in state.vehicles}
+    return {
+        "parties": sorted(parties),
+        "state": states[parties],
+        "labels": labels,
+        "unread": sum(each.envelopes == [] for each in messages if each.parties == parties),
+        "contradictions": [each for state in states.values() for each in state.contradictions],
+        "sentences": {
+            row.id: sentence_of(message.envelopes, names, labels, packs)
+            for row, message in zip(rows, messages, strict=True)
+            if message.envelopes
+        },
+    }
+
+
+def _parse(copies: Sequence[Copy], packs_by_vhost: Mapping[str, Pack]) -> list[Any]:
+    """Return the bodies of one message as JSON, or [] if any is unreadable or its vhost is gone."""
+    try:
+        bodies = [judge(packs_by_vhost[each.vhost], each.body).json or b"" for each in copies]
+        envelopes = [orjson.loads(body) for body in bodies]
+    except (orjson.JSONDecodeError, KeyError):
+        return []
+    return envelopes if all(isinstance(each, dict) for each in envelopes) else []
 
 
 def _labels(pack: Pack) -> dict[str, dict[str, str]]:

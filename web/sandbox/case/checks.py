@@ -17,6 +17,7 @@ from web.sandbox.case.state import Contradiction, Position
 
 CLOCK_TOLERANCE_SECONDS: Final = 300
 """How far two clocks may differ before a time counts as wrong."""
+_DAYS_IN_UNIT: Final = {"Y": 365.25, "M": 30.44, "W": 7, "D": 1}
 
 # These fields date something that has happened. Others, such as an appointment's `start`, may lie
 # ahead.
@@ -200,3 +201,23 @@ def _plain(label: str) -> str:
     return "".join(
         letter for letter in unicodedata.normalize("NFKD", label.casefold()) if letter.isalnum()
     )
+
+
+def is_age_possible(
+    age: str, birth_date: str, opened_seconds: float | None, now_seconds: float
+) -> bool:
+    """Return whether a person born on this day had this age at some time since the case opened.
+
+    `age` is a duration such as "P67Y". It may be rounded or estimated, so it may be off by one of
+    its units and a tenth. Values that cannot be read are possible.
+    """
+    written = re.fullmatch(r"P(\d{1,4})([YMWD])", age)
+    born_seconds = Field(f"{birth_date}T00:00:00+00:00").seconds()
+    if written is None or born_seconds is None or born_seconds > now_seconds:
+        return True
+    unit_seconds = _DAYS_IN_UNIT[written[2]] * 86_400
+    age_seconds = int(written[1]) * unit_seconds
+    margin_seconds = unit_seconds + age_seconds / 10 + 86_400
+    youngest_seconds = 0 if opened_seconds is None else opened_seconds - born_seconds
+    oldest_seconds = now_seconds - born_seconds
+    return youngest_seconds - margin_seconds <= age_seconds <= oldest_seconds + margin_seconds

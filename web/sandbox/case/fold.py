@@ -1,18 +1,24 @@
 """Merges ("folds") the messages of a case into the state that their recipient would have.
 
-A later message replaces the fields that it contains, and leaves the others. No contradiction is
-reported if a missing message could explain it: for example, an update whose opening message is not
-among the inputs may mention any patient.
+Messages count in the order of their `dateTimeSent`, whatever the order of their arrival. A later
+message replaces the fields that it contains, and leaves the others. Notes are never replaced.
 
-The glossary (docs/reference/glossary.md) defines: case, envelope, pack.
+No contradiction is reported if a missing message could explain it: for example, an update whose
+opening message is not among the inputs may mention any patient.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from validators import Pack
-from web.sandbox.case.checks import check_envelope, check_header, check_use_case, position_of
+from web.sandbox.case.checks import (
+    check_envelope,
+    check_header,
+    check_use_case,
+    is_age_possible,
+    position_of,
+)
 from web.sandbox.case.fields import Field
 from web.sandbox.case.sentences import contradiction
 from web.sandbox.case.state import (
@@ -21,12 +27,26 @@ from web.sandbox.case.state import (
     Coded,
     Contradiction,
     Note,
+    Part,
     Position,
     Request,
     Vehicle,
     Victim,
 )
 
+PART_OF_ROOT: Final = {
+    "createCase": Part.SITUATION,
+    "createCaseHealth": Part.SITUATION,
+    "createCaseHealthUpdate": Part.SITUATION,
+    "resourcesRequest": Part.REQUESTS,
+    "resourcesResponse": Part.REQUESTS,
+    "resourcesInfo": Part.VEHICLES,
+    "resourcesInfoCisu": Part.VEHICLES,
+    "resourcesStatus": Part.VEHICLES,
+}
+"""The part of the state that a message changes, by the root element of its content."""
+_UNDEFINED_CANCELS: Final = ("createCaseHealthUpdate", "resourcesResponse")
+"""The contents for which the national models do not say what holds after their cancellation."""
 _OPENINGS: Final = ("createCase", "createCaseHealth")
 _CLOSED_STATUSES: Final = ("CLOTURE", "CLASSE", "ARCHIVE")
 _IS_GRANTED: Final = {"ACCEPTEE": True, "PARTIELLE": True, "REFUSEE": False}
@@ -53,25 +73,54 @@ _History = list[tuple[float, Field]]
 """The statuses of one vehicle in one message, each with its epoch seconds."""
 
 
+class _Rank(NamedTuple):
+    """A message's place in its case. Nothing says in which order messages of one rank were sent."""
+
+    sent_seconds: float
+    stage: int
+    """At one time, an opening (0) precedes other messages (1), and these a cancellation (2)."""
+
+
+class _Written(NamedTuple):
+    """The message that last gave a field of the state its value."""
+
+    rank: _Rank
+    message_id: str
+    path: str
+    is_disputed: bool = False
+    """Whether another message of the same rank gave another value."""
+
+
 def fold_case(messages: Iterable[Any], now_seconds: float, packs: Iterable[Pack]) -> Case:
     """Return the state of a case after these messages, with their contradictions. Never raises.
 
-    `messages` are the parsed JSON envelopes of one case, oldest first, in any pack. A message's
-    content under its root element, without an envelope, is accepted too. A duplicate is ignored.
+    `messages` are the parsed JSON envelopes of one case, in any order and any pack. A duplicate is
+    ignored. Contents under their root element, without an envelope, are accepted too. Since they
+    have no `dateTimeSent`, they must be given oldest first.
 
     `now_seconds` is the current epoch time. `packs` are the packs that the messages may be written
     in: they name the message types, and their code lists say which label belongs to which code.
     """
     fold = _Fold(now_seconds, tuple(packs))
     envelopes = [Field(message) for message in messages]
-    # An update may overtake the message that opens its case. The opening is still the older of the
-    # two.
-    opening_index = next((index for index, each in enumerate(envelopes) if _is_opening(each)), 0)
-    if opening_index:
-        envelopes.insert(0, envelopes.pop(opening_index))
-    for envelope in envelopes:
-        fold.read(envelope)
+    ranked = [(_rank(each, index), each) for index, each in enumerate(envelopes)]
+    # The id decides only in which order the notes and vehicles of one rank are listed.
+    ranked.sort(key=lambda pair: (pair[0], pair[1].text("distributionID")))
+    for rank, envelope in ranked:
+        fold.read(envelope, rank)
     return fold.finish()
+
+
+def _rank(envelope: Field, index: int) -> _Rank:
+    sent_seconds = envelope.seconds("dateTimeSent")
+    if sent_seconds is None:
+        return _Rank(index, 1)
+    is_cancel = envelope.text("distributionKind") == "Cancel" or any(
+        message.text("resourcesRequest.status") == "ANNULEE" for message in _messages_in(envelope)
+    )
+    if is_cancel:
+        return _Rank(sent_seconds, 2)
+    return _Rank(sent_seconds, 0 if _is_opening(envelope) else 1)
 
 
 class _Fold:
@@ -83,27 +132,38 @@ class _Fold:
         self._roots = {use_case.root for pack in packs for use_case in pack.manifest.use_cases}
         self._case = Case()
         self._has_health_motive = False
+        self._written: dict[tuple[int, str], _Written] = {}
+        """The origin of each value, by the identity of its part of the state and the field."""
         self._victims: dict[str, Victim] = {}
-        self._notes: dict[str | Note, Note] = {}
-        self._orientations: dict[str, str] = {}
+        self._notes: dict[tuple[str, str, str], Note] = {}
+        """The notes by patient, id and text, so that only an exact repetition is dropped."""
+        self._victims_decided_on: dict[str, Victim] = {}
+        """The orientations by patient id. A decision may precede the message with its patient."""
         self._vehicles: dict[str, Vehicle] = {}
         self._requests: dict[str, Request] = {}
-        self._seen_messages: set[str] = set()
+        self._seen_messages: set[tuple[str, str]] = set()
         self._seen_statuses: set[tuple[str, str, float]] = set()
+        self._status_ranks: dict[str, _Rank] = {}
+        """The rank of the message that gave each vehicle its status."""
         self._position_seconds: dict[str, float] = {}
         """The time of each vehicle's position, by the vehicle's id."""
         self._is_granted: dict[tuple[str, str], bool] = {}
         """Whether the last answer granted a request, by request id and answering client."""
+        self._last_answers: dict[str, tuple[_Rank, str]] = {}
+        """The rank and the word of each request's last answer."""
         self._has_patient_list = False
         self._patients_of_updates: list[tuple[str, Contradiction]] = []
         """The patient ids that updates mention, each with the warning for an unknown patient."""
         self._envelope = Field(None)
+        self._rank = _Rank(0, 0)
 
-    def read(self, envelope: Field) -> None:
+    def read(self, envelope: Field, rank: _Rank) -> None:
         self._envelope = envelope
-        if self._message_id and self._message_id in self._seen_messages:
+        self._rank = rank
+        identity = envelope.text("senderID"), self._message_id
+        if self._message_id and identity in self._seen_messages:
             return
-        self._seen_messages.add(self._message_id)
+        self._seen_messages.add(identity)
         self._case.contradictions += check_envelope(self._message_id, envelope, self._now_seconds)
         for message in _messages_in(envelope):
             self._case.contradictions += check_header(self._message_id, envelope, message)
@@ -125,7 +185,8 @@ class _Fold:
             owner = self._victims.get(note.patient_id, case)
             owner.notes.append(note)
         for victim in self._victims.values():
-            victim.orientation = self._orientations.get(victim.id, "")
+            victim.orientation = self._victims_decided_on.get(victim.id, victim).orientation
+            self._check_age(victim)
         case.is_closed = case.status in _CLOSED_STATUSES
         case.victims = list(self._victims.values())
         case.vehicles = list(self._vehicles.values())
@@ -143,6 +204,37 @@ class _Fold:
     def _warn(self, field: Field, rule: str) -> None:
         self._case.contradictions.append(contradiction(self._message_id, field.path, rule))
 
+    def _write(self, part: object, name: str, field: Field, value: object = None) -> None:
+        """Give a field of the state the `value` that a message has at `field`; by default its text.
+
+        An empty value changes nothing. If two messages of one rank disagree, the state's field is
+        emptied and the second message gets a warning.
+        """
+        value = value or field.text()
+        if not value:
+            return
+        key = id(part), name
+        before = self._written.get(key)
+        if before is None or before.rank != self._rank or before.message_id == self._message_id:
+            is_disputed = before is not None and before.rank == self._rank and before.is_disputed
+        else:
+            is_disputed = before.is_disputed or getattr(part, name) != value
+        self._written[key] = _Written(self._rank, self._message_id, field.path, is_disputed)
+        if is_disputed:
+            self._warn(field, "same_time")
+            value = "" if isinstance(value, str) else None
+        setattr(part, name, value)
+
+    def _check_age(self, victim: Victim) -> None:
+        opened_seconds = Field(self._case.opened_at).seconds()
+        if not is_age_possible(victim.age, victim.birth_date, opened_seconds, self._now_seconds):
+            origin = max(self._written[id(victim), name] for name in ("age", "birth_date"))
+            age = self._written[id(victim), "age"]
+            blamed = age if age.message_id == origin.message_id else origin
+            self._case.contradictions.append(
+                contradiction(blamed.message_id, blamed.path, "age_of_another_birth")
+            )
+
     def _read_use_case(self, root: str, body: Field) -> None:
         # Free content has no model, and an error report quotes a message that is not its own.
         if root in ("customContent", "error"):
@@ -152,10 +244,20 @@ class _Fold:
         )
         self._case.id = self._case.id or body.text("caseId")
         match root:
+            case _ if self._is_cancel and root in _UNDEFINED_CANCELS:
+                self._case.unknown_parts.add(PART_OF_ROOT[root])
+            case "createCase" | "createCaseHealth" if self._is_cancel and self._case.is_opened:
+                # A cancellation repeats the opening, whose values may have changed since.
+                self._case.is_cancelled = True
             case "createCase" | "createCaseHealth" | "createCaseHealthUpdate":
                 self._read_situation(root, body)
                 self._read_place(body)
                 self._read_patients(root, body)
+            case "resourcesInfo" | "resourcesInfoCisu" if self._is_cancel:
+                for resource in body.each("resource", "mobilizedResource"):
+                    self._cancel_vehicle(resource)
+            case "resourcesStatus" if self._is_cancel:
+                self._cancel_status(body)
             case "resourcesInfo" | "resourcesInfoCisu":
                 for resource in body.each("resource", "mobilizedResource"):
                     self._read_vehicle(resource, resource.each("state"))
@@ -170,43 +272,47 @@ class _Fold:
                 self._read_request(body)
             case "resourcesResponse":
                 self._read_answer(body)
+            case _:
+                self._case.has_other_models = True
 
     def _read_situation(self, root: str, body: Field) -> None:
         case = self._case
         qualification = body.get("qualification")
-        case.priority = qualification.text("details.priority") or case.priority
-        case.status = qualification.text("details.status") or case.status
-        case.is_opened = case.is_opened or root in _OPENINGS
-        case.is_cancelled = case.is_cancelled or self._is_cancel
+        self._write(case, "priority", qualification.get("details.priority"))
+        self._write(case, "status", qualification.get("details.status"))
+        self._write(case, "victim_count", qualification.get("victims.count"))
+        if root in _OPENINGS:
+            case.is_opened = True
+            case.is_cancelled = self._is_cancel
         case.opened_at = case.opened_at or body.text("creation")
-        case.victim_count = qualification.text("victims.count") or case.victim_count
 
-        motives = [
-            _coded(each.get("healthMotive")) for each in (qualification, *body.each("patient"))
-        ]
-        motive = next(filter(None, motives), None)
+        motives = (each.get("healthMotive") for each in (qualification, *body.each("patient")))
+        motive = next(filter(_coded, motives), None)
         if motive is not None:
-            case.reason = motive
+            if not self._has_health_motive:
+                # A medical reason replaces the nature of the event, and does not dispute it.
+                self._written.pop((id(case), "reason"), None)
+            self._write(case, "reason", motive, _coded(motive))
             self._has_health_motive = True
         elif not self._has_health_motive:
-            case.reason = _coded(qualification.get("whatsHappen")) or case.reason
+            event = qualification.get("whatsHappen")
+            self._write(case, "reason", event, _coded(event))
 
         for alert in (*body.each("initialAlert"), *body.each("newAlert")):
             for each in alert.each("notes"):
                 note = Note(each.text("freetext"), at=each.text("creation"))
-                self._notes[note] = note
+                self._notes["", note.at, note.text] = note
 
     def _read_place(self, body: Field) -> None:
         place = self._case.place
         location = body.get("location")
-        place.kind = body.text("qualification.locationKind.label") or place.kind
-        place.name = location.text("name", "locLabel") or place.name
-        place.address = (
-            location.text("detailedAddress.complete", "detailedAddress.highway.name")
-            or place.address
-        )
-        place.city = location.text("city.name") or place.city
-        place.position = position_of(location.get("geometry.point.coord")) or place.position
+        address = location.get("detailedAddress.complete", "detailedAddress.highway.name")
+        coordinates = location.get("geometry.point.coord")
+        self._write(place, "kind", body.get("qualification.locationKind.label"))
+        self._write(place, "name", location.get("name", "locLabel"))
+        self._write(place, "address", address)
+        self._write(place, "city", location.get("city.name"))
+        self._write(place, "position", coordinates, position_of(coordinates))
 
     def _read_patients(self, root: str, body: Field) -> None:
         self._has_patient_list = self._has_patient_list or root == "createCaseHealth"
@@ -214,32 +320,28 @@ class _Fold:
             self._read_victim(patient)
         for each in body.each("medicalNote"):
             author = each.text("operator.label", "operator.role")
-            note = Note(
-                each.text("freetext"),
-                author,
-                each.text("creation"),
-                self._patient_meant(root, each),
-            )
-            self._notes[each.text("medicalNoteId", "idObs") or note] = note
+            patient_id = self._patient_meant(root, each)
+            note = Note(each.text("freetext"), author, each.text("creation"), patient_id)
+            self._notes[patient_id, each.text("medicalNoteId", "idObs"), note.text] = note
         for decision in body.each("decision"):
             patient_id = self._patient_meant(root, decision)
-            if decision.text("orientationType"):
-                self._orientations[patient_id] = decision.text("orientationType")
+            victim = self._victims_decided_on.setdefault(patient_id, Victim(patient_id))
+            self._write(victim, "orientation", decision.get("orientationType"))
 
     def _read_victim(self, patient: Field) -> None:
         patient_id = patient.text("patientId", "idPat")
         victim = self._victims.setdefault(patient_id, Victim(patient_id))
         usual = patient.get("identity.nonStrictFeatures")
         official = patient.get("identity.strictFeatures")
-        parts = (
-            f"{usual.text('firstName')} {usual.text('lastName') or official.text('birthName')}"
-        ).strip()
-        victim.name = usual.text("complete") or parts or victim.name
-        victim.sex = official.text("sex") or victim.sex
-        victim.birth_date = official.text("birthDate") or victim.birth_date
-        victim.age = patient.text("detail.age") or victim.age
-        victim.care_level = patient.text("detail.careLevel") or victim.care_level
-        victim.diagnosis = _coded(patient.get("hypothesis.mainDiagnosis")) or victim.diagnosis
+        last_name = usual.text("lastName") or official.text("birthName")
+        name = usual.text("complete") or f"{usual.text('firstName')} {last_name}".strip()
+        diagnosis = patient.get("hypothesis.mainDiagnosis")
+        self._write(victim, "name", usual, name)
+        self._write(victim, "sex", official.get("sex"))
+        self._write(victim, "birth_date", official.get("birthDate"))
+        self._write(victim, "age", patient.get("detail.age"))
+        self._write(victim, "care_level", patient.get("detail.careLevel"))
+        self._write(victim, "diagnosis", diagnosis, _coded(diagnosis))
 
     def _patient_meant(self, root: str, item: Field) -> str:
         """Return the patient id in a note, decision or vehicle; warn if the case lacks it."""
@@ -256,8 +358,24 @@ class _Fold:
     def _vehicle(self, vehicle_id: str) -> Vehicle:
         return self._vehicles.setdefault(vehicle_id, Vehicle(vehicle_id))
 
+    def _cancel_vehicle(self, resource: Field) -> None:
+        """Withdraw a vehicle of a cancelled list, until a later message names it again."""
+        vehicle = self._vehicle(resource.text("resourceId"))
+        vehicle.name = vehicle.name or resource.text("name")
+        vehicle.is_cancelled = True
+        vehicle.status = vehicle.status_at = ""
+
+    def _cancel_status(self, body: Field) -> None:
+        """Leave a vehicle without a status, unless the cancelled status was already superseded."""
+        vehicle = self._vehicle(body.text("resourceId"))
+        status = body.text("state.status", "status")
+        seconds = body.seconds("state.datetime", "datetime")
+        if status == vehicle.status or (vehicle.id, status, seconds) not in self._seen_statuses:
+            vehicle.status = vehicle.status_at = ""
+
     def _read_vehicle(self, resource: Field, states: list[Field]) -> None:
         vehicle = self._vehicle(resource.text("resourceId"))
+        vehicle.is_cancelled = False
         vehicle.name = resource.text("name") or vehicle.name
         vehicle.type = resource.text("vehicleType", "vehiculeType", "resourceType") or vehicle.type
         vehicle.request_id = resource.text("requestId") or vehicle.request_id
@@ -282,7 +400,7 @@ class _Fold:
     def _stale_after_known_status(self, vehicle: Vehicle, dated: _History) -> Iterator[Field]:
         """Yield a vehicle's new statuses that should follow its known one, but predate it."""
         known_seconds = Field(vehicle.status_at).seconds()
-        if known_seconds is None or not dated:
+        if known_seconds is None or not dated or self._status_ranks[vehicle.id] == self._rank:
             return
         _, newest = _newest(dated)
         for seconds, state in dated:
@@ -306,12 +424,16 @@ class _Fold:
         return (vehicle.id, state.text("status"), seconds) in self._seen_statuses
 
     def _keep_newest_status(self, vehicle: Vehicle, seconds: float, state: Field) -> None:
+        """Keep the status with the latest time, then of the latest message, then the furthest."""
         known_seconds = Field(vehicle.status_at).seconds()
-        if known_seconds is None or (
-            seconds >= known_seconds and not self._is_repeated(vehicle, seconds, state)
-        ):
-            vehicle.status = state.text("status")
-            vehicle.status_at = state.text("datetime")
+        if known_seconds is not None:
+            known = known_seconds, self._status_ranks[vehicle.id], _stage_of(vehicle.status)
+            is_older = (seconds, self._rank, _stage(state)) < known
+            if is_older or self._is_repeated(vehicle, seconds, state):
+                return
+        vehicle.status = state.text("status")
+        vehicle.status_at = state.text("datetime")
+        self._status_ranks[vehicle.id] = self._rank
 
     def _read_position(self, report: Field) -> None:
         vehicle = self._vehicle(report.text("resourceId", "id"))
@@ -327,7 +449,7 @@ class _Fold:
 
     def _read_request(self, body: Field) -> None:
         request = self._request(body.text("request.requestId"))
-        request.purpose = body.text("request.purpose") or request.purpose
+        self._write(request, "purpose", body.get("request.purpose"))
         request.at = request.at or body.text("request.datetime")
         request.is_cancelled = self._is_cancel or body.text("status") == "ANNULEE"
         # A request that is sent again, changed or cancelled, may get another answer.
@@ -345,6 +467,11 @@ class _Fold:
             deadline=response.text("deadline"),
             text=response.text("freetext"),
         )
+        rank, last_word = self._last_answers.get(request.id, (None, ""))
+        if rank == self._rank and last_word != answer.answer:
+            self._warn(response.get("answer"), "same_time")
+            self._case.unknown_parts.add(Part.REQUESTS)
+        self._last_answers[request.id] = self._rank, answer.answer
         request.answers.append(answer)
         is_granted = _IS_GRANTED.get(answer.answer)
         if is_granted is None:
@@ -397,5 +524,8 @@ def _last_position(coordinates: list[Field]) -> Position | None:
 
 
 def _stage(state: Field) -> int:
-    status = state.text("status")
+    return _stage_of(state.text("status"))
+
+
+def _stage_of(status: str) -> int:
     return _STAGES.index(status) if status in _STAGES else -1

@@ -19,6 +19,16 @@ SENTENCES: Final = {
         "cette réponse dit le contraire de la réponse précédente à la même demande",
         "this answer reverses the previous answer to the same request",
     ),
+    "same_time": (
+        "un autre message a le même dateTimeSent et donne une autre valeur : "
+        "rien ne dit laquelle est la dernière",
+        "another message has the same dateTimeSent and gives another value: "
+        "nothing says which is the later one",
+    ),
+    "age_of_another_birth": (
+        "l'âge de ce patient ne correspond pas à sa date de naissance",
+        "this patient's age does not match the date of birth",
+    ),
     "label_of_another_code": (
         "dans la nomenclature {nomenclature}, ce libellé est celui d'un autre code",
         "in the nomenclature {nomenclature}, this label belongs to another code",

@@ -5,7 +5,18 @@ A text that no message provided is "". Times are RFC 3339 strings, as the sender
 The glossary (docs/reference/glossary.md) defines: case, envelope, model.
 """
 
+from enum import StrEnum
+
 import msgspec
+
+
+class Part(StrEnum):
+    """A part of a case's state. Each type of message changes one part at most."""
+
+    SITUATION = "situation"
+    """The reason, the priority, the place, the victims and the notes."""
+    REQUESTS = "requests"
+    VEHICLES = "vehicles"
 
 
 class Coded(msgspec.Struct, frozen=True):
@@ -64,6 +75,7 @@ class Vehicle(msgspec.Struct):
     request_id: str = ""
     status: str = ""
     status_at: str = ""
+    is_cancelled: bool = False
     position: Position | None = None
 
 
@@ -111,6 +123,9 @@ class Case(msgspec.Struct):
     code of the case's state, such as ACTIF. `victim_count` is the fire model's estimate, such as
     PLUSIEURS. `notes` has the notes that belong to no victim. `is_opened` says whether the message
     that creates the case is among the messages.
+
+    `unknown_parts` are the parts of the state of which nothing true can be said. `has_other_models`
+    says that some messages, such as reports of interventions, have no defined effect on the state.
     """
 
     id: str = ""
@@ -128,3 +143,5 @@ class Case(msgspec.Struct):
     vehicles: list[Vehicle] = []
     requests: list[Request] = []
     contradictions: list[Contradiction] = []
+    unknown_parts: set[Part] = set()
+    has_other_models: bool = False

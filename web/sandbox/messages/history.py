@@ -63,7 +63,8 @@ _SEEN: Final = {
 }
 """SQL for each column: a publisher reads it from `message`, and a recipient from `arrival`."""
 _SEEN["title"] = (
-    f"coalesce(nullif({_SEEN['title']}, ''), (SELECT title FROM sent_copy WHERE {_OWN}),"
+    f"coalesce(nullif({_SEEN['title']}, ''), "
+    f" (SELECT title FROM sent_copy WHERE {_OWN} ORDER BY at LIMIT 1),"
     f" (SELECT title FROM robot_copy WHERE {_OWN}), '')"
 )
 _COLUMNS: Final = (
@@ -271,14 +272,14 @@ class History:
 
         The message appears in the list only once the hub's events mention it.
         """
-        self._keep_copy("sent_copy", message, message.publisher, content)
+        digest = sha256(content).hexdigest()
+        self._keep_copy("sent_copy", message, message.publisher, content, digest)
 
-    def _keep_copy(self, table: str, message: MessageRow, client: str, content: bytes) -> None:
+    def _keep_copy(self, table: str, message: MessageRow, client: str, *columns: object) -> None:
         with self._transaction():
-            row = *message.key, client, message.at, message.title, content
-            self._database.execute(
-                f"INSERT OR REPLACE INTO {table} VALUES (?, ?, ?, ?, ?, ?, ?)", row
-            )
+            row = *message.key, client, message.at, message.title, *columns
+            places = ", ".join("?" * len(row))
+            self._database.execute(f"INSERT OR REPLACE INTO {table} VALUES ({places})", row)
             self._database.execute(
                 f"UPDATE message SET changed = ? WHERE {_ONE}", (self._next(), *message.key)
             )
@@ -457,20 +458,52 @@ class History:
         return own or self._copy_in("robot_copy", message, client)
 
     def _sent_copy(self, message: MessageRow, client: str) -> Copy | None:
-        """Return the router's copy of a sent body, unless the row is about a different body.
+        """Return the router's copy of the last body that the client sent under this id."""
+        status = self.status(message, client) if client == message.publisher else None
+        digests = [
+            step.body_sha256 for step in _receptions(status) if step.queue == dispatch_queue(client)
+        ]
+        if not digests:
+            return self._copy_in("sent_copy", message, client)
+        return self._sent_copy_with(digests[-1], message)
 
-        A client may reuse an id, and only the last copied body is stored. The digest in the hub's
-        events shows whether the copy matches.
+    def _sent_copy_with(self, digest: str, message: MessageRow) -> Copy | None:
+        rows = self._database.execute(
+            "SELECT vhost, content FROM sent_copy WHERE id = :id AND publisher = :publisher"
+            " AND client = :publisher AND sha256 IN (:digest, '')",
+            {"id": redact(message.id), "publisher": message.publisher, "digest": digest},
+        )
+        copies = (Copy(vhost, bytes(body)) for vhost, body in rows)
+        return next((each for each in copies if sha256(each.body).hexdigest() == digest), None)
+
+    def delivered_copies(self, message: MessageRow, client: str) -> list[Copy] | None:
+        """Return the bodies that this client may see of what the message's recipient has got.
+
+        Return None if the recipient does not have the message. Return [] if it has or may have the
+        message, and the page does not know what the message says.
         """
-        copy = self._copy_in("sent_copy", message, client)
-        if copy is None or (status := self.status(message, client)) is None:
-            return copy
-        steps = (step for event in status.events for step in event.steps())
-        published = (step for step in steps if step.queue == dispatch_queue(client))
-        digests = [step.body_sha256 for step in published if step.action == Action.RECEIVED]
-        if digests and digests[-1] != sha256(copy.body).hexdigest():
-            return None
-        return copy
+        status = self.status(message, client)
+        is_publisher = client == message.publisher
+        if status is None:
+            # The page may read an inbox before the hub's events about the message arrive.
+            return None if is_publisher else self.copies_at(message, client)
+        if not status.is_with_recipient:
+            return [] if status.state is State.LOST else None
+
+        forwards = [event for event in status.events if event.action == Action.FORWARDED]
+        forwarded_at = {event.at for event in forwards}
+        receptions = _receptions(status)
+        delivered = {step.body_sha256 for step in receptions if step.at in forwarded_at}
+        if len(delivered) > 1:
+            return []  # The recipient may have taken any of these bodies for a duplicate.
+        robots = self.copies_at(message, client, by_robot=True)
+        if is_publisher and any(event.status_code for event in forwards):
+            return robots  # The hub left a part out, so the sender's body says too much.
+        if is_publisher and len({step.body_sha256 for step in receptions}) > 1:
+            # The hub has refused another body with this id.
+            copies = (self._sent_copy_with(digest, message) for digest in delivered)
+            return [*filter(None, copies)] or robots
+        return self.copies_at(message, client) or robots
 
     def _copy_in(self, table: str, message: MessageRow, client: str) -> Copy | None:
         row = self._database.execute(
@@ -563,6 +596,12 @@ def new_message(
 def id_of_digest(publisher: str, body_sha256: str) -> str:
     """Return the id under which a body without a distributionID is listed."""
     return f"{publisher}_sans-id-{body_sha256[:12]}"
+
+
+def _receptions(status: Status | None) -> list[MessageEvent]:
+    """Return the events by which a router received a body of this message, oldest first."""
+    steps = (step for event in status.events for step in event.steps()) if status else ()
+    return [step for step in steps if step.action == Action.RECEIVED and step.body_sha256]
 
 
 def _with_id(event: MessageEvent) -> MessageEvent:

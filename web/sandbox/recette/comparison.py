@@ -9,6 +9,7 @@ The work is bounded, because it runs on the event loop that serves all guests.
 The glossary (docs/reference/glossary.md) defines: acceptance book, editor, guest, robot, run.
 """
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from itertools import product, zip_longest
@@ -34,6 +35,8 @@ from web.sandbox.recette.values import (
 BINDING: Final = ("patient", "note", "resource", "requestId")
 _MOST_ID_CHARACTERS: Final = 300
 """The longest id accepted, because the robot repeats an editor's id as often as a book asks."""
+_FULL_NAMES: Final = (("nonStrictFeatures", "complete"), ("detailedName", "complete"))
+"""The fields that software composes of a person's names, in its own order and case, or omits."""
 _GAP: Final = 0.6
 """The cost of a missing or an extra list element, when two lists are aligned.
 
@@ -208,6 +211,10 @@ class Comparison:
         # In Python True == 1, but in JSON a boolean never equals a number.
         is_same_kind = isinstance(due, bool) == isinstance(received, bool)
         is_equal = self._plain(due) == self._plain(received) and is_same_kind
+        if place[-2:] in _FULL_NAMES and not self._is_strict:
+            if received is None:
+                return None
+            is_equal = is_equal or _words(due) <= _words(received)
         return Value(path, Kind.EQUAL if is_equal else Kind.DIFFERENT, due, received)
 
     def _plain(self, value: Any) -> Any:
@@ -262,6 +269,10 @@ class Comparison:
         ]
         has_ids = any(family_of(inner) in BINDING for inner, _ in leaves(due, place))
         return _in_any_order(wanted, got) if has_ids else _in_order(wanted, got)
+
+
+def _words(name: Any) -> set[str]:
+    return set(re.findall(r"\w+", as_seen(str(name)).casefold()))
 
 
 def _in_any_order(wanted: list[_Wanted], got: list[_Traits]) -> _Pairs:

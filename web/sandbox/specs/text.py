@@ -17,8 +17,8 @@ from web.sandbox.specs.examples import text_for
 from web.sandbox.specs.fields import Field, Models
 
 _SIDES: Final = (
-    (True, True, "casse les expéditeurs et les destinataires", "breaks senders and recipients"),
-    (True, False, "casse les expéditeurs", "breaks senders"),
+    (True, True, "casse les émetteurs et les destinataires", "breaks senders and recipients"),
+    (True, False, "casse les émetteurs", "breaks senders"),
     (False, True, "casse les destinataires", "breaks recipients"),
     (False, False, "ne casse personne", "breaks nobody"),
 )

@@ -24,7 +24,7 @@ const WORDS = {
   findCode: ["Chercher un code", "Search a code"], differs: ["diffère de", "differs from"], code: ["Code", "Code"], label: ["Libellé", "Label"],
   usedBy: ["Champs qui l'utilisent", "Fields that use it"], elsewhere: ["Dans les autres versions", "In the other versions"], same: ["les mêmes codes", "the same codes"],
   notThere: ["n'a pas cette liste", "does not have this list"], from: ["De", "From"], to: ["à", "to"], field: ["Champ", "Field"], model: ["Modèle", "Model"],
-  both: ["casse les expéditeurs et les destinataires", "breaks senders and recipients"], senders: ["casse les expéditeurs", "breaks senders"],
+  both: ["casse les émetteurs et les destinataires", "breaks senders and recipients"], senders: ["casse les émetteurs", "breaks senders"],
   recipients: ["casse les destinataires", "breaks recipients"], nobody: ["ne casse personne", "breaks nobody"],
   sendersWhat: ["un message accepté avant est refusé après.", "a message that was taken is refused."], recipientsWhat: ["un message refusé avant est accepté après.", "a message that was refused is taken."],
   equal: ["Rien ne change.", "Nothing differs."], choosePacks: ["Que change une version des modèles, et pour qui ?", "What does a version of the models change, and for whom?"],

@@ -35,7 +35,7 @@ def at(seconds: float) -> str:
 
 def fold(*contents: Content) -> Case:
     return fold_case(
-        [envelope_of(f"m{number}", each) for number, each in enumerate(contents)], NOW, PACKS
+        [envelope_of(f"m{at}", each, NOW + at) for at, each in enumerate(contents)], NOW, PACKS
     )
 
 
@@ -122,7 +122,7 @@ def test_the_state_of_an_emergency_case_is_also_read_from_the_fields_of_the_olde
 
 def test_an_emergency_case_is_closed_by_its_status_field_and_cancelled_by_its_envelope() -> None:
     assert fold(opening(), update(qualification={"details": {"status": "CLOTURE"}})).is_closed
-    assert fold_case([envelope_of("m", update(), kind="Cancel")], NOW, PACKS).is_cancelled
+    assert fold_case([envelope_of("m", opening(), kind="Cancel")], NOW, PACKS).is_cancelled
     request = {"resourcesRequest": {"request": {"requestId": "r1"}}}
     case = fold_case([envelope_of("m", request, kind="Cancel")], NOW, PACKS)
     assert case.requests[0].is_cancelled and not case.is_cancelled
@@ -133,17 +133,16 @@ def test_an_update_arriving_before_the_case_creation_keeps_its_priority_and_pati
         qualification={"details": {"priority": "P0"}},
         medicalNote=[{"patientId": "p1", "freetext": "x"}],
     )
-    case = fold(
-        early, opening(qualification={"details": {"priority": "P2"}}, patient=[{"patientId": "p1"}])
-    )
+    late = opening(qualification={"details": {"priority": "P2"}}, patient=[{"patientId": "p1"}])
+    case = fold_case([envelope_of("a", early), envelope_of("b", late)], NOW, PACKS)
     assert (case.priority, len(case.victims[0].notes), found(case)) == ("P0", 1, [])
 
 
 def test_a_late_case_creation_does_not_overwrite_patient_data_from_an_update() -> None:
     early = update(patient=[{"patientId": "p1", "detail": {"careLevel": "R1"}}])
-    (victim,) = fold(
-        early, opening(patient=[{"patientId": "p1", "detail": {"careLevel": "R4", "age": "P7Y"}}])
-    ).victims
+    late = opening(patient=[{"patientId": "p1", "detail": {"careLevel": "R4", "age": "P7Y"}}])
+    arrived = [envelope_of("a", early), envelope_of("b", late, NOW - 60)]
+    (victim,) = fold_case(arrived, NOW, PACKS).victims
     assert (victim.care_level, victim.age) == ("R1", "P7Y")
 
 
@@ -252,6 +251,22 @@ def test_an_answer_gets_a_warning_only_if_the_same_client_reverses_it_for_the_sa
     assert found(fold(answer("REFUSEE"), again, answer("ACCEPTEE"))) == []
     others = [{"senderID": word} | answer(word) for word in ("REFUSEE", "ACCEPTEE")]
     assert found(fold_case(others, NOW, PACKS)) == []
+
+
+@pytest.mark.parametrize(
+    ("age", "contradicts"),
+    [("P65Y", False), ("P64Y", False), ("P780M", False), ("P65M", True), ("P90Y", True)],
+)
+def test_an_age_gets_a_warning_only_if_the_date_of_birth_rules_it_out(
+    age: str, contradicts: bool
+) -> None:
+    born = {"strictFeatures": {"birthDate": at(-65.2 * 365.25 * 86_400)[:10]}}
+    case = fold(
+        opening(creation=at(0), patient=[{"patientId": "p1", "identity": born}]),
+        update(patient=[{"patientId": "p1", "detail": {"age": age}}]),
+    )
+    warning = ("m1", "age_of_another_birth", "createCaseHealthUpdate.patient[0].detail.age")
+    assert found(case) == [warning] * contradicts
 
 
 def test_a_duplicate_message_does_not_change_the_case_state() -> None:

@@ -1,5 +1,6 @@
 """Tests the checks across a run's messages: time order, surplus messages and contradictions."""
 
+from copy import deepcopy
 from datetime import UTC, datetime
 from typing import Any
 
@@ -17,6 +18,7 @@ from tests.support.recette import (
     take,
     take_whole,
 )
+from tests.unit.web.sandbox.recette.test_mistakes import cases_of
 from web.sandbox.recette import report
 from web.sandbox.recette import run as rules
 from web.sandbox.recette.book import Case, Step
@@ -300,3 +302,31 @@ def test_a_second_message_content_in_one_envelope_fails_its_acceptance_step() ->
     envelope["content"] += envelope_of("opening", update(EDITOR))["content"]
     take_whole(run, envelope)
     assert wrong_paths(run) == [(0, "$.content[1]")]
+
+
+@pytest.mark.parametrize(
+    ("field", "value", "is_wrong"),
+    [
+        ("complete", "VAUDREY Gérard", False),
+        ("complete", None, False),
+        ("complete", "Mireille Vaudrey", True),
+        ("age", "P65Y", False),
+        ("age", "P65M", True),
+    ],
+)
+def test_the_shipped_book_fails_a_patient_with_another_name_or_an_impossible_age(
+    field: str, value: str | None, is_wrong: bool
+) -> None:
+    step = cases_of("ours")[0].steps[0]
+    run = new_run(Case("15-15", "Test", "", (step,)))
+    content = deepcopy(step.content)
+    case = content["createCaseHealth"]
+    case["owner"] = EDITOR
+    patient = case["patient"][0]
+    fields = patient["detail"] if field == "age" else patient["identity"]["nonStrictFeatures"]
+    fields.pop(field, None)
+    fields |= {field: value} if value else {}
+
+    take(run, "opening", content)
+
+    assert [path.rpartition(".")[2] for _, path in wrong_paths(run)] == [field] * is_wrong

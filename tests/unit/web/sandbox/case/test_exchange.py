@@ -1,0 +1,236 @@
+"""Tests that the state of an exchange says only what its delivered messages say.
+
+The properties run over generated stories, over the shipped acceptance book, and over the published
+national stories where those are at hand.
+"""
+
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import orjson
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from examples import MESSAGES
+from tests.support import seeds
+from tests.support.recette import EDITOR, NOW, PACK, envelope_of
+from tests.unit.validators.support import REFERENCE
+from tests.unit.web.sandbox.case.test_fold import (
+    Content,
+    answer,
+    history,
+    opening,
+    state,
+    status,
+    update,
+)
+from web.sandbox.case import Case, Part
+from web.sandbox.case.exchange import Message, state_between
+from web.sandbox.case.timeline import sentence_of
+from web.sandbox.recette.values import leaves
+
+PARTIES = frozenset((EDITOR, "fr.health.partner"))
+OTHERS = frozenset((EDITOR, "fr.health.other"))
+MODELS = {each.root: each.model for each in PACK.manifest.use_cases}
+REQUEST = {"resourcesRequest": {"request": {"requestId": "r1", "purpose": "SMUR"}}}
+
+
+def delivered(content: Content, second: int, kind: str = "Report", name: str = "") -> Message:
+    envelope = envelope_of(name or f"m{second}", content, NOW - 3600 + second, kind)
+    return Message(PARTIES, MODELS[next(iter(content))], [envelope])
+
+
+def state_of(*messages: Message) -> Case:
+    return state_between(PARTIES, messages, NOW, [PACK])
+
+
+def priority(code: str) -> Content:
+    return update(qualification={"details": {"priority": code}})
+
+
+def note(text: str) -> Content:
+    return {"patientId": "p1", "medicalNoteId": "n1", "freetext": text}
+
+
+@cache
+def written_stories() -> list[list[Content]]:
+    """Return the cases of the shipped book, and the published samples grouped by their case id."""
+
+    def contents_in(folder: Path) -> Iterator[Content]:
+        for file in sorted(folder.rglob("*.json")):
+            content = orjson.loads(file.read_bytes())
+            if isinstance(content, dict) and len(content) == 1 and next(iter(content)) in MODELS:
+                yield content
+
+    published: dict[str, list[Content]] = {}
+    for content in contents_in(REFERENCE / "samples" / "examples"):
+        published.setdefault(next(iter(content.values())).get("caseId", ""), []).append(content)
+    shipped = [[*contents_in(each)] for each in sorted((MESSAGES / "book").iterdir())]
+    return [story for story in (*shipped, *published.values()) if story]
+
+
+_TEXTS = st.sampled_from(["Aphasie.", "Sous anticoagulant.", "Conscient."])
+_STATUSES = st.sampled_from(["DECISION", "DEPART", "ARRIVEE", "RETOUR"])
+_SECONDS = st.sampled_from([-7200, -7100, -7000])
+CONTENTS = st.one_of(
+    st.just(opening(qualification={"details": {"priority": "P2"}}, patient=[{"patientId": "p1"}])),
+    st.sampled_from(["P0", "P1", "P3"]).map(priority),
+    st.sampled_from(["Caen", "Bayeux"]).map(lambda name: update(location={"city": {"name": name}})),
+    st.lists(_TEXTS.map(note), min_size=1, max_size=2).map(lambda all: update(medicalNote=all)),
+    st.builds(status, _STATUSES, _SECONDS),
+    st.lists(st.builds(state, _STATUSES, _SECONDS), max_size=2).map(lambda all: history(*all)),
+    st.just(REQUEST),
+    st.sampled_from(["ACCEPTEE", "REFUSEE", "DIFFEREE"]).map(answer),
+)
+
+
+@st.composite
+def stories(draw: st.DrawFn) -> list[Message]:
+    """Draw the delivered messages of one exchange. Some are cancellations, some share a second."""
+    written = st.sampled_from(written_stories())
+    contents = draw(st.lists(CONTENTS, min_size=1, max_size=8) | written)
+    kinds = st.sampled_from(["Report"] * 7 + ["Cancel"])
+    return [
+        delivered(content, draw(st.integers(0, len(contents))), draw(kinds), f"m{number}")
+        for number, content in enumerate(contents)
+    ]
+
+
+def values_of(story: list[Message]) -> Iterator[tuple[Any, Any]]:
+    return leaves([each.envelopes for each in story])
+
+
+@settings(max_examples=seeds.examples(100), deadline=None)
+@given(stories(), st.data())
+def test_the_order_of_arrival_and_duplicates_do_not_change_the_state(
+    story: list[Message], data: st.DataObject
+) -> None:
+    duplicates = data.draw(st.lists(st.sampled_from(story), max_size=3))
+    assert state_of(*data.draw(st.permutations(story + duplicates))) == state_of(*story)
+
+
+@settings(max_examples=seeds.examples(50), deadline=None)
+@given(stories(), stories())
+def test_refused_messages_and_messages_to_another_partner_do_not_change_the_state(
+    story: list[Message], noise: list[Message]
+) -> None:
+    refused = [Message(PARTIES, each.model, None) for each in noise]
+    elsewhere = [Message(OTHERS, each.model, each.envelopes) for each in noise]
+    unread_elsewhere = Message(OTHERS, "", [])
+    assert state_of(*refused, *elsewhere, unread_elsewhere, *story) == state_of(*story)
+
+
+@settings(max_examples=seeds.examples(100), deadline=None)
+@given(stories())
+def test_each_value_of_the_state_comes_from_a_delivered_message(story: list[Message]) -> None:
+    said = {value for _, value in values_of(story)}
+    for place, value in leaves(msgspec.to_builtins(state_of(*story))):
+        if value and value is not True and place[0] not in ("contradictions", "unknown_parts"):
+            # A victim's name may be joined from its parts.
+            is_joined = place[-1] == "name" and place[0] == "victims"
+            words = {word for each in said for word in str(each).split()} if is_joined else set()
+            assert value in said or set(value.split()) <= words, place
+
+
+@settings(max_examples=seeds.examples(100), deadline=None)
+@given(stories())
+def test_no_delivered_note_disappears_from_a_known_state(story: list[Message]) -> None:
+    case = state_of(*story)
+    reports = [each for each in story if (each.envelopes or ())[0]["distributionKind"] != "Cancel"]
+    notes = {
+        value
+        for place, value in values_of(reports)
+        if "medicalNote" in place and place[-1] == "freetext" and "interventionReport" not in place
+    }
+    shown = {each.text for owner in (case, *case.victims) for each in getattr(owner, "notes", ())}
+    assert notes <= shown or Part.SITUATION in case.unknown_parts
+
+
+def test_an_update_that_arrives_after_a_newer_one_does_not_lower_the_priority() -> None:
+    case = state_of(delivered(priority("P0"), 190), delivered(priority("P3"), 70))
+    assert (case.priority, case.contradictions) == ("P0", [])
+
+
+def test_two_priorities_of_the_same_second_leave_the_priority_empty_with_a_warning() -> None:
+    tied = [delivered(priority(code), 5, name=code) for code in ("P0", "P3")]
+    case = state_of(*tied)
+    assert (case.priority, [each.rule for each in case.contradictions]) == ("", ["same_time"])
+    assert state_of(*tied, delivered(priority("P1"), 6)).priority == "P1"
+
+
+def test_two_statuses_of_the_same_second_get_no_warning_in_either_order_of_their_ids() -> None:
+    for first, second in ("ab", "ba"):
+        case = state_of(
+            delivered(status("DEPART", -7200), 5, name=first),
+            delivered(status("ARRIVEE", -7000), 5, name=second),
+        )
+        assert (case.vehicles[0].status, case.contradictions) == ("ARRIVEE", [])
+
+
+def test_a_cancelled_case_keeps_its_last_priority_and_is_reopened_by_a_later_opening() -> None:
+    first = opening(qualification={"details": {"priority": "P2"}})
+    story = [delivered(first, 1), delivered(priority("P0"), 2), delivered(first, 3, "Cancel")]
+    assert (state_of(*story).is_cancelled, state_of(*story).priority) == (True, "P0")
+    assert not state_of(*story, delivered(first, 4)).is_cancelled
+
+
+def test_a_vehicle_of_a_cancelled_list_has_no_status_until_it_is_listed_again() -> None:
+    listed = history(state("DEPART", -7200))
+    story = [delivered(listed, 1), delivered(listed, 2, "Cancel")]
+    (cancelled,) = state_of(*story).vehicles
+    (again,) = state_of(*story, delivered(listed, 3)).vehicles
+    assert (cancelled.is_cancelled, cancelled.status) == (True, "")
+    assert (again.is_cancelled, again.status) == (False, "DEPART")
+
+
+@pytest.mark.parametrize(("cancelled", "left"), [(0, "ARRIVEE"), (1, "")])
+def test_a_cancelled_status_is_withdrawn_unless_a_later_one_has_superseded_it(
+    cancelled: int, left: str
+) -> None:
+    statuses = status("DEPART", -7200), status("ARRIVEE", -7000)
+    story = [delivered(each, second) for second, each in enumerate(statuses)]
+    assert state_of(*story, delivered(statuses[cancelled], 9, "Cancel")).vehicles[0].status == left
+
+
+@pytest.mark.parametrize(
+    ("last", "unknown"),
+    [
+        (Message(PARTIES, "RS-RR", []), {Part.REQUESTS}),
+        (Message(PARTIES, "RS-EDA-MAJ", []), {Part.SITUATION}),
+        (Message(PARTIES, "RC-RI", []), {Part.VEHICLES}),
+        (Message(PARTIES, "", []), set(Part)),
+        (Message(PARTIES, "RS-URL", []), set()),
+        (delivered(priority("P0"), 9, "Cancel"), {Part.SITUATION}),
+        (delivered(answer("ACCEPTEE"), 9, "Cancel"), {Part.REQUESTS}),
+    ],
+)
+def test_an_unread_or_undefined_message_empties_only_its_own_part_of_the_state(
+    last: Message, unknown: set[Part]
+) -> None:
+    contents = priority("P0"), REQUEST, status("DEPART", -7200)
+    case = state_of(*(delivered(each, second) for second, each in enumerate(contents)), last)
+    shown = case.priority, case.requests, case.vehicles
+    assert case.unknown_parts == unknown
+    assert {part for part, value in zip(Part, shown, strict=True) if not value} == unknown
+
+
+@pytest.mark.parametrize(
+    ("content", "kind", "french"),
+    [
+        (status("DEPART", -7200), "Report", "VSAV 1 part"),
+        (history(state("ARRIVEE", -7200)), "Cancel", "VSAV 1 arrive sur les lieux"),
+        (priority("P0"), "Update", "Priorité P0"),
+        (REQUEST, "Report", "Demande : SMUR"),
+        (answer("REFUSEE"), "Report", "Demande refusée"),
+        (update(medicalNote=[note("Aphasie.")]), "Update", "« Aphasie. »"),
+    ],
+)
+def test_the_timeline_tells_a_message_from_its_content(
+    content: Content, kind: str, french: str
+) -> None:
+    sentence = sentence_of([envelope_of("m", content, kind=kind)], {"v1": "VSAV 1"}, {}, [PACK])
+    assert sentence is not None and sentence["fr"] == french

@@ -1,0 +1,76 @@
+"""Computes the state of a case between two parties, from the messages delivered between them.
+
+One state for all partners cannot be true, since each partner gets other messages. A part of the
+state is left empty if a message that may have changed it cannot be read
+(docs/how-to/editors/try-messages.md#the-state-of-a-case).
+"""
+
+from collections.abc import Iterable, Sequence
+from typing import Any, Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from validators import Pack
+from web.sandbox.case.fold import PART_OF_ROOT, fold_case
+from web.sandbox.case.state import Case, Part
+
+Parties = frozenset[str]
+"""The ids of the two parties of an exchange."""
+
+_RULES_ACROSS_MESSAGES: Final = {
+    "unknown_patient": Part.SITUATION,
+    "age_of_another_birth": Part.SITUATION,
+    "reversed_answer": Part.REQUESTS,
+}
+"""The contradictions that an unread message may explain, each with that message's part."""
+
+
+class Message(Struct, frozen=True):
+    """One message of a case, as far as the page knows it.
+
+    `model` is a name such as "RS-RR", or "" if it is not known. `envelopes` has the parsed bodies
+    that were delivered; a conversion may have made several of one message. It is None if the
+    message was not delivered, and empty if it was delivered and cannot be read.
+    """
+
+    parties: Parties
+    model: str
+    envelopes: Sequence[Any] | None
+
+
+def state_between(
+    parties: Parties, messages: Iterable[Message], now_seconds: float, packs: Sequence[Pack]
+) -> Case:
+    """Return the state of the exchange between two parties. The order of `messages` is free."""
+    delivered = [
+        each for each in messages if each.parties == parties and each.envelopes is not None
+    ]
+    envelopes = [envelope for each in delivered for envelope in each.envelopes or ()]
+    case = fold_case(envelopes, now_seconds, packs)
+
+    roots = {each.model: each.root for pack in packs for each in pack.manifest.use_cases}
+    for model in {each.model for each in delivered if not each.envelopes}:
+        if model not in roots:
+            case.unknown_parts |= set(Part)
+        elif roots[model] in PART_OF_ROOT:
+            case.unknown_parts.add(PART_OF_ROOT[roots[model]])
+        else:
+            case.has_other_models = True
+    return _without_unknown_parts(case)
+
+
+def _without_unknown_parts(case: Case) -> Case:
+    unknown = case.unknown_parts
+    return replace(
+        Case(case.id) if Part.SITUATION in unknown else case,
+        requests=[] if Part.REQUESTS in unknown else case.requests,
+        vehicles=[] if Part.VEHICLES in unknown else case.vehicles,
+        contradictions=[
+            each
+            for each in case.contradictions
+            if _RULES_ACROSS_MESSAGES.get(each.rule) not in unknown
+        ],
+        unknown_parts=unknown,
+        has_other_models=case.has_other_models,
+    )
