@@ -99,7 +99,13 @@ def trace(
         if follow:
             _follow(settings, id, log, json)
             return
-        messages = by_id(settings, id, tell, log)
+        try:
+            messages = by_id(settings, id, tell, log)
+        except EventsError:
+            # A machine whose router has never run has no log.
+            for remark in remarks(settings, []):
+                tell(remark)
+            raise
     for message in messages:
         _show(message, json)
     if not messages:

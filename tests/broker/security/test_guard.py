@@ -46,31 +46,39 @@ def facts(hub: Hub) -> str:
 def test_a_client_that_does_not_read_its_socket_is_disconnected_only_near_the_memory_alarm(
     hub: Hub,
 ) -> None:
-    inbox, count = hub.party(B).inbox("message"), 55
+    inbox = hub.party(B).inbox("message")
+    count = 0
 
     def evaluate(expression: str) -> None:
         hub.cluster.ctl("eval", f"vm_memory_monitor:{expression}.")
 
     def fill(messages: int) -> None:
+        nonlocal count
+        count += messages
         for _ in range(messages):
             hub.admin.publish(INBOX_EXCHANGE, inbox, MEGABYTE, PERSISTENT)
             assert hub.admin.confirm()
 
-    limit_bytes = hub.management.get("nodes")[0]["mem_limit"]
-    with closing(hub.another_party(B)) as slow:
-        slow.amqp.consume(inbox, prefetch=1000)
-        fill(count)
-        assert hub.admin.depth(inbox) == 0 and B not in facts(hub), "there is room for them"
+    def is_disconnected_near_the_alarm() -> bool:
+        # The node may still be freeing memory, which moves it away from a watermark set earlier.
         evaluate(
             "set_vm_memory_high_watermark({absolute, "
             "vm_memory_monitor:get_process_memory() + 120000000})"
         )
+        fill(3)
+        return B in disconnected(hub)
+
+    limit_bytes = hub.management.get("nodes")[0]["mem_limit"]
+    with closing(hub.another_party(B)) as slow:
+        slow.amqp.consume(inbox, prefetch=1000)
+        fill(55)
+        assert hub.admin.depth(inbox) == 0 and B not in facts(hub), "there is room for them"
         try:
-            fill(5)
+            wait_until("the guard acts", is_disconnected_near_the_alarm)
             wait_until("health names the client", lambda: f"it has disconnected {B}," in facts(hub))
         finally:
             evaluate(f"set_vm_memory_high_watermark({{absolute, {limit_bytes}}})")
-    wait_until("all are back in the inbox", lambda: hub.admin.depth(inbox) == count + 5)
+    wait_until("all are back in the inbox", lambda: hub.admin.depth(inbox) == count)
     assert hub.metric("hubex_broker_failures_total", failure="blocked") == 0
     assert hub.metric("hubex_guard_closed_seconds", client=B) > 0
     assert hub.metric("hubex_health", kind="broker node") == 0, "no client can page the team by it"

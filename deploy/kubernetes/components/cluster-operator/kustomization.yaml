@@ -27,4 +27,5 @@ patches:
                   - {name: HUBEX_NODE_3, value: broker-server-2.$(NODES)}
   # The operator's nodes ask the API server of Kubernetes for their peers.
   - target: {kind: NetworkPolicy, name: broker}
-    patch: "[{op: add, path: /spec/egress/-, value: {ports: [{port: 443}, {port: 6443}]}}]"
+    patch: |
+      - {op: add, path: /spec/egress/-, value: {ports: [{port: 443}, {port: 6443}]}}
