@@ -3,8 +3,6 @@
 Names, versions and hashes are those of the lock files. Python's locks have no licences and no
 graph: these come from the installed packages, which must be the locked ones. The same checkout
 gives the same list, but for its date and id.
-
-The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 import base64

@@ -1,8 +1,6 @@
 """Audits which guest downloaded which certificate with its private key.
 
 Downloads are kept in the audit log, because that log outlives invitations.
-
-The glossary (docs/reference/glossary.md) defines: guest, kit.
 """
 
 from typing import Final

@@ -1,7 +1,4 @@
-"""Shows what the hub would do with a message, using the router's own code. Nothing is sent.
-
-The glossary (docs/reference/glossary.md) defines: case, envelope, partner hub.
-"""
+"""Shows what the hub would do with a message, using the router's own code. Nothing is sent."""
 
 from collections.abc import Iterable
 from datetime import datetime

@@ -2,8 +2,6 @@
 
 The distributionID of a message is `<senderID>_<number>`. The same seed, times, client and number
 always give the same message.
-
-The glossary (docs/reference/glossary.md) defines: case, directory, pack, RC-EDA.
 """
 
 import json

@@ -1,7 +1,4 @@
-"""`hubex bench compare`: the throughput and latency of each forwarder, as the README's table.
-
-The glossary (docs/reference/glossary.md) defines: forwarder.
-"""
+"""`hubex bench compare`: the throughput and latency of each forwarder, as the README's table."""
 
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple

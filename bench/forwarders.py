@@ -1,8 +1,6 @@
 """Gives one interface to the forwarders that a bench compares: router, shovel and rivals.
 
 Use a forwarder as a context manager; leaving it ends everything that the forwarder started.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue.
 """
 
 import time

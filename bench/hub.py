@@ -1,7 +1,4 @@
-"""Sets up the hub that a bench runs on: clients, configuration and topology on a local cluster.
-
-The glossary (docs/reference/glossary.md) defines: model, pack.
-"""
+"""Sets up the hub that a bench runs on: clients, configuration and topology on a local cluster."""
 
 import contextlib
 from collections.abc import Sequence

@@ -1,7 +1,4 @@
-"""Describes the work of each load process: who sends what to whom, how fast, and the journal.
-
-The glossary (docs/reference/glossary.md) defines: forwarder, journal, pack, parked.
-"""
+"""Describes the work of each load process: who sends what to whom, how fast, and the journal."""
 
 from collections.abc import Mapping, Sequence
 

@@ -2,8 +2,6 @@
 
 Times are nanoseconds of CLOCK_MONOTONIC, which all processes of a machine share. A journal is
 complete unless its process was killed.
-
-The glossary (docs/reference/glossary.md) defines: duplicate flag, ledger.
 """
 
 import time

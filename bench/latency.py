@@ -3,8 +3,6 @@
 Latency is measured from the time a message was scheduled, not from when it was sent. A stall that
 holds up the senders is therefore included (no coordinated omission). Each message scheduled within
 the measured time counts once, by its first delivery.
-
-The glossary (docs/reference/glossary.md) defines: forwarder, journal.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

@@ -5,8 +5,6 @@ publish has a number in its body; a resend counts as a separate publish. A confi
 neither arrived nor was reported to its sender is lost. All copies of a publish but one must carry
 the duplicate flag ("marked" in the field names). Order is judged by first arrivals, for each sender
 and inbox.
-
-The glossary (docs/reference/glossary.md) defines: duplicate flag, parked.
 """
 
 from collections import Counter

@@ -9,8 +9,6 @@
 
 The result uses only what senders and recipients have seen. There is no result unless every inbox
 was read to its end.
-
-The glossary (docs/reference/glossary.md) defines: journal, ledger.
 """
 
 import ipaddress

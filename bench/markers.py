@@ -5,8 +5,6 @@ there. The front markers are preceded by a run-up (warm-up) of equally many mess
 during which the forwarder starts and connects. The first front marker to arrive starts the clock,
 and the last back marker stops it. Run-up and markers go to one inbox that is read meanwhile, so the
 number of run-up messages within the measured time is known exactly.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue, forwarder, journal.
 """
 
 import asyncio

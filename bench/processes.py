@@ -8,8 +8,6 @@ child exits.
 Each child has its own session, because Linux shares CPU time among sessions (`sched_autogroup`), as
 systemd does among services. In the harness's session, a router was measured to get a tenth of a
 core beside three broker nodes.
-
-The glossary (docs/reference/glossary.md) defines: journal.
 """
 
 import asyncio

@@ -2,8 +2,6 @@
 
 Only the names of headers come from the router's code, so that a bug in how the router writes
 messages cannot be hidden by the same bug in how they are read.
-
-The glossary (docs/reference/glossary.md) defines: duplicate flag, ledger.
 """
 
 import re

@@ -2,8 +2,6 @@
 
 All shares are an assumption: we know of no published figures on the national hub's traffic.
 docs/how-to/contributors/measure.md#the-realistic-mix gives the reasoning.
-
-The glossary (docs/reference/glossary.md) defines: forwarder, national hub.
 """
 
 from typing import Final

@@ -2,8 +2,6 @@
 
 Every inbox is read to its end: a fence message is published into it and confirmed, and when it
 arrives, everything before it has been read. A returned fence means that the inbox is gone.
-
-The glossary (docs/reference/glossary.md) defines: journal, parked.
 """
 
 import asyncio

@@ -2,8 +2,6 @@
 
 A rate is meaningless if messages were lost, so each round is stored with its ledger's result. Each
 median comes with its range.
-
-The glossary (docs/reference/glossary.md) defines: forwarder, ledger, marker, pack, run-up.
 """
 
 import time

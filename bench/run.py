@@ -3,8 +3,6 @@
 There are two modes. A backlog is published while the forwarder is down, drained while the senders
 are off, and read afterwards. In a live load, senders, forwarder and recipients run together, and
 each message's latency is measured. Start-up and a run-up (warm-up) precede the measured time.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue, forwarder, journal.
 """
 
 import asyncio

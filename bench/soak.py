@@ -2,8 +2,6 @@
 
 The load comes in segments, each with its own ledger, so that the bench's own memory and disk use
 stay bounded.
-
-The glossary (docs/reference/glossary.md) defines: ledger.
 """
 
 import os

@@ -7,8 +7,6 @@ A sample is a message with these conventions:
 - `{a|b}` in a string becomes a or b.
 - `{word}`, or any other name in `POOLS`, becomes a random value of that kind.
 - The whole string `{#lat}`, or any other name in `NUMBERS`, becomes a number.
-
-The glossary (docs/reference/glossary.md) defines: model, RC-DE.
 """
 
 import re

@@ -1,7 +1,4 @@
-"""`hubex bench`: measure the hub on a private broker, and break it on purpose.
-
-The glossary (docs/reference/glossary.md) defines: case, duplicate flag, forwarder.
-"""
+"""`hubex bench`: measure the hub on a private broker, and break it on purpose."""
 
 import subprocess
 import sys

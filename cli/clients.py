@@ -1,8 +1,4 @@
-"""`hubex clients`: add, move, block, remove and list the hub's clients.
-
-The glossary (docs/reference/glossary.md) defines: directory, editor, kit, naming, national hub,
-perimeter.
-"""
+"""`hubex clients`: add, move, block, remove and list the hub's clients."""
 
 import asyncio
 from collections.abc import Iterable

@@ -1,8 +1,4 @@
-"""`hubex convert`: converts message files as the hub would, without a broker.
-
-The glossary (docs/reference/glossary.md) defines: case, code map, envelope, model, pack, perimeter,
-use case.
-"""
+"""`hubex convert`: converts message files as the hub would, without a broker."""
 
 import time
 from collections.abc import Sequence

@@ -1,8 +1,6 @@
 """`hubex demo`: runs a hub on this machine and plays two scenarios through it.
 
 The hub then stays up, so that the user can send messages of their own.
-
-The glossary (docs/reference/glossary.md) defines: case, model, SAMU.
 """
 
 import asyncio

@@ -1,8 +1,6 @@
 """`hubex ihm`: serves the web pages, and manages the invitations to them.
 
 IHM is French for user interface.
-
-The glossary (docs/reference/glossary.md) defines: guest.
 """
 
 import shlex

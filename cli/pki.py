@@ -1,7 +1,4 @@
-"""`hubex pki`: manages a private authority, checks certificates, and fetches revocation lists.
-
-The glossary (docs/reference/glossary.md) defines: directory.
-"""
+"""`hubex pki`: manages a private authority, checks certificates, and fetches revocation lists."""
 
 import re
 import stat

@@ -1,9 +1,6 @@
 """`hubex recette`: the commands for the acceptance book ("cahier de recette").
 
 They check a book, play it against an editor's software, or play the editor's side.
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, case, editor, guest, run,
-verdict.
 """
 
 import asyncio

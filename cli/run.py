@@ -1,7 +1,4 @@
-"""`hubex run`: runs the hub itself, a supervisor and its workers, until a signal stops it.
-
-The glossary (docs/reference/glossary.md) defines: pack.
-"""
+"""`hubex run`: runs the hub itself, a supervisor and its workers, until a signal stops it."""
 
 import os
 from importlib.metadata import version

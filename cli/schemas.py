@@ -1,8 +1,4 @@
-"""`hubex schemas`: list and check model packs, and make one from published models.
-
-The glossary (docs/reference/glossary.md) defines: case, code map, generation, model, national hub,
-pack, use case.
-"""
+"""`hubex schemas`: list and check model packs, and make one from published models."""
 
 import re
 import shutil

@@ -1,7 +1,4 @@
-"""`hubex trace`: shows where a message is, and what happened to it.
-
-The glossary (docs/reference/glossary.md) defines: watch.
-"""
+"""`hubex trace`: shows where a message is, and what happened to it."""
 
 import re
 from itertools import chain

@@ -1,7 +1,4 @@
-"""`hubex validate`: checks message files against a model pack, without a broker.
-
-The glossary (docs/reference/glossary.md) defines: pack, use case.
-"""
+"""`hubex validate`: checks message files against a model pack, without a broker."""
 
 import sys
 import time

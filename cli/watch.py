@@ -1,7 +1,4 @@
-"""`hubex watch`: indexes all messages of the hub, and tracks their acknowledgements.
-
-The glossary (docs/reference/glossary.md) defines: case, watch.
-"""
+"""`hubex watch`: indexes all messages of the hub, and tracks their acknowledgements."""
 
 import asyncio
 

@@ -13,6 +13,4 @@ Read `connect`, `send`, `inboxes` and `acknowledge`, in this order. None of them
 
 The modules `send` and `receive` do the same, and also reconnect after a failure. They implement
 `hubex send` and `hubex recv`.
-
-The glossary (docs/reference/glossary.md) defines: pack.
 """

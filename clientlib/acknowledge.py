@@ -2,8 +2,6 @@
 
 This is not an AMQP ack, but a message of its own: an RC-REF of kind Ack
 (docs/protocol.md#acknowledgements).
-
-The glossary (docs/reference/glossary.md) defines: model, pack.
 """
 
 from datetime import datetime

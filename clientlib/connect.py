@@ -1,8 +1,6 @@
 """Opens connections to the hub's broker for clients and tools.
 
 Every error of aiormq becomes a `BrokerRefusal`, whose text is one line for the user.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import asyncio

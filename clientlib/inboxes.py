@@ -6,8 +6,6 @@ subscribing, and then every second, and no message is returned before the second
 
 Only `Inboxes.done` acknowledges a message. All other messages return to their queues when the
 channel closes.
-
-The glossary (docs/reference/glossary.md) defines: directory, duplicate flag.
 """
 
 import asyncio

@@ -2,9 +2,6 @@
 
 Reading never fails: a field that cannot be read is empty. Entities in an XML body are never
 expanded. Only `sample_case` does I/O.
-
-The glossary (docs/reference/glossary.md) defines: case, envelope, model, RC-DE, RC-EDA, SAMU, SDIS,
-use case.
 """
 
 import codecs

@@ -5,8 +5,6 @@ Acknowledgements and error reports are never answered.
 
 Invariant: a message is acknowledged to the broker only after it was shown and its answer was
 confirmed.
-
-The glossary (docs/reference/glossary.md) defines: RC-REF.
 """
 
 import asyncio

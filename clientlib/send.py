@@ -2,8 +2,6 @@
 
 Each publish uses the client's own routing key, is persistent and mandatory, and waits for the
 broker's confirm.
-
-The glossary (docs/reference/glossary.md) defines: duplicate flag, envelope.
 """
 
 import asyncio

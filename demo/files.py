@@ -1,8 +1,4 @@
-"""Defines the demo's vhosts and clients, and writes the files needed to try a local cluster.
-
-The glossary (docs/reference/glossary.md) defines: case, directory, model, perimeter, robot, SAMU,
-sandbox.
-"""
+"""Defines the demo's vhosts and clients, and writes the files needed to try a local cluster."""
 
 import shutil
 from pathlib import Path

@@ -2,8 +2,6 @@
 
 Invariant: the demo ends only processes that a demo has started. They have the demo's tag in their
 environment, so the next demo finds and ends those that a killed demo left behind.
-
-The glossary (docs/reference/glossary.md) defines: directory, link, partner hub.
 """
 
 import fcntl

@@ -3,8 +3,6 @@
 The fire hub has the client SDIS 50, and the health hub has the client SAMU 50.
 
 See docs/how-to/link-hubs.md.
-
-The glossary (docs/reference/glossary.md) defines: case, partner hub, SAMU, SDIS.
 """
 
 import asyncio

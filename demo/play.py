@@ -5,8 +5,6 @@ A fire service sends an emergency case to an ambulance service, which acknowledg
 Invariant: a step is shown only when there is evidence for it. For the clients' steps (1, 5, 6, 10),
 that is a confirm or a delivery from the broker. For the hub's steps (2 to 4, 7 to 9), it is a line
 in the event log. A step without evidence 10 s after the publish ends the demo with an error.
-
-The glossary (docs/reference/glossary.md) defines: case.
 """
 
 import asyncio

@@ -4,8 +4,6 @@ The story is a rescue that an ambulance service (SAMU) and a fire service handle
 
 Each message is written by hand as its sender's software would write it, and not by the hub's
 conversions, which the story is meant to show. All people and places are invented.
-
-The glossary (docs/reference/glossary.md) defines: case, model, SAMU.
 """
 
 from datetime import datetime, timedelta

@@ -5,8 +5,6 @@ The hub converts each message to its recipient's data models.
 Invariant: a scene (one message of the story) is shown only when its recipient has read valid
 messages of the expected models, and its sender has received an acknowledgement of each. Anything
 else ends the story with an error.
-
-The glossary (docs/reference/glossary.md) defines: case, model, partner hub.
 """
 
 import asyncio

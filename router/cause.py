@@ -1,7 +1,4 @@
-"""The cause of a refusal: one text for the sender's error report, and one for the log.
-
-The glossary (docs/reference/glossary.md) defines: directory, model.
-"""
+"""The cause of a refusal: one text for the sender's error report, and one for the log."""
 
 from collections.abc import Mapping
 from typing import Final, Self

@@ -6,8 +6,6 @@
 
 A message that breaks a rule is not an exception. It leads to a decision to refuse it, with a code
 from `router/core/protocol/error_codes.py`.
-
-The glossary (docs/reference/glossary.md) defines: parked.
 """
 
 

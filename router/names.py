@@ -3,9 +3,6 @@
 A running hub has queues with these names, so they must not change. The hub trusts its own headers
 only on deliveries through exchanges that clients cannot publish to (docs/delivery.md#hub-headers).
 Further terms are defined in docs/reference/glossary.md.
-
-The glossary (docs/reference/glossary.md) defines: case, directory, dispatch queue, duplicate flag,
-envelope, held, naming scheme, notice, pack, parked, partner hub, vehicle state, watch.
 """
 
 import re

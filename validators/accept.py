@@ -8,8 +8,6 @@ unknown fields of an open class, 1.0 for an integer, integers beyond 64 bits, 29
 
 The function is generated as Python source without a loop over fields, and checks all date-times at
 once. Checking patterns inside the decoder would cost twice as much.
-
-The glossary (docs/reference/glossary.md) defines: model, nomenclature.
 """
 
 import re

@@ -2,8 +2,6 @@
 
 An operator writes the maps as CSV, or uses the national file. A model pack stores them in
 `code_maps.json` (docs/how-to/map-a-sites-codes.md).
-
-The glossary (docs/reference/glossary.md) defines: case, pack.
 """
 
 import re

@@ -3,8 +3,6 @@
 Invariant: an offset is required, `T` and `Z` may be lower case, a leap second (`:60`) and the year
 0000 are refused, and the day must exist in its month. Digits are ASCII. A fraction may have any
 length; digits beyond the microsecond are dropped.
-
-The glossary (docs/reference/glossary.md) defines: model.
 """
 
 import re

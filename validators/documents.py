@@ -4,8 +4,6 @@ A file holds a whole message, or one use case with or without its root element. 
 with `<` is XML. An object with a single field is one use case if that field has a use case's name
 or holds an object; anything else is a whole message. Only JSON may omit the root; the caller then
 names the model.
-
-The glossary (docs/reference/glossary.md) defines: fault, model, use case.
 """
 
 from typing import Any, Final, Literal

@@ -1,8 +1,6 @@
 """Lists every fault of an invalid value by walking it along the model's nodes.
 
 It finds a fault exactly when `ModelValidator` refuses the value; tests check this.
-
-The glossary (docs/reference/glossary.md) defines: fault, model.
 """
 
 from collections.abc import Callable

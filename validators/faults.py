@@ -2,8 +2,6 @@
 
 No fault carries a value of the payload. The names of unknown fields come from the payload too, so
 they appear only in paths, escaped to ASCII and cut to 64 characters.
-
-The glossary (docs/reference/glossary.md) defines: model.
 """
 
 import json

@@ -5,9 +5,6 @@ whose `embeddedJsonContent` is a `oneOf` over `<root>: {$ref: <file>}`, with the
 beside it (`allOf`) where the use case has the header. The header alone may be a use case too, in
 the base namespace: if the `oneOf` lists the header, so does the pack. The published folder has no
 nomenclatures. The XML namespaces are in the XSDs beside that folder (`release.py`).
-
-The glossary (docs/reference/glossary.md) defines: envelope, fault, model, nomenclature, pack, use
-case.
 """
 
 import re

@@ -1,7 +1,4 @@
-"""Maps the Java class names that national configuration files use to the names of the models.
-
-The glossary (docs/reference/glossary.md) defines: model.
-"""
+"""Maps the Java class names that national configuration files use to the names of the models."""
 
 from collections.abc import Mapping
 from typing import Final

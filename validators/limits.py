@@ -1,8 +1,6 @@
 """Defines the limits on a text's length and a number's value, for all code that handles them.
 
 A length counts Unicode code points, as JSON Schema and XML Schema do.
-
-The glossary (docs/reference/glossary.md) defines: fault.
 """
 
 import operator

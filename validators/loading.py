@@ -1,7 +1,4 @@
-"""Loads a model pack from a folder, and reports all faults of all its files at once.
-
-The glossary (docs/reference/glossary.md) defines: envelope, fault, model, pack.
-"""
+"""Loads a model pack from a folder, and reports all faults of all its files at once."""
 
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,4 @@
-"""Reads the manifest that lists a model pack's contents, and reports all its faults at once.
-
-The glossary (docs/reference/glossary.md) defines: envelope, fault, pack.
-"""
+"""Reads the manifest that lists a model pack's contents, and reports all its faults at once."""
 
 from typing import Any, Final
 

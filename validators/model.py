@@ -1,8 +1,6 @@
 """A model as a tree of nodes, built once from its JSON Schema by `schema.py`.
 
 Fields keep the schema's order. A class that occurs in several places is one shared node.
-
-The glossary (docs/reference/glossary.md) defines: model, nomenclature.
 """
 
 from dataclasses import dataclass, field

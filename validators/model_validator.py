@@ -2,8 +2,6 @@
 
 Patterns and dates are checked by our own functions (`patterns`, `dates`), registered as formats, so
 that the fast and the slow path agree.
-
-The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections.abc import Callable, Mapping

@@ -1,8 +1,6 @@
 """Checks codes against nomenclatures, the published code lists that fields refer to.
 
 A code that the schema allows but the nomenclature lacks causes a warning, never a refusal.
-
-The glossary (docs/reference/glossary.md) defines: envelope, pack.
 """
 
 import re

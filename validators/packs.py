@@ -6,9 +6,6 @@ A message must hold exactly one use case, identified by its root element. A mess
 is refused, even if one of them is valid. The header is required if the use case has one. Extra
 fields are accepted where the models allow them: beside the use case in `message`, and beside
 `message`.
-
-The glossary (docs/reference/glossary.md) defines: envelope, fault, model, nomenclature, RC-EDA, use
-case.
 """
 
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,4 @@
-"""Describes a regular expression in French or English, with an example, for error messages.
-
-The glossary (docs/reference/glossary.md) defines: model.
-"""
+"""Describes a regular expression in French or English, with an example, for error messages."""
 
 import re
 from functools import lru_cache

@@ -2,8 +2,6 @@
 
 Values are counted before parsing, because the cost grows with their number. The limit is generous:
 the largest published sample has a few hundred values.
-
-The glossary (docs/reference/glossary.md) defines: fault.
 """
 
 import re

@@ -4,8 +4,6 @@ Invariant: each fact comes from a file of the release or from a command-line opt
 guessed from a name or a resemblance. A fact that neither provides is a fault, which names the
 option to give. An option that contradicts the files is a fault too
 (docs/reference/model-packs.md#importing-a-release).
-
-The glossary (docs/reference/glossary.md) defines: fault, model, pack.
 """
 
 from collections.abc import Mapping, Sequence

@@ -5,8 +5,6 @@ Some parsers keep the first value, others the last, and some read `Message` as `
 Invariant: duplicates are refused wherever the hub bases a decision on a field, since a recipient
 might otherwise see another sender, address or use case than the hub did. That covers the envelope,
 its address, the path to `message`, and the use cases in it. Deeper down, the last value wins.
-
-The glossary (docs/reference/glossary.md) defines: envelope, fault, use case.
 """
 
 import json

@@ -4,8 +4,6 @@ Nothing is ignored silently: an unsupported keyword that could change a validati
 of the pack. All faults of a file are found in one pass. `$ref` may point to a class of the same
 file (`#/definitions/…`) or to a code list in its own file. The only annotation that is read is
 `x-nomenclature`, the name of the code list that a string uses.
-
-The glossary (docs/reference/glossary.md) defines: fault, model, nomenclature, pack.
 """
 
 from collections.abc import Mapping

@@ -1,7 +1,4 @@
-"""Turns faults into French or English sentences, and builds an error report's `errorCause`.
-
-The glossary (docs/reference/glossary.md) defines: fault.
-"""
+"""Turns faults into French or English sentences, and builds an error report's `errorCause`."""
 
 from collections.abc import Callable, Sequence
 from typing import Final, Literal

@@ -2,9 +2,6 @@
 
 Other programs read these responses: add fields, never rename them. Each request must carry
 `Authorization: Bearer <watch.token>`.
-
-The glossary (docs/reference/glossary.md) defines: case, client status, party, SDIS, use case,
-watch.
 """
 
 from collections.abc import Collection

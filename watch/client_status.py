@@ -3,9 +3,6 @@
 The overdue notices, the operators' web page, `hubex trace --late`, the metric and the on-call
 alerts all use the result of `judge`, so they always agree. Its rules are in
 docs/delivery.md#client-status.
-
-The glossary (docs/reference/glossary.md) defines: case, directory, event time, notice, partner hub,
-watch.
 """
 
 from collections import defaultdict, deque

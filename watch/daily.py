@@ -3,8 +3,6 @@
 Counts are summed as events arrive, so neither memory nor query time grows with the traffic. Old
 counts are removed in slots of 15 minutes, so "the last day" is up to 15 minutes longer than 24
 hours. Times are epoch seconds.
-
-The glossary (docs/reference/glossary.md) defines: sharing policy, watch.
 """
 
 import math

@@ -5,8 +5,6 @@ events makes no client look late (docs/delivery.md#event-time).
 
 The clock follows the monotonic clock of one worker at a time, called the pacer. So a step of a wall
 clock does not move it, and every watch computes the same time at the same stream offset.
-
-The glossary (docs/reference/glossary.md) defines: event time, watch.
 """
 
 from typing import Final

@@ -3,8 +3,6 @@
 Each event is stored once, and event numbers have no gaps. Rows and bytes are limited: the oldest
 events are dropped first, and a metric counts those dropped before 24 hours. `watch.rate_limit`
 keeps one client's flood from evicting the events of all others.
-
-The glossary (docs/reference/glossary.md) defines: directory, party, SAMU, watch.
 """
 
 import json

@@ -4,8 +4,6 @@ To know that it has caught up, a watch publishes a barrier: an empty entry with 
 key. When it reads that barrier back, it has read everything that was in the stream before.
 
 Several watches may run. The active one, which sends the notices, holds a lock: an exclusive queue.
-
-The glossary (docs/reference/glossary.md) defines: barrier, directory, notice, watch.
 """
 
 import asyncio

@@ -1,7 +1,4 @@
-"""The watch's current results in memory, and the Prometheus metrics made from them.
-
-The glossary (docs/reference/glossary.md) defines: client status, event time, watch.
-"""
+"""The watch's current results in memory, and the Prometheus metrics made from them."""
 
 import time
 from collections import Counter

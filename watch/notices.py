@@ -1,7 +1,4 @@
-"""Asks the workers to notify the senders of late or lost messages (docs/delivery.md#overdue).
-
-The glossary (docs/reference/glossary.md) defines: notice, watch.
-"""
+"""Asks the workers to notify the senders of late or lost messages (docs/delivery.md#overdue)."""
 
 import asyncio
 import time

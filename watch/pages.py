@@ -2,8 +2,6 @@
 
 Every endpoint needs the token of `watch.token_file`, except `OPEN_PATHS`. Those serve Prometheus
 and the probes, and reveal nothing about any single message.
-
-The glossary (docs/reference/glossary.md) defines: directory, party, use case, watch.
 """
 
 import asyncio

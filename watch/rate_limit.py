@@ -11,8 +11,6 @@ of the index.
 The senders behind a partner hub share its buckets fairly: a sender gets a token only while the
 bucket has more than half as many as that sender has taken in about the last hour. So senders that
 loop run dry while the bucket still has tokens for the quieter ones.
-
-The glossary (docs/reference/glossary.md) defines: case, partner hub, party, watch.
 """
 
 from math import exp

@@ -5,8 +5,6 @@ late messages, and request notices for them.
 
 The process may be killed at any time. Any number of watches may run, each with its own file. The
 one that holds the lock sends the notices, and the others stand by.
-
-The glossary (docs/reference/glossary.md) defines: client status, event time, notice.
 """
 
 import asyncio

@@ -3,8 +3,6 @@
 This module needs the extra `otel`, so the watch imports it only if `otlp.url` is set. Spans hold
 only ids, parties and outcomes. The SDK sends them from its own thread. Spans that the collector
 does not accept are dropped and counted.
-
-The glossary (docs/reference/glossary.md) defines: party, watch.
 """
 
 from collections.abc import Iterable, Sequence

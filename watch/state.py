@@ -3,8 +3,6 @@
 `hubex trace` and the web pages call `statuses`, whose result depends neither on the order of the
 events nor on duplicates. `watch.waiting`, which processes events as they arrive, uses the same rule
 `ending_after`. An "answer" is the recipient's acknowledgement or error report.
-
-The glossary (docs/reference/glossary.md) defines: notice, parked, partner hub, party.
 """
 
 from collections.abc import Iterable, Sequence

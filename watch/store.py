@@ -1,8 +1,6 @@
 """The watch's SQLite file, which is a cache of the stream `hub.events`.
 
 The file survives kill -9. If it is damaged or missing, the watch rebuilds it from the stream.
-
-The glossary (docs/reference/glossary.md) defines: directory, event time, notice, party, watch.
 """
 
 import sqlite3

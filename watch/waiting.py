@@ -8,9 +8,6 @@ time in an event.
 
 A message beyond the limits of `watch.rate_limit` does not begin to wait. But every event that ends
 a wait is processed, so a flood never makes a recipient that acknowledges look late.
-
-The glossary (docs/reference/glossary.md) defines: event time, notice, parked, partner hub, party,
-use case, watch.
 """
 
 import sqlite3

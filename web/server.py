@@ -2,8 +2,6 @@
 
 This module puts together the pages of three audiences: the hub's operators (`operators/`), software
 editors who test their clients (`sandbox/`), and the public (`public/`).
-
-The glossary (docs/reference/glossary.md) defines: directory, editor, pack, run.
 """
 
 import asyncio

@@ -2,8 +2,6 @@
 
 Invariant: adding never takes a vhost or a login away from a client. Blocking a client is in
 `admin/topology/blocking.py`.
-
-The glossary (docs/reference/glossary.md) defines: directory, editor, naming, perimeter.
 """
 
 from collections.abc import Collection, Iterable, Sequence

@@ -1,7 +1,4 @@
-"""Changes the vhost in which a client receives its messages (docs/how-to/move-a-client.md).
-
-The glossary (docs/reference/glossary.md) defines: perimeter.
-"""
+"""Changes the vhost in which a client receives its messages (docs/how-to/move-a-client.md)."""
 
 from msgspec.structs import replace
 

@@ -1,7 +1,4 @@
-"""Formats the connection sheet: what a client's software vendor (editor) needs to connect.
-
-The glossary (docs/reference/glossary.md) defines: case, pack, partner hub.
-"""
+"""Formats the connection sheet: what a client's software vendor (editor) needs to connect."""
 
 from datetime import datetime
 

@@ -2,8 +2,6 @@
 
 The figures are as old as the broker's statistics, 10 s at most. If statistics are disabled, only
 the connections and their addresses are known. Only `read_states` does I/O.
-
-The glossary (docs/reference/glossary.md) defines: link, partner hub.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,4 @@
-"""The decisions that the operator makes for an import, which the national files leave open.
-
-The glossary (docs/reference/glossary.md) defines: national hub, NexSIS, pack, RC-RI.
-"""
+"""The decisions that the operator makes for an import, which the national files leave open."""
 
 from msgspec import Struct
 

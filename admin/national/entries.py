@@ -2,8 +2,6 @@
 
 Invariant: no key is ignored silently. Each is applied, reported as harmless, or reported as an
 error, because an unknown key might decide who receives which messages. This module does no I/O.
-
-The glossary (docs/reference/glossary.md) defines: annuaire, model, national hub, perimeter.
 """
 
 import re

@@ -2,8 +2,6 @@
 
 Invariant: a file sets only the keys that its format has, so it never erases a value that only
 another format can express. This module does no I/O.
-
-The glossary (docs/reference/glossary.md) defines: model, national hub, perimeter.
 """
 
 import re

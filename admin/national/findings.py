@@ -1,7 +1,4 @@
-"""Collects the errors and remarks of an import. Clients with the same finding share one line.
-
-The glossary (docs/reference/glossary.md) defines: directory, national hub.
-"""
+"""Collects the errors and remarks of an import. Clients with the same finding share one line."""
 
 from collections.abc import Sequence
 from typing import Final

@@ -1,7 +1,4 @@
-"""Implements `hubex clients import`: merges national files into the directory file, and reports.
-
-The glossary (docs/reference/glossary.md) defines: directory, national hub.
-"""
+"""Implements `hubex clients import`: merges national files into the directory file, and reports."""
 
 import json
 from collections.abc import Callable, Iterator, Sequence

@@ -3,9 +3,6 @@
 Invariant: the files override only the settings that they cover. Everything else stays as the
 operator wrote it, and no client is removed. The rules are in
 docs/reference/national.md#what-the-import-does.
-
-The glossary (docs/reference/glossary.md) defines: directory, model, national hub, NexSIS, pack,
-partner hub, perimeter.
 """
 
 from collections import defaultdict

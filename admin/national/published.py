@@ -1,8 +1,4 @@
-"""Facts about the national hub that are in its public sources, but not in the imported files.
-
-The glossary (docs/reference/glossary.md) defines: generation, model, national hub, NexSIS, pack,
-perimeter, RC-RI.
-"""
+"""Facts about the national hub that are in its public sources, but not in the imported files."""
 
 from collections.abc import Mapping
 from typing import Final

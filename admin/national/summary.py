@@ -1,7 +1,4 @@
-"""Formats the summary that ends an import's report, for the team that approves the migration.
-
-The glossary (docs/reference/glossary.md) defines: directory.
-"""
+"""Formats the summary that ends an import's report, for the team that approves the migration."""
 
 from collections import Counter
 from collections.abc import Iterator

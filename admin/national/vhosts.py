@@ -1,9 +1,6 @@
 """Finds or adds the directory's entries for the vhosts that national files name. Does no I/O.
 
 Invariant: the generation of a vhost's message models is never guessed.
-
-The glossary (docs/reference/glossary.md) defines: directory, generation, model, national hub, pack,
-RC-RI.
 """
 
 from collections.abc import Mapping

@@ -1,7 +1,4 @@
-"""Formats parked messages for the operator. The text never contains a message's payload.
-
-The glossary (docs/reference/glossary.md) defines: parked.
-"""
+"""Formats parked messages for the operator. The text never contains a message's payload."""
 
 from datetime import UTC, datetime
 

@@ -5,8 +5,6 @@ shows a message's count only once it has been delivered.
 
 Invariant (docs/how-to/replay-parked-messages.md): the queue is read only if its delivery limit is
 too high ever to be reached.
-
-The glossary (docs/reference/glossary.md) defines: parked.
 """
 
 from collections.abc import Mapping, Sequence

@@ -2,8 +2,6 @@
 
 A replay keeps the body, the client's ids and headers, the publisher, the first-seen time and the
 history. Its headers say that it is a replay, and it carries the duplicate flag.
-
-The glossary (docs/reference/glossary.md) defines: duplicate flag, parked.
 """
 
 from hashlib import sha256

@@ -3,8 +3,6 @@
 Invariant: a parked message is deleted only after the broker has confirmed its replay
 (docs/delivery.md#parking). A crash between the two steps leaves two copies, and the replayed copy
 carries the duplicate flag.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue, duplicate flag, parked.
 """
 
 import asyncio

@@ -6,8 +6,6 @@ it does not see messages that are parked again during a replay.
 
 Each return counts as a delivery. So while `limits` finds a dangerous delivery limit, no pass is
 started, and messages that were already read are not returned.
-
-The glossary (docs/reference/glossary.md) defines: parked.
 """
 
 import asyncio

@@ -2,6 +2,4 @@
 
 `desired` computes what the broker should have, `broker_state` reads what it has, `diff` plans the
 operations between the two, and `apply` runs them. Start reading at `apply.change`.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """

@@ -6,8 +6,6 @@ Invariants: nothing is changed if a check fails, and running a command twice is 
 change is read back, and the command fails if the broker did not keep it. A command may die after
 any step: the hub goes on working, and the next command finishes the work. `diff` explains the order
 of the steps.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, pack.
 """
 
 import socket

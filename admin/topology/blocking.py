@@ -7,8 +7,6 @@ Blocking has three steps:
 2. Set the client flag `blocked` in the directory, so that the next `apply` does not restore the
    permissions.
 3. Revoke the permissions once more, in case another command has restored them meanwhile.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 from collections.abc import Callable, Collection

@@ -2,8 +2,6 @@
 
 Both flags keep messages from the wrong reader. The rules are in docs/delivery.md#the-directory, and
 `apply` enforces them. This module does no I/O.
-
-The glossary (docs/reference/glossary.md) defines: directory, naming.
 """
 
 from collections.abc import Iterable

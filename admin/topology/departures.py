@@ -1,7 +1,4 @@
-"""Handles clients that leave a vhost or the hub, so that their unread messages are not lost.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue.
-"""
+"""Handles clients that leave a vhost or the hub, so that their unread messages are not lost."""
 
 import time
 from collections.abc import Callable, Iterable, Sequence

@@ -1,8 +1,6 @@
 """Computes the objects that the broker should have from the configuration and the directory.
 
 This module does no I/O.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, naming, watch.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

@@ -11,8 +11,6 @@ The order of the operations ensures that:
 4. Clients are let in: the exchange `hubsante` is created, then its bindings, the users, and last
    their permissions.
 5. Objects that are no longer needed are deleted, but only if the hub created them.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, watch.
 """
 
 import re

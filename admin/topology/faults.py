@@ -2,8 +2,6 @@
 
 Examples are objects that cannot be changed in place, and queue limits that do not fit on the disk.
 This module does no I/O.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, link.
 """
 
 from collections.abc import Iterable, Mapping

@@ -3,8 +3,6 @@
 Invariant: an outdated file does not silently undo other operators' changes. The file stores the
 number of the directory version that it last agreed with (`version`), so it may be copied, kept in
 git, or exist on several machines.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 from collections.abc import Callable, Collection

@@ -4,8 +4,6 @@ Sending shovels move messages from the partner's inboxes on this broker to the p
 `hubsante`. Fetching shovels move messages from this hub's queues on the partner's broker to our
 `hubsante`. Each broker sees the other hub as an ordinary client. The local end needs no secret: the
 broker lets its own shovels log in as any user, and refuses a blocked user. This module does no I/O.
-
-The glossary (docs/reference/glossary.md) defines: partner hub.
 """
 
 from collections.abc import Iterable

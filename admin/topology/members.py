@@ -3,8 +3,6 @@
 The management API cannot add a member to a stream, so each node does the work itself
 (hubex_members.erl). This is the first step of `apply`, because the directory cannot be read through
 a node that lacks its member of the directory's stream.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import time

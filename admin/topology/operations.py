@@ -1,8 +1,6 @@
 """The operations of a plan, one class for each kind of change to the broker.
 
 `str(operation)` is the line that the operator sees, and `operation.perform` makes the change.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue.
 """
 
 from typing import ClassVar

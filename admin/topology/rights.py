@@ -3,8 +3,6 @@
 A login's permissions are the union of those of the clients that it acts for. The patterns name each
 inbox and routing key in full, so that one client can be removed from them without reading the
 directory. This module does no I/O.
-
-The glossary (docs/reference/glossary.md) defines: directory, naming.
 """
 
 import re

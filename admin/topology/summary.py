@@ -1,8 +1,6 @@
 """Formats a plan for the operator, and shortens a long plan by counting similar operations.
 
 The deletion of a client's queue or user is always listed by name. This module does no I/O.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 from collections import Counter

@@ -8,8 +8,6 @@ order through `dispatch.unknown`. So the new bindings are first made on an alter
 a key reaches at the instant when it loses its old binding.
 
 A command may die after any step. The next command sees what is left, and finishes the move.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue.
 """
 
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,4 @@
-"""Implements `hubex trace --follow`: streams a message's new events from `hubex watch`.
-
-The glossary (docs/reference/glossary.md) defines: watch.
-"""
+"""Implements `hubex trace --follow`: streams a message's new events from `hubex watch`."""
 
 import time
 from collections.abc import Callable, Iterator

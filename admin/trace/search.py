@@ -1,7 +1,4 @@
-"""Finds messages for `hubex trace` and the operators' page, by id or by parties, state and time.
-
-The glossary (docs/reference/glossary.md) defines: watch.
-"""
+"""Finds messages for `hubex trace` and the operators' page, by id or by parties, state and time."""
 
 from collections.abc import Callable
 from pathlib import Path

@@ -1,8 +1,6 @@
 """Turns a message's events into text: the message's state, and what happened where and when.
 
 This module does no I/O.
-
-The glossary (docs/reference/glossary.md) defines: client status, dispatch queue, watch.
 """
 
 import textwrap

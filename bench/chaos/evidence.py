@@ -2,8 +2,6 @@
 
 The evidence is all logs, the load's journals, and a table of duplicates that arrived without the
 duplicate flag.
-
-The glossary (docs/reference/glossary.md) defines: duplicate flag, journal.
 """
 
 import shutil

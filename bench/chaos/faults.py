@@ -2,8 +2,6 @@
 
 A seed always gives the same faults, victims and order. Each round has every kind of fault once,
 shuffled.
-
-The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 from collections.abc import Collection, Iterator, Sequence

@@ -2,8 +2,6 @@
 
 Just before each cut, a command changes the directory. The streams then lose that change and
 everything written after it. See docs/delivery.md#power-cuts.
-
-The glossary (docs/reference/glossary.md) defines: directory, watch.
 """
 
 import contextlib

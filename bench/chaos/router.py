@@ -1,7 +1,4 @@
-"""The router of a chaos run, with a relay between it and the broker that can be stopped.
-
-The glossary (docs/reference/glossary.md) defines: directory.
-"""
+"""The router of a chaos run, with a relay between it and the broker that can be stopped."""
 
 from pathlib import Path
 from typing import Final, Self

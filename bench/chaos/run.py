@@ -2,8 +2,6 @@
 
 Each fault is injected while the router has messages in flight. The next fault comes only after the
 hub has recovered.
-
-The glossary (docs/reference/glossary.md) defines: journal, ledger.
 """
 
 import time

@@ -1,8 +1,6 @@
 """Follows the journals of a running load, to measure outstanding messages and delivery gaps.
 
 A point in time is evaluated only after both journals have been written up to it.
-
-The glossary (docs/reference/glossary.md) defines: journal.
 """
 
 import time

@@ -1,7 +1,4 @@
-"""Prepares the benchmark of a conversion, including validation against the target's models.
-
-The glossary (docs/reference/glossary.md) defines: model, RS-EDA.
-"""
+"""Prepares the benchmark of a conversion, including validation against the target's models."""
 
 from collections.abc import Callable
 

@@ -3,8 +3,6 @@
 AMQP frames go in. Out come the frames of the publishes and, after their confirms, those of the
 acknowledgements, with the log, the event stream and the metrics. The clocks are counters, so the
 work is the same in every run, however busy the machine is.
-
-The glossary (docs/reference/glossary.md) defines: pack, perimeter.
 """
 
 import os

@@ -2,8 +2,6 @@
 
 Unlike a time, the count does not depend on what else the machine does. `count_instructions` runs
 this module as a program under callgrind (docs/how-to/contributors/measure.md#count-instructions).
-
-The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 import csv

@@ -1,7 +1,4 @@
-"""The parts of the data path, each prepared so that `test_parts.py` can time it alone.
-
-The glossary (docs/reference/glossary.md) defines: envelope.
-"""
+"""The parts of the data path, each prepared so that `test_parts.py` can time it alone."""
 
 import time
 from collections.abc import Callable

@@ -2,8 +2,6 @@
 
 They check the same things as the fast path, using a single schema. They are given the message type
 in advance, which spares them their most expensive step, a `oneOf` over all message types.
-
-The glossary (docs/reference/glossary.md) defines: envelope.
 """
 
 import json

@@ -1,7 +1,4 @@
-"""Benchmarks the fast path of validation against general validators, on the same bytes.
-
-The glossary (docs/reference/glossary.md) defines: model.
-"""
+"""Benchmarks the fast path of validation against general validators, on the same bytes."""
 
 from collections.abc import Callable
 from itertools import cycle

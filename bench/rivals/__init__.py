@@ -2,6 +2,4 @@
 
 Each runs on uvloop, uses publisher confirms and acknowledges the input last. None sends error
 reports or sets the duplicate flag.
-
-The glossary (docs/reference/glossary.md) defines: duplicate flag.
 """

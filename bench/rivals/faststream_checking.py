@@ -2,8 +2,6 @@
 
 Each message is validated against the envelope and the schema of the one message type that it names,
 without a `oneOf` over all message types.
-
-The glossary (docs/reference/glossary.md) defines: envelope.
 """
 
 from collections.abc import AsyncIterator, Callable

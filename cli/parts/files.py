@@ -1,7 +1,4 @@
-"""Helpers that `hubex validate` and `hubex convert` share, to load a pack and read files.
-
-The glossary (docs/reference/glossary.md) defines: model, pack.
-"""
+"""Helpers that `hubex validate` and `hubex convert` share, to load a pack and read files."""
 
 import errno
 import os

@@ -1,7 +1,4 @@
-"""Writes the starter kit of `hubex clients add --kit`.
-
-The glossary (docs/reference/glossary.md) defines: editor, kit.
-"""
+"""Writes the starter kit of `hubex clients add --kit`."""
 
 import sqlite3
 from contextlib import closing

@@ -1,7 +1,4 @@
-"""Loads the message models of a pack, for the commands that show them.
-
-The glossary (docs/reference/glossary.md) defines: model, pack.
-"""
+"""Loads the message models of a pack, for the commands that show them."""
 
 from pathlib import Path
 

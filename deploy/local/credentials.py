@@ -3,8 +3,6 @@
 With TLS, the cluster has a certificate authority of its own. Everything is created once, and kept
 in files that only their owner can read. No secret appears on a command line or in an environment;
 the broker gets password hashes, in a file.
-
-The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 import base64

@@ -1,8 +1,6 @@
 """Builds the lists of docs/reference/shared-fields.md from the rules that the hub applies.
 
 That page lists the fields of health messages that the hub passes on to the fire service.
-
-The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections.abc import Iterator, Mapping

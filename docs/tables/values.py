@@ -2,8 +2,6 @@
 
 The table lists the values that the hub changes when it converts a message. `test_changes.py` checks
 that its rows are complete.
-
-The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections import defaultdict

@@ -6,8 +6,6 @@ No other property of a client is ever published again.
 
 The publish number (`x-hub-publish`) is the last header of the table. So the properties are encoded
 once, and the number is inserted when the message is written.
-
-The glossary (docs/reference/glossary.md) defines: parked.
 """
 
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ The module `router.core.routing.fleets` keeps that state in memory.
 
 A power cut can lose the stream's newest entries. So each connection also reads their copy in a
 quorum queue, and publishes the missing entries again (docs/delivery.md#power-cuts).
-
-The glossary (docs/reference/glossary.md) defines: barrier, case, vehicle state.
 """
 
 import asyncio

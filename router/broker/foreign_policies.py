@@ -3,8 +3,6 @@
 The broker applies to each object the one policy with the highest priority, and one operator policy
 (set by a hosting team for every queue). If both set a limit, the lower limit holds; any other key
 is taken from the operator policy.
-
-The glossary (docs/reference/glossary.md) defines: parked.
 """
 
 import re

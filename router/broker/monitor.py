@@ -2,8 +2,6 @@
 
 The queries run as the monitoring user. Each request names the columns that it uses, because with
 300 clients the full list of queues is 1.5 MB. Every method blocks, and may raise ManagementError.
-
-The glossary (docs/reference/glossary.md) defines: partner hub.
 """
 
 import time

@@ -1,9 +1,6 @@
 """Describes the exchanges, queues and policies that the hub needs in each vhost. No I/O.
 
 See docs/delivery.md#queue-limits.
-
-The glossary (docs/reference/glossary.md) defines: case, directory, dispatch queue, notice, parked,
-partner hub, vehicle state, watch.
 """
 
 from collections.abc import Iterable

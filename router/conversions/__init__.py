@@ -1,4 +1,1 @@
-"""Converts messages between model versions, between emergency services, and from JSON to XML.
-
-The glossary (docs/reference/glossary.md) defines: model.
-"""
+"""Converts messages between model versions, between emergency services, and from JSON to XML."""

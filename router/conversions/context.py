@@ -1,7 +1,4 @@
-"""Defines the state that the rules of one conversion share, and helpers to access nested fields.
-
-The glossary (docs/reference/glossary.md) defines: case, envelope, use case.
-"""
+"""Defines the state that the rules of one conversion share, and helpers to access nested fields."""
 
 import re
 from collections.abc import Callable

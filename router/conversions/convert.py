@@ -6,9 +6,6 @@ Invariant: the same input gives the same bytes. Any value that a conversion supp
 the message's id and time. A conversion goes from one model version to the next (v1, v2, v3), one
 step at a time. The step between the health models and the fire service's models is made at version
 v3.
-
-The glossary (docs/reference/glossary.md) defines: case, code map, envelope, fitting, force, model,
-pack, perimeter, RC-RI, use case, vehicle state.
 """
 
 from collections.abc import Iterable, Iterator, Mapping

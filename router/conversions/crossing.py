@@ -4,9 +4,6 @@ See docs/reference/shared-fields.md.
 
 Invariant: a conversion lets out only the models and the fields that are listed here. A pack may
 let a new model out unconverted (see `perimeter.may_leave`).
-
-The glossary (docs/reference/glossary.md) defines: case, directory, force, model, pack, sharing
-policy, use case.
 """
 
 from collections.abc import Mapping

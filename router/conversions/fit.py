@@ -5,8 +5,6 @@ See docs/concepts/conversions.md#fitting.
 Invariant: the schema decides. A value that the schema refuses is replaced by a more general code or
 moved to free text, and is reported as lost. A field is filled only where the schema requires it. A
 value that cannot be fitted stays unchanged, and validation at the target refuses the message.
-
-The glossary (docs/reference/glossary.md) defines: case, model, use case.
 """
 
 from collections.abc import Callable, Iterator, Mapping

@@ -4,8 +4,6 @@ See docs/concepts/conversions.md#ids.
 
 Invariant: folding needs no state, and `unfold(fold(id)) == id`. A reply that quotes a folded id
 therefore reaches the original sender with the original id.
-
-The glossary (docs/reference/glossary.md) defines: case, model.
 """
 
 import re

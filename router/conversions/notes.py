@@ -1,8 +1,6 @@
 """Renders a value as labelled French text, for a target model that has no field for the value.
 
 See docs/concepts/conversions.md#text.
-
-The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections.abc import Mapping

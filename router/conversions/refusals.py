@@ -1,8 +1,6 @@
 """Defines the reasons why a message cannot be converted, in French and English.
 
 See docs/reference/conversion-rules.md#refusals.
-
-The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from typing import Final

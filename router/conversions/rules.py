@@ -1,8 +1,6 @@
 """Compiles the TOML rules in `schemas/conversions/` into functions.
 
 See docs/reference/conversion-rules.md#rules.
-
-The glossary (docs/reference/glossary.md) defines: case, fitting, model, pack, RC-EDA, use case.
 """
 
 import re

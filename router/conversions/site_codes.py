@@ -4,8 +4,6 @@ See docs/how-to/map-a-sites-codes.md.
 
 Invariant: a changed code is reported as lost, and its new label quotes what the sender wrote. A
 code that comes back with that label is restored. A code that a map drops is kept as free text.
-
-The glossary (docs/reference/glossary.md) defines: case, RC-EDA, RS-EDA.
 """
 
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,4 @@
-"""Writes a valid message as XML, repairing characters and empty lists that XML cannot carry.
-
-The glossary (docs/reference/glossary.md) defines: envelope, model.
-"""
+"""Writes a valid message as XML, repairing characters and empty lists that XML cannot carry."""
 
 import re
 from typing import Any, Final

@@ -10,8 +10,6 @@ is missing from the resulting RC-RI.
 
 Converting an RC-RI needs no earlier message. Converting an RS-SR needs the stored vehicle state,
 because an RS-SR names neither the vehicle's type nor the case's other vehicles.
-
-The glossary (docs/reference/glossary.md) defines: case, force, pack, vehicle state.
 """
 
 from collections.abc import Collection, Sequence

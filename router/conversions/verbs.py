@@ -5,8 +5,6 @@ docs/reference/conversion-rules.md#rules.
 
 Invariant: a rule that removes a value or makes it less precise adds the field to `Context.lost`. A
 rule that supplies a value adds the field to `Context.filled`.
-
-The glossary (docs/reference/glossary.md) defines: use case.
 """
 
 import re

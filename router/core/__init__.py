@@ -15,6 +15,4 @@ These support all the steps:
 - `assignment.py` decides which worker consumes which queue.
 
 docs/reference/glossary.md defines the project's terms.
-
-The glossary (docs/reference/glossary.md) defines: notice, sharing policy.
 """

@@ -4,8 +4,6 @@ A change that adds clients gets a warning near a limit, and is refused beyond on
 enforces. The whole directory is stored as one message, so the broker's largest message limits its
 size. Adding clients is refused a little below that size, so that an operator can still store a
 version that blocks or removes a client.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 from collections.abc import Iterator

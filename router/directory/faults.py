@@ -1,8 +1,4 @@
-"""Validates a directory, and finds all its errors rather than the first. No I/O.
-
-The glossary (docs/reference/glossary.md) defines: directory, former client, model, party,
-perimeter, sharing policy.
-"""
+"""Validates a directory, and finds all its errors rather than the first. No I/O."""
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence

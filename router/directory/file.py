@@ -3,8 +3,6 @@
 The file lists vhosts, links, clients and the sharing policy
 (docs/reference/configuration.md#clientstoml). Operators edit it, and `hubex topology apply` reads
 it; the directory in force is on the broker. An exception lists every error, not only the first.
-
-The glossary (docs/reference/glossary.md) defines: sharing policy.
 """
 
 import tomllib

@@ -3,8 +3,6 @@
 A new version takes effect at once, with the packs that are already loaded. A vhost whose pack is
 missing is left out and reported by `faults`; messages for its clients are retried
 (docs/delivery.md#the-directory).
-
-The glossary (docs/reference/glossary.md) defines: directory, pack.
 """
 
 import asyncio

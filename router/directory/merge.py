@@ -3,8 +3,6 @@
 As in git, "base" is the version that the file was made from, "mine" is the file, and "theirs" is
 the version in force. No edit of either side is dropped, and nothing is guessed: what cannot be
 merged with certainty is a conflict (docs/how-to/edit-the-directory.md#several-operators).
-
-The glossary (docs/reference/glossary.md) defines: directory, sharing policy.
 """
 
 import contextlib

@@ -7,8 +7,6 @@ the broker is unreachable, and if a newer version cannot be decoded
 A power cut can remove the last versions from the stream. So the last confirmed version also has a
 copy in a queue that is synced to disk. A reader looks at that copy first, and accepts no older
 version (docs/delivery.md#power-cuts).
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import asyncio

@@ -1,7 +1,4 @@
-"""Builds the routing rules of each vhost from a version of the directory and the model packs.
-
-The glossary (docs/reference/glossary.md) defines: directory, pack.
-"""
+"""Builds the routing rules of each vhost from a version of the directory and the model packs."""
 
 from collections.abc import Mapping
 from functools import cache, lru_cache

@@ -3,8 +3,6 @@
 A comment directly above a table belongs to that table. (TOML libraries that keep comments attach it
 to the previous table, and delete it with that table.) The editing is textual, so the caller must
 parse the result and check that it holds the intended content.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import json

@@ -2,8 +2,6 @@
 
 Only one command writes at a time. Its connection holds the exclusive queue `hub.directory.lock`,
 which the broker deletes when the connection closes, however the command ends.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import asyncio

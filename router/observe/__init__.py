@@ -2,6 +2,4 @@
 
 For the path of a message, start at `recorder`: it turns each delivery into events (`events`), which
 `logs` writes and `stream` batches for the watch, and into metrics (`catalogue`).
-
-The glossary (docs/reference/glossary.md) defines: watch.
 """

@@ -3,8 +3,6 @@
 A line is synced to disk before its action is done; if it cannot be written, the action is not done.
 A line holds ids, names and changes, never a payload value or a secret. A copy of each line goes to
 `log.audit_target`, from where a log shipper can send it on.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import os

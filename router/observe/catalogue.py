@@ -4,8 +4,6 @@ A metric's name includes its unit. Label values come from the code, the configur
 or the packs, so no input can create a series. The number of series therefore needs no limit; a
 limit would hide series from the alerts. The only label that comes from a message is `party`, and
 `router.core.limits.parties` bounds its values.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, pack.
 """
 
 from enum import StrEnum

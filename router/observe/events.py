@@ -5,9 +5,6 @@ Each event is one line of JSON in the log, and `hubex watch` gets the same line.
 name. Other programs depend on the keys: add fields, never rename them.
 
 No event holds a body or a payload value, except the ids, the parties and the use case.
-
-The glossary (docs/reference/glossary.md) defines: envelope, model, parked, partner hub, party,
-sharing policy, use case.
 """
 
 import os

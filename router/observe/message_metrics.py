@@ -2,8 +2,6 @@
 
 The other metrics of messages are counted in `recorder.py`. A sender that is not in the directory is
 counted as `other`. Each message costs a lookup and a few additions.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, use case.
 """
 
 import time

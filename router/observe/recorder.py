@@ -9,9 +9,6 @@ So the line is written out before the input is acknowledged (`write_records`).
 A message that is forwarded at its first attempt has only one event, `forwarded`. Its `received`
 event is deferred, and is written only if the message ends otherwise or its confirm is late
 (docs/reference/logs.md#events).
-
-The glossary (docs/reference/glossary.md) defines: directory, held, pack, parked, party, sharing
-policy, use case.
 """
 
 import re

@@ -4,8 +4,6 @@ This never delays a message. Only one batch is unconfirmed at a time, and it is 
 broker has stored it. So batches arrive in order, and the watch detects a duplicate or a gap by
 their numbers. If more than `BUFFER_MAX_BYTES` wait, the oldest events are dropped and counted, and
 a batch number is skipped.
-
-The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 from collections import deque

@@ -4,8 +4,6 @@ The worker sends heartbeats, its readiness and its metrics on the socket (the "l
 loop itself sends the heartbeat, so the supervisor notices a loop that hangs. An end of file on the
 link means that the supervisor is gone: the worker then drains and exits. Sending never blocks the
 loop; if the supervisor does not read, at most one line is buffered.
-
-The glossary (docs/reference/glossary.md) defines: crash marker, directory.
 """
 
 import asyncio

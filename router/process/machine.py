@@ -2,8 +2,6 @@
 
 The limit of a control group (cgroup) also applies to the groups below it. So every group counts,
 from the process's own to the topmost group that the process can see.
-
-The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 import gc

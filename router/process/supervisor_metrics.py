@@ -2,8 +2,6 @@
 
 When a worker exits, its counters are kept and its gauges are dropped. All values are in the
 supervisor's memory, so metrics keep working when the disk is full.
-
-The glossary (docs/reference/glossary.md) defines: part.
 """
 
 import os

@@ -5,8 +5,6 @@ rules between two decisions, and starts a session for each new vhost.
 
 SIGTERM, SIGINT or the exit of the supervisor starts a drain with a deadline. A second signal closes
 the connections at once.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import argparse

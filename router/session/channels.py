@@ -1,7 +1,4 @@
-"""Opens, closes and restarts the consuming and the publishing channel of each pipeline.
-
-The glossary (docs/reference/glossary.md) defines: listing.
-"""
+"""Opens, closes and restarts the consuming and the publishing channel of each pipeline."""
 
 import asyncio
 import contextlib

@@ -4,8 +4,6 @@ Events from the broker are passed to the flow, and the flow's requests are carri
 
 Invariant: workers consume and publish on separate connections (docs/delivery.md#settlement). If
 either fails, both are aborted and the broker redelivers the unsettled messages.
-
-The glossary (docs/reference/glossary.md) defines: case, held, vehicle state.
 """
 
 import asyncio

@@ -8,8 +8,6 @@ Invariants:
 - A client that floods the hub delays only its own dispatch queue. A pipeline that was idle goes
   first; among the others, the pipeline that has used the least time goes next.
 - A turn ends early enough for the event loop to read its sockets.
-
-The glossary (docs/reference/glossary.md) defines: case, dispatch queue, held, vehicle state.
 """
 
 from collections import deque

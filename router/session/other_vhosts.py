@@ -3,8 +3,6 @@
 They publish in other vhosts, read the vehicle state (what recipients there were told about the
 vehicles of a case), and measure queues in any vhost, including the session's own. Each connection
 is opened only when a message first needs it.
-
-The glossary (docs/reference/glossary.md) defines: case, vehicle state.
 """
 
 import asyncio

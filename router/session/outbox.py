@@ -3,8 +3,6 @@
 Invariant: publishes and acknowledgements are written in the order in which they were decided, with
 at most one write for each connection and batch. All other I/O is a `Request`, which is carried out
 after the writes.
-
-The glossary (docs/reference/glossary.md) defines: case, vehicle state.
 """
 
 from collections.abc import Callable

@@ -10,8 +10,6 @@ Invariants (docs/delivery.md#order):
 - A decision and its bookkeeping are one synchronous step, so a cancel cannot interrupt them.
 - Each delivery ends up settled or held.
 - A pipeline fails without affecting the others: the broker redelivers its unsettled inputs.
-
-The glossary (docs/reference/glossary.md) defines: case, duplicate flag, parked, vehicle state.
 """
 
 import asyncio

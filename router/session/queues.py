@@ -1,8 +1,6 @@
 """Opens and closes pipelines so that this worker consumes the queues that are assigned to it.
 
 See docs/delivery.md#assignment.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, held.
 """
 
 import asyncio

@@ -3,8 +3,6 @@
 Invariant (docs/delivery.md#other-vhosts): the outputs of one input are published in three stages.
 The converted messages go first, then the new vehicle state, then the error report about what the
 conversion left out. The pipeline settles the input when the last stage is confirmed.
-
-The glossary (docs/reference/glossary.md) defines: case, directory, duplicate flag, vehicle state.
 """
 
 from router.core.publishing import outputs

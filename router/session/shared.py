@@ -1,7 +1,4 @@
-"""The state and the types that all pipelines of a vhost share while its connections last.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue, parked.
-"""
+"""The state and the types that all pipelines of a vhost share while its connections last."""
 
 from collections.abc import Callable, Iterable
 from enum import Enum, auto

@@ -3,8 +3,6 @@
 Invariant: a session subscribes only after the broker has confirmed a probe message. If a connection
 fails, both are aborted and the broker redelivers the unsettled messages. The session is ready once
 each queue is consumed by the worker that it is assigned to.
-
-The glossary (docs/reference/glossary.md) defines: duplicate flag, held.
 """
 
 import asyncio

@@ -1,6 +1,4 @@
 """Reads the hub's configuration and the files that it names: secrets, certificates and packs.
 
 `sections` declares every setting, and `config` loads them from the file and the environment.
-
-The glossary (docs/reference/glossary.md) defines: pack.
 """

@@ -1,7 +1,4 @@
-"""Finds the folders of model packs: those shipped with the hub, and those imported later.
-
-The glossary (docs/reference/glossary.md) defines: pack.
-"""
+"""Finds the folders of model packs: those shipped with the hub, and those imported later."""
 
 from pathlib import Path
 

@@ -1,7 +1,4 @@
-"""Loads the model packs that the vhosts name, and compiles their validators.
-
-The glossary (docs/reference/glossary.md) defines: directory, pack.
-"""
+"""Loads the model packs that the vhosts name, and compiles their validators."""
 
 from hashlib import sha256
 from pathlib import Path

@@ -5,8 +5,6 @@ Each class is one table of the TOML file, which `router.settings.config` reads. 
 
 Every key has a default, so the file is optional. No key holds a secret: each secret is in a file of
 its own.
-
-The glossary (docs/reference/glossary.md) defines: directory, pack, watch.
 """
 
 import re

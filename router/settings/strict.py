@@ -3,8 +3,6 @@
 Nothing is guessed or coerced: a string is not a number, and an unknown key is an error. An error
 names the key's path and the allowed values. It never repeats a string value, which might be a
 secret. It repeats a number, unless the field expects a string.
-
-The glossary (docs/reference/glossary.md) defines: pack.
 """
 
 from collections.abc import Iterable, Mapping

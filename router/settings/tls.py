@@ -3,8 +3,6 @@
 TLS is mutual, and the CN of the certificate is the user's name on the broker. The files are read
 for each connection, so a renewed certificate needs no signal. While the files do not match (a new
 certificate beside an old key), connections use the last files that did.
-
-The glossary (docs/reference/glossary.md) defines: directory.
 """
 
 import ssl

@@ -3,8 +3,6 @@
 Health and metrics show the last result, and never wait for the broker. A slow or failed request
 changes nothing while the last good result is younger than `STALE_SECONDS`. After that, the health
 report says "not known".
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, guard, part.
 """
 
 import re

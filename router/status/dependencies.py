@@ -2,8 +2,6 @@
 
 A check waits at most `PATIENCE_SECONDS`, and changes nothing. What cannot be checked is reported as
 not known.
-
-The glossary (docs/reference/glossary.md) defines: directory, pack, part.
 """
 
 import os

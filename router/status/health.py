@@ -3,8 +3,6 @@
 The hub is DOWN only if no message can pass. Any lesser problem makes it DEGRADED, with the reason
 in words. For example, ready workers keep their connections, so messages still pass while the load
 balancer refuses new connections.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, notice, part.
 """
 
 from collections.abc import Iterable

@@ -1,7 +1,4 @@
-"""Checks whether the shovels of each link to a partner hub run (docs/how-to/link-hubs.md).
-
-The glossary (docs/reference/glossary.md) defines: partner hub.
-"""
+"""Checks whether the shovels of each link to a partner hub run (docs/how-to/link-hubs.md)."""
 
 from collections.abc import Iterable, Sequence
 from typing import Final

@@ -2,8 +2,6 @@
 
 Each node reports the queues that have no member on it (hubex_members.erl). A node that does not run
 gets no part here, because it is already reported as DOWN.
-
-The glossary (docs/reference/glossary.md) defines: part.
 """
 
 from collections.abc import Collection, Iterable, Sequence

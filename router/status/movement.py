@@ -3,8 +3,6 @@
 A queue is stalled ("stands still") if every reading of the last 30 s showed messages in it, ready
 or unacknowledged, and none was settled in between. One settled message restarts the timer, however
 many still wait.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue, notice.
 """
 
 from collections.abc import Iterable

@@ -2,8 +2,6 @@
 
 The guard is the hub's Erlang module on each node (deploy/rabbitmq/hubex). In this module, a link is
 the Erlang connection between two nodes.
-
-The glossary (docs/reference/glossary.md) defines: part.
 """
 
 from collections.abc import Collection, Iterable, Sequence

@@ -2,8 +2,6 @@
 
 The dependencies are checked when a report is requested, at most every 3 s, and in the background
 for the metrics. The state of the supervisor and its workers is never cached.
-
-The glossary (docs/reference/glossary.md) defines: part.
 """
 
 import threading

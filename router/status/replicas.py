@@ -4,8 +4,6 @@ A machine whose workers have stopped consuming is reported as DOWN for 15 min an
 because it may have been stopped on purpose. Machines are tracked rather than replicas, because a
 restarted replica has a new name. A machine that a new one has replaced is forgotten at once, as
 happens with each update on Kubernetes.
-
-The glossary (docs/reference/glossary.md) defines: part.
 """
 
 from collections import Counter

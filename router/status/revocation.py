@@ -2,8 +2,6 @@
 
 The reports come from deploy/rabbitmq/hubex/hubex_tls.erl. If no valid list covers an authority's
 clients, a node refuses all their new connections. Open connections are not affected.
-
-The glossary (docs/reference/glossary.md) defines: part.
 """
 
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 A watch writes its state into the tag of a consumer of `hub.directory`, so every router can read it
 from the management API. When the state changes, the watch adds a new consumer. It keeps the
 previous one for a while, because the API lists a new consumer only seconds later.
-
-The glossary (docs/reference/glossary.md) defines: directory, notice, part, watch.
 """
 
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,4 @@
-"""Converts a model pack's messages between XML and JSON, using only the pack's JSON Schemas.
-
-The glossary (docs/reference/glossary.md) defines: pack.
-"""
+"""Converts a model pack's messages between XML and JSON, using only the pack's JSON Schemas."""
 
 from validators.xml.form import XmlForm, XmlReading
 from validators.xml.paths import in_elements

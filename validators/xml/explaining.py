@@ -3,8 +3,6 @@
 Other faults are preserved in the JSON for the pack's checks to find: an invalid number stays a
 string, and an element that must not repeat becomes a list. Elements reported as unknown are
 dropped.
-
-The glossary (docs/reference/glossary.md) defines: envelope, fault, pack.
 """
 
 from collections import Counter

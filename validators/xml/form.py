@@ -1,7 +1,4 @@
-"""Reads and writes the XML of one pack's messages and bare use cases.
-
-The glossary (docs/reference/glossary.md) defines: envelope, fault, pack, use case.
-"""
+"""Reads and writes the XML of one pack's messages and bare use cases."""
 
 from collections.abc import Mapping, Sequence
 

@@ -6,8 +6,6 @@ The types are those of the published schemas: `decimal`, `int`, `boolean`, `date
 An invalid number, boolean or date-time stays a string, so that schema validation reports it. White
 space around these types and around envelope texts is removed (`whiteSpace` collapse); every other
 text is kept exactly.
-
-The glossary (docs/reference/glossary.md) defines: envelope, model.
 """
 
 import re

@@ -2,8 +2,6 @@
 
 Comments and processing instructions are dropped, but text that continues after one is reported,
 because many readers stop there. A DOCTYPE is refused before the parser sees it.
-
-The glossary (docs/reference/glossary.md) defines: envelope, model.
 """
 
 import re

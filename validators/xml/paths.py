@@ -1,7 +1,4 @@
-"""Turns the JSON paths of faults into XPath, for clients that send XML.
-
-The glossary (docs/reference/glossary.md) defines: envelope, fault, use case.
-"""
+"""Turns the JSON paths of faults into XPath, for clients that send XML."""
 
 import re
 from collections.abc import Iterable

@@ -2,8 +2,6 @@
 
 Anything unexpected raises `Irregular`, and the slow reader (`explaining`) starts over. Tests check
 that the slow reader gives the same value, without faults, for whatever the fast reader accepts.
-
-The glossary (docs/reference/glossary.md) defines: fault.
 """
 
 from collections.abc import Callable, Iterable

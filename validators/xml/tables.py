@@ -3,8 +3,6 @@
 JSON arrays become repeated elements. The envelope differs from its JSON form in some names and in
 one level: `content` holds a `contentObject` for each item of the JSON list
 (docs/protocol.md#formats).
-
-The glossary (docs/reference/glossary.md) defines: envelope, pack, use case.
 """
 
 from collections.abc import Callable, Mapping

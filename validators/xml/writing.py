@@ -6,8 +6,6 @@ names, empty lists, and extra fields of open classes.
 
 Free content (`customContent`, `sourceMessage`) is written whole, but has no types in XML: a number
 is read back as a string, and a list of one item as that item.
-
-The glossary (docs/reference/glossary.md) defines: fault, use case.
 """
 
 from collections.abc import Callable, Iterable

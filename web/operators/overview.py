@@ -2,8 +2,6 @@
 
 The figures come from a router's health report, the watch, and the broker's queues. They are cached
 for 2 s, however many pages are open. A broker that answers slowly is queried less often.
-
-The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 import threading

@@ -2,8 +2,6 @@
 
 An entry has the national hub's fields: an id, a name, a type and a flag for each of seven
 perimeters. Nothing else of the directory is published, and test clients are not listed.
-
-The glossary (docs/reference/glossary.md) defines: directory, national hub, partner hub, perimeter.
 """
 
 from collections.abc import Iterable

@@ -4,9 +4,6 @@ The inputs are a router's health report and the broker's figures. Every value in
 status word, so no reason, address or figure is published. An unknown status is never shown as UP.
 The keys are the national hub's: a "dispatcher" is a vhost, the routers are the "converter", and the
 broker is the "persistence".
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, link, national hub,
-partner hub.
 """
 
 from collections.abc import Collection, Iterable, Mapping

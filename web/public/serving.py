@@ -3,8 +3,6 @@
 These routes need no login, and any site's scripts may read them. All callers share one cached
 result, which is computed in dedicated threads. Strangers can therefore neither load the broker nor
 delay the other pages.
-
-The glossary (docs/reference/glossary.md) defines: national hub.
 """
 
 import asyncio

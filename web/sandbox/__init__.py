@@ -7,6 +7,4 @@
 - `recette/` runs acceptance tests, and `case/` finds contradictions between messages.
 - `specs/` generates the specifications and a starter kit for each client.
 - `stories` builds example messages.
-
-The glossary (docs/reference/glossary.md) defines: kit.
 """

@@ -1,7 +1,4 @@
-"""The state that the sandbox's request handlers share.
-
-The glossary (docs/reference/glossary.md) defines: model, pack, sandbox.
-"""
+"""The state that the sandbox's request handlers share."""
 
 from msgspec import Struct
 from starlette.requests import Request

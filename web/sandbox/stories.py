@@ -6,8 +6,6 @@ case.
 
 When a story becomes a message, its times are shifted from 15:00 on 12 January 2026 to now, and the
 ids in `_PLACEHOLDERS` are replaced.
-
-The glossary (docs/reference/glossary.md) defines: case, envelope, model.
 """
 
 import re

@@ -12,8 +12,6 @@ a row number for a later invitation.
 
 An operator's invitation is signed, so the hub's other machines accept it too. Its token also serves
 as the cookie, so the browser stays logged in when one machine is lost.
-
-The glossary (docs/reference/glossary.md) defines: guest.
 """
 
 import secrets

@@ -3,8 +3,6 @@
 The diagnosis says whether messages pass, what is wrong with the hub, and which senders the
 operators should telephone. Each root cause becomes one row of the overview page. A part of the
 health report that fails only because another part fails gets no row of its own.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue, link, partner hub, watch.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence

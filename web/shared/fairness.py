@@ -5,8 +5,6 @@ as long as the last one took (docs/reference/acceptance-book.md#limits).
 
 Threads alone would not be fair. A thread holds the interpreter's lock, so twenty threads of one
 guest would leave the event loop a twentieth of the time.
-
-The glossary (docs/reference/glossary.md) defines: guest.
 """
 
 import asyncio

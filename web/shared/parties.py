@@ -1,7 +1,4 @@
-"""The clients that guests can view or act as, read from the hub's directory.
-
-The glossary (docs/reference/glossary.md) defines: directory, guest, model, pack, sandbox.
-"""
+"""The clients that guests can view or act as, read from the hub's directory."""
 
 import asyncio
 import sqlite3

@@ -2,8 +2,6 @@
 
 Errors are JSON, with a sentence in French and in English. A guest who is not invited for a client
 gets the same 404 as for a client that does not exist.
-
-The glossary (docs/reference/glossary.md) defines: guest.
 """
 
 from collections.abc import Callable

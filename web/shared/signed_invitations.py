@@ -4,8 +4,6 @@ Such an invitation stays valid when the machine that created it is lost.
 
 The token holds the invitation, and a signature with a secret that all machines share
 (docs/how-to/open-the-pages.md).
-
-The glossary (docs/reference/glossary.md) defines: watch.
 """
 
 import hmac

@@ -1,8 +1,4 @@
-"""A client of the hub, its names on the broker, and the rules for a list of clients.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, force, naming scheme,
-notice, partner hub, party, RC-REF, sharing policy.
-"""
+"""A client of the hub, its names on the broker, and the rules for a list of clients."""
 
 import re
 from collections.abc import Callable, Iterable, Sequence

@@ -1,8 +1,6 @@
 """Names the RabbitMQ shovels of each link to a partner hub (docs/how-to/link-hubs.md).
 
 `hubex topology apply` creates these shovels, and the health checks expect them to run.
-
-The glossary (docs/reference/glossary.md) defines: partner hub.
 """
 
 from collections.abc import Iterable

@@ -1,7 +1,4 @@
-"""The public list of recipients, the national hub's "annuaire" (docs/reference/national.md).
-
-The glossary (docs/reference/glossary.md) defines: partner hub, party.
-"""
+"""The public list of recipients, the national hub's "annuaire" (docs/reference/national.md)."""
 
 from typing import Annotated, Literal
 

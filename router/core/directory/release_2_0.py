@@ -2,8 +2,6 @@
 
 In 2.0, clients shared numbered dispatch queues (`shards`) and had a daily budget (`budget_bytes`).
 Both keys may still be in a directory's file, and in the versions on the broker.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue.
 """
 
 from typing import Any, Final

@@ -3,8 +3,6 @@
 A *party* is a sender or a recipient: either a client, or an organisation behind a partner hub.
 Messages, acknowledgements and the hub's reports all take the route that `Routes.find` returns.
 Every route follows from the directory; this code has no preference of its own among vhosts.
-
-The glossary (docs/reference/glossary.md) defines: directory, force, partner hub, perimeter.
 """
 
 from collections.abc import Iterable, Mapping

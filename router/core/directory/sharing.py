@@ -4,9 +4,6 @@ Invariant: the first rule that matches a message decides. A message that matches
 subject to the protocol's own rule (health actors exchange with each other and with partner forces).
 A policy is accepted whole or not at all: a misspelt group, client or use case makes the policy
 invalid, instead of giving a rule that silently never matches.
-
-The glossary (docs/reference/glossary.md) defines: directory, force, model, partner hub, party,
-RC-EDA, use case.
 """
 
 from collections.abc import Collection, Iterable, Sequence

@@ -2,9 +2,6 @@
 
 The stream `hub.directory` in the hub's own vhost holds the versions. Every router applies the
 latest version, and the next version is built from it (docs/delivery.md#the-directory).
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue, naming scheme, pack, sharing
-policy.
 """
 
 from collections import Counter

@@ -1,8 +1,4 @@
-"""The directory as one vhost sees it: who publishes there, and where messages and reports go.
-
-The glossary (docs/reference/glossary.md) defines: directory, force, former client, naming scheme,
-pack, party, perimeter.
-"""
+"""The directory as one vhost sees it: who publishes there, and where messages and reports go."""
 
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache

@@ -1,8 +1,4 @@
-"""The hub's vhosts, their perimeters (docs/protocol.md#perimeters), and links to partner hubs.
-
-The glossary (docs/reference/glossary.md) defines: directory, model, pack, partner hub, perimeter,
-use case.
-"""
+"""The hub's vhosts, their perimeters (docs/protocol.md#perimeters), and links to partner hubs."""
 
 from collections.abc import Iterable, Mapping
 from fnmatch import fnmatchcase

@@ -6,6 +6,4 @@
 - `perimeter` keeps patient data inside the health force.
 - `answers` removes the free text from answers that the sharing policy would otherwise forbid.
 - `report` writes the hub's error reports (RS-ERROR).
-
-The glossary (docs/reference/glossary.md) defines: force, sharing policy.
 """

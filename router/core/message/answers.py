@@ -6,8 +6,6 @@ Invariant (docs/reference/configuration.md#sharing-policy): a client may answer 
 it may receive. If the policy otherwise forbids that client to write to the sender, the hub rewrites
 the answer as a *bare answer*, with only ids, times and codes. So an answer cannot carry free text
 past the rule.
-
-The glossary (docs/reference/glossary.md) defines: model, sharing policy.
 """
 
 import re

@@ -8,8 +8,6 @@ parsed.
 
 The checks of the envelope's values (sender, recipient, `distributionID`, expiry) are in
 `decide.py`.
-
-The glossary (docs/reference/glossary.md) defines: envelope, pack.
 """
 
 import re

@@ -2,8 +2,6 @@
 
 The national models set no limit on ids, and an answer repeats the ids of the message that it
 answers. Without a limit, a sender could make its recipient's answers as large as it likes.
-
-The glossary (docs/reference/glossary.md) defines: envelope, model.
 """
 
 import json

@@ -3,9 +3,6 @@
 Invariant: only the models for which `may_leave` is true leave the health force. Their unconstrained
 parts (free content, a quoted message) leave only if they contain no patient field. `leaves_health`
 alone decides to which messages that applies.
-
-The glossary (docs/reference/glossary.md) defines: case, directory, force, model, partner hub, use
-case.
 """
 
 import re

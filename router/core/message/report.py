@@ -1,8 +1,6 @@
 """Writes the hub's error reports, in JSON or XML (docs/protocol.md#error-report).
 
 A report is an RS-ERROR message in an EDXL-DE envelope.
-
-The glossary (docs/reference/glossary.md) defines: envelope, partner hub.
 """
 
 import re

@@ -5,6 +5,4 @@
 - `message_ids` extracts and redacts the ids that may be logged.
 - `reference` describes the message that an acknowledgement or error report answers.
 - `field_names` masks field names that a sender invented, before they are logged.
-
-The glossary (docs/reference/glossary.md) defines: notice.
 """

@@ -2,8 +2,6 @@
 
 A *cause* is the text in an error report's `errorCause`. It may name fields, queues and rules. It
 never quotes a value from the payload, except ids, which are truncated to `MAX_ID_CHARACTERS`.
-
-The glossary (docs/reference/glossary.md) defines: model.
 """
 
 import re

@@ -2,8 +2,6 @@
 
 Some classes of the models accept arbitrary fields, and such a field's name could identify a
 patient.
-
-The glossary (docs/reference/glossary.md) defines: model.
 """
 
 from collections.abc import Iterable

@@ -5,8 +5,6 @@ content's JSON text without parsing it.
 
 Invariant: only a value that looks like an id is logged. Anything else in an id field might describe
 a patient, and is replaced by a digest (`redact`).
-
-The glossary (docs/reference/glossary.md) defines: case.
 """
 
 import re

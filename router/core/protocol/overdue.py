@@ -3,8 +3,6 @@
 See docs/delivery.md#overdue. `hubex watch` detects the missed deadline, finds the recipient's
 client status, and sends a request (`Overdue`) to a worker. The worker then publishes the notice
 like any other error report. This module has the deadlines, the request and the texts.
-
-The glossary (docs/reference/glossary.md) defines: case, client status, envelope, use case, watch.
 """
 
 from collections.abc import Iterable

@@ -9,8 +9,6 @@ cases:
 
 A needless flag is harmless, so ids and senders are kept as 64-bit hashes: at most 2.2 MB for each
 client. This state survives reconnects, but is not shared between workers.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue, duplicate flag, partner hub.
 """
 
 import math

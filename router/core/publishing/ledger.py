@@ -3,8 +3,6 @@
 Invariant (docs/delivery.md#settlement): an input is acknowledged only when the broker has confirmed
 every output derived from it, and has returned none. Nothing here awaits, so a cancelled task cannot
 leave this state half updated.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue, held.
 """
 
 from collections import deque

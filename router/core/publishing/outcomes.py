@@ -6,8 +6,6 @@ must be restarted. Both tables cover every case. The circuit breaker for inboxes
 Invariant: an input (a delivery) is settled only when its last output (a publish) is confirmed, or
 when its error report has been logged as undeliverable. Every other step replaces the output with
 another, or leaves the input unacknowledged.
-
-The glossary (docs/reference/glossary.md) defines: case, notice, parked, vehicle state.
 """
 
 from enum import Enum, IntEnum, StrEnum, auto

@@ -2,9 +2,6 @@
 
 A retried or parked copy always has the body of the original delivery (the input), never a converted
 body.
-
-The glossary (docs/reference/glossary.md) defines: case, dispatch queue, parked, partner hub,
-vehicle state.
 """
 
 from functools import lru_cache

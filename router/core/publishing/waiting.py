@@ -9,9 +9,6 @@ Invariant: only the head of a sequence is processed, because a message that fail
 successor was published could not be put back in front. A head that fails is held, and tried again
 each second. When the worker stops retrying the head, the messages that wait behind it at that
 moment get the same fallback (usually parking), in order.
-
-The glossary (docs/reference/glossary.md) defines: case, directory, dispatch queue, hold limit,
-notice, parked, perimeter, vehicle state.
 """
 
 from collections import deque

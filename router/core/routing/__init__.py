@@ -7,6 +7,4 @@
 - `dead_letters` turns dead letters and the watch's requests into error reports.
 - `parking` handles the messages that the hub cannot deliver and keeps for an operator.
 - `poison` and `crash_markers` detect messages that crash their worker.
-
-The glossary (docs/reference/glossary.md) defines: case, parked, watch.
 """

@@ -2,9 +2,6 @@
 
 Invariant (docs/delivery.md#dead-letters): none of these inputs is forwarded to a recipient. Each
 becomes an error report to the sender of the original message.
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, naming scheme, notice,
-parked, watch.
 """
 
 from typing import Final

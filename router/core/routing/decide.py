@@ -15,9 +15,6 @@ consumes it on behalf of its *recipient*. The two of each pair differ only for a
 
 Invariant: every delivery gets exactly one decision, whatever its bytes. A message is forwarded as
 it came, or converted between JSON and XML if its recipient reads the other format.
-
-The glossary (docs/reference/glossary.md) defines: dispatch queue, envelope, force, parked, partner
-hub, sharing policy, watch.
 """
 
 from collections.abc import Callable, Sequence

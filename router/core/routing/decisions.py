@@ -2,9 +2,6 @@
 
 Every decision has `client_id`, the client that published the message, and `facts`, the fields of
 the message that may be logged.
-
-The glossary (docs/reference/glossary.md) defines: case, directory, dispatch queue, envelope, model,
-notice, pack, parked, partner hub, sharing policy, vehicle state, watch.
 """
 
 from collections.abc import Mapping, Sequence

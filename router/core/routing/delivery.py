@@ -2,9 +2,6 @@
 
 The hub's own headers (`x-hub-*`) are read here, once, and only on deliveries where a client cannot
 have written them (docs/delivery.md#hub-headers).
-
-The glossary (docs/reference/glossary.md) defines: directory, dispatch queue, duplicate flag, held,
-notice, parked, partner hub, watch.
 """
 
 from enum import Enum, IntEnum, StrEnum, auto

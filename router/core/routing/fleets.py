@@ -9,8 +9,6 @@ late, or from a new stream.
 No client can evict the cases of another. In memory, each client has its own limit. In the stream,
 each new state is written together with about as many bytes of the oldest live states, so that these
 are renewed before the stream's retention drops them.
-
-The glossary (docs/reference/glossary.md) defines: case, vehicle state.
 """
 
 from collections import OrderedDict

@@ -1,8 +1,6 @@
 """Decides on messages that the hub cannot deliver, and whom to notify (docs/delivery.md#parking).
 
 Nothing here decodes a body, because decoding may be the step that failed.
-
-The glossary (docs/reference/glossary.md) defines: directory, parked.
 """
 
 from router import names

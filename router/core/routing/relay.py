@@ -5,9 +5,6 @@ See docs/concepts/conversions.md.
 Invariant: a recipient gets nothing that is invalid in its own models, and no more patient data than
 its perimeter allows. The sharing policy is applied twice: to the message as sent (in `decide`), and
 here to the message as delivered.
-
-The glossary (docs/reference/glossary.md) defines: case, model, perimeter, sharing policy, vehicle
-state.
 """
 
 from hashlib import blake2b

@@ -1,7 +1,4 @@
-"""The API that validates and converts a message. It needs no login, and stores or logs nothing.
-
-The glossary (docs/reference/glossary.md) defines: guest, pack.
-"""
+"""The API that validates and converts a message. It needs no login, and stores or logs nothing."""
 
 import time
 from contextlib import suppress

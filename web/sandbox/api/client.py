@@ -1,7 +1,4 @@
-"""The main API of a client's pages: listing, showing and sending its messages.
-
-The glossary (docs/reference/glossary.md) defines: guest, model, party, robot, web pages.
-"""
+"""The main API of a client's pages: listing, showing and sending its messages."""
 
 import asyncio
 import sqlite3

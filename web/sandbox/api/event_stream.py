@@ -1,7 +1,4 @@
-"""Sends server-sent events to a guest until the guest's invitation ends or loses a client.
-
-The glossary (docs/reference/glossary.md) defines: guest.
-"""
+"""Sends server-sent events to a guest until the guest's invitation ends or loses a client."""
 
 import asyncio
 from collections.abc import AsyncGenerator

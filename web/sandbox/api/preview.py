@@ -1,8 +1,6 @@
 """Shows on the compose page ("Écrire") what the recipient of a message would get.
 
 The preview runs the router's own decision code. Nothing is sent or stored.
-
-The glossary (docs/reference/glossary.md) defines: case, model.
 """
 
 from datetime import datetime

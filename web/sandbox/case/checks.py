@@ -1,7 +1,4 @@
-"""Finds the contradictions within one message, without looking at the rest of its case.
-
-The glossary (docs/reference/glossary.md) defines: case, envelope, pack, RC-DE.
-"""
+"""Finds the contradictions within one message, without looking at the rest of its case."""
 
 import re
 import unicodedata

@@ -1,7 +1,4 @@
-"""Reads parsed JSON of any shape: a field that is absent or of the wrong type reads as empty.
-
-The glossary (docs/reference/glossary.md) defines: pack.
-"""
+"""Reads parsed JSON of any shape: a field that is absent or of the wrong type reads as empty."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass

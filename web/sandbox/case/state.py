@@ -1,8 +1,6 @@
 """The types in which `fold_case` returns the state of a case.
 
 A text that no message provided is "". Times are RFC 3339 strings, as the sender wrote them.
-
-The glossary (docs/reference/glossary.md) defines: case, envelope, model.
 """
 
 from enum import StrEnum

@@ -3,8 +3,6 @@
 Invariant: this module never reads the inboxes of a client whose player is the editor's software
 (see `players`). It reads another test client's inboxes while one of that client's pages is open,
 and for a minute longer. A message is stored before it is acknowledged to the broker.
-
-The glossary (docs/reference/glossary.md) defines: editor, party, web pages.
 """
 
 import asyncio

@@ -2,8 +2,6 @@
 
 The player is the one that consumes the client's inboxes. The choice is always explicit, and is
 never guessed from the broker's connections.
-
-The glossary (docs/reference/glossary.md) defines: editor.
 """
 
 from enum import StrEnum

@@ -1,7 +1,4 @@
-"""Builds a client's connection sheet: the values to configure, and a checklist of first steps.
-
-The glossary (docs/reference/glossary.md) defines: editor, party.
-"""
+"""Builds a client's connection sheet: the values to configure, and a checklist of first steps."""
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

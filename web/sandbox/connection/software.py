@@ -1,8 +1,6 @@
 """Asks the broker whether a client's own software is connected.
 
 A connection belongs to the software if it uses one of the client's logins and is not the page's.
-
-The glossary (docs/reference/glossary.md) defines: web pages.
 """
 
 from typing import Final

@@ -1,7 +1,4 @@
-"""Extracts what the pages show from message bodies. No I/O, and no body makes it raise.
-
-The glossary (docs/reference/glossary.md) defines: case, web pages.
-"""
+"""Extracts what the pages show from message bodies. No I/O, and no body makes it raise."""
 
 import math
 from contextlib import suppress

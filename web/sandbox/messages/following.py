@@ -2,8 +2,6 @@
 
 The watch numbers the events of all routers, and the history stores the last number copied. After a
 restart, copying continues from that number, so no event is missed or copied twice.
-
-The glossary (docs/reference/glossary.md) defines: guest, watch.
 """
 
 import asyncio

@@ -8,9 +8,6 @@ Invariant: a message is identified by its id together with its publisher, whom t
 authenticated. Anybody can write any id into a body, so an id alone never gives access to another
 client's message. A recipient sees only messages that have reached its inbox, and never the sender's
 copy of a body, unless a robot wrote that body for the recipient.
-
-The glossary (docs/reference/glossary.md) defines: case, model, partner hub, robot, sandbox, web
-pages, watch.
 """
 
 import asyncio

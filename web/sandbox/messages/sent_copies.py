@@ -2,8 +2,6 @@
 
 Without these copies, the pages could not show a message that a client's own software sent and that
 the hub refused or converted (docs/delivery.md#copies-for-the-pages).
-
-The glossary (docs/reference/glossary.md) defines: sandbox.
 """
 
 import asyncio

@@ -9,6 +9,4 @@ and ends with a verdict (docs/reference/acceptance-book.md).
 - `runner` executes runs through the robot, `store` saves them, and `api` serves them.
 - `view` and `report` present the results.
 - `remote` is the API's client, for `hubex recette run` and for the simulated editor in `play`.
-
-The glossary (docs/reference/glossary.md) defines: editor, robot, verdict.
 """

@@ -6,8 +6,6 @@ confirmation of a report, which is open to anybody who has the report's id
 
 Books and runs may be large. They are therefore read only in the guest's turn, and rendered in a
 thread (`web.shared.fairness`).
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, case, guest, run, tester.
 """
 
 import asyncio

@@ -1,9 +1,6 @@
 """Reads an acceptance book in the public format, and reports all its errors.
 
 The format is described in docs/reference/acceptance-book.md#books.
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, case, editor, guest, pack,
-robot.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -5,8 +5,6 @@ mention, and must then keep it. The editor's ids map one to one to the book's id
 book ignores the field (docs/reference/acceptance-book.md#what-is-compared).
 
 The work is bounded, because it runs on the event loop that serves all guests.
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, editor, guest, robot, run.
 """
 
 import re

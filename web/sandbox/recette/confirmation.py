@@ -2,8 +2,6 @@
 
 A report's id is a digest of its runs, whose own ids are random. Nobody can guess the id, and any
 change to a run gives a different id (docs/reference/acceptance-book.md#confirming-a-report).
-
-The glossary (docs/reference/glossary.md) defines: run, tester.
 """
 
 from collections.abc import Sequence

@@ -1,7 +1,4 @@
-"""Chooses the vhost and the robot with which a client can run an acceptance test case.
-
-The glossary (docs/reference/glossary.md) defines: case, perimeter, robot.
-"""
+"""Chooses the vhost and the robot with which a client can run an acceptance test case."""
 
 import re
 from collections.abc import Sequence

@@ -2,8 +2,6 @@
 
 The simulation acknowledges the messages that arrive on the broker, and sends each message that the
 API says the current run expects. On request, it makes one deliberate mistake in each case.
-
-The glossary (docs/reference/glossary.md) defines: case, editor, run, sandbox.
 """
 
 import asyncio

@@ -1,7 +1,4 @@
-"""The blocking HTTP client of the acceptance API, with the loop of `hubex recette run`.
-
-The glossary (docs/reference/glossary.md) defines: run, verdict.
-"""
+"""The blocking HTTP client of the acceptance API, with the loop of `hubex recette run`."""
 
 import time
 from collections.abc import Callable

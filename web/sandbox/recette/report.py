@@ -1,7 +1,4 @@
-"""Renders an acceptance report as one HTML file or as JUnit XML, from `view.summarise`.
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, case, tester.
-"""
+"""Renders an acceptance report as one HTML file or as JUnit XML, from `view.summarise`."""
 
 from base64 import b64encode
 from datetime import datetime

@@ -4,9 +4,6 @@ Invariant: this code ends a step only on evidence, which is an answer, a message
 never marks a value that only a tester can see on the software's screen.
 
 All times are epoch seconds.
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, case, editor, model, robot, run,
-tester.
 """
 
 from collections.abc import Iterable

@@ -2,8 +2,6 @@
 
 Invariant: a run is read, changed and stored without an `await` in between. A robot's message is
 stored before it is published and until it is confirmed, so a run survives a restart of any process.
-
-The glossary (docs/reference/glossary.md) defines: case, editor, robot, run.
 """
 
 import asyncio

@@ -1,8 +1,6 @@
 """Stores acceptance runs, imported books and issued reports in their own SQLite file.
 
 Use a store from one thread only. A command in another process may open the same file.
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, case, run, verdict.
 """
 
 import time

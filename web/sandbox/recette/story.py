@@ -3,8 +3,6 @@
 `comparison` looks at one message alone. This module reads the message after the earlier ones, as a
 recipient would, and reports where it contradicts itself or them
 (docs/reference/acceptance-book.md#the-story).
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, case, editor, envelope, run.
 """
 
 import re

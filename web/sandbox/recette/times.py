@@ -2,8 +2,6 @@
 
 Software dates its messages with the real time, so only the order counts. The rules and their
 reasons are in docs/reference/acceptance-book.md#the-story.
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, editor, model, run, tester.
 """
 
 from collections.abc import Sequence

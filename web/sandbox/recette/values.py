@@ -3,8 +3,6 @@
 Throughout this package, a "place" is the path of a value, as a tuple of names and list indexes.
 Each id of the book stands for the id that replaced it at its first mention in the run
 (docs/reference/acceptance-book.md#what-is-compared).
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, case, editor, run, tester.
 """
 
 import re

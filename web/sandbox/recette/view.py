@@ -1,7 +1,4 @@
-"""Turns runs into JSON with labels in one language, for the page, the terminal and the reports.
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, run.
-"""
+"""Turns runs into JSON with labels in one language, for the page, the terminal and the reports."""
 
 import re
 from collections import Counter

@@ -1,4 +1,1 @@
-"""The robots: automatic test clients that answer an editor who has no partner to test with.
-
-The glossary (docs/reference/glossary.md) defines: editor.
-"""
+"""The robots: automatic test clients that answer an editor who has no partner to test with."""

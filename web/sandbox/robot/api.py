@@ -1,7 +1,4 @@
-"""The robot's API, for its page and for scripts (docs/how-to/editors/test-with-the-robot.md).
-
-The glossary (docs/reference/glossary.md) defines: case, robot.
-"""
+"""The robot's API, for its page and for scripts (docs/how-to/editors/test-with-the-robot.md)."""
 
 from typing import Any, Final
 

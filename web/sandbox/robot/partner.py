@@ -3,9 +3,6 @@
 A robot is an ordinary test client (docs/how-to/editors/test-with-the-robot.md). It serves all
 guests at once, and distinguishes them by the publisher that the broker has authenticated. The
 behaviour that one guest chooses therefore changes nothing for another guest.
-
-The glossary (docs/reference/glossary.md) defines: acceptance book, case, directory, guest, robot,
-run.
 """
 
 import asyncio

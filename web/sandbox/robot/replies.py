@@ -1,7 +1,4 @@
-"""Builds a robot's replies to a case or a request: an answer, then vehicles and their statuses.
-
-The glossary (docs/reference/glossary.md) defines: case, model, pack, RS-DR, RS-RR, robot.
-"""
+"""Builds a robot's replies to a case or a request: an answer, then vehicles and their statuses."""
 
 from collections.abc import Iterator
 from typing import Any, Final

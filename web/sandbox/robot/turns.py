@@ -5,8 +5,6 @@ Invariant: guests are served in round-robin order, and each guest's messages kee
 All guests share a robot's inbox, so the robot must drain a flood to reach the other guests'
 messages. When too many messages wait, the guest who uses the most capacity loses its newest
 messages (docs/how-to/editors/test-with-the-robot.md).
-
-The glossary (docs/reference/glossary.md) defines: guest, robot.
 """
 
 from collections import deque

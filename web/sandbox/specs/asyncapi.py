@@ -1,7 +1,4 @@
-"""Generates the hub's AsyncAPI 3 document from a pack, the configuration and the directory.
-
-The glossary (docs/reference/glossary.md) defines: directory, envelope, pack.
-"""
+"""Generates the hub's AsyncAPI 3 document from a pack, the configuration and the directory."""
 
 import re
 from collections.abc import Iterable, Iterator

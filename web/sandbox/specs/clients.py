@@ -1,7 +1,4 @@
-"""Fills the `@NAME@` placeholders of the example programs in `examples/` for one client.
-
-The glossary (docs/reference/glossary.md) defines: RC-REF.
-"""
+"""Fills the `@NAME@` placeholders of the example programs in `examples/` for one client."""
 
 import re
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 A change breaks senders if the new pack refuses a message that the old pack accepts. It breaks
 recipients if the new pack accepts a message that the old pack refuses. So a change that breaks
 senders from A to B breaks recipients from B to A. The only I/O is reading the packs' files.
-
-The glossary (docs/reference/glossary.md) defines: model, pack.
 """
 
 from collections.abc import Iterator, Mapping

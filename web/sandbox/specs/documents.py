@@ -1,7 +1,4 @@
-"""Reads the documents that the hub gives to editors: the protocol, and the French guides.
-
-The glossary (docs/reference/glossary.md) defines: editor.
-"""
+"""Reads the documents that the hub gives to editors: the protocol, and the French guides."""
 
 import re
 from pathlib import Path

@@ -1,8 +1,6 @@
 """Generates an example of each model in which every field is filled.
 
 Values come from the message templates ("stories") where those have a valid one.
-
-The glossary (docs/reference/glossary.md) defines: envelope, model.
 """
 
 from collections.abc import Iterator

@@ -1,8 +1,6 @@
 """Presents a pack's models as lists of labelled fields, for people to read, compare and search.
 
 The fields come from the pack's own JSON Schemas, so they show what the hub enforces.
-
-The glossary (docs/reference/glossary.md) defines: envelope, model, pack.
 """
 
 from collections.abc import Iterator, Mapping

@@ -2,8 +2,6 @@
 
 A kit has certificates, sample messages, three example programs, a README with the steps to follow,
 and the French documents.
-
-The glossary (docs/reference/glossary.md) defines: editor, model, pack, robot.
 """
 
 import io

@@ -2,8 +2,6 @@
 
 These sentences are this project's interpretation of the models and of their published samples. They
 are not a national rule.
-
-The glossary (docs/reference/glossary.md) defines: model, RC-EDA, RS-DR, RS-EDA, RS-RI, RS-RR.
 """
 
 from typing import Final

@@ -2,8 +2,6 @@
 
 The templates ("stories") are those of `web/sandbox/stories.py`, so a sample reads like a real
 exercise. For a message with every field of a model, see `web/sandbox/specs/examples.py`.
-
-The glossary (docs/reference/glossary.md) defines: case, envelope, kit, model, pack.
 """
 
 from collections.abc import Mapping

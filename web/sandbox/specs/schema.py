@@ -1,7 +1,4 @@
-"""Exports a pack's models for editors' tools, as self-contained JSON Schemas and as tables.
-
-The glossary (docs/reference/glossary.md) defines: editor, envelope, model, pack.
-"""
+"""Exports a pack's models for editors' tools, as self-contained JSON Schemas and as tables."""
 
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,4 @@
-"""The routes of the public specification pages, and of a client's starter kit for its guests.
-
-The glossary (docs/reference/glossary.md) defines: editor, guest, kit, web pages.
-"""
+"""The routes of the public specification pages, and of a client's starter kit for its guests."""
 
 import asyncio
 from collections.abc import Sequence

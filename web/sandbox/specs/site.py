@@ -2,8 +2,6 @@
 
 `hubex ihm` serves these files, and `hubex specs build` writes them to disk. Each file is generated
 on first use. All URLs are relative, so that the site works in any folder.
-
-The glossary (docs/reference/glossary.md) defines: case, model, pack.
 """
 
 import csv

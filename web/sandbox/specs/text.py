@@ -1,7 +1,4 @@
-"""Formats models and pack comparisons as text for a terminal, or as Markdown.
-
-The glossary (docs/reference/glossary.md) defines: model, pack.
-"""
+"""Formats models and pack comparisons as text for a terminal, or as Markdown."""
 
 from collections.abc import Iterable, Iterator
 from textwrap import wrap

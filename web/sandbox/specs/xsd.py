@@ -5,8 +5,6 @@ It is derived from the parsed JSON Schemas, and shares nothing else with `valida
 
 There is one file for each namespace: the envelope's (`main.xsd`), the message's (the base
 namespace), and each message type's.
-
-The glossary (docs/reference/glossary.md) defines: editor, envelope, pack.
 """
 
 import re
