@@ -56,9 +56,6 @@ UNREADABLE: Final = "hub.unreadable"
 No worker consumes this queue.
 """
 
-UPGRADE_EXCHANGE: Final = "hub.upgrade"
-"""A direct exchange that exists only while clients are moved to their own dispatch queues."""
-
 OVERDUE: Final = "hub.overdue"
 """The fanout exchange and the queue through which the watch asks for overdue notices to be sent."""
 

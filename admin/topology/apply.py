@@ -18,7 +18,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from admin.topology.broker_state import Actual, read_actual, read_vhost
-from admin.topology.broker_version import version_faults
+from admin.topology.broker_version import version_faults, version_warnings
 from admin.topology.client_flags import (
     changing_sides,
     closing,
@@ -41,9 +41,8 @@ from admin.topology.forces import crossing_warnings
 from admin.topology.guest_keys import guest_key_faults
 from admin.topology.members import repair_members
 from admin.topology.old_routers import new_format, old_router_faults
-from admin.topology.operations import CreateQueue, DeleteQueue, DeleteSharedQueue, Operation
+from admin.topology.operations import CreateQueue, DeleteQueue, Operation
 from admin.topology.summary import SCREEN_LINES, format_operations, listed_clients
-from admin.topology.upgrade import undrained_queues
 from router import names
 from router.broker.management import Management, ManagementError
 from router.broker.monitor import ADMINISTRATOR_ENDS, Monitor
@@ -81,12 +80,6 @@ Attempts are a second apart, because the management API may cache its lists for 
 """
 SETTLE_SECONDS: Final = 2.0
 """How long to wait for messages and directory versions that are in transit to arrive."""
-DRAIN_WAIT_SECONDS: Final = 30.0
-"""How long an upgrade waits for the routers to empty the shared dispatch queues of release 2.0."""
-STILL_DRAINING: Final = (
-    "they still hold messages. The routers of this release deliver those first, and then the "
-    "newer ones; run `hubex topology apply` again afterwards, to delete the empty queues"
-)
 NOTHING_TO_CHANGE: Final = "nothing to change"
 BEGINS_ANEW: Final = (
     "the directory was lost, and begins anew from the file here: rules, routes and marks that "
@@ -236,16 +229,15 @@ def change(
     again.
     """
     if not options.urgent:
-        _check_broker_version(api)
+        for warning in _check_broker_version(api):
+            say(warning)
     repaired = options.members and repair_members(config, api, say)
     with Writer(config, say) as writer:
         first = last = _planned(config, api, writer, edit, options, routes_first=True)
         repaired = repaired or writer.lacks_last_version
         _carry_out(config, api, writer, first, options, say)
         operations = first.plan.operations
-        waits_for_drain = first.version.shared_queues and not options.urgent
-        is_drained = waits_for_drain and _wait_until_drained(config, api, first.version, say)
-        if first.leaving or is_drained:
+        if first.leaving:
             # Check the old inboxes of the leaving clients only now: with no route left to it, an
             # empty inbox stays empty.
             time.sleep(SETTLE_SECONDS)
@@ -313,9 +305,8 @@ def _carry_out(
             "its stream or its copy had lost it"
         )
         writer.write(version)
-    if closed or _ends_upgrade(planned):
-        time.sleep(SETTLE_SECONDS)  # give the routers time to read this version
     if closed:
+        time.sleep(SETTLE_SECONDS)  # give the routers time to read this version
         _open_inboxes(config, api, writer, version)
 
     # Let clients in, and delete what is no longer needed.
@@ -335,29 +326,6 @@ def _carry_out(
         send_back(writer, member, say)
 
 
-def _ends_upgrade(planned: Planned) -> bool:
-    """Return whether the plan deletes shared dispatch queues of release 2.0.
-
-    The routers should stop consuming from those queues first.
-    """
-    return any(isinstance(operation, DeleteSharedQueue) for operation in planned.plan.take_away)
-
-
-def _wait_until_drained(config: Config, api: Management, version: Version, say: Say) -> bool:
-    """Wait for the routers to empty the shared dispatch queues of release 2.0.
-
-    Returns whether the queues were empty within `DRAIN_WAIT_SECONDS`.
-    """
-    say("waiting for the routers to empty the shared dispatch queues of release 2.0")
-    deadline = time.monotonic() + DRAIN_WAIT_SECONDS
-    while undrained_queues(version, _read(config, api, version.shared_queues), datetime.now(UTC)):
-        if time.monotonic() >= deadline:
-            say(STILL_DRAINING)
-            return False
-        time.sleep(SETTLE_SECONDS)
-    return True
-
-
 def _audit(config: Config, planned: Planned, options: Options, say: Say) -> None:
     """Write the plan to the audit log. Only an urgent command goes on if that fails."""
     done = [str(operation) for operation in planned.plan.operations]
@@ -375,10 +343,13 @@ def _audit(config: Config, planned: Planned, options: Options, say: Say) -> None
         say(str(error))
 
 
-def _check_broker_version(api: Management) -> None:
+def _check_broker_version(api: Management) -> list[str]:
+    """Return the warnings about the broker's version. Raises TopologyRefused if it is unsafe."""
     overview = api.get("overview")
-    if faults := version_faults(overview["rabbitmq_version"], overview["cluster_name"]):
+    broker = overview["rabbitmq_version"], overview["cluster_name"]
+    if faults := version_faults(*broker):
         raise TopologyRefused(*faults)
+    return version_warnings(*broker)
 
 
 def _planned(
@@ -466,11 +437,7 @@ def _planned(
         # version of this one.
         first_number=int(at.timestamp()),
     )
-    shared_queues = {
-        **_shared_queues_with_ready_messages(writer, before),
-        **undrained_queues(before, actual, at),
-    }
-    version = replace(version, pack_digests=digests, shared_queues=shared_queues)
+    version = replace(version, pack_digests=digests)
     if before is not None and _says_the_same(version, before):
         version = before
     if needed_format := new_format(before, version, manifests):
@@ -487,22 +454,6 @@ def _planned(
     routes = changed_routes(current.routes(config.hub.id), content.routes(config.hub.id))
     todo = plan(config, version, before, actual)
     return Planned(before, wanted, version, todo, kept, leaving, tuple(routes), notes)
-
-
-def _shared_queues_with_ready_messages(
-    writer: Writer, before: Version | None
-) -> dict[str, tuple[str, ...]]:
-    """Return, by vhost, all shared dispatch queues if any of them holds a ready message now.
-
-    The count is taken over AMQP. The management API's counts freeze while a node is overloaded, so
-    a 0 from the API is not enough to delete a queue.
-    """
-    by_vhost = {}
-    for vhost, queues in before.shared_queues.items() if before else ():
-        depths = (writer.depth(vhost, queue) for queue in queues)
-        if any(depth is not None and depth.ready for depth in depths):
-            by_vhost[vhost] = tuple(queues)
-    return by_vhost
 
 
 def _says_the_same(version: Version, before: Version) -> bool:

@@ -1,4 +1,4 @@
-"""Decides whether a RabbitMQ version is too old to be safe for the hub. Does no I/O."""
+"""Decides whether a RabbitMQ version is too old for the hub. Does no I/O."""
 
 from typing import Final
 
@@ -7,6 +7,7 @@ from router.names import LOCAL_CLUSTER_NAME
 from router.settings.strict import SettingsFault
 
 OLDEST: Final = (4, 0)
+OLDEST_FOR_PRODUCTION: Final = (4, 3)
 WHY: Final = (
     "does not check CC and BCC headers against a client's rights, "
     "so one client can fill the queues of all"
@@ -19,3 +20,16 @@ def version_faults(version: str, cluster_name: str) -> list[SettingsFault]:
     is_too_old = (0,) <= series_of(version) < OLDEST
     is_refused = is_too_old and cluster_name != LOCAL_CLUSTER_NAME
     return [SettingsFault(f"RabbitMQ {version}", WHY, INSTEAD)] if is_refused else []
+
+
+def version_warnings(version: str, cluster_name: str) -> list[str]:
+    """Return a warning if a hub that is not local runs on a RabbitMQ that only the demo may use."""
+    if (
+        cluster_name == LOCAL_CLUSTER_NAME
+        or not OLDEST <= series_of(version) < OLDEST_FOR_PRODUCTION
+    ):
+        return []
+    return [
+        f"warning: RabbitMQ {version} can lose confirmed messages after a partition, and one "
+        "client can fill its disk: upgrade to 4.3 (docs/how-to/upgrade.md#rabbitmq)"
+    ]

@@ -5,8 +5,7 @@ The order of the operations ensures that:
 
 1. Logins lose access to the clients that are blocked, removed or no longer theirs.
 2. The objects that the next version of the directory needs are created, policies before the queues
-   that they limit. In a hub of release 2.0, the clients then move to their own dispatch queues
-   (`upgrade`).
+   that they limit.
 3. `apply.change` writes the version, and the routers learn its clients.
 4. Clients are let in: the exchange `hubsante` is created, then its bindings, the users, and last
    their permissions.
@@ -21,7 +20,7 @@ from functools import partial
 from msgspec import Struct
 from msgspec.structs import replace
 
-from admin.topology import operations, upgrade
+from admin.topology import operations
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
 from admin.topology.desired import MONITORING, DesiredVhost, desired_vhosts
 from admin.topology.faults import (
@@ -42,7 +41,7 @@ from admin.topology.rights import (
 from router import names
 from router.broker.foreign_policies import find_overruling_policies
 from router.broker.objects import Binding, Rights, UserLimits
-from router.broker.queues import EVENTS_STREAM, INBOX_PATTERN, POLICY_PREFIX, entrance_policy
+from router.broker.queues import INBOX_PATTERN, POLICY_PREFIX
 from router.core.directory.version import Version, content_of
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
@@ -102,22 +101,17 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
     served = Counter(login for client in content.clients for login in client.users)
 
     making: list[Operation] = []
-    switching: list[Operation] = []
     lock_out: list[Operation] = []
     take_away: list[Operation] = []
     left_alone: list[str] = []
     overruling: list[SettingsFault] = []
     for vhost in desired:
         actual_vhost = actual.vhosts[vhost.name]
-        if _has_old_events(vhost, actual_vhost):
-            making.append(operations.DeleteOldEvents(vhost.name, names.EVENTS))
-            actual_vhost = _without_queue(actual_vhost, names.EVENTS)
         faults += vhost_faults(vhost, actual_vhost, is_first=before is None)
         losses = (*_lock_outs(vhost, actual_vhost), *_narrowings(vhost, actual_vhost))
         lock_out += losses
         making += _make(vhost, _after(losses, actual_vhost), actual, config, served)
-        switching += upgrade.switch(vhost, actual_vhost)
-        take_away += (*upgrade.clean_up(actual_vhost, version), *_take(vhost, actual_vhost))
+        take_away += _take(vhost, actual_vhost)
         left_alone += _left_alone(vhost, actual_vhost)
         overruling += find_overruling_policies(
             vhost.name,
@@ -143,33 +137,12 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
     )
     return Plan(
         lock_out=tuple(lock_out),
-        make=(*(operation for operation in making if not lets_in(operation)), *switching),
+        make=tuple(operation for operation in making if not lets_in(operation)),
         let_in=tuple(operation for operation in making if lets_in(operation)),
         take_away=tuple(take_away),
         faults=(*faults, *overruling),
         overruled=tuple(overruling),
         left_alone=tuple(left_alone),
-    )
-
-
-def _has_old_events(desired: DesiredVhost, actual: ActualVhost) -> bool:
-    """Return whether `hub.events` was declared by an earlier release, and must be replaced.
-
-    It is the only queue that is ever replaced, because it holds events and no client's messages.
-    """
-    there = (queue for queue in actual.queues if queue.name == names.EVENTS)
-    return EVENTS_STREAM in desired.queues and any(
-        not queue.is_as(EVENTS_STREAM) for queue in there
-    )
-
-
-def _without_queue(actual: ActualVhost, name: str) -> ActualVhost:
-    """Return the vhost as it will be once a queue, and with it its bindings, is deleted."""
-    queues = tuple(queue for queue in actual.queues if queue.name != name)
-    return replace(
-        actual,
-        queues=queues,
-        bindings=frozenset(each for each in actual.bindings if each.queue != name),
     )
 
 
@@ -229,10 +202,7 @@ def _make(
     yield from _set_rights(name, [admin], actual)
     policies = {policy.name: policy for policy in actual.policies}
     for policy in desired.policies:
-        # During an upgrade, this policy leads the clients' messages to their queues until
-        # `upgrade.clean_up`.
-        is_upgrading = policies.get(policy.name) == entrance_policy(names.UPGRADE_EXCHANGE)
-        if policies.get(policy.name) != policy and not is_upgrading:
+        if policies.get(policy.name) != policy:
             yield operations.PutPolicy(name, policy, policies.get(policy.name))
     have_exchanges = {exchange.name for exchange in actual.exchanges}
     have_queues = {queue.name for queue in actual.queues}
@@ -407,8 +377,6 @@ def _is_hub_binding(binding: Binding) -> bool:
 
     A binding from `hubsante` to a foreign queue is not the hub's, and is left alone.
     """
-    if upgrade.manages_binding(binding):
-        return False
     is_dispatching = binding.source == names.ENTRANCE and binding.queue.startswith(
         names.DISPATCH_PREFIX
     )
@@ -471,8 +439,6 @@ def _left_alone(desired: DesiredVhost, actual: ActualVhost) -> Iterable[str]:
             )
     known |= {queue.name for queue in unwanted}
     for queue in actual.queues:
-        if names.is_shared_dispatch_queue(queue.name):
-            continue
         if queue.name not in known:
             yield f"[{desired.name}] queue {queue.name}: not the hub's"
     ours = {each.user for each in desired.rights} | {

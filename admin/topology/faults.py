@@ -29,6 +29,12 @@ def vhost_faults(
 
     `is_first` means that the directory has no version yet.
     """
+    if any(names.is_shared_dispatch_queue(queue.name) for queue in actual.queues):
+        yield SettingsFault(
+            f"vhost {desired.name}",
+            "has the numbered dispatch queues of a release before 3.0.0",
+            "an upgrade to 3.0.0 first, until its `hubex topology apply` has deleted them",
+        )
     if is_first:
         yield from _unknown_entries(desired, actual)
     yield from _immutable_faults(desired, actual)

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping
 
 from router.core.directory.version import Version
-from router.directory.release import CLIENT_QUEUES_FORMAT, MAY_LEAVE_HEALTH_FORMAT, Release
+from router.directory.release import MAY_LEAVE_HEALTH_FORMAT, Release
 from router.settings.strict import SettingsFault
 from validators.manifest import Manifest
 
@@ -19,7 +19,7 @@ def new_format(before: Version | None, version: Version, manifests: Mapping[str,
     )
     if any(manifest.may_leave_health for manifest in changed_packs):
         return MAY_LEAVE_HEALTH_FORMAT
-    return 0 if before.has_client_queues else CLIENT_QUEUES_FORMAT
+    return 0
 
 
 def old_router_faults(needed_format: int, routers: Iterable[Release]) -> Iterator[SettingsFault]:

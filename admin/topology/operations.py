@@ -19,7 +19,6 @@ from router.broker.objects import (
     TopicRights,
     UserLimits,
 )
-from router.names import UNKNOWN_EXCHANGE, UPGRADE_EXCHANGE
 from router.settings.config import Config
 
 
@@ -100,26 +99,6 @@ class CreateExchange(Operation, frozen=True):
         )
 
 
-class CreateUpgradeExchange(Operation, frozen=True):
-    """Creates the exchange through which clients move to their own dispatch queues (`upgrade`)."""
-
-    vhost: str
-
-    def __str__(self) -> str:
-        return (
-            f"+ [{self.vhost}] exchange {UPGRADE_EXCHANGE} (direct), "
-            "until the clients have their own queues"
-        )
-
-    def perform(self, api: Management, config: Config) -> None:
-        body = {
-            "type": "direct",
-            "durable": True,
-            "arguments": {"alternate-exchange": UNKNOWN_EXCHANGE},
-        }
-        api.put("exchanges", self.vhost, UPGRADE_EXCHANGE, body=body)
-
-
 class CreateQueue(Operation, frozen=True):
     """Creates a queue. It has no `perform`, because it needs AMQP: see `Writer.declare`."""
 
@@ -161,29 +140,6 @@ class DeleteQueue(_Delete, frozen=True):
 
     kind = "queue"
     paths = ("queues",)
-
-
-class DeleteExchange(_Delete, frozen=True):
-    kind = "exchange"
-    paths = ("exchanges",)
-
-
-class DeleteSharedQueue(_Delete, frozen=True):
-    """Deletes a drained dispatch queue of release 2.0, even if old routers still consume it."""
-
-    kind = "queue"
-    paths = ("queues",)
-    plural = "shared dispatch queues"
-
-
-class DeleteOldEvents(_Delete, frozen=True):
-    """Deletes the `hub.events` of an earlier release, even if it has events or consumers."""
-
-    kind = "queue"
-    paths = ("queues",)
-
-    def __str__(self) -> str:
-        return f"{super().__str__()} (events, no messages): a stream replaces it"
 
 
 class Bind(Operation, frozen=True):

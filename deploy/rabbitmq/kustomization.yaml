@@ -12,7 +12,6 @@ configMapGenerator:
       - hubex/hubex_guard.erl
       - hubex/hubex_members.erl
       - hubex/hubex_node.erl
-      - hubex/hubex_pinned.erl
       - hubex/hubex_publishes.erl
       - hubex/hubex_tls.erl
       - hubex/hubex_unstored.erl

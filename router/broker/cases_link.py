@@ -131,7 +131,7 @@ class CasesLink(PersistentLink):
             await copy_channel.basic_qos(prefetch_count=COPY_PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
             await copy_channel.basic_consume(CASES_COPY, collect, timeout=RPC_TIMEOUT_SECONDS)
         except (ChannelNotFoundEntity, ChannelAccessRefused):
-            return []  # the hub has not been upgraded from release 2.0 yet
+            return []  # `hubex topology apply` has not made the copy's queue yet
 
         async def release_copy() -> None:
             await has_barrier.wait()

@@ -5,7 +5,6 @@ The queries run as the monitoring user. Each request names the columns that it u
 """
 
 import time
-from collections.abc import Collection
 from typing import Any, Final, TypeVar
 
 import msgspec
@@ -19,7 +18,6 @@ from router.broker.management import (
     monitor_api,
 )
 from router.core.limits.traffic import POSITION_PRIORITY
-from router.names import exactly
 from router.settings.sections import Config
 
 GUARD: Final = "hubex_guard"
@@ -109,18 +107,6 @@ class NodeCertificates(Struct, frozen=True):
     cluster: tuple[bytes, ...] = ()
 
 
-class PinnedLog(Struct, frozen=True):
-    """A queue whose log cannot be truncated, because its oldest message does not leave.
-
-    `bytes` is the size of the log on disk, which is far more than the queue's messages need.
-    """
-
-    vhost: str
-    queue: str
-    bytes: int
-    is_dead_letter: bool
-
-
 class Guard(Struct, frozen=True):
     """The report of the hub's Erlang modules on one broker node.
 
@@ -146,8 +132,6 @@ class Guard(Struct, frozen=True):
     revocations: Revocations | None = None
     """The state of the node's revocation lists; None if it does not use a folder of lists."""
     certificates: NodeCertificates = NodeCertificates()
-    pinned: tuple[PinnedLog, ...] = ()
-    """The queues that this node leads and whose logs cannot be truncated."""
 
 
 class Application(Struct, frozen=True):
@@ -327,20 +311,6 @@ class Monitor:
             return ReadyMessages(flow.message_bytes_ready)
         normal_messages = flow.messages_ready - flow.ready_positions
         return ReadyMessages(flow.message_bytes_ready, normal_messages, flow.ready_positions)
-
-    def are_drained(self, vhost: str, queues: Collection[str]) -> bool:
-        """Return whether each of these queues is either deleted or known to be empty.
-
-        Empty means that the broker has counted its messages, and found none ready or
-        unacknowledged.
-        """
-        found = self._flows(
-            vhost, exactly(*queues), "name,messages,messages_ready,messages_unacknowledged"
-        )
-        return all(
-            each.messages is not None and each.messages_ready == each.messages_unacknowledged == 0
-            for each in found
-        )
 
     def inboxes(self, vhost: str) -> list[QueueFlow]:
         """Return every `message` inbox, with `message_stats` and the counts `messages…` only."""

@@ -169,12 +169,12 @@ def queue_limits(config: Config, vhosts: int) -> QueueLimits:
     )
 
 
-def entrance_policy(alternate_exchange: str = names.UNKNOWN_EXCHANGE) -> Policy:
+def entrance_policy() -> Policy:
     """Return the policy that sets the alternate exchange of `hubsante`, where clients publish.
 
     The alternate exchange gets each message whose routing key has no binding.
     """
-    definition = {"alternate-exchange": alternate_exchange}
+    definition = {"alternate-exchange": names.UNKNOWN_EXCHANGE}
     return Policy(
         f"{POLICY_PREFIX}entrance", names.exactly(names.ENTRANCE), "exchanges", PRIORITY, definition
     )

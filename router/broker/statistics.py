@@ -4,7 +4,7 @@ No method raises an exception or blocks the event loop.
 """
 
 import asyncio
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor, ReadyMessages
@@ -41,15 +41,3 @@ class Statistics:
             return await asyncio.to_thread(self._monitor.ready_messages, vhost, queue)
         except ManagementError:
             return ReadyMessages()
-
-    async def are_drained(self, queues: Collection[str]) -> bool:
-        """Return whether these queues are known to have been empty a few seconds ago.
-
-        Empty means without ready or unacknowledged messages.
-        """
-        if self._monitor is None:
-            return False
-        try:
-            return await asyncio.to_thread(self._monitor.are_drained, self._vhost, queues)
-        except ManagementError:
-            return False

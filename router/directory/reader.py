@@ -23,7 +23,6 @@ from pamqp.common import FieldValue
 from yarl import URL
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, PersistentLink, broker_errors
-from router.core.directory.release_2_0 import upgraded_version
 from router.core.directory.version import Version
 from router.directory.release import own_release
 from router.errors import BrokerError
@@ -36,6 +35,10 @@ UNREADABLE: Final = (
     "its last version cannot be read: use the newer release of hubex that wrote it; if there is "
     "none, see docs/how-to/back-up.md"
 )
+TOO_OLD: Final = (
+    "its last version is of a release before 3.0.0: upgrade to 3.0.0 first, and run its "
+    "`hubex topology apply` until there is nothing to change"
+)
 ANSWER_SECONDS: Final = 30.0
 """How long to wait for the stream, which is silent without a majority of its replicas.
 
@@ -46,17 +49,22 @@ COPY_POLLS: Final = 60
 """How often to try the copy's queue, which looks empty while another reader has its message."""
 
 
+class VersionTooOld(msgspec.DecodeError):
+    """The version was written before release 3.0.0, or during an unfinished upgrade to it."""
+
+
 def decode(body: bytes) -> Version:
-    """Decode a version of the directory, even one from release 2.0. Raises msgspec.DecodeError."""
-    return msgspec.convert(
-        upgraded_version(msgspec.json.decode(body, type=dict[str, Any])), Version
-    )
+    """Decode a version of the directory. Raises msgspec.DecodeError, which may be VersionTooOld."""
+    fields = msgspec.json.decode(body, type=dict[str, Any])
+    if "content" in fields and (not fields.get("has_client_queues") or fields.get("shared_queues")):
+        raise VersionTooOld
+    return msgspec.convert(fields, Version)
 
 
 async def copied_version(channel: AbstractChannel) -> Version | None:
     """Read the copy of the last confirmed version, then close the channel.
 
-    Return None if the broker has no copy, as in a hub that has not been upgraded from release 2.0.
+    Return None if the broker has no copy.
     Raises aiormq's errors, TimeoutError, and BrokerError if the version is unreadable or another
     reader does not release it.
     """
@@ -102,8 +110,12 @@ async def version_in_force(new_channel: Callable[[], Awaitable[AbstractChannel]]
 def _decode_or_raise(body: bytes) -> Version:
     try:
         return decode(body)
-    except msgspec.DecodeError:
-        raise BrokerError(UNREADABLE) from None
+    except msgspec.DecodeError as error:
+        raise BrokerError(_why_unreadable(error)) from None
+
+
+def _why_unreadable(error: msgspec.DecodeError) -> str:
+    return TOO_OLD if isinstance(error, VersionTooOld) else UNREADABLE
 
 
 async def subscribe(
@@ -215,10 +227,10 @@ class DirectoryLink(PersistentLink):
     def _received(self, body: bytes) -> None:
         try:
             version = decode(body)
-        except msgspec.DecodeError:
+        except msgspec.DecodeError as error:
             # Falling back to the copy would hide the unreadable version.
             self._stream_is_current = True
-            self._report_failure(UNREADABLE)
+            self._report_failure(_why_unreadable(error))
             return
         if version.number >= self._lowest_number:
             self._stream_is_current = True

@@ -13,8 +13,6 @@ from typing import Final, NamedTuple
 from router.broker.monitor import Consumer
 from router.names import DIRECTORY
 
-CLIENT_QUEUES_FORMAT: Final = 3
-"""From this format on, each client has a dispatch queue of its own."""
 MAY_LEAVE_HEALTH_FORMAT: Final = 4
 """From this format on, a pack's manifest may have `may_leave_health`."""
 NEWEST_FORMAT: Final = MAY_LEAVE_HEALTH_FORMAT

@@ -59,8 +59,6 @@ def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dic
             tuple(dict.fromkeys((*TRACE_HEADERS, *config.delivery.forwarded_headers))),
             content.deadlines,
             queue_limits(config, len(content.vhosts)),
-            version.has_client_queues,
-            version.shared_queues.get(name, ()),
         )
         for name, pack in usable.items()
     }

@@ -15,10 +15,12 @@ from typing import Any, Final
 from msgspec import Struct
 from msgspec.structs import FieldInfo, fields
 
-from router.core.directory.release_2_0 import REMOVED_CLIENT_KEY, REMOVED_KEY
 from router.core.directory.sharing import Policy
 from router.core.directory.version import Content
 
+REMOVED_KEY: Final = "shards"
+REMOVED_CLIENT_KEY: Final = "budget_bytes"
+"""These two keys have no effect. Release 3.0.0 accepted them, so a site's file may have them."""
 _HEADER: Final = re.compile(r"\s*\[")
 _NUMBER: Final = re.compile(r"[ \t]*version[ \t]*=")
 _REMOVED_KEYS: Final = re.compile(rf"(?m)^[ \t]*({REMOVED_KEY}|{REMOVED_CLIENT_KEY})[ \t]*=.*\n?")

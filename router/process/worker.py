@@ -224,10 +224,7 @@ class Worker:
         senders = tuple(
             (name, len(session.rules.directory.senders)) for name, session in self._sessions.items()
         )
-        has_client_queues = version is None or version.has_client_queues
-        layout = Layout(
-            number, content.vhosts, content.shovels, needs_watch, senders, has_client_queues
-        )
+        layout = Layout(number, content.vhosts, content.shovels, needs_watch, senders)
         self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults))
 
     # ---- sessions --------------------------------------------------------------------------------

@@ -11,7 +11,6 @@ from typing import Final
 
 from router.broker.statistics import Statistics
 from router.core.assignment import NOBODY, Assignment, Move, QueueConsumers
-from router.core.directory.release_2_0 import COUNT_DELAY_SECONDS
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.outcomes import Failure
 from router.core.publishing.waiting import HELD_MAX_SECONDS
@@ -43,9 +42,8 @@ class Queues:
         self._statistics = statistics
         self._prefetch = prefetch
         self._sources: dict[str, SourceQueue] = {}
-        self._sources_from: tuple[Rules, bool] | None = None
-        """The rules that `_sources` was built from, and whether 2.0's shared queues were drained.
-        """
+        self._sources_from: Rules | None = None
+        """The rules that `_sources` was built from."""
         self._started_at = time.time()
         self.windows: dict[str, DuplicateWindow] = {}
         self.hand_overs = 0
@@ -53,12 +51,10 @@ class Queues:
         self._seen: Mapping[str, QueueConsumers] = {}
         self._listed_at = -math.inf
         self._workers: int | None = None
-        self._draining_since: float | None = None
-        self._is_drained = False
 
     async def follow(self, scope: ConnectionScope, flow: Flow, channels: Channels) -> None:
         """Subscribe to queues or hand them over, as the assignment requires. Raises BrokerError."""
-        await self._follow_directory(flow.shared.rules)
+        self._follow_directory(flow.shared.rules)
         await self._notice_changes(flow, channels)
         for queue, pipeline in flow.pipelines.items():
             pipeline.is_removed = queue not in self._sources
@@ -67,18 +63,12 @@ class Queues:
         if self.assignment.needs_listing(time.monotonic()):
             await self._carry_out_assignment(scope, flow, channels)
 
-    async def _follow_directory(self, rules: Rules) -> None:
+    def _follow_directory(self, rules: Rules) -> None:
         """Update the set of queues to consume from the directory's list of senders."""
-        is_drained = await self._are_shared_queues_drained(rules)
-        if (
-            self._sources_from is not None
-            and self._sources_from[0] is rules
-            and self._sources_from[1] is is_drained
-        ):
+        if self._sources_from is rules:
             return
-        self._sources_from = rules, is_drained
-        own_queues = [client.dispatch_queue for client in rules.directory.senders]
-        sources = sources_of(own_queues if is_drained else rules.shared_queues)
+        self._sources_from = rules
+        sources = sources_of(client.dispatch_queue for client in rules.directory.senders)
         if {source.queue for source in sources} != self._sources.keys():
             self._sources = {source.queue: source for source in sources}
             self.windows = {
@@ -87,30 +77,8 @@ class Queues:
             }
             self.assignment.regroup(groups_of(sources), time.monotonic())
 
-    async def _are_shared_queues_drained(self, rules: Rules) -> bool:
-        """Return whether the clients' own dispatch queues may be consumed yet.
-
-        The clients' older messages, in the shared dispatch queues of release 2.0, must be settled
-        first (docs/delivery.md#upgrade-from-20).
-        """
-        if not rules.has_client_queues:
-            self._draining_since = None
-            self._is_drained = False
-            return False
-        if self._is_drained or not rules.shared_queues:
-            return True
-        if self._draining_since is None:
-            self._draining_since = time.monotonic()
-        if time.monotonic() - self._draining_since >= COUNT_DELAY_SECONDS:
-            self._is_drained = await self._statistics.are_drained(rules.shared_queues)
-        return self._is_drained
-
     async def _notice_changes(self, flow: Flow, channels: Channels) -> None:
         """Notify the assignment if a worker came or left, or if this worker took over a queue."""
-        if not flow.shared.rules.has_client_queues:
-            # Workers of release 2.0 cannot be counted.
-            self.assignment.note_change(time.monotonic())
-            return
         workers = await channels.count_workers()
         has_new_count = workers is not None and workers != self._workers
         if has_new_count or (self.assignment.is_calm and self._has_taken_over(flow)):

@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from router.broker.foreign_policies import find_overruling_policies
 from router.broker.management import ManagementError
-from router.broker.monitor import Consumer, Monitor, Revocations
+from router.broker.monitor import Monitor, Revocations
 from router.broker.objects import Queue, policies_in
 from router.broker.queue_consumers import group_by_queue
 from router.broker.queues import DISPATCH_PATTERN, INBOX_PATTERN, hub_policies, hub_queues
@@ -30,7 +30,7 @@ from router.status.health import Health, Layout, Part, PartKind
 from router.status.links import link_states
 from router.status.members import member_parts
 from router.status.movement import Movement, holder
-from router.status.nodes import Nodes, administrator_parts, pinned_parts
+from router.status.nodes import Nodes, administrator_parts
 from router.status.replicas import Replicas
 from router.status.revocation import revocation_parts, revocations_of
 from router.status.watches import NAME, clock_part, watch_parts
@@ -174,7 +174,7 @@ class BrokerReader:
         listed = (
             each
             for vhost in self._layout().vhosts
-            for each in self._list_workers(monitor, vhost.name)
+            for each in monitor.consumers_of(vhost.name, PROBE)
         )
         # After a restore the API still lists the consumers of the deleted vhosts for a while,
         # without a channel.
@@ -183,18 +183,6 @@ class BrokerReader:
         )
         workers = {worker for queue in seen.values() for worker in queue.workers}
         return self._replicas.parts(workers, self._replica, self._clock())
-
-    def _list_workers(self, monitor: Monitor, vhost: str) -> list[Consumer]:
-        """Return a list of the vhost's consumers in which every worker appears.
-
-        The consumers of `hub.probe` suffice, except that workers of release 2.0 do not subscribe to
-        it.
-        """
-        return (
-            monitor.consumers_of(vhost, PROBE)
-            if self._layout().has_client_queues
-            else monitor.consumers(vhost)
-        )
 
     def _read_watch(self, monitor: Monitor) -> list[Part]:
         consumers = monitor.consumers(self._config.hub.vhost)
@@ -213,7 +201,7 @@ class BrokerReader:
         self.certificates.take_nodes(nodes)
         own = own_authority(self._config.broker) if self._config.broker.has_tls else ""
         lists = revocation_parts(self.revocations, own)
-        queues = (*member_parts(nodes, vhosts), *pinned_parts(nodes, vhosts))
+        queues = tuple(member_parts(nodes, vhosts))
         administrators = administrator_parts(nodes, self._config.management.user)
         return [
             *self._nodes.parts(nodes, self._clock(), self._wanted_modules),
@@ -238,7 +226,7 @@ class BrokerReader:
         layout = self._layout()
         found = sum(client_of_dispatch_queue(queue.name) is not None for queue in queues)
         missing = dict(layout.dispatch_queues).get(vhost, 0) - found
-        if missing > 0 and layout.has_client_queues:
+        if missing > 0:
             faults.append(
                 f"clients without their dispatch queue: {missing}; run `hubex topology apply`"
             )
@@ -257,8 +245,7 @@ class BrokerReader:
             f"policy {policy.name} is not as this hub's configuration wants it: "
             "`hubex topology apply`"
             for policy in ours
-            # Until the upgrade, they are those of release 2.0.
-            if policy not in existing and layout.has_client_queues
+            if policy not in existing
         ]
         queues = (*hub_queues(()), *map(Queue, sorted(self._known_client_queues(monitor, vhost))))
         for fault in find_overruling_policies(vhost, ours, existing, operators, queues):

@@ -59,8 +59,6 @@ class Layout(Struct, frozen=True):
     """Whether senders expect overdue notices."""
     dispatch_queues: tuple[tuple[str, int], ...] = ()
     """Each vhost, and how many clients have a dispatch queue there."""
-    has_client_queues: bool = True
-    """False until `hubex topology apply` has upgraded a hub of release 2.0."""
 
 
 class WorkerStatus(Struct, frozen=True):
@@ -134,7 +132,6 @@ class PartKind(StrEnum):
     ADMINISTRATOR = "administrator"
     REVOCATION_LIST = "revocation list"
     QUEUES = "queues"
-    PINNED_LOG = "pinned log"
     POLICIES = "policies"
     LINK = "link"
     WATCH = "watch"

@@ -4,12 +4,11 @@ The guard is the hub's Erlang module on each node (deploy/rabbitmq/hubex). In th
 the Erlang connection between two nodes.
 """
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from itertools import combinations
 from typing import Final
 
 from router.broker.monitor import Node
-from router.settings.sections import MIB
 from router.status.health import Health, Part, PartKind
 
 CUT_SECONDS: Final = 12.0
@@ -104,25 +103,6 @@ class Nodes:
                     )
                 )
         return parts
-
-
-def pinned_parts(nodes: Sequence[Node], vhosts: Collection[str]) -> Iterable[Part]:
-    """Yield a part for each queue of `vhosts` where one old message keeps disk space in use.
-
-    A quorum queue cannot truncate its log past its oldest unsettled message: the log is "pinned".
-    The part has the queue's name, which for an inbox begins with the client's id.
-    """
-    guards = (guard for node in nodes if node.running and (guard := node.guard()))
-    for log in (log for guard in guards for log in guard.pinned if log.vhost in vhosts):
-        oldest = (
-            "a dead letter that has not left"
-            if log.is_dead_letter
-            else "a message that is not acknowledged"
-        )
-        reason = (
-            f"on {log.vhost} it keeps {log.bytes // MIB} MiB of the broker's disk behind {oldest}"
-        )
-        yield Part(PartKind.PINNED_LOG, log.queue, Health.DEGRADED, reason)
 
 
 def administrator_parts(nodes: Sequence[Node], own: str) -> Iterable[Part]:

@@ -23,8 +23,6 @@ const KINDS = {
   "revocation list": ["Le broker peut refuser des connexions : une liste de révocation est périmée, rejetée ou manque.", "Renouvelez-la (`hubex pki fetch`). Ne redémarrez rien avant.",
     "The broker may refuse connections: a revocation list has ended, is rejected or is missing.", "Renew it (`hubex pki fetch`). Restart nothing before."],
   "queues": ["Des messages sont bloqués dans les files du hub.", "", "Messages are stuck in the hub's queues.", ""],
-  "pinned log": ["Un message qui ne quitte pas sa file remplit le disque du broker.", "Si la file est celle d'un client, appelez son éditeur.",
-    "A message that does not leave its queue fills the broker's disk.", "If the queue is a client's, call its editor."],
   "policies": ["Les politiques du broker ne sont pas celles du hub.", "Voyez `hubex topology plan`.",
     "The broker's policies are not the hub's.", "See `hubex topology plan`."],
   "link": ["Une liaison avec un hub partenaire est coupée.", "", "A link to a partner hub is down.", ""],

@@ -6,7 +6,7 @@ The keys are the national hub's: a "dispatcher" is a vhost, the routers are the 
 broker is the "persistence".
 """
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from typing import Any, Final
 
@@ -69,22 +69,17 @@ def fire_partners(content: Content) -> list[Client]:
     ]
 
 
-def queues_to_be_read(content: Content, vhost: str, read: Collection[str]) -> list[str]:
+def queues_to_be_read(content: Content, vhost: str) -> list[str]:
     """Return the dispatch queues that must have a consumer for a vhost to be UP.
 
-    `read` names the queues that have a consumer now.
-
-    Until the first `hubex topology apply` after an upgrade from 2.0, a vhost has only shared
-    queues. In a vhost without real clients, the queue for unknown keys shows whether a worker is
-    there.
+    In a vhost without real clients, the queue for unknown keys shows whether a worker is there.
     """
-    shared = [queue for queue in read if names.is_shared_dispatch_queue(queue)]
     own = [
         client.dispatch_queue
         for client in content.clients
         if client.is_on(vhost) and not client.test
     ]
-    return shared or own or [names.UNKNOWN_QUEUE]
+    return own or [names.UNKNOWN_QUEUE]
 
 
 def national_health(snapshot: HealthSnapshot) -> dict[str, Any]:
@@ -170,9 +165,7 @@ class _ComponentStatuses:
         if self.broker is Status.DOWN or self._snapshot.broker.error:
             return Status.DOWN if self._passing is Passing.NONE else Status.UNKNOWN
         consumed = {queue for vhost, queue in self._read if vhost == name}
-        read = _joined(
-            self._seen(queue in consumed) for queue in queues_to_be_read(content, name, consumed)
-        )
+        read = _joined(self._seen(queue in consumed) for queue in queues_to_be_read(content, name))
         is_held_up = any(
             cause.kind == PartKind.QUEUES and name in cause.names for cause in self._causes
         )

@@ -168,7 +168,7 @@ def ask_broker(
     try:
         for vhost in (each.name for each in content.vhosts):
             counts = Counter(consumer.queue.name for consumer in monitor.consumers(vhost))
-            counts.update(dict.fromkeys(queues_to_be_read(content, vhost, counts), 0))
+            counts.update(dict.fromkeys(queues_to_be_read(content, vhost), 0))
             queues += (QueueDepth(name, vhost, consumers=count) for name, count in counts.items())
         connected = frozenset(
             (each.vhost, each.user) for each in (monitor.connections() if needs_connections else ())

@@ -15,7 +15,6 @@ groups:
       - alert: HubUnhealthy
         expr: |
           max by (kind, name) (max_over_time(hubex_health[30s])) > 0
-          unless on (kind, name) (hubex_health{kind="pinned log"} and on (name) hubex_muted > 0)
           unless on (kind, name) (
             label_replace(hubex_health{kind="link"}, "sender", "$1", "name", "(.+?) [(].+")
             and on (sender) hubex_muted > 0)

@@ -25,4 +25,11 @@ excess_bytes(#{system_config := #{data_dir := Data}, uid := Uid, machine := Queu
     % was merged into another remains for a while as a link.
     Kept = [element(2, Info) || File <- filelib:wildcard("*.segment", Folder),
                                 {ok, Info} <- [file:read_link_info(filename:join(Folder, File))]],
-    hubex_node:excess_bytes(lists:sum(Kept), Queue).
+    excess_bytes(lists:sum(Kept), Queue).
+
+%% Return by how many bytes a Raft log exceeds what the queue's messages need, given the queue's
+%% overview. A message takes more space in the log than the queue counts for it, so allow twice its
+%% bytes plus 1 KiB.
+excess_bytes(LogBytes, #{num_messages := Messages} = Queue) ->
+    Held = [enqueue_message_bytes, checkout_message_bytes, discard_message_bytes, discard_checkout_message_bytes],
+    LogBytes - 2 * lists:sum([maps:get(Key, Queue) || Key <- Held]) - 1024 * Messages.

@@ -6,7 +6,7 @@
 %%
 %% Invariant: a message that was confirmed and not acknowledged stays in its queue.
 -module(hubex_guard).
--export([run/0, close/4, report_closed/1, size_bytes/1]).
+-export([run/0, report_closed/1, size_bytes/1]).
 
 -define(MIB, (1024 * 1024)).
 %% Unsent deliveries of all users together may always take this much, however short memory is.
@@ -93,7 +93,7 @@ enforce(Held) ->
         Add = fun(_, {User, _, Bytes}, Sums) -> Sums#{User => Bytes + maps:get(User, Sums, 0)} end,
         ByUser = [{Bytes, User} || {User, Bytes} <- maps:to_list(maps:fold(Add, #{}, Held))],
         Users = excessive(lists:reverse(lists:sort(ByUser))),
-        [close(unsent, User, Connection, Pid) || {Pid, {User, Connection, _}} <- maps:to_list(Held), lists:member(User, Users)]
+        [close(User, Connection, Pid) || {Pid, {User, Connection, _}} <- maps:to_list(Held), lists:member(User, Users)]
     end.
 
 %% Return the users to disconnect so that the others fit the limit, from a list of {Bytes, User}
@@ -111,15 +111,12 @@ excessive([]) ->
 max_bytes() ->
     max(?UNSENT_MIN_BYTES, (vm_memory_monitor:get_memory_limit() - vm_memory_monitor:get_process_memory()) div 3).
 
-%% Close a user's connection, and report it. A client that does not read its socket delays the close, so the process that
-%% holds the bytes is killed: a channel after a second, a writer at once.
-close(Kind, User, Connection, Pid) ->
-    {Why, KillMs} = case Kind of
-        unsent -> {"lecture trop lente : baissez le prefetch / reading too slowly: lower the prefetch", 0};
-        pinned -> {"acquittez votre plus ancien message / acknowledge your oldest message", 1000}
-    end,
+%% Close a user's connection, and report it. A client that does not read its socket delays the close, so the writer that
+%% holds the bytes is killed.
+close(User, Connection, Writer) ->
+    Why = "lecture trop lente : baissez le prefetch / reading too slowly: lower the prefetch",
     spawn(fun() -> catch rabbit_networking:close_connection(Connection, Why) end),
-    timer:kill_after(KillMs, Pid),
+    timer:kill_after(0, Writer),
     report_closed(User).
 
 report_closed(User) -> ?MODULE ! {closed, User}.

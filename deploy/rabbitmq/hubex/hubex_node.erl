@@ -7,7 +7,7 @@
 %% RabbitMQ lacks, or crashes. The node still serves clients, provided that hubex_tls works.
 -module(hubex_node).
 -export([start/0, run/0, tell/2, attempt/3, expect_rows/2, intercept_channels/2]).
--export([members/0, policy/1, queue_members/0, excess_bytes/2, now_ms/0]).
+-export([members/0, policy/1, queue_members/0, now_ms/0]).
 
 %% The modules in the order in which they start, each with the RabbitMQ versions that need it: from
 %% the first version, up to but not including the second. hubex_check makes the balancer send
@@ -16,7 +16,7 @@
 -define(MODULES, [
     {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_guard, ?ALL}, {hubex_unstored, ?ALL},
     {hubex_check, ?ALL}, {hubex_members, ?ALL}, {hubex_tls, ?ALL}, {?MODULE, ?ALL},
-    {hubex_pinned, {[4, 0], [4, 3]}}, {hubex_compaction, {[4, 3], [infinity]}}, {hubex_failover, {[4, 3], [4, 4]}}
+    {hubex_compaction, {[4, 3], [infinity]}}, {hubex_failover, {[4, 3], [4, 4]}}
 ]).
 %% The facts are published as the description of an empty OTP application with this name. A
 %% monitoring user can read that description for each node in /api/nodes. It needs no majority, and
@@ -177,12 +177,5 @@ policy(Name) ->
 queue_members() ->
     [{Name, node()} || rabbit:is_running(), Queue <- rabbit_amqqueue:list(), <<"hub-", _/binary>> <- [rabbit_policy:name(Queue)],
                        {Name, _} <- [amqqueue:get_pid(Queue)], is_pid(whereis(Name))].
-
-%% Return by how many bytes a Raft log exceeds what the queue's messages need, given the queue's
-%% overview. A message takes more space in the log than the queue counts for it, so allow twice its
-%% bytes plus 1 KiB.
-excess_bytes(LogBytes, #{num_messages := Messages} = Queue) ->
-    Held = [enqueue_message_bytes, checkout_message_bytes, discard_message_bytes, discard_checkout_message_bytes],
-    LogBytes - 2 * lists:sum([maps:get(Key, Queue) || Key <- Held]) - 1024 * Messages.
 
 now_ms() -> erlang:monotonic_time(millisecond).

@@ -9,5 +9,4 @@ The package `router.directory` reads, checks and writes these values.
 - `version` is one version of the whole directory, and its changes from the previous version.
 - `vhost_view` is the directory as one vhost sees it, which routing uses.
 - `links` names the shovels of each link, and `listing` defines the public list of recipients.
-- `release_2_0` reads directories that release 2.0 wrote.
 """

@@ -161,12 +161,9 @@ class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     former: tuple[Former, ...] = ()
     changes: tuple[Change, ...] = ()
     has_client_queues: bool = True
-    """False in a version that release 2.0 wrote: its clients still publish to `shared_queues`."""
+    """Always true. Release 3.0.0 takes a version without this key for one of release 2.0."""
     shared_queues: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The dispatch queues of release 2.0 that may still hold messages, by vhost.
-
-    See docs/delivery.md#upgrade-from-20.
-    """
+    """Always empty. Release 3.0.0 writes this key, for its own upgrade from release 2.0."""
 
     @property
     def removed_at(self) -> dict[str, float]:

@@ -58,14 +58,6 @@ class Rules(Struct, frozen=True):
     """The names of the client's AMQP headers that the hub passes on to the recipient."""
     deadlines: tuple[Deadline, ...] = ()
     limits: QueueLimits = QueueLimits()
-    has_client_queues: bool = True
-    """Whether each client has its own dispatch queue.
-
-    False until `hubex topology apply` has upgraded a hub of release 2.0
-    (docs/delivery.md#upgrade-from-20).
-    """
-    shared_queues: tuple[str, ...] = ()
-    """The dispatch queues of release 2.0 that may still hold messages."""
 
     def home_directory(self, home: str) -> Directory:
         """Return the directory of the vhost in which a message was published (`Delivery.home`)."""

@@ -10,12 +10,11 @@ from pathlib import Path
 import pytest
 
 from deploy.local import LocalCluster
-from router.broker.queues import DELIVERY_LIMIT
 from router.core.directory.clients import Client
 from router.core.protocol.overdue import Deadline
-from router.names import DEAD_INBOX, INBOX_EXCHANGE, KINDS
+from router.names import INBOX_EXCHANGE, KINDS
 from router.settings.sections import GIB, MIB
-from tests.support.amqp import Amqp, Arrived, Closed, Lost, Properties
+from tests.support.amqp import Amqp, Arrived, Closed, Properties
 from tests.support.hub import A, B, Hub, wait_until
 from tests.support.needs import RABBITMQ_4, RABBITMQ_4_3
 from tests.support.watch import Watch
@@ -51,13 +50,6 @@ def readers_hub(cluster: LocalCluster, folder: Path) -> Iterator[Hub]:
 @pytest.fixture(scope="module")
 def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     with readers_hub(cluster, tmp_path_factory.mktemp("hub")) as running:
-        yield running
-
-
-@pytest.fixture
-def pinning_hub(demo_cluster: LocalCluster, tmp_path: Path) -> Iterator[Hub]:
-    """A hub on RabbitMQ 4.2, which keeps a queue's whole log behind one unacknowledged message."""
-    with readers_hub(demo_cluster, tmp_path) as running:
         yield running
 
 
@@ -166,89 +158,6 @@ def test_an_inbox_raft_log_is_compacted_although_each_segment_has_an_unacked_mes
     assert [each.body for each in hub.admin.take_many(inbox, 16)] == [MEGABYTE] * 16
 
 
-@pytest.mark.long
-def test_the_health_check_flags_a_client_that_never_acks_one_message_but_not_a_slow_consumer(
-    pinning_hub: Hub,
-) -> None:
-    hub = pinning_hub
-    holds, slow = hub.party(HOLDS), hub.party(SLOW)
-    fill(hub, slow.inbox("message"), 100)
-    for _ in range(30):
-        slow.amqp.ack(get(slow.amqp, slow.inbox("message")))
-    get(slow.amqp, slow.inbox("message"))
-    fill(hub, holds.inbox("message"), 1)
-    held = get(holds.amqp, holds.inbox("message"))
-    pass_through(hub, holds.amqp, holds.inbox("message"), 140)
-
-    def named_in_full() -> list[str]:
-        """The figure grows while the broker writes the log's files."""
-        named = parts(hub, "pinned log")
-        assert [why.partition(":")[0] for why in named] in ([], [holds.inbox("message")])
-        return [why for why in named if ": on readers it keeps 1" in why]
-
-    (why,) = wait_until("health names the inbox, with more than 100 MiB", named_in_full)
-    assert why.endswith("MiB of the broker's disk behind a message that is not acknowledged")
-    assert disk_bytes(hub, slow.inbox("message")) > 90 * MIB, (
-        "its log is as large as one that would be named"
-    )
-
-    holds.amqp.ack(held)
-    wait_until("health is calm", lambda: not parts(hub, "pinned log"))
-    wait_until("the disk is free", lambda: disk_bytes(hub, holds.inbox("message")) < 80 * MIB)
-
-
-@pytest.mark.long
-def test_a_consumer_pinning_too_much_disk_is_disconnected_until_the_message_is_dead_lettered(
-    pinning_hub: Hub,
-) -> None:
-    hub = pinning_hub
-    sender, skips = hub.party(A), hub.party(SKIPS)
-    inbox = skips.inbox("message")
-    sender.send(skipped := sender.message(SKIPS))
-    for _ in range(DELIVERY_LIMIT - 1):  # or the test would wait for 21 closings
-        skips.amqp.reject(get(skips.amqp, inbox), requeue=True)
-    with skips.another_connection() as first, skips.another_connection() as second:
-        # The broker's consumer timeout does not see a message that is acknowledged in an open
-        # transaction.
-        first.begin_transactions()
-        first.ack(get(first, inbox))
-        pass_through(hub, skips.amqp, inbox, 500)
-        assert first.depth(inbox) == 0, "below the limit it stays connected"
-        with suppress(Closed, Lost):
-            pass_through(hub, skips.amqp, inbox, 60)
-        roll_over(hub)
-        assert "acknowledge your oldest message" in closing_text(first)
-        # A consumer that is cancelled keeps its message, and the API does not list it.
-        second.cancel(second.consume(inbox))
-        assert "acknowledge your oldest message" in closing_text(second)
-    sender.reported(500, skipped["distributionID"], marked=True)
-    wait_until("the disk is free", lambda: disk_bytes(hub, inbox) < 200 * MIB)
-    wait_until(
-        "the alert has the client",
-        lambda: hub.metric("hubex_guard_closed_seconds", client=SKIPS) > 0,
-    )
-    assert hub.metric("hubex_guard_closed_seconds", client=hub.bench.config.broker.user) == 0
-
-
-@pytest.mark.long
-def test_the_health_check_does_not_blame_a_consumer_for_disk_pinned_by_a_stuck_dead_letter(
-    pinning_hub: Hub,
-) -> None:
-    hub = pinning_hub
-    sender, rejects = hub.party(A), hub.party(REJECTS)
-    hub.admin.call("queue_unbind", queue=DEAD_INBOX, exchange=DEAD_INBOX, routing_key="")
-    try:
-        sender.send(sender.message(REJECTS))
-        rejects.take("message", settle="reject")
-        pass_through(hub, rejects.amqp, rejects.inbox("message"), 80)
-        (why,) = wait_until("health names the inbox", lambda: parts(hub, "pinned log"))
-        assert why.startswith(REJECTS) and why.endswith("behind a dead letter that has not left")
-    finally:
-        hub.admin.call("queue_delete", queue=rejects.inbox("message"))
-        hub.apply()
-    wait_until("health is calm", lambda: not parts(hub, "pinned log"))
-
-
 def parts(hub: Hub, kind: str) -> list[str]:
     """Return name and reason of the parts of a kind that are not UP."""
     reasons = json.loads(hub.get("/health")[1])["why"]
@@ -265,13 +174,6 @@ def get(amqp: Amqp, inbox: str) -> Arrived:
     return amqp.get(inbox) or wait_until("a message comes", lambda: amqp.get(inbox))
 
 
-def pass_through(hub: Hub, reader: Amqp, inbox: str, megabytes: int) -> None:
-    for _ in range(megabytes):
-        fill(hub, inbox, 1)
-        reader.ack(get(reader, inbox))
-    roll_over(hub)
-
-
 def roll_over(hub: Hub) -> None:
     """Move the node's write-ahead log into the queues' files, as the broker does when it is
     full."""
@@ -286,11 +188,3 @@ def disk_bytes(hub: Hub, inbox: str) -> int:
     with suppress(FileNotFoundError):
         return sum(segment.lstat().st_size for segment in folder.glob("*.segment"))
     return disk_bytes(hub, inbox)  # the broker has just deleted a file
-
-
-def closing_text(amqp: Amqp) -> str:
-    """Wait until the broker closes a connection, and return its reason."""
-    with pytest.raises(Closed) as closed:
-        while amqp.next(120):
-            pass
-    return closed.value.text

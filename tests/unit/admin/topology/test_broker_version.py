@@ -2,7 +2,7 @@
 
 import pytest
 
-from admin.topology.broker_version import version_faults
+from admin.topology.broker_version import version_faults, version_warnings
 from deploy.local.broker_command import pinned_version
 from router.names import LOCAL_CLUSTER_NAME
 
@@ -19,3 +19,10 @@ def test_rabbitmq_before_version_4_is_refused_unless_it_is_the_local_test_broker
 @pytest.mark.parametrize("version", ["4.0.0", "4.1.0-rc.1", pinned_version(), "4.3.6"])
 def test_rabbitmq_4_and_later_is_accepted(version: str) -> None:
     assert version_faults(version, "rabbit@mq1") == []
+
+
+def test_rabbitmq_before_4_3_gets_a_warning_unless_it_is_the_local_test_broker() -> None:
+    (warning,) = version_warnings("4.2.5", "rabbit@mq1")
+    assert "upgrade to 4.3" in warning
+    assert version_warnings("4.2.5", LOCAL_CLUSTER_NAME) == []
+    assert version_warnings("4.3.6", "rabbit@mq1") == []

@@ -29,7 +29,6 @@ from admin.topology.operations import (
 from admin.topology.rights import login_rights
 from router import names
 from router.broker.objects import Binding, Policy, Queue, Rights, Shovel, UserLimits
-from router.broker.queues import directory_copy_policy, sandbox_policy
 from router.core.directory.clients import Client, Naming
 from router.core.directory.version import Version
 from router.settings.config import Config
@@ -122,29 +121,6 @@ def with_own(config: Config, *queues: ActualQueue, **parts: Any) -> Actual:
     return replace(actual, vhosts={**actual.vhosts, own.name: replace(own, queues=there, **parts)})
 
 
-def test_the_topology_plan_replaces_an_old_events_quorum_queue_with_a_stream(
-    config: Config,
-) -> None:
-    old = ActualQueue(
-        names.EVENTS, arguments=Queue(names.EVENTS, True).arguments, messages=7, consumers=1
-    )
-    policy = Policy(
-        "hub-events", names.exactly(names.EVENTS), "queues", 100, {"overflow": "drop-head"}
-    )
-    result = repaired(
-        config,
-        with_own(config, old, policies=(policy, directory_copy_policy(), sandbox_policy())),
-        A,
-    )
-    assert not result.faults
-    assert [text.replace(f" [{config.hub.vhost}]", "") for text in texts(result.operations)] == [
-        "- queue hub.events (events, no messages): a stream replaces it",
-        "+ queue hub.events (stream)",
-        "+ binding hub.events -> hub.events",
-        "- policy hub-events",
-    ]
-
-
 def test_the_topology_plan_refuses_a_directory_queue_of_the_wrong_type(config: Config) -> None:
     result = repaired(config, with_own(config, ActualQueue(names.DIRECTORY)), A)
     assert result.operations == () and names.DIRECTORY in refusals(result)[0]
@@ -199,7 +175,7 @@ def test_the_topology_plan_removes_stray_bindings_but_keeps_those_of_foreign_que
     )
     result = repaired(config, more, A)
     assert result.operations == (Unbind(VHOST, wrong), Unbind(VHOST, stray))
-    assert result.left_alone == ("[v] queue tap: not the hub's",)
+    assert "an upgrade to 3.0.0 first" in str(*result.faults)
 
 
 def test_the_topology_plan_deletes_an_obsolete_hub_policy_and_keeps_a_harmless_foreign_one(
@@ -713,8 +689,8 @@ def test_the_user_of_a_client_that_was_removed_is_deleted_when_the_directory_for
     assert DeleteUser(B.id) in result.take_away
 
 
-def test_a_foreign_queue_is_named_even_beside_a_shared_queue_of_release_2_0(config: Config) -> None:
+def test_a_vhost_with_the_numbered_queues_of_an_old_release_is_refused(config: Config) -> None:
     actual = applied(config, version(A))
-    queues = (ActualQueue("dispatch.00"), ActualQueue("tap"), *actual.vhosts[VHOST].queues)
+    queues = (ActualQueue("dispatch.00"), *actual.vhosts[VHOST].queues)
     result = repaired(config, changed(actual, queues=queues), A)
-    assert result.left_alone == ("[v] queue tap: not the hub's",)
+    assert "an upgrade to 3.0.0 first" in str(*result.faults)

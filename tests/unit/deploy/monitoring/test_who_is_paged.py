@@ -170,10 +170,6 @@ ITS_DOING: Final[list[tuple[str, Series]]] = [
         "HubCertificateDay",
         {f'hubex_certificate_expires_seconds{{{HUB},use="client",name="its-login"}}': "9000x200"},
     ),
-    (
-        "HubUnhealthy",
-        {f'hubex_health{{{HUB},kind="pinned log",name="{CLIENT}.in.message"}}': "1x200"},
-    ),
     ("HubUnhealthy", {f'hubex_health{{{HUB},kind="link",name="{CLIENT} (15-18)"}}': "1x200"}),
 ]
 

@@ -9,7 +9,7 @@ from yarl import URL
 
 from router.core.directory.clients import Client
 from router.core.directory.version import Content, Version
-from router.directory.reader import UNREADABLE, DirectoryLink, decode
+from router.directory.reader import TOO_OLD, UNREADABLE, DirectoryLink, decode
 
 NOW = datetime(2025, 6, 15, tzinfo=UTC)
 VERSION = Version(number=7, by="me", at=NOW, content=Content((Client("a"),)))
@@ -36,44 +36,25 @@ def test_an_unreadable_directory_version_is_reported_and_the_previous_one_stays_
     assert taken == [VERSION] and failures == [UNREADABLE]
 
 
-def of_release_2_0(**content: Any) -> bytes:
-    """Return a version as release 2.0 wrote it, with a current and a former client that have
-    budgets."""
-    vhosts = [{"name": name, "pack": "v3", "perimeter": "15-15"} for name in "vw"]
-    return msgspec.json.encode(
-        {
-            "number": 7,
-            "by": "me",
-            "at": NOW,
-            "content": {"client": [{"id": "a", "budget_bytes": 1}], "vhost": vhosts, **content},
-            "former": [{"client": {"id": "b", "budget_bytes": 1}, "until": NOW}],
-        }
-    )
-
-
-@pytest.mark.parametrize(("content", "queues"), [({}, 8), ({"shards": 12}, 12)])
-def test_a_directory_stored_by_release_2_0_is_read_with_the_shared_queues_of_each_vhost(
-    content: dict[str, int], queues: int
-) -> None:
-    version = decode(of_release_2_0(**content))
-    shared = tuple(f"dispatch.{number:02d}" for number in range(queues))
-    assert not version.has_client_queues
-    assert version.shared_queues == {"v": shared, "w": shared}
-    assert (version.content.clients, version.former[0].client) == ((Client("a"),), Client("b"))
-    assert decode(msgspec.json.encode(version)) == version
-
-
-def test_a_directory_stored_by_this_release_is_not_mistaken_for_one_of_release_2_0() -> None:
-    assert decode(msgspec.json.encode(VERSION)).has_client_queues
-
-
 @pytest.mark.parametrize(
-    "content", [{"shards": "4"}, {"vhost": [1]}, {"client": 1}, {"client": [1]}, {"other": 1}]
+    "fields",
+    [
+        {},
+        {"has_client_queues": False},
+        {"has_client_queues": True, "shared_queues": {"v": ["dispatch.00"]}},
+    ],
 )
-def test_a_malformed_directory_stored_by_release_2_0_is_reported_as_unreadable(
-    content: dict[str, Any],
+def test_a_directory_from_before_release_3_0_0_is_refused_with_the_way_to_upgrade(
+    fields: dict[str, Any],
 ) -> None:
     failures: list[str] = []
     link = DirectoryLink(URL("amqp://nowhere"), lambda: None, pytest.fail, failures.append)  # type: ignore[arg-type]
-    link._received(of_release_2_0(**content))
-    assert failures == [UNREADABLE]
+    link._received(
+        msgspec.json.encode({"number": 7, "by": "me", "at": NOW, "content": {}} | fields)
+    )
+    assert failures == [TOO_OLD]
+
+
+def test_a_directory_of_this_release_has_the_key_that_release_3_0_0_needs() -> None:
+    body = msgspec.json.encode(VERSION)
+    assert b'"has_client_queues":true' in body and decode(body) == VERSION

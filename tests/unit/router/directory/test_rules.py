@@ -50,16 +50,5 @@ def test_a_vhost_with_missing_schemas_gets_no_routing_rules_but_its_clients_keep
     )
 
 
-def test_the_routing_rules_of_each_vhost_list_its_old_shared_queues_that_are_not_yet_drained() -> (
-    None
-):
-    now = replace(
-        version(A, vhosts="vw"), has_client_queues=False, shared_queues={"v": ("dispatch.00",)}
-    )
-    made = rules_of(Config(), now, {"v": pack(), "w": pack()})
-    assert (made["v"].shared_queues, made["w"].shared_queues) == (("dispatch.00",), ())
-    assert not made["v"].has_client_queues
-
-
 def test_the_default_quota_limits_match_the_default_configuration() -> None:
     assert rules_of(Config(), version(A), {"v": pack()})["v"].limits == QueueLimits()

@@ -56,7 +56,7 @@ from tests.unit.router.session.simulated import Broker, Inbox, Tasks
 KEY = SAMU.publish_keys[0]
 QUEUE = SAMU.dispatch_queue
 SHARED_QUEUE = "dispatch.00"
-"""A dispatch queue of release 2.0, which all clients share."""
+"""A dispatch queue that belongs to no client, so that several clients' messages mix in it."""
 RETRY_QUEUES = tuple(delay.name for delay in names.RETRY_QUEUES)
 
 NOWHERE = Client("fr.health.nowhere")

@@ -2,7 +2,6 @@
 broker and clock."""
 
 import asyncio
-from collections.abc import Collection
 from types import SimpleNamespace
 from typing import Any
 
@@ -12,7 +11,6 @@ from msgspec.structs import replace
 from router import names
 from router.core.assignment import AWAY_SECONDS, CALM_INTERVAL_SECONDS, Assignment, QueueConsumers
 from router.core.directory.clients import Client
-from router.core.directory.release_2_0 import COUNT_DELAY_SECONDS
 from router.core.directory.vhost_view import Directory
 from router.core.routing.decisions import Rules
 from router.session import queues
@@ -24,7 +22,6 @@ from tests.unit.router.session.stage import Stage
 CLIENTS = tuple(Client(f"fr.health.samu{number}") for number in range(12))
 OWN_QUEUES = {client.dispatch_queue for client in CLIENTS}
 HUB_QUEUES = {source.queue for source in sources_of(())}
-SHARED_QUEUES = ("dispatch.00", "dispatch.01")
 PREFETCH = 32
 
 
@@ -74,7 +71,6 @@ class Hub:
         self.subscribers: dict[str, list[str]] = {}
         self.listings = 0
         self.answers = True
-        self.is_drained = False
         self._started = 0
 
     def start(self, workers: int) -> None:
@@ -106,9 +102,6 @@ class Hub:
             if who
         }
         return listed if self.answers else None
-
-    async def are_drained(self, _: Collection[str]) -> bool:
-        return self.is_drained
 
     @property
     def read_queues(self) -> set[str]:
@@ -258,60 +251,3 @@ def test_a_queue_that_clients_share_gets_a_larger_prefetch_than_a_clients_own(hu
         pipelines[CLIENTS[0].dispatch_queue].prefetch,
         pipelines[names.DEAD_INBOX].prefetch,
     ) == (32, 256)
-
-
-# ---- the upgrade from 2.0 ------------------------------------------------------------------------
-
-
-@pytest.fixture
-def old(hub: Hub) -> Hub:
-    """Two workers under a directory of release 2.0, whose shared queues are empty at the moment."""
-    hub.change(has_client_queues=False, shared_queues=SHARED_QUEUES)
-    hub.is_drained = True
-    hub.start(2)
-    hub.run(60)
-    assert hub.read_queues == {*SHARED_QUEUES, *HUB_QUEUES}
-    return hub
-
-
-def test_after_an_upgrade_per_client_queues_are_read_only_once_the_shared_ones_are_drained(
-    old: Hub,
-) -> None:
-    old.change(has_client_queues=True)
-    old.is_drained = False
-    old.run(120)
-    assert old.read_queues == {*SHARED_QUEUES, *HUB_QUEUES}
-    old.is_drained = True
-    old.run(10)
-    assert old.read_queues == OWN_QUEUES | HUB_QUEUES and old.loads == [6, 6]
-
-
-def test_a_message_count_from_before_the_upgrade_does_not_prove_shared_queues_are_drained(
-    old: Hub,
-) -> None:
-    old.change(has_client_queues=True)
-    old.run(COUNT_DELAY_SECONDS)
-    assert old.read_queues.isdisjoint(OWN_QUEUES)
-    old.run(3)
-    assert old.read_queues == OWN_QUEUES | HUB_QUEUES
-
-
-def test_a_worker_never_returns_to_the_shared_queues_when_the_management_api_fails_later(
-    old: Hub,
-) -> None:
-    old.change(has_client_queues=True)
-    old.run(30)
-    old.is_drained = False
-    old.change(directory=Directory(CLIENTS, "test"))
-    old.run(30)
-    assert old.read_queues == OWN_QUEUES | HUB_QUEUES
-
-
-def test_a_directory_without_shared_queues_ends_the_upgrade_even_without_a_management_api(
-    old: Hub,
-) -> None:
-    old.answers = old.is_drained = False
-    old.run(20)
-    old.change(has_client_queues=True, shared_queues=())
-    old.run(1)
-    assert old.read_queues == OWN_QUEUES | HUB_QUEUES

@@ -22,8 +22,7 @@ def strict_rules(clients: tuple[Client, ...] = (STRICT, SAMU2, SDIS, FLAT_STRICT
 
 @pytest.fixture(params=(QUEUE, SHARED_QUEUE))
 def stage(request: pytest.FixtureRequest) -> Stage:
-    """The same rules hold in a client's own queue, and in a shared one of release 2.0 while it is
-    drained."""
+    """The same rules hold in a client's own queue, and in one that several clients share."""
     made = Stage(strict_rules())
     made.pipeline(request.param, prefetch=16)
     return made

@@ -17,7 +17,6 @@ from router.status.nodes import (
     UNREACHED,
     Nodes,
     administrator_parts,
-    pinned_parts,
 )
 
 WELL = {"accepts_amqp10": False, "peers": [], "has_cluster_tls": True, "broken": {}}
@@ -103,19 +102,6 @@ def test_health_flags_unapproved_broker_administrators_and_always_flags_guest() 
         "eve": "DEGRADED",
         "guest": "DEGRADED",
     }
-
-
-def test_health_reports_hub_queues_whose_raft_log_cannot_be_truncated() -> None:
-    log = {"vhost": "ours", "queue": "x.in.ack", "bytes": 100 << 20, "is_dead_letter": False}
-    logs = [log, log | {"queue": "y.info", "is_dead_letter": True}, log | {"vhost": "theirs"}]
-    parts = pinned_parts(
-        [guarded(pinned=logs), guarded(False, pinned=logs), Node("b", True)], {"ours"}
-    )
-    keeps = "on ours it keeps 100 MiB of the broker's disk behind"
-    assert [(part.name, part.health, part.why) for part in parts] == [
-        ("x.in.ack", Health.DEGRADED, f"{keeps} a message that is not acknowledged"),
-        ("y.info", Health.DEGRADED, f"{keeps} a dead letter that has not left"),
-    ]
 
 
 def test_a_node_that_is_reachable_but_not_running_is_reported_as_starting() -> None:

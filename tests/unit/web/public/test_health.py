@@ -178,11 +178,6 @@ def test_public_health_shows_a_service_group_without_a_vhost_as_unknown_but_hide
     )
 
 
-def test_public_health_is_up_after_an_upgrade_while_the_broker_has_only_the_shared_queues() -> None:
-    shared = tuple(QueueDepth("dispatch.00", vhost.name, consumers=1) for vhost in VHOSTS)
-    assert words(health(broker=BrokerView(queues=shared))) == "UP UP UP UP UP"
-
-
 def test_a_disconnected_fire_service_hub_changes_only_the_fire_entries_of_public_health() -> None:
     assert ways(health(broker=view({("fire", "fr.health.fire.ack")}))) == "UP DEGRADED"
     gone = health(broker=view(INBOXES, connected=False))
