@@ -21,7 +21,7 @@ from validators.documents import judge
 _KINDS = {"RC-REF": "Ack", "RS-ERROR": "Error"}
 
 
-class Answer(Struct, frozen=True):
+class RouteVerdict(Struct, frozen=True):
     """What would happen to a message in one vhost.
 
     `passes` is true if the message would be delivered. `facts` are (label, text) pairs to print.
@@ -38,7 +38,7 @@ def publisher_of(rules: Rules, sender: str) -> Client | None:
     return directory.by_id.get(sender if partner is None else partner.id)
 
 
-def describe_route(rules: Rules, client: Client, sender: str, recipient: str) -> Answer:
+def describe_route(rules: Rules, client: Client, sender: str, recipient: str) -> RouteVerdict:
     """Describe the route to a recipient, and which message types may not be sent on it."""
     directory = rules.directory
     route = directory.route(recipient)
@@ -46,13 +46,13 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
         reason = (
             f"501: neither the sender nor the recipient is of this hub's force ({directory.force})"
         )
-        return Answer(False, [("refused", reason), *_reports(rules, client)])
+        return RouteVerdict(False, [("refused", reason), *_reports(rules, client)])
     if route is None:
         reason = f"501: {recipient} does not receive in the perimeter {directory.perimeter.name}"
-        return Answer(False, [("refused", reason), *_reports(rules, client)])
+        return RouteVerdict(False, [("refused", reason), *_reports(rules, client)])
     if (refusal := refused_sandbox(client, route.reader)) is not None:
         reason = f"{refusal.code:d}: {refusal.cause.partition(' / ')[2]}"
-        return Answer(False, [("refused", reason), *_reports(rules, client)])
+        return RouteVerdict(False, [("refused", reason), *_reports(rules, client)])
     other = rules.other_vhosts.get(route.vhost)
     facts = [
         ("inbox", f"{route.inboxes[names.MESSAGE]} in {route.vhost}, {route.format}"),
@@ -71,12 +71,12 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
         for rule, use_cases in forbidden.items()
     ]
     facts += [("declined", ", ".join(route.reader.declines))] * bool(route.reader.declines)
-    return Answer(True, [*facts, *_reports(rules, client)])
+    return RouteVerdict(True, [*facts, *_reports(rules, client)])
 
 
 def describe_message(
     rules: Rules, client: Client, sender: str, recipient: str, body: bytes, now: datetime
-) -> Answer:
+) -> RouteVerdict:
     """Describe what the hub would do now with a message, which may lack its envelope.
 
     The answer assumes that the hub has stored no vehicles from earlier messages of the same
@@ -91,23 +91,23 @@ def describe_message(
             ]
             facts += [("rule", decision.rule)] * bool(decision.rule)
             if decision.client is None:
-                return Answer(
+                return RouteVerdict(
                     False, [*facts, ("parked", "nobody gets a report about an error report")]
                 )
-            return Answer(False, [*facts, *_reports(rules, client)])
+            return RouteVerdict(False, [*facts, *_reports(rules, client)])
         case Forward():
             conversion = f"to {decision.converted_to}" if decision.converted_to else "none"
             facts = [("inbox", f"{decision.queue} in {rules.vhost}"), ("conversion", conversion)]
-            return Answer(True, [*facts, *_listed("lost", decision.lost)])
+            return RouteVerdict(True, [*facts, *_listed("lost", decision.lost)])
         case Relay():
             conversion = f"{decision.conversion}, {decision.format}"
             facts = [("inbox", f"{decision.queue} in {decision.vhost}"), ("conversion", conversion)]
-            return Answer(
+            return RouteVerdict(
                 True, [*facts, *_listed("lost", decision.lost), *_listed("filled", decision.filled)]
             )
         case Discard():
-            return Answer(False, [("recorded", f"{decision.unread_by} reads no reports")])
-    return Answer(False, [("retried", decision.reason)])
+            return RouteVerdict(False, [("recorded", f"{decision.unread_by} reads no reports")])
+    return RouteVerdict(False, [("retried", decision.reason)])
 
 
 def decision_about(

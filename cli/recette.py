@@ -87,7 +87,7 @@ def import_(
     from router.settings.config import find_config
     from validators import load_pack
     from web.sandbox.recette.book import find_files, read_book
-    from web.sandbox.recette.store import Store
+    from web.sandbox.recette.store import RunStore
 
     folder = models_of(pack, config).folder
     with failing():
@@ -112,7 +112,7 @@ def import_(
     say(f"SHA-256 {read.edition.sha256}")
     with failing():
         if find_config(config, os.environ) is not None:
-            store = Store((settings := settings_of(config)).ihm.file)
+            store = RunStore((settings := settings_of(config)).ihm.file)
             store.add_book(read)
             store.close()
             say(f"offered as {printable(read.edition.name)!r} at {settings.ihm.address}/recette/")

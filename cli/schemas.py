@@ -8,6 +8,8 @@ from typing import Annotated, Final, Literal
 import orjson
 import typer
 
+from admin.models.compare import compare
+from admin.models.text import as_json, comparison, details, markdown, tree
 from cli.app import add_group
 from cli.parts.fail import fail, failing, tell, unknown
 from cli.parts.files import PackName
@@ -25,8 +27,6 @@ from validators.code_maps import CODE_MAPS, CodeMaps, find_unlisted_targets, rea
 from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
 from validators.manifest import MANIFEST, Manifest, read_manifest
 from validators.release import XSD_SUFFIX, Options
-from web.sandbox.specs.compare import compare
-from web.sandbox.specs.text import as_json, comparison, details, markdown, tree
 
 _RESOURCES: Final = Path("src/main/resources")
 _JSON_FOLDER: Final = "json-schema"

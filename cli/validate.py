@@ -10,9 +10,9 @@ import typer
 from cli.parts.files import Files, ModelName, PackName, chosen, contents, printed, put
 from cli.parts.settings import ConfigFile
 from cli.parts.terminal import fit
+from validators.case.warnings import contradictions_in
 from validators.documents import Document, judge, validation_result
 from validators.sentences import Lang, sentence
-from web.sandbox.case.warnings import contradictions_in
 
 Language = Annotated[Lang, typer.Option("--lang", help="The language of the error messages.")]
 Output = Annotated[

@@ -20,7 +20,7 @@ from router.names import ABOUT_ANOTHER
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
 from watch.api import ClientDay, Minute
-from watch.waiting import Wait
+from watch.waiting import AcknowledgementWait
 
 DAY_SECONDS: Final = 86_400
 SLOT_SECONDS: Final = 900
@@ -123,10 +123,10 @@ class Daily:
         self._database.executemany(_ADD_MINUTE, [(at, *figures) for at, figures in minutes.items()])
         self._database.executemany(_SET_LATEST, [(*key, *last) for key, last in latest.items()])
 
-    def count_acknowledgements(self, waits: Iterable[Wait]) -> None:
+    def count_acknowledgements(self, waits: Iterable[AcknowledgementWait]) -> None:
         """Add the times that recipients took to acknowledge to their histograms."""
 
-        def key(wait: Wait) -> _Key:
+        def key(wait: AcknowledgementWait) -> _Key:
             bucket = round(math.log(max(wait.seconds, SHORTEST_SECONDS), STEP))
             return _slot(wait.ended_at), wait.reader, _WAITED, str(bucket)
 

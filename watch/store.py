@@ -48,7 +48,7 @@ def is_damage(error: Exception) -> bool:
     )
 
 
-class Position(Struct):
+class StreamPosition(Struct):
     """How far the stream is stored: the last entry's offset and routing key, and the event time.
 
     `offset` is -1 until the first entry is stored.
@@ -73,7 +73,7 @@ class Taken(Struct):
 
     events: list[MessageEvent] = []
     kept: list[MessageEvent] = []
-    waits: list[waiting.Wait] = []
+    waits: list[waiting.AcknowledgementWait] = []
     unreadable: int = 0
     untracked: int = 0
     has_gap: bool = False
@@ -103,17 +103,19 @@ class Store:
     def _create(self) -> None:
         self.database.executescript(f"BEGIN IMMEDIATE; {_SCHEMA} PRAGMA user_version = {VERSION};")
         self.index.begin(time.time())
-        self.database.execute("INSERT INTO position VALUES (?)", (msgspec.json.encode(Position()),))
+        self.database.execute(
+            "INSERT INTO position VALUES (?)", (msgspec.json.encode(StreamPosition()),)
+        )
         self.database.execute("COMMIT")
 
     def close(self) -> None:
         self.database.close()
 
-    def position(self) -> Position:
+    def position(self) -> StreamPosition:
         (json,) = self.database.execute("SELECT json FROM position").fetchone() or (b"",)
-        return msgspec.json.decode(json, type=Position)
+        return msgspec.json.decode(json, type=StreamPosition)
 
-    def _set_position(self, position: Position) -> None:
+    def _set_position(self, position: StreamPosition) -> None:
         self.database.execute("UPDATE position SET json = ?", (msgspec.json.encode(position),))
 
     def take(
@@ -143,7 +145,9 @@ class Store:
             self._set_position(position)
         return taken
 
-    def _take(self, entry: Entry, position: Position, taken: Taken, client_of: ClientOf) -> None:
+    def _take(
+        self, entry: Entry, position: StreamPosition, taken: Taken, client_of: ClientOf
+    ) -> None:
         step = 1
         events = []
         try:
@@ -179,7 +183,9 @@ class Store:
             is_lost = before.directory_origin not in (None, directory_origin)
             stored_at = 0.0 if is_lost else before.stored_at
             self._set_position(
-                Position(time=before.time, stored_at=stored_at, directory_origin=directory_origin)
+                StreamPosition(
+                    time=before.time, stored_at=stored_at, directory_origin=directory_origin
+                )
             )
             if is_lost:
                 return self.waiting.set_lost(before.time.now)

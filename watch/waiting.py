@@ -133,7 +133,7 @@ class WaitingMessage(Struct, frozen=True, gc=False):
     """The error code with which the hub refused the recipient's answer, or 0."""
 
 
-class Wait(Struct, frozen=True, gc=False):
+class AcknowledgementWait(Struct, frozen=True, gc=False):
     """How long a message waited for its acknowledgement, which came at `ended_at` (epoch)."""
 
     vhost: str
@@ -151,7 +151,7 @@ class Followed(Struct):
     """
 
     kept: list[MessageEvent] = []
-    waits: list[Wait] = []
+    waits: list[AcknowledgementWait] = []
     untracked: int = 0
 
 
@@ -215,7 +215,9 @@ class WaitingTable:
         kept = tuple(each for each in event.more_references if each.about in awaited)
         return msgspec.structs.replace(event, more_references=kept)
 
-    def _step(self, event: MessageEvent, now: float, *, may_wait: bool) -> list[Wait]:
+    def _step(
+        self, event: MessageEvent, now: float, *, may_wait: bool
+    ) -> list[AcknowledgementWait]:
         """Apply the outcome of a message that is not an answer. Return the waits that it ends."""
         key = own_id(event.distribution_id), event.recipient, event.sender or event.client
         match event.action:
@@ -248,7 +250,9 @@ class WaitingTable:
                 self._execute(query, (*key[:2], event.client))
         return []
 
-    def _arrive(self, event: MessageEvent, key: tuple[str, str, str], now: float) -> list[Wait]:
+    def _arrive(
+        self, event: MessageEvent, key: tuple[str, str, str], now: float
+    ) -> list[AcknowledgementWait]:
         """Add a waiting message, unless it has already ended or an earlier copy is in an inbox.
 
         If the acknowledgement came before the message, return the wait that it ended.
@@ -267,7 +271,7 @@ class WaitingTable:
                 query = f"UPDATE ended SET id = ?, client = ?, use_case = ? WHERE {_KEY}"  # noqa: S608
                 self._execute(query, (*about, *key))
                 if state == State.ACKNOWLEDGED:
-                    return [Wait(vhost, reader, ended_at, max(0.0, ended_at - at))]
+                    return [AcknowledgementWait(vhost, reader, ended_at, max(0.0, ended_at - at))]
                 return []
             has_ended = (
                 ending_after(state, event)
@@ -325,7 +329,7 @@ class WaitingTable:
         self._execute(_ENDS, (*key, state, event.at.timestamp(), now, *(about or (None, "", ""))))
         return state or State.UNKNOWN
 
-    def _answer(self, answer: MessageEvent, now: float, waits: list[Wait]) -> bool:
+    def _answer(self, answer: MessageEvent, now: float, waits: list[AcknowledgementWait]) -> bool:
         """End the messages that an answer references, and return whether any was waiting.
 
         Their waiting times are appended to `waits`. A partner hub may act for either party.
@@ -346,7 +350,7 @@ class WaitingTable:
         for recipient, sender, vhost, reader, delivered_at, *about in rows:
             ending = self._end((key, recipient, sender), answer, now, about)
             if ending is State.ACKNOWLEDGED and vhost:
-                waits.append(Wait(vhost, reader, at, max(0.0, at - delivered_at)))
+                waits.append(AcknowledgementWait(vhost, reader, at, max(0.0, at - delivered_at)))
         state = (
             None if rows else self._end((key, answer.sender, answer.recipient), answer, now, None)
         )

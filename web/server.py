@@ -45,7 +45,7 @@ from web.sandbox.messages.history import History
 from web.sandbox.messages.sent_copies import SentCopies
 from web.sandbox.recette import api as recette_api
 from web.sandbox.recette.runner import Runner
-from web.sandbox.recette.store import Store
+from web.sandbox.recette.store import RunStore
 from web.sandbox.robot import api as robot_api
 from web.sandbox.robot.partner import Robots
 from web.sandbox.specs import serving
@@ -55,7 +55,7 @@ from web.shared.access import Access
 from web.shared.body_limit import BodyLimit
 from web.shared.fairness import SWITCH_SECONDS
 from web.shared.hub import Hub
-from web.shared.login import CALLBACK, Login
+from web.shared.login import CALLBACK, LoginRoutes
 from web.shared.parties import Parties
 from web.shared.requests import ApiError
 from web.shared.signed_invitations import signing_key
@@ -156,7 +156,7 @@ def application(config: Config) -> Starlette:
     following = Following(parties, history, access)
     mailboxes = Mailboxes(parties, history, players)
     robots = Robots(parties, history)
-    recette = Runner(Store(config.ihm.file), parties, robots, history)
+    recette = Runner(RunStore(config.ihm.file), parties, robots, history)
     parties.before_use = partial(_forget_former_holders, config, access, history, recette.store)
     packs = Packs(config.packs.folder)
     folders = pack_folders(config.packs.folder)
@@ -188,7 +188,7 @@ def application(config: Config) -> Starlette:
             *client_api.ROUTES,
             *operations.ROUTES,
             *robot_api.ROUTES,
-            *Login(config).routes(),
+            *LoginRoutes(config).routes(),
             *Public(parties).routes(),
             *recette_api.ROUTES,
             *serving.ROUTES,
@@ -221,7 +221,7 @@ def application(config: Config) -> Starlette:
 
 
 def _forget_former_holders(
-    config: Config, access: Access, history: History, store: Store, version: Version
+    config: Config, access: Access, history: History, store: RunStore, version: Version
 ) -> None:
     """Delete the stored data that a new version of the directory makes private.
 

@@ -2,6 +2,7 @@
 
 from msgspec.structs import replace
 
+from admin.directory.writer import DirectoryWriter
 from admin.topology.apply import Options, Say, change
 from admin.topology.file import first_content, follow
 from router import names
@@ -10,7 +11,6 @@ from router.core.directory.clients import Client
 from router.core.directory.routes import served_perimeters
 from router.core.directory.version import Content, NotPossible, Version, completed
 from router.core.directory.vhosts import CROSSINGS
-from router.directory.writer import Writer
 from router.observe.audit import AuditFact
 from router.settings.config import Config
 
@@ -79,7 +79,7 @@ def move(
     done = change(config, api, edit, Options("clients move", facts), say)
     follow(config, done, [client_id], say)
     client = next(each for each in done.version.content.clients if each.id == client_id)
-    with Writer(config, say, alone=False) as broker:
+    with DirectoryWriter(config, say, alone=False) as broker:
         for vhost in (name for name in client.vhosts if not client.receives_on(name)):
             depths = (broker.depth(vhost, inbox) for inbox in client.inboxes)
             if waiting := sum(depth.ready for depth in depths if depth is not None):
@@ -88,7 +88,7 @@ def move(
 
 def _check_consumers(config: Config, client: Client, vhost: str) -> None:
     inboxes = (client.inbox(kind) for kind in names.KINDS if client.reports or kind != names.INFO)
-    with Writer(config, print, alone=False) as broker:
+    with DirectoryWriter(config, print, alone=False) as broker:
         depths = {inbox: broker.depth(vhost, inbox) for inbox in inboxes}
     if unread := [inbox for inbox, depth in depths.items() if depth is None or not depth.consumers]:
         raise NotPossible(

@@ -8,6 +8,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import fields, replace
 
+from admin.directory.faults import directory_faults
 from admin.national.choices import Choices
 from admin.national.files import NationalFiles
 from admin.national.findings import Findings
@@ -18,7 +19,6 @@ from admin.topology.summary import SCREEN_LINES
 from router.core.directory.routes import changed_routes
 from router.core.directory.version import Content, NotPossible, completed, name_of
 from router.core.directory.vhosts import Vhost
-from router.directory.faults import directory_faults
 from router.directory.file import DirectoryFile, read_directory_file, write_directory_file
 from router.observe.audit import Audit
 from router.settings.config import Config

@@ -17,6 +17,9 @@ from typing import Final
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from admin.directory.capacity import capacity_faults, capacity_warnings
+from admin.directory.faults import declined_faults, directory_faults, kept_faults
+from admin.directory.writer import DirectoryWriter
 from admin.topology.broker_state import Actual, read_actual, read_vhost
 from admin.topology.broker_version import version_faults, version_warnings
 from admin.topology.client_flags import (
@@ -57,11 +60,8 @@ from router.core.directory.version import (
     content_of,
     next_version,
 )
-from router.directory.capacity import capacity_faults, capacity_warnings
-from router.directory.faults import declined_faults, directory_faults, kept_faults
 from router.directory.file import DirectoryFile
 from router.directory.release import releases_of_routers
-from router.directory.writer import Writer
 from router.observe.audit import Audit, AuditError, AuditFact
 from router.observe.person import command_person
 from router.settings.config import Config
@@ -198,7 +198,7 @@ def version_in_force(config: Config, api: Management) -> Version | None:
 
     Returns None if the directory has no version yet. Raises ManagementError.
     """
-    with Writer(config, print, alone=False) as writer:
+    with DirectoryWriter(config, print, alone=False) as writer:
         return _lock_and_read(config, api, writer)
 
 
@@ -211,7 +211,7 @@ def make_plan(
     `change`.
     """
     _check_broker_version(api)
-    with Writer(config, print, alone=False) as writer:
+    with DirectoryWriter(config, print, alone=False) as writer:
         return _planned(
             config, api, writer, edit, Options(read_packs=True, file=file), routes_first=False
         )
@@ -232,7 +232,7 @@ def change(
         for warning in _check_broker_version(api):
             say(warning)
     repaired = options.members and repair_members(config, api, say)
-    with Writer(config, say) as writer:
+    with DirectoryWriter(config, say) as writer:
         first = last = _planned(config, api, writer, edit, options, routes_first=True)
         repaired = repaired or writer.lacks_last_version
         _carry_out(config, api, writer, first, options, say)
@@ -270,7 +270,12 @@ def _note_certificate(config: Config, api: Management) -> None:
 
 
 def _carry_out(
-    config: Config, api: Management, writer: Writer, planned: Planned, options: Options, say: Say
+    config: Config,
+    api: Management,
+    writer: DirectoryWriter,
+    planned: Planned,
+    options: Options,
+    say: Say,
 ) -> None:
     """Audit a plan, run its operations in order, write its version, and read the result back."""
     todo = planned.plan
@@ -355,7 +360,7 @@ def _check_broker_version(api: Management) -> list[str]:
 def _planned(
     config: Config,
     api: Management,
-    writer: Writer,
+    writer: DirectoryWriter,
     edit: Edit,
     options: Options,
     *,
@@ -463,7 +468,7 @@ def _says_the_same(version: Version, before: Version) -> bool:
     )
 
 
-def _lock_and_read(config: Config, api: Management, writer: Writer) -> Version | None:
+def _lock_and_read(config: Config, api: Management, writer: DirectoryWriter) -> Version | None:
     """Take the directory's lock, and return the version in force, or None if there is none.
 
     On a new broker the lock cannot be taken yet, because it lives in the hub's own vhost.
@@ -544,7 +549,7 @@ def _with_blocks_kept(
 
 
 def _side_faults(
-    api: Management, writer: Writer, actual: Actual, clients: Iterable[Client]
+    api: Management, writer: DirectoryWriter, actual: Actual, clients: Iterable[Client]
 ) -> Iterable[SettingsFault]:
     """Yield an error for each of `clients` that has messages in an inbox.
 
@@ -576,7 +581,9 @@ def _guest_key_faults(config: Config, before: Version | None, wanted: Content) -
         return [error]
 
 
-def _close_inboxes(config: Config, api: Management, writer: Writer, planned: Planned) -> bool:
+def _close_inboxes(
+    config: Config, api: Management, writer: DirectoryWriter, planned: Planned
+) -> bool:
     """Close the inboxes of clients whose `test` flag changes, and check that they are empty.
 
     Returns whether there are such clients. The count taken while planning is not enough: a message
@@ -602,7 +609,9 @@ def _close_inboxes(config: Config, api: Management, writer: Writer, planned: Pla
     return True
 
 
-def _open_inboxes(config: Config, api: Management, writer: Writer, version: Version) -> None:
+def _open_inboxes(
+    config: Config, api: Management, writer: DirectoryWriter, version: Version
+) -> None:
     """Restore the bindings and permissions of `version` that `_close_inboxes` removed."""
     todo = plan(
         config,
@@ -619,7 +628,7 @@ def _open_inboxes(config: Config, api: Management, writer: Writer, version: Vers
 def _perform(
     config: Config,
     api: Management,
-    writer: Writer,
+    writer: DirectoryWriter,
     operations: Sequence[Operation],
     say: Say,
     progress: Callable[[str, float], None] | None = None,
@@ -649,7 +658,7 @@ def _is_postponed(operation: Operation) -> bool:
     return isinstance(operation, DeleteQueue)
 
 
-def _is_idle(writer: Writer, operation: DeleteQueue) -> bool:
+def _is_idle(writer: DirectoryWriter, operation: DeleteQueue) -> bool:
     """Return whether a queue is empty and has no consumer right now.
 
     The figures on which the plan was based are several seconds old.

@@ -8,6 +8,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from admin.directory.writer import DirectoryWriter
 from admin.topology.broker_state import Actual, read_depth
 from router import names
 from router.broker.management import Management
@@ -18,7 +19,6 @@ from router.core.directory.version import (
     Version,
     is_due,
 )
-from router.directory.writer import Writer
 
 DEPTH_READINGS: Final = 8
 """How often to ask the management API whether a queue is empty.
@@ -77,7 +77,7 @@ def with_kept(wanted: Content, kept: Iterable[Membership]) -> Content:
 
 
 def kept_clients(
-    api: Management, writer: Writer, going: Iterable[Membership], kinds: Sequence[str]
+    api: Management, writer: DirectoryWriter, going: Iterable[Membership], kinds: Sequence[str]
 ) -> Iterable[KeptClient]:
     """Yield the departing clients that must stay, because an inbox of `kinds` holds messages."""
     for member in going:
@@ -92,7 +92,7 @@ def kept_clients(
             yield KeptClient(member, reason)
 
 
-def count_messages(api: Management, writer: Writer, vhost: str, queue: str) -> int:
+def count_messages(api: Management, writer: DirectoryWriter, vhost: str, queue: str) -> int:
     """Count a queue's messages, including unacknowledged ones.
 
     Only the management API counts unacknowledged messages, and it is a few seconds late. So the API
@@ -109,7 +109,7 @@ def count_messages(api: Management, writer: Writer, vhost: str, queue: str) -> i
     return counted or 1
 
 
-def send_back(writer: Writer, member: Membership, say: Callable[[str], None]) -> None:
+def send_back(writer: DirectoryWriter, member: Membership, say: Callable[[str], None]) -> None:
     """Reject the messages in a removed client's inboxes, so that their senders get error reports.
 
     The client's own error reports stay in its `info` inbox, in case the client is added again.

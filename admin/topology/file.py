@@ -10,6 +10,8 @@ from enum import Enum, auto
 
 from msgspec.structs import replace
 
+from admin.directory.merge import Merged, listed_twice, merge, merge_new
+from admin.directory.writer import DirectoryWriter
 from admin.topology.apply import Applied, Edit, Options, change, version_in_force
 from admin.topology.client_flags import unblocked
 from router.broker.management import Management, ManagementError, management_of
@@ -21,8 +23,6 @@ from router.directory.file import (
     read_directory_file,
     write_directory_file,
 )
-from router.directory.merge import Merged, listed_twice, merge, merge_new
-from router.directory.writer import Writer
 from router.settings.config import Config
 from router.settings.files import locked
 from router.settings.strict import SettingsError, SettingsFault
@@ -100,7 +100,7 @@ def _caught_up(config: Config, file: DirectoryFile, now: Version, others: Others
 
 def _earlier(config: Config, number: int, now: Version) -> Version | None:
     """Read the directory version that a file is based on; None if the stream does not have it."""
-    with Writer(config, print, alone=False) as broker:
+    with DirectoryWriter(config, print, alone=False) as broker:
         broker.lock()
         return broker.read_earlier(number, now)
 

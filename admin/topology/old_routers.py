@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping
 
 from router.core.directory.version import Version
-from router.directory.release import MAY_LEAVE_HEALTH_FORMAT, Release
+from router.directory.release import MAY_LEAVE_HEALTH_FORMAT, RouterRelease
 from router.settings.strict import SettingsFault
 from validators.manifest import Manifest
 
@@ -22,7 +22,9 @@ def new_format(before: Version | None, version: Version, manifests: Mapping[str,
     return 0
 
 
-def old_router_faults(needed_format: int, routers: Iterable[Release]) -> Iterator[SettingsFault]:
+def old_router_faults(
+    needed_format: int, routers: Iterable[RouterRelease]
+) -> Iterator[SettingsFault]:
     """Yield an error if one of the running routers does not read this format."""
     if any(router.format < needed_format for router in routers):
         yield SettingsFault(

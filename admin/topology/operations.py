@@ -100,7 +100,7 @@ class CreateExchange(Operation, frozen=True):
 
 
 class CreateQueue(Operation, frozen=True):
-    """Creates a queue. It has no `perform`, because it needs AMQP: see `Writer.declare`."""
+    """Creates a queue. It needs AMQP, and so has no `perform`: see `DirectoryWriter.declare`."""
 
     plural = "queues"
     vhost: str

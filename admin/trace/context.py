@@ -2,12 +2,12 @@
 
 from collections.abc import Iterator, Sequence
 
+from admin.directory.writer import DirectoryWriter
 from admin.topology.apply import version_in_force
 from admin.trace.story import TracedMessage
 from router.broker.management import ManagementError, management_of
 from router.core.directory.clients import client_finder
 from router.core.directory.version import Content
-from router.directory.writer import Writer
 from router.settings.config import Config
 from router.settings.strict import SettingsError
 from watch.state import State
@@ -42,7 +42,7 @@ def _blocked_recipients(content: Content, messages: Sequence[TracedMessage]) -> 
 
 def _unrouted_messages(config: Config, content: Content) -> Iterator[str]:
     """Yield a line for each vhost where confirmed messages wait, since they have no event yet."""
-    with Writer(config, print, alone=False) as writer:
+    with DirectoryWriter(config, print, alone=False) as writer:
         for vhost in (each.name for each in content.vhosts):
             queues = (client.dispatch_queue for client in content.clients if client.is_on(vhost))
             depths = [depth for queue in queues if (depth := writer.depth(vhost, queue))]

@@ -18,7 +18,7 @@ from bench.hub import BenchHub
 from bench.processes import wait_until
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HUBEX, HubexProcess
-from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import Content, Version, content_of
 
 WATCH: Final = (*HUBEX, "watch", "--config")
@@ -117,5 +117,6 @@ def _with_new_rule(before: Version | None) -> Content:
     """Return the directory with a rule of a new name, which forbids nothing that the load sends."""
     name = f"before-the-cut-{before.number if before else 0}"
     return replace(
-        content_of(before), sharing=Policy(rule=(SharingRule(name, False, use_cases=("RS-URL",)),))
+        content_of(before),
+        sharing=SharingPolicy(rule=(SharingRule(name, False, use_cases=("RS-URL",)),)),
     )

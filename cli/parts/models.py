@@ -2,11 +2,11 @@
 
 from pathlib import Path
 
+from admin.models.fields import Models
 from cli.parts.fail import fail, failing
 from cli.parts.settings import settings_of
 from router.settings.pack_folders import pack_folder, pack_folders, shipped_packs
 from validators import PackError, load_pack
-from web.sandbox.specs.fields import Models
 
 
 def named_folder(given: str, imported: Path) -> Path:

@@ -20,7 +20,7 @@ from router.conversions.context import PART_SUFFIX, Context, Element, Rule, find
 from router.conversions.crossing import BY_ROOT, HEADER, KEEP_HEADER, STATE, limit_fields
 from router.conversions.fit import Fitting
 from router.conversions.refusals import NotConvertible, refusal
-from router.conversions.rules import Compiler, Models, Rules, UseCaseRules
+from router.conversions.rules import Compiler, ConversionRules, Models, UseCaseRules
 from router.conversions.site_codes import compile_maps
 from router.conversions.size_budget import SizeBudget
 from router.conversions.vehicles import Fleet, Gathered, gather, leave_out, spread
@@ -103,7 +103,7 @@ class Conversion:
     """
 
     def __init__(
-        self, rules: Rules, source: Side, target: Side, pack: Pack, source_pack: Pack
+        self, rules: ConversionRules, source: Side, target: Side, pack: Pack, source_pack: Pack
     ) -> None:
         """Compile the steps. `pack` is the target's model pack, and `source_pack` the source's."""
         self.source = source
@@ -373,7 +373,7 @@ def _plan_versions(source: str, target: str) -> list[str]:
     return [f"{GENERATIONS[at]}_{GENERATIONS[at + forward]}" for at in range(start, end, forward)]
 
 
-def _compile_steps(rules: Rules, names: list[str], target_models: Models) -> list[_Step]:
+def _compile_steps(rules: ConversionRules, names: list[str], target_models: Models) -> list[_Step]:
     """Compile the named steps.
 
     The last step's result is fitted later, after the target's code maps have been applied.
@@ -389,7 +389,7 @@ def _compile_steps(rules: Rules, names: list[str], target_models: Models) -> lis
     return steps
 
 
-def _compile_step(rules: Rules, name: str, models: Models) -> Mapping[str, _UseCase]:
+def _compile_step(rules: ConversionRules, name: str, models: Models) -> Mapping[str, _UseCase]:
     """Compile the rules of one conversion step, such as v1 to v2.
 
     A type of content that may be sent between health and fire services, and has no rules, passes

@@ -47,7 +47,7 @@ class UseCaseRules(Struct, frozen=True, forbid_unknown_fields=True):
     """
 
 
-class Rules(Struct, frozen=True):
+class ConversionRules(Struct, frozen=True):
     """All conversion rules, and the lookup tables that they refer to."""
 
     steps: Mapping[str, Mapping[str, UseCaseRules]]
@@ -59,7 +59,7 @@ class Rules(Struct, frozen=True):
     """The shipped models by version, to which a message is fitted between two steps."""
 
 
-def load_rules(schemas: Path) -> Rules:
+def load_rules(schemas: Path) -> ConversionRules:
     """Load the conversion rules from the folder that holds the shipped model packs.
 
     Raises OSError, ValueError or PackError.
@@ -75,7 +75,7 @@ def load_rules(schemas: Path) -> Rules:
         for name, text in texts.items()
     }
     between = {name: load_pack(schemas / name).classes()[2] for name in _BETWEEN}
-    return Rules(
+    return ConversionRules(
         steps, codes, meanings, _read_names(schemas / _BETWEEN[-1], between[_BETWEEN[-1]]), between
     )
 
@@ -138,7 +138,7 @@ class Compiler:
     `model` is the schema of the result.
     """
 
-    def __init__(self, rules: Rules, model: Object | None) -> None:
+    def __init__(self, rules: ConversionRules, model: Object | None) -> None:
         self._rules = rules
         self._model = model
 

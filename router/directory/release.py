@@ -22,7 +22,7 @@ _TAG_PREFIX: Final = "hubex-release"
 _MODULES: Final = Path(__file__).parents[2] / "deploy" / "rabbitmq" / "hubex"
 
 
-class Release(NamedTuple):
+class RouterRelease(NamedTuple):
     """The digest of a release's Erlang modules, and the newest format that it reads.
 
     The defaults stand for a router of 3.0.0 or older, which says neither.
@@ -36,13 +36,13 @@ class Release(NamedTuple):
 
 
 @cache
-def own_release() -> Release:
+def own_release() -> RouterRelease:
     """Return this release. hubex_node.erl computes the same digest from a node's files."""
     sources = b"".join(file.read_bytes() for file in sorted(_MODULES.glob("*.erl")))
-    return Release(sha256(sources).hexdigest()[:12], NEWEST_FORMAT)
+    return RouterRelease(sha256(sources).hexdigest()[:12], NEWEST_FORMAT)
 
 
-def releases_of_routers(consumers: Iterable[Consumer], router_user: str) -> set[Release]:
+def releases_of_routers(consumers: Iterable[Consumer], router_user: str) -> set[RouterRelease]:
     """Return the releases of the running routers, given the consumers of the hub's own vhost."""
     return {
         _release_in(each.consumer_tag)
@@ -51,8 +51,8 @@ def releases_of_routers(consumers: Iterable[Consumer], router_user: str) -> set[
     }
 
 
-def _release_in(tag: str) -> Release:
+def _release_in(tag: str) -> RouterRelease:
     match tag.split():
         case [prefix, modules, number, *_] if prefix == _TAG_PREFIX and number.isdecimal():
-            return Release(modules, int(number))
-    return Release()
+            return RouterRelease(modules, int(number))
+    return RouterRelease()

@@ -15,7 +15,7 @@ from typing import Any, Final
 from msgspec import Struct
 from msgspec.structs import FieldInfo, fields
 
-from router.core.directory.sharing import Policy
+from router.core.directory.sharing import SharingPolicy
 from router.core.directory.version import Content
 
 REMOVED_KEY: Final = "shards"
@@ -164,7 +164,7 @@ def _has_same_values(piece: str, other: str) -> bool:
         return False
 
 
-def _policy_tables(policy: Policy) -> Iterator[str]:
+def _policy_tables(policy: SharingPolicy) -> Iterator[str]:
     if policy.exercise is not None:
         yield f"[sharing]\nexercise = {_literal(policy.exercise)}\n"
     for rule in policy.rule:

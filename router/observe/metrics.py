@@ -32,7 +32,7 @@ the sum in seconds.
 _NOTHING_OBSERVED: Final = (0.0,) * (len(LATENCY_BOUNDS_SECONDS) + 2)
 
 
-class Change(msgspec.Struct, array_like=True, gc=False):
+class MetricUpdate(msgspec.Struct, array_like=True, gc=False):
     """An update for the supervisor: a gauge's value, or the increase of a counter or histogram.
 
     It is encoded as `[["hubex_messages_received_total", "15-15"], [3]]`.
@@ -111,7 +111,7 @@ class Counts:
             found = self._latencies[series] = Latencies()
         return found
 
-    def changes(self) -> Iterator[Sequence[Change]]:
+    def changes(self) -> Iterator[Sequence[MetricUpdate]]:
         """Yield the changes in lists of up to `MOST_CHANGES`. The next call yields any left over.
 
         Call this every `FLUSH_SECONDS` even if nothing can be sent, because the observed latencies
@@ -127,11 +127,11 @@ class Counts:
             ]
         return self._parts()
 
-    def _parts(self) -> Iterator[Sequence[Change]]:
+    def _parts(self) -> Iterator[Sequence[MetricUpdate]]:
         while self._changed:
             part = self._changed[:MOST_CHANGES]
             self._changed = self._changed[MOST_CHANGES:]
-            yield [Change(series, self._take(series)) for series in part]
+            yield [MetricUpdate(series, self._take(series)) for series in part]
 
     def _take(self, series: Series) -> Values:
         latencies = self._latencies.get(series)

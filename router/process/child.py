@@ -26,7 +26,7 @@ from router.process.heartbeat import (
 from router.process.machine import worker_count
 from router.process.supervisor_metrics import WorkerMetrics
 from router.settings.config import Config, as_bytes
-from router.status.health import Cause, Layout, WorkerStatus
+from router.status.health import DirectorySummary, ExitCause, WorkerStatus
 
 WORKER_MODULE = "router.process.worker"
 LONGEST_WHY_CHARACTERS = 200
@@ -126,7 +126,7 @@ class Child:
         """Whether the current process has sent its first heartbeat."""
         self.reload_due = False
         """Whether the process is still to be sent SIGHUP."""
-        self.restarts: dict[Cause, int] = {}
+        self.restarts: dict[ExitCause, int] = {}
         self._rules = rules
         self._replica = replica
         self._marks_fd = marks_fd
@@ -137,7 +137,7 @@ class Child:
         self._ready = False
         self.why = "is starting"
         """The reason why the worker is not ready."""
-        self._layout = Layout()
+        self._layout = DirectorySummary()
         self._faults: tuple[str, ...] = ()
         self._buffer = b""
 
@@ -259,18 +259,18 @@ class Child:
         self.kill_at = now + self._rules.stack_seconds
         self.signal(STACK_SIGNAL)
 
-    def gone(self, now: float, *, again: bool) -> tuple[Cause, float]:
+    def gone(self, now: float, *, again: bool) -> tuple[ExitCause, float]:
         """Note that the process has exited, and schedule a restart if `again` is true.
 
         Return the cause of the exit, and the seconds for which the process ran.
         """
         code = None if self.process is None else self.process.returncode
         if self.hung:
-            cause = Cause.HANG
+            cause = ExitCause.HANG
         elif code is not None and code < 0:
-            cause = Cause.SIGNAL
+            cause = ExitCause.SIGNAL
         else:
-            cause = Cause.EXIT
+            cause = ExitCause.EXIT
 
         alive_seconds = now - self._started_at
         self._metrics.ended(self.index)

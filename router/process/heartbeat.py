@@ -21,8 +21,8 @@ from contextlib import suppress
 import msgspec
 
 from router.core.routing.crash_markers import MARKS_BYTES, CrashMarkers
-from router.observe.metrics import Change
-from router.status.health import Layout
+from router.observe.metrics import MetricUpdate
+from router.status.health import DirectorySummary
 
 FD_VARIABLE = "HUBEX_SUPERVISOR_FD"
 """The environment variable with the descriptor of the worker's socket to its supervisor."""
@@ -52,11 +52,11 @@ class WorkerReport(msgspec.Struct, omit_defaults=True):
     beat: int | None = None
     ready: bool | None = None
     why: str = ""
-    layout: Layout | None = None
+    layout: DirectorySummary | None = None
     """The directory version and the vhosts that the worker uses. It is sent with `ready`."""
     faults: tuple[str, ...] = ()
     """The problems that keep the worker from serving the whole directory, sent with `ready`."""
-    changes: tuple[Change, ...] = ()
+    changes: tuple[MetricUpdate, ...] = ()
 
 
 class SupervisorLink:
@@ -99,7 +99,11 @@ class SupervisorLink:
         self._beat(self._loop.time())
 
     def ready(
-        self, ready: bool, why: str = "", layout: Layout | None = None, faults: tuple[str, ...] = ()
+        self,
+        ready: bool,
+        why: str = "",
+        layout: DirectorySummary | None = None,
+        faults: tuple[str, ...] = (),
     ) -> None:
         """Send the worker's readiness, with the reason if it is not ready, when it changes."""
         report = WorkerReport(ready=ready, why=why, layout=layout, faults=faults)
@@ -107,12 +111,12 @@ class SupervisorLink:
             self._ready = report
             self._send()
 
-    def count(self, changes: Iterator[Sequence[Change]]) -> None:
+    def count(self, changes: Iterator[Sequence[MetricUpdate]]) -> None:
         """Send as many metric changes as the socket accepts now; the rest stay in the iterator."""
         while self._sent_all() and (batch := next(changes, None)) is not None:
             self._rest = _line(WorkerReport(changes=tuple(batch)))
 
-    def finish(self, changes: Iterator[Sequence[Change]]) -> None:
+    def finish(self, changes: Iterator[Sequence[MetricUpdate]]) -> None:
         """Send all remaining metric changes and close the link.
 
         This blocks, but stops trying if the supervisor reads nothing for 1 s.

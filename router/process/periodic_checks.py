@@ -14,7 +14,7 @@ from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.observe.crash_output import traceback_of
 from router.observe.events import Fact, Notice
-from router.status.health import Layout
+from router.status.health import DirectorySummary
 
 SLOW_PERIOD_SECONDS: Final = 60.0
 """The period of the checks whose results change slowly, or that are expensive for the broker."""
@@ -73,7 +73,7 @@ class StuckDeadLetters:
     thread.
     """
 
-    def __init__(self, monitor: Monitor | None, layout: Callable[[], Layout]) -> None:
+    def __init__(self, monitor: Monitor | None, layout: Callable[[], DirectorySummary]) -> None:
         self._monitor = monitor
         self._layout = layout
         self._asked_at: dict[str, float] = {}

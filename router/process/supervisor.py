@@ -24,7 +24,7 @@ from router.observe.logs import EventLog
 from router.process.child import Child, Supervision
 from router.process.heartbeat import REFUSED, marks_in, new_marks_memory, new_replica_name
 from router.process.supervisor_metrics import WorkerMetrics
-from router.status.health import Cause, HubStatus, Phase
+from router.status.health import ExitCause, HubStatus, Phase
 
 LONGEST_TURN_SECONDS = 1.0
 """The longest time that the supervisor's loop waits before it checks on the workers."""
@@ -149,7 +149,7 @@ class Supervisor:
         running = self._phase is Phase.RUNNING
         refused = running and code == REFUSED and not child.restarts
         cause, alive_seconds = child.gone(now, again=running and not refused)
-        if cause is not Cause.EXIT:
+        if cause is not ExitCause.EXIT:
             self._marks.note_kill()
 
         # SIGTERM kills a worker that has not installed its handler yet. That is a clean stop,

@@ -19,9 +19,9 @@ from prometheus_client.registry import Collector
 from router.broker.monitor import Revocations
 from router.observe.catalogue import BY_NAME, LATENCY_BOUNDS_SECONDS, METRICS, Home, MetricType
 from router.observe.catalogue import Metric as Described
-from router.observe.metrics import Change, Series, Values
+from router.observe.metrics import MetricUpdate, Series, Values
 from router.process.machine import cpu_seconds, resident_bytes
-from router.status.health import Cause, Health, HubStatus, Part
+from router.status.health import ExitCause, Health, HubStatus, Part
 from router.status.revocation import list_ends
 
 Sample = tuple[tuple[str, ...], float]
@@ -43,7 +43,7 @@ class WorkerMetrics(Collector):
         self._gauges: defaultdict[int, dict[Series, Values]] = defaultdict(dict)
         """The latest gauge values of each worker, by the worker's index."""
 
-    def take(self, worker: int, changes: Iterable[Change]) -> None:
+    def take(self, worker: int, changes: Iterable[MetricUpdate]) -> None:
         """Add the changes that a worker has sent."""
         gauges = self._gauges[worker]
         counted = self._counted
@@ -97,7 +97,7 @@ class WorkerMetrics(Collector):
         return by_name
 
 
-def _kind(change: Change) -> MetricType | None:
+def _kind(change: MetricUpdate) -> MetricType | None:
     """Return the type of a change's metric, or None if the change does not fit the catalogue.
 
     A name, labels or values may not fit after an upgrade, when a restarted worker is newer than its
@@ -164,7 +164,7 @@ class SupervisorMetrics(Collector):
             "hubex_worker_restarts_total": [
                 ((str(w.index), cause), w.restarts.get(cause, 0))
                 for w in workers
-                for cause in Cause
+                for cause in ExitCause
             ],
             "hubex_heartbeat_age_seconds": [
                 ((str(w.index),), now - w.last_beat_at)

@@ -61,7 +61,7 @@ from router.session.vhost import VhostSession
 from router.settings.config import Config, from_bytes, load_config
 from router.settings.strict import SettingsError
 from router.settings.tls import broker_tls, next_context
-from router.status.health import STREAM_SILENT_SECONDS, STREAMS_SILENT, Layout
+from router.status.health import STREAM_SILENT_SECONDS, STREAMS_SILENT, DirectorySummary
 
 WAITS: Final = "waits for the directory (`hubex topology apply` writes its first version)"
 """The reason for not being ready that a worker reports until it has a directory."""
@@ -224,7 +224,7 @@ class Worker:
         senders = tuple(
             (name, len(session.rules.directory.senders)) for name, session in self._sessions.items()
         )
-        layout = Layout(number, content.vhosts, content.shovels, needs_watch, senders)
+        layout = DirectorySummary(number, content.vhosts, content.shovels, needs_watch, senders)
         self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults))
 
     # ---- sessions --------------------------------------------------------------------------------

@@ -32,7 +32,7 @@ from router.session.outbox import (
     Broken,
     CatchUp,
     Measure,
-    Probe,
+    ProbeRequest,
     ReadInputs,
     Request,
     Rest,
@@ -210,7 +210,7 @@ class Connections:
     def _carry_out(self, request: Request) -> None:
         pipelines = self.flow.pipelines
         match request:
-            case Probe(output):
+            case ProbeRequest(output):
                 self.scope.spawn(self._probe(output))
             case AskInboxes(nacked):
                 self.scope.spawn(self._ask_inboxes(nacked))

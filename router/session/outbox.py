@@ -17,7 +17,7 @@ from router.core.publishing.outcomes import Failure
 from router.core.publishing.outputs import Output
 
 
-class Probe(Struct, frozen=True):
+class ProbeRequest(Struct, frozen=True):
     """A request to publish an output on a separate connection, as its inbox's breaker is open."""
 
     output: Output
@@ -79,7 +79,9 @@ class ReadInputs(Struct, frozen=True):
     reading: bool
 
 
-Request = Probe | AskInboxes | Resubscribe | CatchUp | Measure | Rest | Broken | Alarm | ReadInputs
+Request = (
+    ProbeRequest | AskInboxes | Resubscribe | CatchUp | Measure | Rest | Broken | Alarm | ReadInputs
+)
 
 
 class Outbox:

@@ -51,7 +51,7 @@ from router.core.routing.delivery import (
     UndeliverableReport,
 )
 from router.core.routing.poison import Suspects
-from router.session.outbox import Broken, CatchUp, Measure, Probe, Resubscribe
+from router.session.outbox import Broken, CatchUp, Measure, ProbeRequest, Resubscribe
 from router.session.relaying import Relayer
 from router.session.shared import PipelineState, SessionState, SourceQueue
 
@@ -371,7 +371,7 @@ class Pipeline:
             )
         elif shared.breaker.may_probe():
             output.published_at = shared.clock()
-            shared.outbox.requests.append(Probe(output))
+            shared.outbox.requests.append(ProbeRequest(output))
         else:
             self._step(output, TABLE[output.kind, Outcome.FAILED], "inbox_silent")
 

@@ -26,7 +26,7 @@ from router.names import PROBE, UNREADABLE, client_of_dispatch_queue
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from router.status.certificates import CertificateExpiry, own_authority
-from router.status.health import Health, Layout, Part, PartKind
+from router.status.health import DirectorySummary, Health, Part, PartKind
 from router.status.links import link_states
 from router.status.members import member_parts
 from router.status.movement import Movement, holder
@@ -82,7 +82,7 @@ class BrokerReader:
         config: Config,
         monitor: Monitor | None,
         replica: str,
-        layout: Callable[[], Layout],
+        layout: Callable[[], DirectorySummary],
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._config = config

@@ -21,7 +21,7 @@ from router.settings.pack_folders import pack_folder
 from router.settings.sections import host_and_port
 from router.settings.strict import SettingsError
 from router.settings.tls import HUNG_UP, TlsFiles, handshake_failure
-from router.status.health import PATIENCE_SECONDS, Health, Layout, Part, PartKind
+from router.status.health import PATIENCE_SECONDS, DirectorySummary, Health, Part, PartKind
 from validators.manifest import MANIFEST, ManifestError, read_manifest
 
 LATE_SECONDS: Final = 60.0
@@ -39,7 +39,7 @@ GONE: Final = (*HUNG_UP, ConnectionError)
 def dependency_parts(
     config: Config,
     config_file: Path | None,
-    layout: Layout,
+    layout: DirectorySummary,
     tls: TlsFiles | None,
     lost_lines: int,
     written_at: float,
@@ -158,7 +158,9 @@ def log_part(config: Config, lost_lines: int, written_at: float, host: str) -> P
 # ---- files ---------------------------------------------------------------------------------------
 
 
-def file_parts(config: Config, config_file: Path | None, layout: Layout) -> Iterable[Part]:
+def file_parts(
+    config: Config, config_file: Path | None, layout: DirectorySummary
+) -> Iterable[Part]:
     """Check that the files on disk would be accepted if they were read now.
 
     A restart reads the configuration and the packs, and `topology apply` the directory's file.

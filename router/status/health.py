@@ -38,7 +38,7 @@ class Phase(StrEnum):
     CLOSING = "closing"
 
 
-class Cause(StrEnum):
+class ExitCause(StrEnum):
     """Why a worker ended."""
 
     EXIT = "exit"
@@ -46,7 +46,7 @@ class Cause(StrEnum):
     HANG = "hang"
 
 
-class Layout(Struct, frozen=True):
+class DirectorySummary(Struct, frozen=True):
     """The summary of the directory that a worker reports to its supervisor.
 
     `number` is the directory's version, or 0 before the first version is known.
@@ -74,8 +74,8 @@ class WorkerStatus(Struct, frozen=True):
     ready: bool
     why: str
     last_beat_at: float | None
-    restarts: dict[Cause, int]
-    layout: Layout = Layout()
+    restarts: dict[ExitCause, int]
+    layout: DirectorySummary = DirectorySummary()
     faults: tuple[str, ...] = ()
     """Why the worker does not fully serve the newest directory; may include `STREAMS_SILENT`."""
 
@@ -89,12 +89,12 @@ class HubStatus(Struct, frozen=True):
     replica: str = ""
 
     @property
-    def layout(self) -> Layout:
+    def layout(self) -> DirectorySummary:
         """The newest layout that any worker has reported."""
         return max(
             (worker.layout for worker in self.workers),
             key=lambda layout: layout.number,
-            default=Layout(),
+            default=DirectorySummary(),
         )
 
     def reasons(self) -> list[str]:

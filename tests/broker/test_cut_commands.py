@@ -15,10 +15,10 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from admin.directory.writer import DirectoryWriter
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Naming
 from router.directory.file import read_directory
-from router.directory.writer import Writer
 from router.names import DISPATCH_PREFIX, all_inboxes
 from router.settings.config import load_config
 from tests.support.amqp import Amqp, Closed, Lost
@@ -88,7 +88,7 @@ class Stage:
     def forget(self) -> None:
         """Takes all but the residents off the hub, with what a client leaves for a day."""
         config, api = load_config(self.hub.config, {}), self.hub.management
-        with Writer(config, print) as writer:
+        with DirectoryWriter(config, print) as writer:
             writer.lock()
             now = writer.read()
             assert now is not None

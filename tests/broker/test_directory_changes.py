@@ -10,12 +10,12 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from admin.directory.writer import DirectoryWriter
 from deploy.local import LocalCluster
 from router import names
 from router.broker.management import ManagementError
 from router.core.directory.version import ChangeKind
 from router.directory.file import read_directory, read_directory_file
-from router.directory.writer import Writer
 from router.observe.person import NameOrigin, Person
 from tests.support.amqp import Amqp, Properties
 from tests.support.cutting import CUT, Cutter
@@ -188,7 +188,7 @@ def test_a_command_waiting_for_the_directory_lock_says_so_and_eventually_times_o
     monkeypatch.setenv("PYTHONUNBUFFERED", "1")
     command = ("topology", "apply", "--config", str(site.file))
     with ExitStack() as stack:
-        with Writer(site.config, print) as writer:
+        with DirectoryWriter(site.config, print) as writer:
             writer.lock()
             waiting = stack.enter_context(started(*command))
             assert (
@@ -198,8 +198,8 @@ def test_a_command_waiting_for_the_directory_lock_says_so_and_eventually_times_o
         assert waiting.stdout.read() == "nothing to change\n"
         assert waiting.wait() == 0
 
-    monkeypatch.setattr("router.directory.writer.LOCK_SECONDS", 0.5)
-    with Writer(site.config, print) as writer:
+    monkeypatch.setattr("admin.directory.writer.LOCK_SECONDS", 0.5)
+    with DirectoryWriter(site.config, print) as writer:
         writer.lock()
         assert "another command has been changing it for" in site.refused("topology", "apply")
 

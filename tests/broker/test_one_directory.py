@@ -21,7 +21,7 @@ from admin.topology.apply import version_in_force
 from deploy.local import LocalCluster
 from router import names
 from router.core.directory.clients import Client, Format
-from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import Version
 from router.core.directory.vhosts import PartnerLink, Vhost
 from router.directory.file import read_directory_file, write_directory_file
@@ -283,7 +283,7 @@ def test_a_moved_client_keeps_its_old_inboxes_until_empty_and_obeys_its_new_shar
     rule = SharingRule(
         "no-patients", False, recipients=("group:restricted",), use_cases=("RS-EDA",)
     )
-    operator.edit(RULED, {"groups": ("restricted",)}, sharing=Policy(rule=(rule,)))
+    operator.edit(RULED, {"groups": ("restricted",)}, sharing=SharingPolicy(rule=(rule,)))
     operator.run("topology", "apply")
     for sender in (peer, operator.party(OLD_PEER, V2)):
         sender.reported(501, send(sender, case(sender, ruled)), "no-patients")

@@ -20,6 +20,7 @@ from aiormq.exceptions import ChannelAccessRefused
 from msgspec.structs import replace
 from pamqp.commands import Basic
 
+from admin.directory.writer import DirectoryWriter
 from admin.topology import broker_version
 from admin.topology.apply import Applied, Edit, Options, TopologyRefused, change, make_plan
 from admin.topology.broker_state import read_depth
@@ -28,7 +29,6 @@ from router import names
 from router.broker.management import NotFound
 from router.core.directory.clients import Client, Naming
 from router.core.directory.version import Content
-from router.directory.writer import Writer
 from tests.support.hub import Hub
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
@@ -62,7 +62,7 @@ class Planner:
 
     def a_day_passes(self) -> None:
         """For the directory: who was removed or renamed has been so for a day."""
-        with Writer(self.config, print) as writer:
+        with DirectoryWriter(self.config, print) as writer:
             writer.lock()
             now = writer.read()
             assert now is not None

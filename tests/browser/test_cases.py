@@ -166,6 +166,7 @@ def test_a_refused_body_under_an_acknowledged_id_changes_no_state_and_is_not_gre
     absent = site.hub.party(ABSENT)
     state_when(site, page, message, ("delivered", 0))
     absent.send(absent.message(OWN, "Ack", about=sent))
+    site.hub.disconnect()  # another test needs this client to be absent
     state_when(site, page, message, ("acknowledged", 0))
 
     details["priority"] = "P9"

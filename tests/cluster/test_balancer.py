@@ -14,11 +14,11 @@ from pathlib import Path
 
 import pytest
 
+from admin.directory.capacity import TESTED_MAX_CLIENTS
 from deploy.local.balancer import CONFIGURATION, Balancer
 from deploy.local.broker_files import install
 from deploy.local.layout import Layout
 from deploy.local.ports import Ports, free_base_port
-from router.directory.capacity import TESTED_MAX_CLIENTS
 from tests.support.needs import HAPROXY, need
 from tests.support.waiting import wait_until
 

@@ -2,7 +2,7 @@
 
 import msgspec
 
-from router.observe.metrics import Change, Counts
+from router.observe.metrics import Counts, MetricUpdate
 from router.process.supervisor_metrics import WorkerMetrics
 
 
@@ -11,5 +11,7 @@ def added_up(counts: Counts, totals: WorkerMetrics | None = None, worker: int = 
     link."""
     totals = totals or WorkerMetrics()
     for part in counts.changes():
-        totals.take(worker, msgspec.json.decode(msgspec.json.encode(part), type=tuple[Change, ...]))
+        totals.take(
+            worker, msgspec.json.decode(msgspec.json.encode(part), type=tuple[MetricUpdate, ...])
+        )
     return totals

@@ -1,4 +1,4 @@
-// A case: the state of the exchange with one partner (web/sandbox/case/), and one timeline of all its messages.
+// A case: the state of the exchange with one partner (validators/case/), and one timeline of all its messages.
 
 import { html, nothing } from "/vendor/lit-html.js";
 import { age, ago, badge, counted, exact, hour, short, troubleOf } from "./names.js";

@@ -27,7 +27,7 @@ from router.observe.logs import complain_on_stderr
 from router.observe.person import UNKNOWN, NameOrigin, Person
 from router.settings.config import Config
 from web.shared.access import in_force
-from web.shared.provider import BY_ERROR, Attempt, Identity, LoginError, Provider, Refusal
+from web.shared.provider import BY_ERROR, Identity, LoginAttempt, LoginError, LoginRefusal, Provider
 from web.shared.requests import (
     COOKIE,
     ApiError,
@@ -50,100 +50,100 @@ _T = TypeVar("_T")
 
 _TELL_ADMINISTRATOR: Final = "Prévenez l'administrateur du hub.", "Tell the hub's administrator."
 _SENTENCES: Final = {
-    Refusal.UNREACHABLE: (
+    LoginRefusal.UNREACHABLE: (
         "Le fournisseur d'identité ne répond pas. Les messages n'en dépendent pas, "
         "ni les commandes hubex.",
         "The identity provider does not answer. Messages do not depend on it, "
         "nor do the hubex commands.",
     ),
-    Refusal.SETTINGS: (
+    LoginRefusal.SETTINGS: (
         "Le hub et le fournisseur d'identité ne sont pas réglés l'un pour l'autre.",
         "The hub and the identity provider are not set up for each other.",
     ),
-    Refusal.CLIENT: (
+    LoginRefusal.CLIENT: (
         "Le fournisseur d'identité n'accepte pas le nom ou le secret du hub.",
         "The identity provider does not accept the hub's name or secret.",
     ),
-    Refusal.STATE: (
+    LoginRefusal.STATE: (
         "Cette connexion n'a pas commencé dans ce navigateur, ou elle date de plus de dix minutes.",
         "This login did not begin in this browser, or it is more than ten minutes old.",
     ),
-    Refusal.DENIED: (
+    LoginRefusal.DENIED: (
         "Le fournisseur d'identité a refusé la connexion, ou vous l'avez annulée.",
         "The identity provider refused the login, or you cancelled it.",
     ),
-    Refusal.CODE: (
+    LoginRefusal.CODE: (
         "Le code de cette connexion a déjà servi, ou n'est plus valable.",
         "The code of this login was used already, or is no longer valid.",
     ),
-    Refusal.SIGNATURE: (
+    LoginRefusal.SIGNATURE: (
         "Le jeton ne porte pas la signature du fournisseur d'identité.",
         "The token does not bear the identity provider's signature.",
     ),
-    Refusal.ISSUER: (
+    LoginRefusal.ISSUER: (
         "La réponse vient d'un autre fournisseur d'identité que celui du hub.",
         "The answer comes from another identity provider than the hub's.",
     ),
-    Refusal.AUDIENCE: (
+    LoginRefusal.AUDIENCE: (
         "Le jeton est destiné à une autre application.",
         "The token is meant for another application.",
     ),
-    Refusal.EXPIRED: (
+    LoginRefusal.EXPIRED: (
         "Le jeton a expiré, ou les horloges du hub et du fournisseur d'identité diffèrent.",
         "The token has expired, or the clocks of the hub and the identity provider differ.",
     ),
-    Refusal.NONCE: (
+    LoginRefusal.NONCE: (
         "Le jeton appartient à une autre connexion.",
         "The token belongs to another login.",
     ),
-    Refusal.CLAIMS: (
+    LoginRefusal.CLAIMS: (
         "Le jeton ne dit pas clairement qui vous êtes.",
         "The token does not say clearly who you are.",
     ),
-    Refusal.LEVEL: (
+    LoginRefusal.LEVEL: (
         "Le fournisseur d'identité n'atteste pas le niveau d'authentification exigé, "
         "par exemple un second facteur.",
         "The identity provider does not attest the required level of authentication, "
         "such as a second factor.",
     ),
-    Refusal.NO_GROUPS_CLAIM: (
+    LoginRefusal.NO_GROUPS_CLAIM: (
         "Le fournisseur d'identité n'a pas transmis vos groupes au hub.",
         "The identity provider did not tell the hub your groups.",
     ),
-    Refusal.GROUP: (
+    LoginRefusal.GROUP: (
         "Votre compte n'est pas dans un groupe d'exploitants. Demandez à y être ajouté, "
         "ou prenez un autre compte.",
         "Your account is in no group of the hub's operators. Ask to be added, "
         "or use another account.",
     ),
-    Refusal.NOT_RECORDED: (
+    LoginRefusal.NOT_RECORDED: (
         "Le hub ne peut pas enregistrer cette connexion.",
         "The hub cannot record this login.",
     ),
 }
 _OF_THE_TOKEN: Final = (
-    Refusal.SIGNATURE,
-    Refusal.ISSUER,
-    Refusal.AUDIENCE,
-    Refusal.EXPIRED,
-    Refusal.NONCE,
-    Refusal.CLAIMS,
-    Refusal.LEVEL,
+    LoginRefusal.SIGNATURE,
+    LoginRefusal.ISSUER,
+    LoginRefusal.AUDIENCE,
+    LoginRefusal.EXPIRED,
+    LoginRefusal.NONCE,
+    LoginRefusal.CLAIMS,
+    LoginRefusal.LEVEL,
 )
 _FOR_ADMINISTRATOR: Final = (
     *_OF_THE_TOKEN,
-    Refusal.SETTINGS,
-    Refusal.CLIENT,
-    Refusal.NO_GROUPS_CLAIM,
-    Refusal.NOT_RECORDED,
+    LoginRefusal.SETTINGS,
+    LoginRefusal.CLIENT,
+    LoginRefusal.NO_GROUPS_CLAIM,
+    LoginRefusal.NOT_RECORDED,
 )
-_ASK_AGAIN: Final = Refusal.LEVEL, Refusal.NO_GROUPS_CLAIM, Refusal.GROUP
+_ASK_AGAIN: Final = LoginRefusal.LEVEL, LoginRefusal.NO_GROUPS_CLAIM, LoginRefusal.GROUP
 """Refusals after which the provider should prompt again, because another account may work."""
 _STATUS: Final = {
-    Refusal.UNREACHABLE: 502,
-    Refusal.SETTINGS: 502,
-    Refusal.CLIENT: 502,
-    Refusal.NOT_RECORDED: 503,
+    LoginRefusal.UNREACHABLE: 502,
+    LoginRefusal.SETTINGS: 502,
+    LoginRefusal.CLIENT: 502,
+    LoginRefusal.NOT_RECORDED: 503,
 }
 """The HTTP status of refusals that the installation causes. All other refusals are 403."""
 
@@ -178,7 +178,7 @@ async def leave(request: Request) -> Response:
     return left
 
 
-class Login:
+class LoginRoutes:
     """Serves the login and logout routes. Use it only on the event loop's thread."""
 
     def __init__(self, config: Config) -> None:
@@ -242,15 +242,15 @@ class Login:
         response.delete_cookie(SEED_COOKIE)
         return response
 
-    def _attempt(self, seed: str) -> Attempt:
+    def _attempt(self, seed: str) -> LoginAttempt:
         """Derive the state, nonce and PKCE verifier of a login from the browser's seed."""
         digests = (
             hmac.digest(self._key, f"{use} {seed}".encode(), "sha256")
-            for use in Attempt.__struct_fields__
+            for use in LoginAttempt.__struct_fields__
         )
-        return Attempt(*(digest.hex() for digest in digests))
+        return LoginAttempt(*(digest.hex() for digest in digests))
 
-    def _attempt_of(self, request: Request) -> Attempt:
+    def _attempt_of(self, request: Request) -> LoginAttempt:
         """Return the login attempt that this browser began.
 
         Raises LoginError if the provider's answer belongs to another attempt, or comes too late.
@@ -261,14 +261,16 @@ class Login:
             attempt.state.encode(), request.query_params.get("state", "").encode()
         )
         if not is_ours or time.time() - int(seed.partition(".")[0]) > ATTEMPT_SECONDS:
-            raise LoginError(Refusal.STATE)
+            raise LoginError(LoginRefusal.STATE)
         return attempt
 
-    async def _identify(self, request: Request, attempt: Attempt) -> Identity:
+    async def _identify(self, request: Request, attempt: LoginAttempt) -> Identity:
         code = request.query_params.get("code", "")
         word = request.query_params.get("error", "")
         if word or not code:
-            raise LoginError(BY_ERROR.get(word, Refusal.DENIED), f"the provider says {word!r:.60}")
+            raise LoginError(
+                BY_ERROR.get(word, LoginRefusal.DENIED), f"the provider says {word!r:.60}"
+            )
         try:
             return await self._ask(lambda: self._provider.identify(code, attempt))
         except LoginError as error:
@@ -283,15 +285,15 @@ class Login:
         access = hub_of(request).access
         settings = self._config.login
         if identity.groups is None:
-            self._audit_refusal(person, Refusal.NO_GROUPS_CLAIM, subject=identity.subject)
+            self._audit_refusal(person, LoginRefusal.NO_GROUPS_CLAIM, subject=identity.subject)
             advice = "let the provider send it, or change login.groups_claim or login.scopes"
             raise LoginError(
-                Refusal.NO_GROUPS_CLAIM, f"no claim {settings.groups_claim} came: {advice}"
+                LoginRefusal.NO_GROUPS_CLAIM, f"no claim {settings.groups_claim} came: {advice}"
             )
         if not any(group in settings.operator_groups for group in identity.groups):
-            self._audit_refusal(person, Refusal.GROUP, subject=identity.subject)
+            self._audit_refusal(person, LoginRefusal.GROUP, subject=identity.subject)
             raise LoginError(
-                Refusal.GROUP,
+                LoginRefusal.GROUP,
                 f"the claim {settings.groups_claim} has none of login.operator_groups",
             )
         try:
@@ -301,9 +303,9 @@ class Login:
             access.leave(request.cookies.get(COOKIE, ""))
             return access.log_in(identity.name, settings.session_seconds)
         except (AuditError, sqlite3.Error) as error:
-            raise LoginError(Refusal.NOT_RECORDED, str(error)) from None
+            raise LoginError(LoginRefusal.NOT_RECORDED, str(error)) from None
 
-    def _audit_refusal(self, person: Person, refusal: Refusal, **facts: str) -> None:
+    def _audit_refusal(self, person: Person, refusal: LoginRefusal, **facts: str) -> None:
         with suppress(AuditError):  # refused either way
             Audit.of(self._config, person).note(
                 "ihm login refused", reason=refusal.name.lower(), **facts
@@ -315,7 +317,7 @@ class Login:
         try:
             return await asyncio.wait_for(asked, PROVIDER_SECONDS)
         except TimeoutError:
-            raise LoginError(Refusal.UNREACHABLE, "the provider is too slow") from None
+            raise LoginError(LoginRefusal.UNREACHABLE, "the provider is too slow") from None
 
     def _refuse(self, error: LoginError) -> Response:
         """Return the page that explains a refused login, in French and in English.

@@ -52,7 +52,7 @@ HEADERS: Final = {
 _T = TypeVar("_T")
 
 
-class Refusal(Enum):
+class LoginRefusal(Enum):
     """The reason for which a login is refused."""
 
     UNREACHABLE = auto()
@@ -74,24 +74,24 @@ class Refusal(Enum):
 
 
 _BY_CLAIM: Final = {
-    "iss": Refusal.ISSUER,
-    "aud": Refusal.AUDIENCE,
-    "azp": Refusal.AUDIENCE,
-    "nonce": Refusal.NONCE,
-    "iat": Refusal.EXPIRED,
-    "nbf": Refusal.EXPIRED,
-    "acr": Refusal.LEVEL,
+    "iss": LoginRefusal.ISSUER,
+    "aud": LoginRefusal.AUDIENCE,
+    "azp": LoginRefusal.AUDIENCE,
+    "nonce": LoginRefusal.NONCE,
+    "iat": LoginRefusal.EXPIRED,
+    "nbf": LoginRefusal.EXPIRED,
+    "acr": LoginRefusal.LEVEL,
 }
 BY_ERROR: Final = {
-    "invalid_grant": Refusal.CODE,
-    "invalid_client": Refusal.CLIENT,
-    "unauthorized_client": Refusal.CLIENT,
-    "invalid_request": Refusal.SETTINGS,
-    "invalid_scope": Refusal.SETTINGS,
-    "unsupported_response_type": Refusal.SETTINGS,
-    "server_error": Refusal.UNREACHABLE,
-    "temporarily_unavailable": Refusal.UNREACHABLE,
-    "unmet_authentication_requirements": Refusal.LEVEL,
+    "invalid_grant": LoginRefusal.CODE,
+    "invalid_client": LoginRefusal.CLIENT,
+    "unauthorized_client": LoginRefusal.CLIENT,
+    "invalid_request": LoginRefusal.SETTINGS,
+    "invalid_scope": LoginRefusal.SETTINGS,
+    "unsupported_response_type": LoginRefusal.SETTINGS,
+    "server_error": LoginRefusal.UNREACHABLE,
+    "temporarily_unavailable": LoginRefusal.UNREACHABLE,
+    "unmet_authentication_requirements": LoginRefusal.LEVEL,
 }
 """The refusal for each `error` value of a provider's answer (RFC 6749, 4.1.2.1 and 5.2)."""
 
@@ -99,13 +99,13 @@ BY_ERROR: Final = {
 class LoginError(Exception):
     """A login fails. `detail` is for the server's log, not for the page."""
 
-    def __init__(self, refusal: Refusal, detail: str = "") -> None:
+    def __init__(self, refusal: LoginRefusal, detail: str = "") -> None:
         super().__init__(refusal, detail)
         self.refusal = refusal
         self.detail = detail
 
 
-class Attempt(Struct, frozen=True):
+class LoginAttempt(Struct, frozen=True):
     """The three secrets that tie a provider's answer to the browser that began the login."""
 
     state: str
@@ -152,7 +152,7 @@ class Provider:
         self._settings = settings
         self._redirect_uri = redirect_uri
 
-    def login_url(self, attempt: Attempt, *, ask_again: bool = False) -> str:
+    def login_url(self, attempt: LoginAttempt, *, ask_again: bool = False) -> str:
         """Return the provider's URL to which the browser is redirected to log in.
 
         With `ask_again`, the provider prompts even a person who already has a session there.
@@ -171,7 +171,7 @@ class Provider:
             prompt="login" if ask_again else None,
         )
 
-    def identify(self, code: str, attempt: Attempt) -> Identity:
+    def identify(self, code: str, attempt: LoginAttempt) -> Identity:
         """Exchange an authorization code for the identity of the person who logged in."""
         settings = self._settings
         metadata = self._metadata()
@@ -200,19 +200,20 @@ class Provider:
         metadata = self._ask(f"{issuer.rstrip('/')}/.well-known/openid-configuration", _Metadata)
         if metadata.issuer != issuer:
             raise LoginError(
-                Refusal.ISSUER, f"login.issuer must be the provider's own name, {metadata.issuer!r}"
+                LoginRefusal.ISSUER,
+                f"login.issuer must be the provider's own name, {metadata.issuer!r}",
             )
         addresses = metadata.authorization_endpoint, metadata.token_endpoint, metadata.jwks_uri
         if not all(map(is_private_way, (*addresses, metadata.userinfo_endpoint or issuer))):
-            raise LoginError(Refusal.SETTINGS, "the provider names an address without https")
+            raise LoginError(LoginRefusal.SETTINGS, "the provider names an address without https")
         return metadata
 
-    def _redeem(self, metadata: _Metadata, code: str, attempt: Attempt) -> _Tokens:
+    def _redeem(self, metadata: _Metadata, code: str, attempt: LoginAttempt) -> _Tokens:
         """Exchange an authorization code for tokens at the provider's token endpoint."""
         try:
             secret = self._settings.secret()
         except ConfigError as error:
-            raise LoginError(Refusal.SETTINGS, str(error)) from None
+            raise LoginError(LoginRefusal.SETTINGS, str(error)) from None
         form = prepare_token_request(
             "authorization_code",
             redirect_uri=self._redirect_uri,
@@ -234,11 +235,11 @@ class Provider:
                 return redeem_by("client_secret_basic")
             except LoginError as error:
                 # A provider lists all its methods, but may hold each client to one of them.
-                if error.refusal is not Refusal.CLIENT:
+                if error.refusal is not LoginRefusal.CLIENT:
                     raise
         return redeem_by("client_secret_post" if secret else "none")
 
-    def _id_token(self, tokens: _Tokens, keys_url: str, attempt: Attempt) -> JWTClaims:
+    def _id_token(self, tokens: _Tokens, keys_url: str, attempt: LoginAttempt) -> JWTClaims:
         """Validate the ID token, and return its claims.
 
         The token must come from this provider, be meant for this hub and this login attempt, and be
@@ -292,7 +293,8 @@ class Provider:
             except (JoseError, ValueError, KeyError, TypeError) as error:
                 errors.add(type(error).__name__)
         raise LoginError(
-            Refusal.SIGNATURE, f"no key of the provider has signed the {what}: {sorted(errors)}"
+            LoginRefusal.SIGNATURE,
+            f"no key of the provider has signed the {what}: {sorted(errors)}",
         )
 
     def _ask(self, url: str, shape: type[_T]) -> _T:
@@ -315,11 +317,11 @@ class Provider:
                 raise _refused(url, error) from None
         except (OSError, HTTPException) as error:
             raise LoginError(
-                Refusal.UNREACHABLE, f"{url}: {getattr(error, 'reason', error)}"
+                LoginRefusal.UNREACHABLE, f"{url}: {getattr(error, 'reason', error)}"
             ) from None
         except ValueError:  # its text would show the token
             raise LoginError(
-                Refusal.SETTINGS, f"{url}: HTTP cannot carry this address, or the access token"
+                LoginRefusal.SETTINGS, f"{url}: HTTP cannot carry this address, or the access token"
             ) from None
 
 
@@ -328,7 +330,7 @@ def _parse(url: str, answer: bytes, shape: type[_T]) -> _T:
         return msgspec.json.decode(answer, type=shape)
     except (msgspec.MsgspecError, ValueError):
         raise LoginError(
-            Refusal.SETTINGS, f"{url} does not answer as OpenID Connect says"
+            LoginRefusal.SETTINGS, f"{url} does not answer as OpenID Connect says"
         ) from None
 
 
@@ -338,13 +340,13 @@ def _valid(what: str, claims: JWTClaims) -> JWTClaims:
     try:
         claims.validate(leeway=CLOCK_SKEW_SECONDS)
     except ExpiredTokenError:
-        raise LoginError(Refusal.EXPIRED, f"the {what} has expired") from None
+        raise LoginError(LoginRefusal.EXPIRED, f"the {what} has expired") from None
     except ClaimError as error:
         detail = (
             f"the claim {error.claim} of the {what} is "
             f"{'wrong' if error.claim in claims else 'missing'}"
         )
-        raise LoginError(_BY_CLAIM.get(error.claim, Refusal.CLAIMS), detail) from None
+        raise LoginError(_BY_CLAIM.get(error.claim, LoginRefusal.CLAIMS), detail) from None
     return claims
 
 
@@ -354,7 +356,9 @@ def _refused(url: str, answer: HTTPError) -> LoginError:
     except (OSError, HTTPException, msgspec.MsgspecError, ValueError):
         word = None
     refusal = (
-        Refusal.UNREACHABLE if answer.code >= 500 else BY_ERROR.get(str(word), Refusal.SETTINGS)
+        LoginRefusal.UNREACHABLE
+        if answer.code >= 500
+        else BY_ERROR.get(str(word), LoginRefusal.SETTINGS)
     )
     return LoginError(refusal, f"{url} answers {answer.code} {word!r:.60}")
 

@@ -42,7 +42,7 @@ class SharingRule(Struct, frozen=True, forbid_unknown_fields=True):
     use_cases: tuple[str, ...] | None = None
 
 
-class Policy(Struct, frozen=True, forbid_unknown_fields=True):
+class SharingPolicy(Struct, frozen=True, forbid_unknown_fields=True):
     """The whole sharing policy, as the operator writes it.
 
     `exercise` lists the parties that may exchange messages with the distributionStatus Exercise;
@@ -64,7 +64,7 @@ class SharingFault(Struct, frozen=True):
 
 
 def policy_faults(
-    policy: Policy, clients: Iterable[Client], hub_id: str = DEFAULT_HUB_ID
+    policy: SharingPolicy, clients: Iterable[Client], hub_id: str = DEFAULT_HUB_ID
 ) -> tuple[SharingFault, ...]:
     """Validate a policy against the directory's clients, and return all errors."""
     all_clients = tuple(clients)
@@ -96,7 +96,7 @@ def policy_faults(
     return tuple(faults)
 
 
-def use_case_faults(policy: Policy, known: Collection[str]) -> tuple[SharingFault, ...]:
+def use_case_faults(policy: SharingPolicy, known: Collection[str]) -> tuple[SharingFault, ...]:
     """Return an error for each message type that the rules name but no schema of the hub has."""
     return tuple(
         SharingFault(
@@ -129,7 +129,7 @@ def _party_faults(
             yield SharingFault(place, f"{party!r} is not in the directory")
 
 
-class Refused(Struct, frozen=True):
+class SharingRefusal(Struct, frozen=True):
     """A refusal by the policy: the rule's name (or `EXERCISE`) and message type ("" for any)."""
 
     rule: str
@@ -151,7 +151,7 @@ class Sharing:
         "policy",
     )
 
-    def __init__(self, policy: Policy, clients: Iterable[Client]) -> None:
+    def __init__(self, policy: SharingPolicy, clients: Iterable[Client]) -> None:
         here = tuple(clients)
         self.policy = policy
         rules = policy.rule
@@ -177,7 +177,7 @@ class Sharing:
         recipient: str,
         use_cases: Sequence[str],
         exercise: bool,
-    ) -> Refused | None:
+    ) -> SharingRefusal | None:
         """Return why the policy forbids a message, or None if it allows every content type in it.
 
         `client_id` published it for `sender`, and `reader` would read it for `recipient`. Either
@@ -187,12 +187,12 @@ class Sharing:
             return None
         fits = self._fitting_parties(client_id, sender, reader, recipient)
         if exercise and self._confined and not fits & self._confined:
-            return Refused(EXERCISE, "")
+            return SharingRefusal(EXERCISE, "")
         for use_case in use_cases:
             fitting = fits & self._cases.get(use_case, self._every_case)
             first = fitting & -fitting  # the lowest set bit is the first matching rule
             if first & self._deny:
-                return Refused(self._names[first.bit_length() - 1], use_case)
+                return SharingRefusal(self._names[first.bit_length() - 1], use_case)
         return None
 
     def allows_some(
@@ -286,5 +286,5 @@ def _bits(flags: Iterable[bool]) -> int:
     return sum(1 << number for number, flag in enumerate(flags) if flag)
 
 
-OPEN: Final = Sharing(Policy(), ())
+OPEN: Final = Sharing(SharingPolicy(), ())
 """The empty policy, which forbids nothing beyond the protocol's own rule."""

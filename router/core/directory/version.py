@@ -17,7 +17,7 @@ from router.core.directory.clients import Client, force_of
 from router.core.directory.links import LinkShovels, shovels_of
 from router.core.directory.listing import Listing
 from router.core.directory.routes import Routes, with_routes_kept
-from router.core.directory.sharing import Policy
+from router.core.directory.sharing import SharingPolicy
 from router.core.directory.vhost_view import Directory
 from router.core.directory.vhosts import PartnerLink, Perimeter, Vhost, perimeters_by_name
 from router.core.protocol.overdue import Deadline
@@ -30,7 +30,7 @@ A client whose naming scheme has changed has this long to switch over.
 """
 REMOVALS_KEPT: Final = 1000
 
-Entry = Client | Vhost | Perimeter | PartnerLink | Deadline | Listing | Policy
+Entry = Client | Vhost | Perimeter | PartnerLink | Deadline | Listing | SharingPolicy
 
 
 def name_of(entry: Entry) -> str:
@@ -58,7 +58,7 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
     """The part of the directory that operators write. The encoded names are those of the file."""
 
     clients: tuple[Client, ...] = field(default=(), name="client")
-    sharing: Policy = Policy()
+    sharing: SharingPolicy = SharingPolicy()
     vhosts: tuple[Vhost, ...] = field(default=(), name="vhost")
     perimeters: tuple[Perimeter, ...] = field(default=(), name="perimeter")
     """The kinds of exchange that the operator defines, in addition to the built-in ones."""
@@ -70,7 +70,7 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
     @classmethod
     def of(cls, entries: Iterable[Entry]) -> "Content":
         """Build a `Content` from its entries, which must include exactly one policy."""
-        kinds = (Client, Vhost, Perimeter, PartnerLink, Deadline, Listing, Policy)
+        kinds = (Client, Vhost, Perimeter, PartnerLink, Deadline, Listing, SharingPolicy)
         found: dict[type, list[Any]] = {kind: [] for kind in kinds}
         for entry in entries:
             found[type(entry)].append(entry)

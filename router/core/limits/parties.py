@@ -15,7 +15,7 @@ a faulty partner hub could create any number of metric series.
 """
 
 
-class Parties:
+class PartnerSenders:
     """The senders that one worker has seen behind each partner hub of a vhost."""
 
     def __init__(self) -> None:

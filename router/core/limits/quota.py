@@ -16,7 +16,7 @@ from msgspec import Struct
 from router import names
 from router.core.limits.backlog import Backlog, Source
 from router.core.limits.floods import FloodDetector
-from router.core.limits.parties import Parties
+from router.core.limits.parties import PartnerSenders
 from router.core.limits.traffic import Traffic
 
 _MIB: Final = 1024 * 1024
@@ -354,7 +354,7 @@ class Quotas:
     """
 
     def __init__(self) -> None:
-        self.parties = Parties()
+        self.parties = PartnerSenders()
         self._inboxes: dict[tuple[str, str, str], InboxAccount] = {}
         """The inbox accounts by client, vhost and inbox. The directory bounds their number."""
         self._in_all_inboxes: dict[str, Counter[str]] = {}

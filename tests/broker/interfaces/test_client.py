@@ -14,12 +14,12 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from admin.directory.writer import DirectoryWriter
 from clientlib import send as sending
 from clientlib.messages import sample_case, summary
 from clientlib.receive import receive
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format, Naming
-from router.directory.writer import Writer
 from router.settings.config import load_config
 from tests.support.alarm import alarm
 from tests.support.amqp import Properties
@@ -291,7 +291,7 @@ def test_the_recv_command_reports_a_lost_connection_and_reconnects(hub: Hub) -> 
 def test_the_recv_command_does_not_reconnect_once_its_client_is_no_longer_a_test_client(
     hub: Hub,
 ) -> None:
-    with Writer(load_config(hub.config, {}), print) as writer:
+    with DirectoryWriter(load_config(hub.config, {}), print) as writer:
         writer.lock()
         now = writer.read()
         assert now is not None

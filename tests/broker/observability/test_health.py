@@ -21,7 +21,7 @@ from router.core.directory.clients import Client, Format
 from router.names import DIRECTORY, UNREADABLE, dispatch_queue
 from router.settings.config import load_config
 from router.status.broker_reader import BrokerReader
-from router.status.health import Health, Layout, PartKind
+from router.status.health import DirectorySummary, Health, PartKind
 from router.status.watches import WatchState
 from tests.support.amqp import Amqp, Properties
 from tests.support.hub import FENCE, A, Hub, S, wait_until
@@ -114,7 +114,7 @@ def test_client_consumers_with_forged_worker_tags_are_not_listed_as_router_repli
             "it is listed",
             lambda: any(each.queue.name == inbox for each in monitor.consumers(hub.vhost)),
         )
-        reader = BrokerReader(config, monitor, "", lambda: Layout(vhosts=hub.vhosts))
+        reader = BrokerReader(config, monitor, "", lambda: DirectorySummary(vhosts=hub.vhosts))
         reader.check()
         (replica,) = [part for part in reader.parts() if part.kind is PartKind.REPLICA]
         assert "ghost" not in replica.name
@@ -262,7 +262,9 @@ def test_the_health_check_still_names_a_harmful_policy_after_the_policy_has_dele
         inbox, api = f"{A}.in.message", hub.management
         policy = {"pattern": f"^{inbox}$", "apply-to": "queues", "definition": {"expires": 100}}
         config = load_config(hub.config, {})
-        reader = BrokerReader(config, monitor_of(config), "", lambda: Layout(vhosts=hub.vhosts))
+        reader = BrokerReader(
+            config, monitor_of(config), "", lambda: DirectorySummary(vhosts=hub.vhosts)
+        )
         reader.check()
         api.put("operator-policies", hub.vhost, "one", body=policy)
         wait_until(

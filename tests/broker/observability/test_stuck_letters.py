@@ -11,7 +11,7 @@ from router.broker.monitor import monitor_of
 from router.core.directory.clients import Client
 from router.process.periodic_checks import StuckDeadLetters
 from router.settings.config import load_config
-from router.status.health import Layout
+from router.status.health import DirectorySummary
 from tests.support.amqp import Properties
 from tests.support.hub import A, Hub, removed_afterwards, wait_until
 
@@ -23,7 +23,7 @@ def test_a_dead_letter_stuck_in_the_broker_is_counted_as_long_as_it_waits(
     with Hub(cluster, tmp_path, (Client(A),), vhost="stuck") as hub, removed_afterwards(hub):
         hub.apply()
         stuck = StuckDeadLetters(
-            monitor_of(load_config(hub.config, {})), lambda: Layout(vhosts=hub.vhosts)
+            monitor_of(load_config(hub.config, {})), lambda: DirectorySummary(vhosts=hub.vhosts)
         )
 
         def seen() -> int | None:
@@ -37,6 +37,6 @@ def test_a_dead_letter_stuck_in_the_broker_is_counted_as_long_as_it_waits(
         )
         assert hub.admin.confirm()
         wait_until("the broker tells of it", lambda: seen() == 1)
-        away = StuckDeadLetters(None, lambda: Layout(vhosts=hub.vhosts))
+        away = StuckDeadLetters(None, lambda: DirectorySummary(vhosts=hub.vhosts))
         away.check()
         assert away.messages() == {}

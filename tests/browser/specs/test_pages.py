@@ -11,11 +11,11 @@ from urllib.parse import unquote
 import pytest
 from playwright.sync_api import Browser, Page, Request, expect
 
+from admin.models.fields import Models
 from tests.support.browser import ARTEFACTS, PATIENCE_MS, serious_violations
 from tests.support.needs import PDF_READER, need
 from tests.unit.validators.support import PACK_FOLDER, needs_reference
 from tests.unit.web.sandbox.specs.facts import facts
-from web.sandbox.specs.fields import Models
 
 NAMES = ["v1", "v2", "v3"]
 FIRST_PAGE_BYTES, MODEL_BYTES, MOST_ELEMENTS = 60_000, 100_000, 3_000

@@ -7,6 +7,8 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
+from admin.models.examples import example
+from admin.models.fields import Models
 from tests.support import messages
 from tests.support.conversions import HEADER
 from tests.support.messages import Body
@@ -15,8 +17,6 @@ from tests.support.model.oracle import VHOSTS, Inbox, Message, is_health
 from tests.support.sabotage import POISON
 from validators import Pack, load_pack
 from validators.manifest import UseCase
-from web.sandbox.specs.examples import example
-from web.sandbox.specs.fields import Models
 
 SCHEMAS = Path(__file__).parents[3] / "schemas"
 SHORT_LIFE_SECONDS = 1.0

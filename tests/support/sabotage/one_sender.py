@@ -2,12 +2,12 @@
 
 import sys
 
-from router.core.limits.parties import Parties
+from router.core.limits.parties import PartnerSenders
 from router.session import measuring
 from tests.support.sabotage.poisoned import main
 from tests.support.waiting import PATIENCE_SECONDS
 
-Parties.find = lambda *_: ""  # type: ignore[method-assign]
+PartnerSenders.find = lambda *_: ""  # type: ignore[method-assign]
 # Without a measurement, as on a busy machine, a message would pass.
 measuring.ANSWER_SECONDS = PATIENCE_SECONDS  # type: ignore[misc]
 

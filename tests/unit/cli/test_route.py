@@ -6,7 +6,7 @@ import pytest
 
 from clientlib.messages import sample_case
 from router.core.directory.clients import Client
-from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import Content, Version
 from router.core.directory.vhosts import FIRE, HEALTH, Vhost
 from router.settings.config import Config
@@ -23,7 +23,9 @@ CONTENT = Content(
         Client(BLOCKED, vhosts=("v3",), blocked=True),
         Client("fr.fire.hub", vhosts=("fire",), speaks_for=("fr.fire",)),
     ),
-    Policy(rule=(SharingRule("no-cases", False, recipients=(CONFINED,), use_cases=("RC-EDA",)),)),
+    SharingPolicy(
+        rule=(SharingRule("no-cases", False, recipients=(CONFINED,), use_cases=("RC-EDA",)),)
+    ),
     (Vhost("v2", "v2", HEALTH), Vhost("v3", "v3", HEALTH), Vhost("fire", "v3", FIRE)),
 )
 

@@ -8,6 +8,10 @@ import orjson
 import pytest
 from jsonschema import Draft7Validator, FormatChecker
 
+from admin.models.compare import compare
+from admin.models.examples import example
+from admin.models.fields import Models
+from admin.models.text import tree
 from tests.support import xsd as derived
 from tests.unit.validators.published_form import (
     add_model,
@@ -21,10 +25,6 @@ from tests.unit.validators.support import PACK_FOLDER, content_bytes, dumped, en
 from validators import Pack, load_pack, sentence
 from validators.documents import judge
 from validators.schema import SchemaReader
-from web.sandbox.specs.compare import compare
-from web.sandbox.specs.examples import example
-from web.sandbox.specs.fields import Models
-from web.sandbox.specs.text import tree
 
 NAMESPACE = "urn:site:beds"
 FIELDS: dict[str, Any] = {

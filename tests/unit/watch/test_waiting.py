@@ -16,7 +16,7 @@ from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, w
 from watch import waiting
 from watch.state import State, statuses
 from watch.store import Store
-from watch.waiting import OVERTAKEN_SECONDS, WAITING_SECONDS, Wait
+from watch.waiting import OVERTAKEN_SECONDS, WAITING_SECONDS, AcknowledgementWait
 
 DEATH = {"action": "refused", "dead_in": SAMU.inbox("message")}
 TO_PARTNER = {
@@ -34,7 +34,7 @@ def test_an_acknowledgement_from_any_vhost_stops_overdue_tracking_in_any_event_o
     taken = take(
         store, *[event("1", inbox_vhost="w"), answer("1", NOW + 3, vhost="x")][::order], event("2")
     )
-    assert taken.waits == [Wait("w", SAMU.id, NOW + 3, 3.0)]
+    assert taken.waits == [AcknowledgementWait("w", SAMU.id, NOW + 3, 3.0)]
     assert take(store, event("1", NOW + 4), answer("1", NOW + 5)).waits == [], "a repetition"
     assert waiting_ids(store) == ["2"]
 

@@ -9,9 +9,9 @@ from typing import Any, Final
 
 import pytest
 
+from admin.models.fields import Models
 from router.settings.pack_folders import shipped_packs
 from tests.support.needs import NODE
-from web.sandbox.specs.fields import Models
 from web.sandbox.specs.site import _lists
 from web.server import PAGES
 

@@ -9,10 +9,10 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from validators import Pack
+from validators.case.exchange import CaseMessage, Pair, state_between
+from validators.case.timeline import sentence_of
 from validators.documents import judge
 from validators.model import Text, find_node
-from web.sandbox.case.exchange import Message, Parties, state_between
-from web.sandbox.case.timeline import sentence_of
 from web.sandbox.messages.history import CASE_ROWS, Copy, History, MessageRow
 from web.sandbox.state import sandbox_of
 from web.shared.fairness import turn
@@ -50,14 +50,14 @@ async def case(request: Request) -> Response:
         copies = _delivered_copies(sandbox.history, party, rows)
     chosen_id = request.query_params.get("message")
     chosen = next((row for row in rows if row.id == chosen_id), rows[0] if rows else None)
-    parties = _parties_of(chosen) if chosen else Parties()
+    parties = _parties_of(chosen) if chosen else Pair()
     packs = dict(sandbox.parties.packs)
     told = await off_loop(request, lambda: _tell(rows, copies, parties, packs, party.vhost))
     return answer({"messages": rows, "is_cut": len(rows) == CASE_ROWS, **told})
 
 
-def _parties_of(row: MessageRow) -> Parties:
-    return Parties((row.sender, row.recipient))
+def _parties_of(row: MessageRow) -> Pair:
+    return Pair((row.sender, row.recipient))
 
 
 def _delivered_copies(
@@ -81,14 +81,14 @@ def _delivered_copies(
 def _tell(
     rows: Sequence[MessageRow],
     copies: Sequence[list[Copy] | None],
-    parties: Parties,
+    parties: Pair,
     packs_by_vhost: Mapping[str, Pack],
     vhost: str,
 ) -> dict[str, Any]:
     """Return the fields of the answer that come from the bodies."""
     packs = list(packs_by_vhost.values())
     messages = [
-        Message(_parties_of(row), row.use_case, own and _parse(own, packs_by_vhost))
+        CaseMessage(_parties_of(row), row.use_case, own and _parse(own, packs_by_vhost))
         for row, own in zip(rows, copies, strict=True)
     ]
     exchanges = dict.fromkeys((*(each.parties for each in messages), parties))

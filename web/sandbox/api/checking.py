@@ -11,10 +11,10 @@ from clientlib.connect import ClientError
 from clientlib.messages import summary
 from router.settings.strict import SettingsError
 from validators import Pack
+from validators.case.warnings import contradictions_in
 from validators.documents import Document, convert_document, judge, validation_result
 from validators.xml.writing import Unwritable
 from web.sandbox.api.preview import preview_of
-from web.sandbox.case.warnings import contradictions_in
 from web.sandbox.state import sandbox_of
 from web.shared.requests import ApiError, answer, find_guest, off_loop
 

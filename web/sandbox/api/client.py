@@ -29,7 +29,7 @@ from watch.state import State, Status
 from web.sandbox import stories
 from web.sandbox.api.cases import case
 from web.sandbox.api.checking import check, convert, packs
-from web.sandbox.api.event_stream import EventStream
+from web.sandbox.api.event_stream import ServerSentEvents
 from web.sandbox.api.preview import preview
 from web.sandbox.connection.players import Player
 from web.sandbox.connection.sheet import checklist, connected_and_reading, facts
@@ -286,7 +286,7 @@ async def stream(request: Request) -> Response:
     party = await party_of(request)
     shown = request.headers.get("last-event-id") or request.query_params.get("after", "")
     number = int(shown) if shown.isdecimal() else sandbox_of(request).history.last_change
-    return EventStream(request, _changes(sandbox_of(request), party, number))
+    return ServerSentEvents(request, _changes(sandbox_of(request), party, number))
 
 
 async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerator[bytes, None]:

@@ -14,7 +14,7 @@ from web.shared.requests import find_guest, guest_of
 CHECK_SECONDS: Final = 1.0
 
 
-class EventStream(StreamingResponse):
+class ServerSentEvents(StreamingResponse):
     """A response that streams `events` for as long as the guest's access stays unchanged."""
 
     media_type = "text/event-stream"

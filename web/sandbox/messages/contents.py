@@ -15,9 +15,9 @@ from router.core.message.envelope import reference_id
 from router.core.protocol.message_ids import CASE_ID, first_id
 from router.names import NO_REFERENCE
 from validators import Pack
+from validators.case import fold_case
 from validators.documents import Format, convert_document, judge
 from validators.xml.writing import Unwritable
-from web.sandbox.case import fold_case
 from web.sandbox.messages.history import MessageRow, id_of_digest, new_message
 
 TITLE_CHARACTERS: Final = 120

@@ -16,6 +16,7 @@ from aiormq.abc import AbstractChannel
 from msgspec import Struct
 from msgspec.structs import replace
 
+from admin.models.fields import Models
 from clientlib.acknowledge import RECEIVED, answer_to
 from clientlib.connect import (
     ClientError,
@@ -42,7 +43,6 @@ from web.sandbox import stories
 from web.sandbox.recette.remote import Remote
 from web.sandbox.recette.values import CASE, FieldPath, changed, family_of, leaves, path_of
 from web.sandbox.recette.view import View, models_in
-from web.sandbox.specs.fields import Models
 
 
 class Mistake(Struct, frozen=True):

@@ -23,7 +23,7 @@ from web.sandbox import stories
 from web.sandbox.messages.history import History
 from web.sandbox.recette import run as rules
 from web.sandbox.recette.run import Run
-from web.sandbox.recette.store import Store
+from web.sandbox.recette.store import RunStore
 from web.sandbox.recette.story import MESSAGE_PATH
 from web.sandbox.recette.values import CASE, case_of
 from web.sandbox.robot.partner import Claim, Robots, surviving
@@ -47,7 +47,7 @@ class Runner:
     it. Methods raise sqlite3.Error.
     """
 
-    def __init__(self, store: Store, parties: Parties, robots: Robots, history: History) -> None:
+    def __init__(self, store: RunStore, parties: Parties, robots: Robots, history: History) -> None:
         self.store = store
         self._parties = parties
         self._robots = robots

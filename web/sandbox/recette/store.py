@@ -49,7 +49,7 @@ class LastRun(Struct, frozen=True):
     is_attended: bool
 
 
-class Store:
+class RunStore:
     """The database of acceptance tests. Methods raise sqlite3.Error."""
 
     def __init__(self, ihm_file: Path) -> None:

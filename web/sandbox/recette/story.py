@@ -13,9 +13,9 @@ from msgspec import Struct
 
 from clientlib.messages import use_case_of
 from validators import Pack
-from web.sandbox.case import Case, Contradiction, Position, fold_case
-from web.sandbox.case.checks import CLOCK_TOLERANCE_SECONDS
-from web.sandbox.case.fields import Field
+from validators.case import Case, Contradiction, Position, fold_case
+from validators.case.checks import CLOCK_TOLERANCE_SECONDS
+from validators.case.fields import JsonField
 from web.sandbox.recette.texts import as_seen
 from web.sandbox.recette.values import (
     FieldPath,
@@ -101,7 +101,7 @@ def envelope_faults(
     found = fold_case([envelope], now_seconds, packs=()).contradictions
     faults = _differences(found, envelope)
 
-    sent = Field(envelope).get("dateTimeSent")
+    sent = JsonField(envelope).get("dateTimeSent")
     sent_seconds = sent.seconds()
     if sent_seconds is not None and sent_seconds < run_started_at - CLOCK_TOLERANCE_SECONDS:
         why = (
@@ -112,7 +112,7 @@ def envelope_faults(
         faults.append(Value(sent.path, Kind.CONTRADICTION, received=sent.value, why=why))
 
     # A step is compared with the first use case alone, but the partner may read them all.
-    for block in Field(envelope).each("content")[1:]:
+    for block in JsonField(envelope).each("content")[1:]:
         why = (
             "Aucune étape ne demande ce contenu de plus.",
             "No step asks for this further content.",
@@ -238,7 +238,7 @@ def _facts(content: Content) -> Iterator[tuple[FieldPath, FieldPath, Any]]:
     ((root, body),) = content.items()
     if root not in _SUBJECTS:
         return
-    subject = _SUBJECTS[root], Field(body).text("request.requestId")
+    subject = _SUBJECTS[root], JsonField(body).text("request.requestId")
     waiting: list[tuple[FieldPath, FieldPath, Any]] = [(subject, (root,), body)]
     while waiting:
         fact, place, value = waiting.pop()

@@ -11,7 +11,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from validators import is_date_time, parse_date_time
-from web.sandbox.case.checks import CLOCK_TOLERANCE_SECONDS
+from validators.case.checks import CLOCK_TOLERANCE_SECONDS
 from web.sandbox.recette.values import (
     MAY_LIE_AHEAD,
     ONE_STORY_SECONDS,

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from msgspec.structs import asdict
 
+from admin.models.fields import Models
 from validators import Lang
 from web.sandbox.recette import run as rules
 from web.sandbox.recette.book import Edition
@@ -16,7 +17,6 @@ from web.sandbox.recette.confirmation import Confirmation
 from web.sandbox.recette.run import Run, Verdict
 from web.sandbox.recette.texts import difference
 from web.sandbox.recette.values import CASE, Kind, Mark, Value, leaves
-from web.sandbox.specs.fields import Models
 
 View = dict[str, Any]
 

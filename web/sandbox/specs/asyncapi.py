@@ -7,6 +7,8 @@ from typing import Any, Final
 
 import orjson
 
+from admin.models.examples import whole
+from admin.models.fields import Models
 from clientlib.send import publish_key
 from router import names
 from router.core.directory.clients import Client, Format, Naming
@@ -20,8 +22,6 @@ from validators.manifest import UseCase
 from validators.schema import DEFINITION
 from web.sandbox.specs.documents import read_protocol
 from web.sandbox.specs.error_codes import ERROR_CODES
-from web.sandbox.specs.examples import whole
-from web.sandbox.specs.fields import Models
 from web.sandbox.specs.schema import Bundle
 
 ACK_MODEL: Final = "RC-REF"

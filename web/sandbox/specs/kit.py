@@ -14,6 +14,7 @@ from uuid import uuid4
 
 import orjson
 
+from admin.models.fields import Models
 from admin.route import decision_about
 from deploy.pki.stores import PASSWORD, key_store, split, trust_store
 from router.core.directory.clients import Client, Format, Naming
@@ -27,7 +28,6 @@ from validators import Pack
 from web.sandbox.specs import clients
 from web.sandbox.specs.asyncapi import ACK_MODEL, sendable
 from web.sandbox.specs.documents import french_pages
-from web.sandbox.specs.fields import Models
 from web.sandbox.specs.samples import sample_message
 
 SECRET: Final = ("cle.pem", "certificat.p12")

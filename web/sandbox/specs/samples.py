@@ -1,7 +1,7 @@
 """Builds a starter kit's sample messages, by adapting templates to the models of a vhost.
 
 The templates ("stories") are those of `web/sandbox/stories.py`, so a sample reads like a real
-exercise. For a message with every field of a model, see `web/sandbox/specs/examples.py`.
+exercise. For a message with every field of a model, see `admin/models/examples.py`.
 """
 
 from collections.abc import Mapping
@@ -11,14 +11,14 @@ from uuid import uuid4
 
 import orjson
 
+from admin.models.examples import value_for
+from admin.models.fields import Field, Models
 from clientlib.messages import date_time, new_id
 from validators import Pack
 from validators.limits import admit
 from validators.manifest import UseCase
 from validators.patterns import matcher
 from web.sandbox import stories
-from web.sandbox.specs.examples import value_for
-from web.sandbox.specs.fields import Field, Models
 
 _NAMES_IN_STORIES: Final = {
     "id": "resourceId",

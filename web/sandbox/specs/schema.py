@@ -6,10 +6,10 @@ from typing import Any, Final
 
 import orjson
 
+from admin.models import words
+from admin.models.fields import Models
 from validators.manifest import ModelEntry, UseCase
 from validators.schema import DEFINITION
-from web.sandbox.specs import words
-from web.sandbox.specs.fields import Models
 
 DRAFT: Final = "http://json-schema.org/draft-07/schema#"
 

@@ -17,6 +17,11 @@ from typing import Any, Final
 import orjson
 from markdown_it import MarkdownIt
 
+from admin.models import words
+from admin.models.compare import compare
+from admin.models.examples import example, text_for
+from admin.models.fields import Field, Models, parents
+from admin.models.text import as_json
 from router.conversions.convert import PIVOT
 from router.core.directory.vhosts import Vhost
 from router.core.message.perimeter import may_leave
@@ -25,13 +30,9 @@ from router.settings.pack_folders import pack_folders
 from validators import Pack, load_pack
 from validators.manifest import ModelEntry, UseCase
 from validators.pattern_words import rule_of
-from web.sandbox.specs import clients, schema, words, xsd
+from web.sandbox.specs import clients, schema, xsd
 from web.sandbox.specs.asyncapi import document
-from web.sandbox.specs.compare import compare
 from web.sandbox.specs.documents import read_protocol
-from web.sandbox.specs.examples import example, text_for
-from web.sandbox.specs.fields import Field, Models, parents
-from web.sandbox.specs.text import as_json
 
 PAGES: Final = Path(str(files("web.sandbox.specs") / "pages"))
 SHARED: Final = (

@@ -7,6 +7,8 @@ set -eu
 umask 077
 cd /etc/hubex
 host=${RESTIC_HOST:-$(uname -n)}
+# With this variable, restic would remove the old backups of this host only.
+unset RESTIC_HOST
 fail() {
     echo "$*" >&2
     exit 1

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from admin.directory.writer import QueueCounts
 from admin.topology import departures
 from admin.topology.departures import (
     DEPTH_READINGS,
@@ -23,7 +24,6 @@ from admin.topology.departures import (
 from router import names
 from router.core.directory.clients import Naming
 from router.core.directory.version import FORMER_SECONDS, Version
-from router.directory.writer import QueueCounts
 from tests.support.applied import applied
 from tests.unit.admin.topology.support import AT, VHOST, A, B, config_in, content, version
 

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from admin.topology.apply import Applied
 from admin.topology.file import Others, Outdated, edit_of, first_content, follow, read_file
 from router.core.directory.clients import Client
-from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import Version
 from router.core.directory.vhosts import Perimeter
 from router.directory.file import (
@@ -248,7 +248,7 @@ def test_a_comment_on_a_sharing_rule_survives_merging_another_rule_into_the_file
         path.read_text()
         + '\n# by order of the ARS\n[[sharing.rule]]\nname = "mine"\nallow = false\n'
     )
-    theirs = version(A, B, after=FIRST, sharing=Policy(rule=(SharingRule("theirs", False),)))
+    theirs = version(A, B, after=FIRST, sharing=SharingPolicy(rule=(SharingRule("theirs", False),)))
     file, _ = followed(config, done_from(theirs, theirs))
     assert (
         len(file.content.sharing.rule) == 2

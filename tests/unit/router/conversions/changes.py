@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
+from admin.models.fields import Field, Models
 from router.conversions.context import FieldPath
 from router.conversions.convert import PIVOT, TO_FIRE, TO_HEALTH, Conversion, Side
 from router.conversions.crossing import BY_ROOT
@@ -28,7 +29,6 @@ from tests.unit.router.conversions.probing import (
 )
 from validators import Pack
 from validators.model import Node, Text
-from web.sandbox.specs.fields import Field, Models
 
 LISTED_MAX = 6
 """The most codes that a table cell lists. A longer list is summarised by code families."""

@@ -10,7 +10,7 @@ import orjson
 
 from router.conversions.convert import GENERATIONS, Conversion, Converted, Side
 from router.conversions.refusals import NotConvertible
-from router.conversions.rules import Rules, load_rules
+from router.conversions.rules import ConversionRules, load_rules
 from router.conversions.vehicles import Fleet
 from validators import Pack, load_pack
 
@@ -25,7 +25,7 @@ def pack(name: str) -> Pack:
 
 
 @cache
-def rules() -> Rules:
+def rules() -> ConversionRules:
     return load_rules(SCHEMAS)
 
 

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator
 
+from admin.models.fields import Models
 from router.conversions.crossing import CROSSING
 from router.conversions.whitelist import Shape
 from tests.unit.router.conversions.making import SCHEMAS
-from web.sandbox.specs.fields import Models
 
 MODELS = Models(SCHEMAS / "v3")
 

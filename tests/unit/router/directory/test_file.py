@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from router.core.directory.clients import Client, Format, IdRules, Naming
-from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import Content
 from router.core.directory.vhosts import HEALTH, Perimeter, Vhost
 from router.directory.file import (
@@ -137,7 +137,7 @@ use_cases = ["RC-EDA"]
 def test_the_sharing_policy_survives_a_rewrite_of_the_directory_file(tmp_path: Path) -> None:
     path = write(tmp_path, "[[client]]\nid='a'\ngroups=['north']\n" + POLICY)
     file = read_directory_file(path)
-    assert file.content.sharing == Policy(
+    assert file.content.sharing == SharingPolicy(
         ("group:north",), (SharingRule("r", False, ("a",), None, ("RC-EDA",)),)
     )
     write_directory(path, (*file.content.clients, Client("b")))

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from router.core.directory.clients import Client
-from router.core.directory.sharing import Policy, Refused, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRefusal, SharingRule
 from router.core.limits.quota import QueueLimits
 from router.directory.rules import rules_of
 from router.settings.config import Config
@@ -12,7 +12,7 @@ from tests.unit.admin.topology.support import A, version
 from tests.unit.validators.support import pack
 
 SENDER = Client("fr.health.sender", groups=("g",))
-NO = Policy(rule=(SharingRule("no", False, senders=("group:g",)),))
+NO = SharingPolicy(rule=(SharingRule("no", False, senders=("group:g",)),))
 
 
 def test_group_sharing_rules_still_apply_to_queued_messages_of_a_removed_client() -> None:
@@ -21,9 +21,9 @@ def test_group_sharing_rules_still_apply_to_queued_messages_of_a_removed_client(
     made = rules_of(Config(), now, {"v": pack()})["v"]
     assert made.directory.removed == {SENDER.id}
     for sender in (SENDER.id, other.id):
-        assert made.sharing.refused(sender, sender, A.id, A.id, ("RC-EDA",), False) == Refused(
-            "no", "RC-EDA"
-        )
+        assert made.sharing.refused(
+            sender, sender, A.id, A.id, ("RC-EDA",), False
+        ) == SharingRefusal("no", "RC-EDA")
 
 
 @pytest.mark.parametrize(("were", "are"), [((), ("g",)), (("g",), ())])

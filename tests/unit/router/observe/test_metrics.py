@@ -5,7 +5,7 @@ import pytest
 from prometheus_client import CollectorRegistry, Histogram, generate_latest
 
 from router.observe.catalogue import BY_NAME, LATENCY_BOUNDS_SECONDS, METRICS, MetricType
-from router.observe.metrics import MOST_CHANGES, Change, Counts
+from router.observe.metrics import MOST_CHANGES, Counts, MetricUpdate
 from router.process.supervisor_metrics import WorkerMetrics
 from tests.support.counting import added_up
 
@@ -16,7 +16,7 @@ def text(counts: Counts, totals: WorkerMetrics | None = None) -> str:
     return generate_latest(added_up(counts, totals)).decode()
 
 
-def changes(counts: Counts) -> list[Change]:
+def changes(counts: Counts) -> list[MetricUpdate]:
     return [change for part in counts.changes() for change in part]
 
 
@@ -29,12 +29,12 @@ def test_a_worker_sends_only_changed_metrics_and_sends_counters_as_deltas() -> N
     cell, gauge = counts.cell(*refused), counts.cell(*unsettled)
     assert counts.cell(*refused) is cell
     cell.n, gauge.n = 3, 5
-    assert changes(counts) == [Change(refused, (3,)), Change(unsettled, (5,))]
+    assert changes(counts) == [MetricUpdate(refused, (3,)), MetricUpdate(unsettled, (5,))]
     assert changes(counts) == []
     cell.n += 1
-    assert changes(counts) == [Change(refused, (1,))]
+    assert changes(counts) == [MetricUpdate(refused, (1,))]
     gauge.n = 2
-    assert changes(counts) == [Change(unsettled, (2,))]
+    assert changes(counts) == [MetricUpdate(unsettled, (2,))]
 
 
 def test_unsent_metric_changes_accumulate_without_using_more_memory() -> None:

@@ -10,7 +10,7 @@ from router.broker.monitor import Monitor
 from router.core.directory.vhosts import Vhost
 from router.observe.events import Notice
 from router.process.periodic_checks import PeriodicChecks, StuckDeadLetters
-from router.status.health import Layout
+from router.status.health import DirectorySummary
 
 
 class Api(Management):
@@ -35,10 +35,10 @@ class Api(Management):
 def test_the_count_of_stuck_dead_letters_keeps_its_value_while_the_management_api_is_down(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    api, layout = Api(), Layout()
+    api, layout = Api(), DirectorySummary()
     stuck = StuckDeadLetters(Monitor(api), lambda: layout)
     stuck.check()
-    layout = Layout(1, (Vhost("15-18", "v3"),))
+    layout = DirectorySummary(1, (Vhost("15-18", "v3"),))
     assert stuck.messages() == {}, "not asked yet is not 0"
     stuck.check()
     assert stuck.messages() == {"15-18": 3}

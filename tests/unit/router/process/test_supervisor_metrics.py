@@ -9,15 +9,15 @@ from prometheus_client import CollectorRegistry, generate_latest
 
 from router.broker.monitor import RevocationList, Revocations
 from router.observe.catalogue import METRICS, Home
-from router.observe.metrics import Change, Counts
+from router.observe.metrics import Counts, MetricUpdate
 from router.process.machine import cpu_seconds, resident_bytes
 from router.process.supervisor_metrics import SupervisorMetrics, WorkerMetrics
-from router.status.health import Cause, Health, HubStatus, Part, PartKind, Phase, WorkerStatus
+from router.status.health import ExitCause, Health, HubStatus, Part, PartKind, Phase, WorkerStatus
 from tests.support.counting import added_up
 
 
 def test_every_metric_of_the_supervisor_is_exported() -> None:
-    worker = WorkerStatus(0, os.getpid(), True, True, "", time.monotonic(), {Cause.HANG: 2})
+    worker = WorkerStatus(0, os.getpid(), True, True, "", time.monotonic(), {ExitCause.HANG: 2})
     dead = WorkerStatus(1, None, False, False, "died (exit)", None, {})
     parts = [
         Part(PartKind.LOG, "hub.log", Health.UP, "shipped"),
@@ -131,9 +131,9 @@ def test_metric_totals_keep_the_counters_of_an_exited_worker_and_drop_its_gauges
 def test_the_supervisor_ignores_unknown_metrics_from_a_newer_worker(totals: WorkerMetrics) -> None:
     before = shown(totals)
     changes = [
-        Change(("hubex_from_tomorrow_total", "v"), (1,)),
-        Change(("hubex_messages_received_total", "v", "another label"), (1,)),
-        Change(("hubex_delivery_seconds", "v"), (1, 1, 0.1)),
+        MetricUpdate(("hubex_from_tomorrow_total", "v"), (1,)),
+        MetricUpdate(("hubex_messages_received_total", "v", "another label"), (1,)),
+        MetricUpdate(("hubex_delivery_seconds", "v"), (1, 1, 0.1)),
     ]
     totals.take(0, changes)
     assert shown(totals) == before

@@ -27,7 +27,7 @@ from router.session.connections import Connections
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.packs import pack_digest
-from router.status.health import Layout
+from router.status.health import DirectorySummary
 from tests.support.log_lines import read
 from tests.unit.admin.topology import support
 from tests.unit.admin.topology.support import A, B
@@ -52,7 +52,12 @@ class Stage:
         )
         self.worker = Worker(load_config(path, environment), 0)
         self.follower = self.worker._directory
-        self.told: tuple[bool, str, Layout, tuple[str, ...]] = False, "", Layout(), ()
+        self.told: tuple[bool, str, DirectorySummary, tuple[str, ...]] = (
+            False,
+            "",
+            DirectorySummary(),
+            (),
+        )
         """What the supervisor was told last: ready, why not, the layout and the faults."""
         self.worker._link.ready = lambda *told: setattr(self, "told", told)  # type: ignore[method-assign, assignment]
 
@@ -155,7 +160,7 @@ def test_the_first_directory_version_starts_the_vhosts_and_later_ones_replace_th
         await stage.comes(second)  # again, as after a lost connection
         # With removed B.
         vhosts, dispatch_queues = stage.applied(second).content.vhosts, (("one", 3), ("two", 2))
-        assert stage.told[2] == Layout(
+        assert stage.told[2] == DirectorySummary(
             2, vhosts, (), needs_watch=True, dispatch_queues=dispatch_queues
         )
 

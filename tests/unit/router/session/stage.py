@@ -32,7 +32,7 @@ from router.session.outbox import (
     Broken,
     CatchUp,
     Measure,
-    Probe,
+    ProbeRequest,
     ReadInputs,
     Request,
     Rest,
@@ -267,7 +267,7 @@ class Stage:
 
     def carry_out(self, request: Request) -> None:
         match request:
-            case Probe(output):
+            case ProbeRequest(output):
                 self.probes.append(output)
             case AskInboxes(nacked):
                 for output in nacked:

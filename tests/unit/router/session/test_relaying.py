@@ -11,7 +11,7 @@ from router import names
 from router.amqp.properties import parse
 from router.conversions.convert import Side
 from router.core.directory.clients import Client, Ordering
-from router.core.directory.sharing import Policy, Sharing, SharingRule
+from router.core.directory.sharing import Sharing, SharingPolicy, SharingRule
 from router.core.directory.vhost_view import Directory
 from router.core.publishing.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.publishing.outputs import Output
@@ -100,7 +100,7 @@ def test_client_headers_and_properties_are_not_relayed_to_another_emergency_serv
 def test_the_sharing_policy_checks_the_message_type_both_before_and_after_conversion(
     use_case: str,
 ) -> None:
-    no = Policy(rule=(SharingRule("no", False, use_cases=(use_case,)),))
+    no = SharingPolicy(rule=(SharingRule("no", False, use_cases=(use_case,)),))
     stage = Stage(replace(rules_between(HERE, THERE), sharing=Sharing(no, (SAMU, FIRE))))
     stage.deliver(stage.pipeline(), a_case())
     assert (

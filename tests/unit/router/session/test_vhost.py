@@ -24,7 +24,7 @@ from router.session.channels import Channels
 from router.session.connections import Connections, Settings
 from router.session.flow import Flow
 from router.session.other_vhosts import OtherVhosts
-from router.session.outbox import Alarm, Broken, Probe, ReadInputs, Resubscribe
+from router.session.outbox import Alarm, Broken, ProbeRequest, ReadInputs, Resubscribe
 from router.session.pipeline import Pipeline
 from router.session.queues import Queues, may_hand_over
 from router.session.scope import ConnectionScope
@@ -207,7 +207,7 @@ def test_a_half_open_probe_cancelled_before_it_starts_does_not_block_later_probe
         made = Carrying(stage, scope)
         gone = SimpleNamespace(abort=lambda: None)
         made._consuming = made._publishing = made._probing = gone  # type: ignore[assignment]
-        made._carry_out(Probe(SimpleNamespace(queue="x.in.message")))  # type: ignore[arg-type]
+        made._carry_out(ProbeRequest(SimpleNamespace(queue="x.in.message")))  # type: ignore[arg-type]
         await made.close(polite=False)
         assert stage.breaker.may_probe()
 

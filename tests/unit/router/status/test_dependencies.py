@@ -9,9 +9,9 @@ from router.core.directory.vhosts import Vhost
 from router.settings.config import Config, load_config
 from router.status import dependencies
 from router.status.dependencies import file_parts
-from router.status.health import Health, Layout, Part
+from router.status.health import DirectorySummary, Health, Part
 
-LAYOUT = Layout(1, (Vhost("a", "v3"),))
+LAYOUT = DirectorySummary(1, (Vhost("a", "v3"),))
 
 
 def said(part: Part) -> tuple[str, Health, str]:
@@ -79,7 +79,9 @@ def test_health_lists_the_schema_version_of_each_vhost_and_flags_missing_schemas
     tmp_path: Path,
 ) -> None:
     config = load_config(None, {"HUBEX_DIRECTORY__FILE": str(tmp_path / "none")})
-    shipped, gone = file_parts(config, None, Layout(1, (*LAYOUT.vhosts, Vhost("b", "gone"))))
+    shipped, gone = file_parts(
+        config, None, DirectorySummary(1, (*LAYOUT.vhosts, Vhost("b", "gone")))
+    )
     assert (shipped.name, shipped.health) == ("v3", Health.UP) and shipped.why.startswith(
         "version "
     )

@@ -5,9 +5,9 @@ from msgspec.structs import replace
 
 from router.status.health import (
     STREAMS_SILENT,
+    DirectorySummary,
     Health,
     HubStatus,
-    Layout,
     Part,
     PartKind,
     Phase,
@@ -89,7 +89,7 @@ def test_directory_health_is_degraded_while_any_worker_cannot_apply_all_of_it() 
         parts = hub_parts(HubStatus(0.0, Phase.RUNNING, workers), 1.0)
         return [(part.health, part.why) for part in parts if part.kind is PartKind.DIRECTORY]
 
-    older, newer = (replace(worker(0), layout=Layout(number)) for number in (6, 7))
+    older, newer = (replace(worker(0), layout=DirectorySummary(number)) for number in (6, 7))
     lacking = replace(newer, faults=("vhost w lacks its pack",))
     assert of_directory(worker(0, False)) == []
     assert of_directory(older, newer) == [(UP, "version 7")]
@@ -100,7 +100,7 @@ def test_directory_health_is_degraded_while_any_worker_cannot_apply_all_of_it() 
 
 
 def test_health_names_the_rabbitmq_streams_and_their_ports_when_no_publish_is_confirmed() -> None:
-    worker = WorkerStatus(0, 1, True, True, "", 0.0, {}, Layout(7), (STREAMS_SILENT,))
+    worker = WorkerStatus(0, 1, True, True, "", 0.0, {}, DirectorySummary(7), (STREAMS_SILENT,))
     found = report(hub_parts(HubStatus(0.0, Phase.RUNNING, (worker,)), 0.0))
     (why,) = found.why
     assert found.health is Health.DEGRADED and why.startswith("queues streams: ")

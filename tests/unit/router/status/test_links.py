@@ -10,14 +10,14 @@ from admin.topology.desired import desired_vhost
 from router.broker.management import Management, NotFound, Unreachable
 from router.broker.monitor import Monitor
 from router.status.broker_reader import STALE_SECONDS, BrokerReader
-from router.status.health import Health, Layout, Part, PartKind
+from router.status.health import DirectorySummary, Health, Part, PartKind
 from router.status.links import link_states
 from tests.support.connections import NOW, OVER_TLS
 from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, config_in, version
 
 CONFIG = config_in()
 LINKED = version(A, FIRE, links=(LINK,))
-LAYOUT = Layout(1, LINKED.content.vhosts, LINKED.content.shovels, 8)
+LAYOUT = DirectorySummary(1, LINKED.content.vhosts, LINKED.content.shovels, 8)
 NAMES = [
     f"hub-link-{way}-fr.fire.hub-{kind}"
     for way in ("to", "from")

@@ -10,7 +10,7 @@ from router.broker.management import Management, Unreachable
 from router.broker.monitor import Channel, Consumer, Monitor, Named
 from router.names import DIRECTORY, EVENTS
 from router.status.broker_reader import BrokerReader
-from router.status.health import Health, Layout, Part, PartKind
+from router.status.health import DirectorySummary, Health, Part, PartKind
 from router.status.watches import (
     NONE_IS_ACTIVE,
     NONE_RUNS,
@@ -121,7 +121,7 @@ class Api(Management):
 
 
 def read(behind_seconds: int, kind: PartKind) -> Part:
-    reader = BrokerReader(config_in(), Monitor(Api(behind_seconds)), "replica", Layout)
+    reader = BrokerReader(config_in(), Monitor(Api(behind_seconds)), "replica", DirectorySummary)
     reader.check()
     (part,) = (part for part in reader.parts() if part.kind is kind)
     return part

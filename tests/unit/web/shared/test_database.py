@@ -16,7 +16,7 @@ from watch.state import State
 from web.sandbox.connection.players import Player, Players
 from web.sandbox.messages.history import History
 from web.sandbox.recette import report
-from web.sandbox.recette.store import Store
+from web.sandbox.recette.store import RunStore
 from web.shared.access import Access
 from web.shared.database import IHM_STEPS, RECETTE_STEPS, open_database
 
@@ -64,7 +64,7 @@ def test_web_ui_databases_of_the_first_release_are_migrated_without_data_loss(
         assert status and status.state is State.DELIVERED and history.body(message, A) == b"{}"
         access.revoke("Ada")
     assert rows(file, "SELECT * FROM session") == [], "a session goes with its invitation"
-    with closing(Store(file)) as store:
+    with closing(RunStore(file)) as store:
         (run,) = store.latest(EDITOR, 9)
     assert "Book of unrecorded origin" in report.as_html(report_of(run, lang="en"), "en")
     assert run.case.steps[0].is_valid_in(PACK)
@@ -168,7 +168,7 @@ def test_purging_acceptance_runs_deletes_only_the_older_runs_of_the_given_client
     tmp_path: Path,
 ) -> None:
     file, _ = (old_file(tmp_path, name) for name in FILES)
-    with closing(Store(file)) as store:
+    with closing(RunStore(file)) as store:
         for before, left in (
             ({EDITOR: 0.0, "fr.health.other": float("inf")}, 1),
             ({EDITOR: float("inf")}, 0),

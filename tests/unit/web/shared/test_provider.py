@@ -21,7 +21,7 @@ from router.settings.sections import LoginConfig
 from tests.support.pages import served
 from tests.support.secret_files import secret_file
 from web.shared.access import Guest, in_force
-from web.shared.provider import Attempt, Identity, LoginError, Provider, Refusal, _claim
+from web.shared.provider import Identity, LoginAttempt, LoginError, LoginRefusal, Provider, _claim
 
 ENDPOINTS = '"authorization_endpoint": "URL/a", "jwks_uri": "URL/k", "token_endpoint"'
 
@@ -29,16 +29,16 @@ ENDPOINTS = '"authorization_endpoint": "URL/a", "jwks_uri": "URL/k", "token_endp
 @pytest.mark.parametrize(
     ("status", "body", "refusal"),
     [
-        (503, "away", Refusal.UNREACHABLE),
-        (404, "[]", Refusal.SETTINGS),
-        (200, "<html>", Refusal.SETTINGS),
-        (200, f'{{"issuer": "https://other.example", {ENDPOINTS}: "URL/t"}}', Refusal.ISSUER),
-        (200, f'{{"issuer": "URL", {ENDPOINTS}: "http://id.example/t"}}', Refusal.SETTINGS),
-        (200, f'{{"issuer": "URL", {ENDPOINTS}: "file:///etc/passwd"}}', Refusal.SETTINGS),
+        (503, "away", LoginRefusal.UNREACHABLE),
+        (404, "[]", LoginRefusal.SETTINGS),
+        (200, "<html>", LoginRefusal.SETTINGS),
+        (200, f'{{"issuer": "https://other.example", {ENDPOINTS}: "URL/t"}}', LoginRefusal.ISSUER),
+        (200, f'{{"issuer": "URL", {ENDPOINTS}: "http://id.example/t"}}', LoginRefusal.SETTINGS),
+        (200, f'{{"issuer": "URL", {ENDPOINTS}: "file:///etc/passwd"}}', LoginRefusal.SETTINGS),
     ],
 )
 def test_an_invalid_openid_connect_discovery_document_prevents_the_login_redirect(
-    status: int, body: str, refusal: Refusal
+    status: int, body: str, refusal: LoginRefusal
 ) -> None:
     def about(request: Request) -> Response:
         return Response(body.replace("URL", issuer), status)
@@ -49,7 +49,7 @@ def test_an_invalid_openid_connect_discovery_document_prevents_the_login_redirec
     ):
         issuer = f"http://127.0.0.1:{port}"
         Provider(LoginConfig(issuer=issuer), "http://localhost/back").login_url(
-            Attempt("s", "n", "v" * 43)
+            LoginAttempt("s", "n", "v" * 43)
         )
     assert raised.value.refusal is refusal
 
@@ -61,7 +61,7 @@ CURVE, EDWARDS = (
 )
 SHARED = OctKey.generate_key(256, {"kid": "one"})
 PUBLIC = KEY.as_dict(private=False)
-ATTEMPT = Attempt("s", "the-nonce", "v" * 43)
+ATTEMPT = LoginAttempt("s", "the-nonce", "v" * 43)
 MARIE = Identity("marie", "id-7", ["operators"])
 IN_INFO = {"token": {"groups": None}}
 Identify = Callable[..., Identity]
@@ -171,41 +171,41 @@ CONFORMING: dict[str, dict[str, Any]] = {
     "the secret in the form only": {"secret_by": "post"},
     "a level that was asked for": {"levels": ("eidas2", "eidas3"), "token": {"acr": "eidas3"}},
 }
-WRONG: dict[str, tuple[Refusal, dict[str, Any]]] = {
-    "user info by a stranger": (Refusal.SIGNATURE, {**IN_INFO, "sign_info": signer(STRANGER)}),
-    "user info with alg none": (Refusal.SIGNATURE, {**IN_INFO, "sign_info": unsigned}),
+WRONG: dict[str, tuple[LoginRefusal, dict[str, Any]]] = {
+    "user info by a stranger": (LoginRefusal.SIGNATURE, {**IN_INFO, "sign_info": signer(STRANGER)}),
+    "user info with alg none": (LoginRefusal.SIGNATURE, {**IN_INFO, "sign_info": unsigned}),
     "user info of another person": (
-        Refusal.CLAIMS,
+        LoginRefusal.CLAIMS,
         {**IN_INFO, "sign_info": signer(), "info": {"sub": "x"}},
     ),
-    "user info of nobody": (Refusal.CLAIMS, {**IN_INFO, "info": {"sub": None}}),
+    "user info of nobody": (LoginRefusal.CLAIMS, {**IN_INFO, "info": {"sub": None}}),
     "user info of another issuer": (
-        Refusal.ISSUER,
+        LoginRefusal.ISSUER,
         {**IN_INFO, "sign_info": signer(), "info": {"iss": "x"}},
     ),
     "user info for another client": (
-        Refusal.AUDIENCE,
+        LoginRefusal.AUDIENCE,
         {**IN_INFO, "sign_info": signer(), "info": {"aud": "x"}},
     ),
-    "old user info": (Refusal.EXPIRED, {**IN_INFO, "sign_info": signer(), "info": {"exp": 1}}),
+    "old user info": (LoginRefusal.EXPIRED, {**IN_INFO, "sign_info": signer(), "info": {"exp": 1}}),
     "a key in the header": (
-        Refusal.SIGNATURE,
+        LoginRefusal.SIGNATURE,
         {"sign": signer(STRANGER, jwk=STRANGER.as_dict(private=False))},
     ),
-    "another key's id": (Refusal.SIGNATURE, {"sign": signer(kid="two")}),
+    "another key's id": (LoginRefusal.SIGNATURE, {"sign": signer(kid="two")}),
     "a key for encryption": (
-        Refusal.SIGNATURE,
+        LoginRefusal.SIGNATURE,
         {"sign": signer(kid=None), "keys": [PUBLIC | {"use": "enc"}]},
     ),
     "a shared key": (
-        Refusal.SIGNATURE,
+        LoginRefusal.SIGNATURE,
         {"sign": signer(SHARED, "HS256"), "keys": [SHARED.as_dict(private=True)]},
     ),
-    "no key": (Refusal.SIGNATURE, {"keys": []}),
-    "a wrong secret": (Refusal.CLIENT, {"secret_by": "neither"}),
-    "a lower level": (Refusal.LEVEL, {"levels": ("eidas2",), "token": {"acr": "eidas1"}}),
+    "no key": (LoginRefusal.SIGNATURE, {"keys": []}),
+    "a wrong secret": (LoginRefusal.CLIENT, {"secret_by": "neither"}),
+    "a lower level": (LoginRefusal.LEVEL, {"levels": ("eidas2",), "token": {"acr": "eidas1"}}),
     "no level in the token": (
-        Refusal.LEVEL,
+        LoginRefusal.LEVEL,
         {**IN_INFO, "levels": ("eidas2",), "info": {"acr": "eidas2"}},
     ),
 }

@@ -10,7 +10,7 @@ from router import names
 from router.cause import Cause
 from router.core.directory.clients import Client, Format
 from router.core.directory.routes import changed_routes
-from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import Content, Version, completed, next_version
 from router.core.directory.vhosts import Perimeter, Vhost
 from router.core.publishing import outputs
@@ -166,7 +166,7 @@ def test_a_vhost_accepts_only_acknowledgements_and_the_message_types_meant_for_i
 
 def test_the_sharing_policy_uses_the_current_groups_of_a_moved_client_in_its_old_vhost() -> None:
     before = version(on(A, "v3"), on(B, "v3"))
-    policy = Policy(rule=(SharingRule("no", False, recipients=("group:out",)),))
+    policy = SharingPolicy(rule=(SharingRule("no", False, recipients=("group:out",)),))
     now = version(replace(on(A, "v2"), groups=("out",)), on(B, "v3"), after=before, sharing=policy)
     decision = sent(rules_in("v3", now), B, A)
     assert isinstance(decision, Refuse) and decision.rule == "no"

@@ -8,9 +8,9 @@ from router.core.directory.clients import Client
 from router.core.directory.sharing import (
     OPEN,
     Parties,
-    Policy,
-    Refused,
     Sharing,
+    SharingPolicy,
+    SharingRefusal,
     SharingRule,
     policy_faults,
     use_case_faults,
@@ -45,7 +45,7 @@ def rule(
 
 
 def sharing(*rules: SharingRule, exercise: Parties = None) -> Sharing:
-    return Sharing(Policy(exercise, rules), HERE)
+    return Sharing(SharingPolicy(exercise, rules), HERE)
 
 
 def may(
@@ -92,7 +92,7 @@ def test_an_id_pattern_in_a_sharing_rule_matches_senders_and_recipients_alike(
 
 def test_a_sharing_rule_applies_only_when_sender_recipient_and_message_type_all_match() -> None:
     policy = sharing(rule(senders=(A,), recipients=(B,), cases=("RC-EDA", "EMSI")))
-    assert policy.refused(A, A, B, B, ("EMSI",), False) == Refused("r", "EMSI")
+    assert policy.refused(A, A, B, B, ("EMSI",), False) == SharingRefusal("r", "EMSI")
     assert (
         may(policy, A, B, "RC-REF")
         and may(policy, B, A)
@@ -109,16 +109,16 @@ def test_the_first_matching_sharing_rule_decides() -> None:
         rule(False, (FIRE,), None, None, "four"),
     )
     assert may(policy, A, B)
-    assert policy.refused(A, A, B, B, ("RC-REF",), False) == Refused("two", "RC-REF")
+    assert policy.refused(A, A, B, B, ("RC-REF",), False) == SharingRefusal("two", "RC-REF")
     assert may(policy, FIRE, A, "RC-REF")
-    assert policy.refused(FIRE, FIRE, A, A, ("EMSI",), False) == Refused("four", "EMSI")
+    assert policy.refused(FIRE, FIRE, A, A, ("EMSI",), False) == SharingRefusal("four", "EMSI")
     assert may(policy, B, A)
 
 
 def test_the_sharing_policy_refuses_a_message_if_any_of_its_contents_is_denied() -> None:
     policy = sharing(rule(cases=("EMSI",)))
     assert may(policy, A, B, "RC-EDA", "RC-REF")
-    assert policy.refused(A, A, B, B, ("RC-EDA", "EMSI"), False) == Refused("r", "EMSI")
+    assert policy.refused(A, A, B, B, ("RC-EDA", "EMSI"), False) == SharingRefusal("r", "EMSI")
 
 
 def test_sharing_rules_match_a_remote_sender_by_its_own_id_or_by_its_partner_hub() -> None:
@@ -132,9 +132,9 @@ def test_training_exercise_messages_pass_only_between_the_listed_participants() 
     policy = sharing(exercise=("group:north", "fr.fire.*"))
     assert may(policy, A, FIRE, exercise=True) and may(policy, FIRE, A, exercise=True)
     for sender, recipient in ((A, B), (B, A), (B, FIRE)):
-        assert policy.refused(sender, sender, recipient, recipient, ("RC-EDA",), True) == Refused(
-            "exercise", ""
-        )
+        assert policy.refused(
+            sender, sender, recipient, recipient, ("RC-EDA",), True
+        ) == SharingRefusal("exercise", "")
         assert may(policy, sender, recipient)
     assert not may(sharing(exercise=()), A, B, exercise=True)
     assert not may(sharing(rule(), exercise=(A, B)), A, B, exercise=True)
@@ -152,26 +152,38 @@ def test_the_sharing_policy_matches_an_id_of_half_a_million_segments_by_its_pref
     "policy, path, told",
     [
         (
-            Policy(exercise=("group:south",)),
+            SharingPolicy(exercise=("group:south",)),
             "sharing.exercise[0]",
             "no client is in the group 'south'",
         ),
         (
-            Policy(rule=(rule(senders=(A, "fr.health.c")),)),
+            SharingPolicy(rule=(rule(senders=(A, "fr.health.c")),)),
             "sharing.rule[0].from[1]",
             "not in the directory",
         ),
-        (Policy(rule=(rule(recipients=("*",)),)), "sharing.rule[0].to[0]", "no client id"),
-        (Policy(rule=(rule(recipients=("fr.health*",)),)), "sharing.rule[0].to[0]", "no client id"),
-        (Policy(rule=(rule(recipients=("",)),)), "sharing.rule[0].to[0]", "no client id"),
-        (Policy(rule=(rule(senders=()),)), "sharing.rule[0].from", "is empty"),
-        (Policy(rule=(rule(cases=()),)), "sharing.rule[0].use_cases", "is empty"),
-        (Policy(rule=(rule(name="a"), rule(name="a"))), "sharing.rule[1].name", "another rule"),
-        (Policy(rule=(rule(name="exercise"),)), "sharing.rule[0].name", "the hub's own word"),
+        (SharingPolicy(rule=(rule(recipients=("*",)),)), "sharing.rule[0].to[0]", "no client id"),
+        (
+            SharingPolicy(rule=(rule(recipients=("fr.health*",)),)),
+            "sharing.rule[0].to[0]",
+            "no client id",
+        ),
+        (SharingPolicy(rule=(rule(recipients=("",)),)), "sharing.rule[0].to[0]", "no client id"),
+        (SharingPolicy(rule=(rule(senders=()),)), "sharing.rule[0].from", "is empty"),
+        (SharingPolicy(rule=(rule(cases=()),)), "sharing.rule[0].use_cases", "is empty"),
+        (
+            SharingPolicy(rule=(rule(name="a"), rule(name="a"))),
+            "sharing.rule[1].name",
+            "another rule",
+        ),
+        (
+            SharingPolicy(rule=(rule(name="exercise"),)),
+            "sharing.rule[0].name",
+            "the hub's own word",
+        ),
     ],
 )
 def test_an_invalid_sharing_policy_is_reported_with_the_path_of_the_error(
-    policy: Policy, path: str, told: str
+    policy: SharingPolicy, path: str, told: str
 ) -> None:
     (fault,) = policy_faults(policy, HERE)
     assert (
@@ -183,20 +195,22 @@ def test_an_invalid_sharing_policy_is_reported_with_the_path_of_the_error(
 
 def test_a_sharing_rule_may_name_a_remote_party_that_is_not_in_the_directory() -> None:
     assert (
-        policy_faults(Policy((), (rule(senders=("fr.fire.behind", "fr.police.*", FIRE, A)),)), HERE)
+        policy_faults(
+            SharingPolicy((), (rule(senders=("fr.fire.behind", "fr.police.*", FIRE, A)),)), HERE
+        )
         == ()
     )
 
 
 def test_a_sharing_rule_with_an_unknown_message_type_is_rejected() -> None:
-    policy = Policy(rule=(rule(cases=("RC-EDA",)), rule(cases=("EMSI", "RC-EDDA"))))
+    policy = SharingPolicy(rule=(rule(cases=("RC-EDA",)), rule(cases=("EMSI", "RC-EDDA"))))
     (fault,) = use_case_faults(policy, {"RC-EDA", "EMSI"})
     assert fault.path == "sharing.rule[1].use_cases" and "'RC-EDDA'" in fault.detail
 
 
 # ---- in the order of the checks ------------------------------------------------------------------
 
-SHUT = Sharing(Policy(rule=(rule(name="shut"),)), CLIENTS)
+SHUT = Sharing(SharingPolicy(rule=(rule(name="shut"),)), CLIENTS)
 
 
 def decided(sharing: Sharing, *told: object, **changes: object) -> object:
@@ -221,7 +235,7 @@ def test_a_policy_refusal_names_the_rule_message_type_and_both_parties_in_french
 
 
 def test_a_training_exercise_message_to_a_recipient_outside_the_exercise_is_refused() -> None:
-    confined = Sharing(Policy(exercise=(SAMU.id, SAMU2.id)), CLIENTS)
+    confined = Sharing(SharingPolicy(exercise=(SAMU.id, SAMU2.id)), CLIENTS)
     refused = decided(confined, distributionStatus="Exercise")
     assert isinstance(refused, Refuse) and (refused.code, refused.rule) == (
         Code.UNROUTABLE_MESSAGE,
@@ -260,18 +274,20 @@ def test_a_refusal_by_the_sharing_policy_does_not_reveal_whether_the_recipient_e
 @pytest.mark.parametrize("named", [FIRE, "fr.fire.sdis"])
 def test_a_rule_matches_a_remote_recipient_by_its_own_id_or_by_its_partner_hub(named: str) -> None:
     policy = sharing(rule(recipients=(named,)))
-    assert policy.refused(A, A, FIRE, "fr.fire.sdis", ["RC-EDA"], False) == Refused("r", "RC-EDA")
+    assert policy.refused(A, A, FIRE, "fr.fire.sdis", ["RC-EDA"], False) == SharingRefusal(
+        "r", "RC-EDA"
+    )
 
 
 def test_a_rule_for_a_short_prefix_still_applies_beside_a_rule_for_a_longer_one() -> None:
     policy = sharing(rule(senders=("fr.*",)), rule(True, senders=("fr.health.*",), name="longer"))
-    assert policy.refused(A, A, B, B, ["RC-EDA"], False) == Refused("r", "RC-EDA")
+    assert policy.refused(A, A, B, B, ["RC-EDA"], False) == SharingRefusal("r", "RC-EDA")
 
 
 def test_a_rule_for_all_message_types_names_no_unknown_one() -> None:
-    assert use_case_faults(Policy(rule=(rule(),)), ["RC-EDA"]) == ()
+    assert use_case_faults(SharingPolicy(rule=(rule(),)), ["RC-EDA"]) == ()
 
 
 def test_a_party_that_a_later_rule_names_is_not_matched_by_the_first_rule() -> None:
     policy = sharing(rule(True, senders=(A,)), rule(senders=(B,), name="second"))
-    assert policy.refused(B, B, A, A, ["RC-EDA"], False) == Refused("second", "RC-EDA")
+    assert policy.refused(B, B, A, A, ["RC-EDA"], False) == SharingRefusal("second", "RC-EDA")

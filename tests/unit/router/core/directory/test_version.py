@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from router.core.directory.clients import Client, Naming
-from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import (
     FORMER_SECONDS,
     REMOVALS_KEPT,
@@ -130,13 +130,13 @@ def test_a_removed_client_is_forgotten_by_the_next_directory_version_after_its_c
 
 def test_the_directory_diff_names_every_kind_of_change() -> None:
     other = replace(RULE, name="s")
-    before = Content((A, B), Policy(rule=(RULE, other)))
+    before = Content((A, B), SharingPolicy(rule=(RULE, other)))
     for after, told in (
         (Content((replace(A, test=True, groups=("g",)), C), before.sharing), (
             f"~ client {A.id} (test, groups)", f"- client {B.id}", f"+ client {C.id}",
         )),
-        (Content((A, B), Policy(rule=(other, RULE))), ("~ order of the rules",)),
-        (Content((A, B), Policy((A.id,), (replace(RULE, allow=True),))), (
+        (Content((A, B), SharingPolicy(rule=(other, RULE))), ("~ order of the rules",)),
+        (Content((A, B), SharingPolicy((A.id,), (replace(RULE, allow=True),))), (
             "~ rule r (allow)", "- rule s", "~ sharing.exercise",
         )),
         (before, ()),

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from router.core.directory.clients import Client, Naming, Ordering
-from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import Content, Version, changes, next_version
 from router.core.directory.vhosts import HEALTH, Vhost
 from tests.unit.admin.topology.support import LINK
@@ -26,7 +26,12 @@ clients_of = st.builds(
     vhosts=st.sampled_from((("v",), ("w",), ("v", "w"))),
 )
 policies = st.sampled_from(
-    (Policy(), Policy(rule=(NO,)), Policy(rule=(YES, NO)), Policy(exercise=("fr.*",)))
+    (
+        SharingPolicy(),
+        SharingPolicy(rule=(NO,)),
+        SharingPolicy(rule=(YES, NO)),
+        SharingPolicy(exercise=("fr.*",)),
+    )
 )
 contents = st.builds(
     Content,
@@ -120,7 +125,8 @@ def test_the_directory_remembers_every_client_removed_from_a_vhost_and_its_queue
 def test_the_directory_diff_shows_reordered_rules_as_well_as_an_added_rule() -> None:
     """The order of the rules matters, because the first matching rule decides."""
     before, after = (
-        Content((), Policy(rule=rules)) for rules in ((NO, YES), (YES, NO, SharingRule("x", True)))
+        Content((), SharingPolicy(rule=rules))
+        for rules in ((NO, YES), (YES, NO, SharingRule("x", True)))
     )
     assert changes(before, after) == ("+ rule x", "~ order of the rules")
     assert changes(after, before) == ("- rule x", "~ order of the rules")

@@ -1,12 +1,12 @@
 """Tests against which party behind a partner hub a message counts."""
 
-from router.core.limits.parties import PARTIES_MAX, Parties
+from router.core.limits.parties import PARTIES_MAX, PartnerSenders
 
 PARTNER, WEST, SAMU = "fr.fire.hub", "fr.fire.westhub", "fr.health.samu050"
 
 
 def test_a_client_cannot_have_its_messages_counted_against_a_sender_it_does_not_speak_for() -> None:
-    parties = Parties()
+    parties = PartnerSenders()
     assert parties.find(PARTNER, "fr.fire.sdis76", PARTNER) == "fr.fire.sdis76"
     assert parties.find(SAMU, "fr.fire.sdis76", PARTNER) == ""
     assert parties.find(PARTNER, "fr.fire.west.sdis29", WEST) == ""
@@ -14,7 +14,7 @@ def test_a_client_cannot_have_its_messages_counted_against_a_sender_it_does_not_
 
 
 def test_senders_beyond_the_limit_count_against_their_partner_hub_and_known_ones_stay() -> None:
-    parties = Parties()
+    parties = PartnerSenders()
     senders = [f"fr.fire.sdis{number}" for number in range(PARTIES_MAX + 1)]
     for _ in range(2):
         assert [parties.find(PARTNER, each, PARTNER) for each in senders] == [*senders[:-1], ""]

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from router.conversions.convert import Side
 from router.core.directory.clients import Client, Format
-from router.core.directory.sharing import Policy, Sharing, SharingRule
+from router.core.directory.sharing import Sharing, SharingPolicy, SharingRule
 from router.core.message.answers import WITHHELD_CAUSE
 from router.core.protocol.message_ids import REFERENCES_MAX_BYTES, redact
 from router.core.publishing import outputs
@@ -43,7 +43,7 @@ CLIENTS = (SAMU, SAMU2, XML, SDIS)
 
 
 def ruled(*sharing: SharingRule, clients: tuple[Client, ...] = CLIENTS) -> Rules:
-    return rules(clients=clients, sharing=Sharing(Policy(rule=sharing), clients))
+    return rules(clients=clients, sharing=Sharing(SharingPolicy(rule=sharing), clients))
 
 
 def answer(to: Client, *content: dict[str, Any], kind: str = "Ack", **changes: Any) -> bytes:
@@ -93,7 +93,7 @@ def test_a_reply_in_a_direction_that_the_policy_forbids_arrives_valid_but_withou
 
 def test_a_reply_in_a_forbidden_direction_also_loses_its_free_text_between_two_vhosts() -> None:
     between = rules_between(Side("v3", "15-15"), Side("v3", "15-15"), [SAMU], [SAMU2])
-    in_force = replace(between, sharing=Sharing(Policy(rule=(ONE_WAY,)), (SAMU, SAMU2)))
+    in_force = replace(between, sharing=Sharing(SharingPolicy(rule=(ONE_WAY,)), (SAMU, SAMU2)))
     given = delivery(answer(SAMU2, smuggling(reference())), f"{SAMU.id}.out.ack", **PROPERTIES)
     convert = decide(given, in_force, NOW)
     assert isinstance(convert, Convert), convert

@@ -11,7 +11,7 @@ import pytest
 from router.conversions.convert import FIRE_PERIMETER, Side
 from router.conversions.crossing import HEALTH_ROOTS, NO_CAUSE, PATIENT_FIELDS
 from router.core.directory.clients import Client, Format
-from router.core.directory.sharing import Policy, Sharing, SharingRule
+from router.core.directory.sharing import Sharing, SharingPolicy, SharingRule
 from router.core.directory.vhost_view import Directory
 from router.core.message.envelope import ValidMessage, fast_read
 from router.core.message.perimeter import MAY_LEAVE, must_reduce
@@ -88,7 +88,7 @@ def test_a_message_type_reserved_for_health_services_is_delivered_only_to_health
     parts = content({**header(), root: case})
     assert "patient" not in case or CANARY in json.dumps(case["patient"])
     assert isinstance(decided(parts, SAMU2, name), Forward)
-    anybody = Sharing(Policy(None, (SharingRule("all", True),)), HUBS)
+    anybody = Sharing(SharingPolicy(None, (SharingRule("all", True),)), HUBS)
     open_hub = (Client(SDIS.id, groups=("santé",)), SAMU)
     for recipient in (SDIS, FIRE, XML_SDIS, *LOOK_ALIKES, "fr.cisu.behind.a-hub", "sga-nexsis"):
         for text in (

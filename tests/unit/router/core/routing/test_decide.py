@@ -10,7 +10,7 @@ from router import names
 from router.conversions.convert import Side
 from router.conversions.crossing import NO_CAUSE
 from router.core.directory.clients import Client, Format, Naming
-from router.core.directory.sharing import Policy, Sharing, SharingRule
+from router.core.directory.sharing import Sharing, SharingPolicy, SharingRule
 from router.core.directory.vhost_view import Directory
 from router.core.protocol.error_codes import Code, cause
 from router.core.routing.decide import decide, unroutable
@@ -470,7 +470,7 @@ def test_the_routing_decision_is_deterministic() -> None:
 # ---- what the recipient gets ---------------------------------------------------------------------
 
 SECRET = "Verdurel"
-ONE_WAY = Sharing(Policy(rule=(SharingRule("one-way", False, senders=(SAMU.id,)),)), CLIENTS)
+ONE_WAY = Sharing(SharingPolicy(rule=(SharingRule("one-way", False, senders=(SAMU.id,)),)), CLIENTS)
 
 
 def report_to(recipient: Client, text: str) -> bytes:

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from router import names
 from router.core.directory.clients import Client, Format, Naming, Ordering, Rule, faults_of
-from router.core.directory.sharing import Policy, Sharing, SharingRule
+from router.core.directory.sharing import Sharing, SharingPolicy, SharingRule
 from router.core.directory.vhost_view import Directory
 from router.core.publishing import outputs
 from router.core.routing.decide import decide
@@ -97,7 +97,7 @@ def test_a_fire_service_client_with_a_health_id_cannot_send_to_other_fire_servic
 def test_the_sharing_policy_matches_a_client_by_its_configured_emergency_service(
     policy: tuple[SharingRule, ...], recipient: str
 ) -> None:
-    decision = decided(body(SAMU, recipient), sharing=Sharing(Policy(rule=policy), CLIENTS))
+    decision = decided(body(SAMU, recipient), sharing=Sharing(SharingPolicy(rule=policy), CLIENTS))
     assert isinstance(decision, Refuse) and decision.rule == "no"
 
 

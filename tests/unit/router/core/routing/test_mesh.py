@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from router.core.directory.clients import Client, Format
-from router.core.directory.sharing import Policy, Sharing, SharingRule
+from router.core.directory.sharing import Sharing, SharingPolicy, SharingRule
 from router.core.directory.vhost_view import Directory
 from router.core.protocol.error_codes import Code
 from router.core.routing.decide import decide
@@ -127,7 +127,7 @@ def test_a_sharing_rule_matches_both_a_partner_hub_and_the_parties_behind_it() -
             SAMU,
             Client(TO_FIRE.id, format=Format.JSON, speaks_for=("fr.fire",), groups=("partners",)),
         )
-        policy = Policy(None, (SharingRule("closed", False, recipients=(party,)),))
+        policy = SharingPolicy(None, (SharingRule("closed", False, recipients=(party,)),))
         found = decided(
             hub("fr.health.hub", *clients, sharing=Sharing(policy, clients)), SAMU, SAMU, SDIS
         )

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from router.conversions.convert import FIRE_PERIMETER, Side
 from router.core.directory.clients import Client
-from router.core.directory.sharing import Policy, Sharing, SharingRule
+from router.core.directory.sharing import Sharing, SharingPolicy, SharingRule
 from router.core.protocol.error_codes import Code
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Convert, Refuse, Relay
@@ -96,7 +96,7 @@ def test_an_error_report_loses_its_text_for_a_fire_service_that_reads_the_health
 def test_a_message_is_checked_again_as_its_recipient_would_read_it(
     reader: Client, forbidden: str
 ) -> None:
-    sharing = Sharing(Policy(rule=(SharingRule("no", False, use_cases=(forbidden,)),)), ())
+    sharing = Sharing(SharingPolicy(rule=(SharingRule("no", False, use_cases=(forbidden,)),)), ())
     _, refused = converted(sample("RS-EDA", reader), reader, FIRE, sharing=sharing)
     assert (refused.code, refused.is_declined) == (Code.UNROUTABLE_MESSAGE, bool(reader.declines))
 

@@ -10,7 +10,7 @@ from tests.support.recette import EDITOR, NOW, acknowledge, case_of, new_run, re
 from web.sandbox.recette import report, store
 from web.sandbox.recette.confirmation import confirmation_of
 from web.sandbox.recette.run import Run, Verdict
-from web.sandbox.recette.store import Store
+from web.sandbox.recette.store import RunStore
 from web.sandbox.recette.values import Mark
 
 CHECK = "Le dossier ne figure qu’une fois."
@@ -72,7 +72,7 @@ def test_the_hub_authenticates_an_issued_acceptance_report_and_says_if_its_verdi
     tmp_path: Path,
 ) -> None:
     run = acknowledged()
-    with closing(Store(tmp_path / "ihm.sqlite")) as kept:
+    with closing(RunStore(tmp_path / "ihm.sqlite")) as kept:
         kept.save(run)
         issued = kept.issue(confirmation_of([run], 1, "fr.health.hub", NOW))
         assert (
@@ -95,7 +95,7 @@ def test_only_the_newest_acceptance_reports_of_each_client_are_kept(
 ) -> None:
     monkeypatch.setattr(store, "CLIENT_MAX_REPORTS", 2)
     issued = confirmation_of([acknowledged()], 1, "fr.health.hub", NOW)
-    with closing(Store(tmp_path / "ihm.sqlite")) as kept:
+    with closing(RunStore(tmp_path / "ihm.sqlite")) as kept:
         kept.issue(replace(issued, id="other", client="fr.health.other"))
         for number in range(3):
             kept.issue(replace(issued, id=str(number), issued_at=NOW + number))

@@ -24,7 +24,7 @@ from web.sandbox.recette import run as rules
 from web.sandbox.recette import runner as running
 from web.sandbox.recette.run import Run, Verdict
 from web.sandbox.recette.runner import Runner
-from web.sandbox.recette.store import OPEN_MAX_BYTES, OPEN_MAX_RUNS, Store
+from web.sandbox.recette.store import OPEN_MAX_BYTES, OPEN_MAX_RUNS, RunStore
 from web.sandbox.robot.partner import Claim
 from web.shared.parties import Party
 
@@ -32,7 +32,7 @@ from web.shared.parties import Party
 class Played:
     """A runner with one run, whose first message waits for its acknowledgement."""
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: RunStore) -> None:
         self._around: Any = SimpleNamespace(
             packs={"v": PACK}, last_change=0, is_sent_by_page=lambda *_: False
         )
@@ -71,7 +71,7 @@ class Played:
 
 @pytest.fixture
 def played(tmp_path: Path) -> Iterator[Played]:
-    with closing(Store(tmp_path / "ihm.sqlite")) as store:
+    with closing(RunStore(tmp_path / "ihm.sqlite")) as store:
         yield Played(store)
 
 
@@ -129,7 +129,7 @@ def test_a_restarted_acceptance_runner_expires_overdue_steps_and_loads_idle_runs
     for run, at in ((left, 0), (left, 1), (at_rest, 1)):
         send(run, at)
     around = Mock(last_change=0, trouble_of=lambda _: "")
-    with closing(Store(tmp_path / "ihm.sqlite")) as store:
+    with closing(RunStore(tmp_path / "ihm.sqlite")) as store:
         store.save(left)
         store.save(at_rest)
         watched = Mock(wraps=store)
@@ -148,7 +148,7 @@ def test_the_oldest_acceptance_runs_of_a_client_are_closed_above_the_count_or_si
     tmp_path: Path,
 ) -> None:
     run = new_run(case_of(("send", "chest-arrived")))
-    with closing(Store(tmp_path / "ihm.sqlite")) as store:
+    with closing(RunStore(tmp_path / "ihm.sqlite")) as store:
         store.save(replace(run, client="other"))
         for number in range(OPEN_MAX_RUNS + 1):
             store.save(replace(run, id=str(number), changed_at=number))

@@ -4,6 +4,8 @@ from functools import cache
 
 import pytest
 
+from admin.models.compare import FieldChange, compare
+from admin.models.fields import Models
 from tests.unit.validators.support import (
     PACK_FOLDER,
     dumped,
@@ -13,8 +15,6 @@ from tests.unit.validators.support import (
 )
 from tests.unit.web.sandbox.specs.facts import facts
 from tests.unit.web.sandbox.specs.proof import bodies, faults
-from web.sandbox.specs.compare import Change, compare
-from web.sandbox.specs.fields import Models
 
 pytestmark = pytest.mark.ci
 
@@ -45,7 +45,7 @@ def models(name: str) -> Models:
 
 
 @cache
-def changes(old: str, new: str) -> list[Change]:
+def changes(old: str, new: str) -> list[FieldChange]:
     return compare(models(old), models(new))
 
 
@@ -71,7 +71,7 @@ def refusals(taking: str, refusing: str, root: str, field: str) -> set[str]:
 def test_each_breaking_change_in_a_schema_diff_is_proven_by_a_refused_message(
     old: str, new: str
 ) -> None:
-    of_field: dict[tuple[str, str], list[Change]] = {}
+    of_field: dict[tuple[str, str], list[FieldChange]] = {}
     for change in changes(old, new):
         if change.what in RULES:
             of_field.setdefault((str(root_of(new, change.model)), change.field), []).append(change)
@@ -112,7 +112,7 @@ def test_a_changed_xml_namespace_is_a_breaking_schema_change() -> None:
 def test_reversing_a_schema_diff_swaps_changes_that_break_senders_and_recipients(
     old: str, new: str
 ) -> None:
-    def broken(all_changes: list[Change], side: str) -> set[tuple[str, str]]:
+    def broken(all_changes: list[FieldChange], side: str) -> set[tuple[str, str]]:
         names = {"RPIS": "RS-RPIS"}  # renamed between v1 and v2
         return {
             (names.get(each.model, each.model), each.field)

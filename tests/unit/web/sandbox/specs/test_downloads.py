@@ -10,6 +10,7 @@ import orjson
 import pytest
 from lxml import etree
 
+from admin.models.fields import Models
 from router.core.directory.clients import Client, Format, Naming
 from router.core.protocol.error_codes import Code
 from router.settings.config import Config
@@ -17,7 +18,6 @@ from tests.support.specs import VHOSTS
 from tests.unit.validators.support import PACK_FOLDER, REFERENCE, needs_reference, pack
 from web.sandbox.specs.asyncapi import document
 from web.sandbox.specs.error_codes import ERROR_CODES
-from web.sandbox.specs.fields import Models
 from web.sandbox.specs.site import Site
 from web.sandbox.specs.xsd import files
 

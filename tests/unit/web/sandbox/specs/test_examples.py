@@ -3,9 +3,9 @@
 import orjson
 import pytest
 
+from admin.models.examples import example
+from admin.models.fields import Models
 from tests.unit.validators.support import PACK_FOLDER, pack
-from web.sandbox.specs.examples import example
-from web.sandbox.specs.fields import Models
 
 pytestmark = pytest.mark.ci
 

@@ -2,11 +2,11 @@
 
 from pathlib import Path
 
+from admin.models.fields import Models, parents
+from admin.models.notes import MODELS, NOTES
 from tests.unit.validators.published_form import published, run_import, written, xsds
 from tests.unit.validators.support import PACK_FOLDER
 from validators import load_pack
-from web.sandbox.specs.fields import Models, parents
-from web.sandbox.specs.notes import MODELS, NOTES
 
 
 def test_each_specification_note_refers_to_an_existing_field() -> None:

@@ -7,12 +7,12 @@ from pathlib import Path
 import orjson
 import pytest
 
+from admin.models.fields import Models
 from router.settings.config import Config
 from tests.support.needs import in_node, installed
 from tests.support.specs import VHOSTS
 from tests.unit.validators.support import PACK_FOLDER, PACKS
 from web.sandbox.specs.asyncapi import document
-from web.sandbox.specs.fields import Models
 
 pytestmark = pytest.mark.long
 

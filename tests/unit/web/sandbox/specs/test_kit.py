@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from admin.models.fields import Models
 from admin.route import decision_about
 from router.core.directory.clients import Client, Format
 from router.core.directory.version import Content, next_version
@@ -19,7 +20,6 @@ from router.directory.rules import rules_of
 from router.settings.config import Config, load_config
 from tests.unit.validators.support import PACK_FOLDER, PACKS, pack
 from web.sandbox.specs.asyncapi import sendable
-from web.sandbox.specs.fields import Models
 from web.sandbox.specs.kit import kit
 
 ROBOT = Client("fr.health.robot", vhosts=("there",), test=True, declines=("EMSI",))

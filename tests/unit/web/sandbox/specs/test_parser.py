@@ -8,6 +8,7 @@ from pathlib import Path
 import orjson
 import pytest
 
+from admin.models.fields import Models
 from router.core.directory.clients import Client, Format, Naming
 from router.settings.config import Config
 from tests.support.hub import CHECKOUT, HUBEX
@@ -16,7 +17,6 @@ from tests.support.specs import VHOSTS
 from tests.unit.validators.published_form import published, written, xsds
 from tests.unit.validators.support import PACK_FOLDER, PACKS
 from web.sandbox.specs.asyncapi import document
-from web.sandbox.specs.fields import Models
 from web.sandbox.specs.site import Site
 
 pytestmark = pytest.mark.long

@@ -18,8 +18,7 @@ from hypothesis import strategies as st
 from examples import MESSAGES
 from tests.support import seeds
 from tests.support.recette import EDITOR, NOW, PACK, envelope_of
-from tests.unit.validators.support import REFERENCE
-from tests.unit.web.sandbox.case.test_fold import (
+from tests.unit.validators.case.test_fold import (
     Content,
     answer,
     history,
@@ -28,9 +27,10 @@ from tests.unit.web.sandbox.case.test_fold import (
     status,
     update,
 )
-from web.sandbox.case import Case, Part
-from web.sandbox.case.exchange import Message, state_between
-from web.sandbox.case.timeline import sentence_of
+from tests.unit.validators.support import REFERENCE
+from validators.case import Case, Part
+from validators.case.exchange import CaseMessage, state_between
+from validators.case.timeline import sentence_of
 from web.sandbox.recette.values import leaves
 
 PARTIES = frozenset((EDITOR, "fr.health.partner"))
@@ -39,12 +39,12 @@ MODELS = {each.root: each.model for each in PACK.manifest.use_cases}
 REQUEST = {"resourcesRequest": {"request": {"requestId": "r1", "purpose": "SMUR"}}}
 
 
-def delivered(content: Content, second: int, kind: str = "Report", name: str = "") -> Message:
+def delivered(content: Content, second: int, kind: str = "Report", name: str = "") -> CaseMessage:
     envelope = envelope_of(name or f"m{second}", content, NOW - 3600 + second, kind)
-    return Message(PARTIES, MODELS[next(iter(content))], [envelope])
+    return CaseMessage(PARTIES, MODELS[next(iter(content))], [envelope])
 
 
-def state_of(*messages: Message) -> Case:
+def state_of(*messages: CaseMessage) -> Case:
     return state_between(PARTIES, messages, NOW, [PACK])
 
 
@@ -89,7 +89,7 @@ CONTENTS = st.one_of(
 
 
 @st.composite
-def stories(draw: st.DrawFn) -> list[Message]:
+def stories(draw: st.DrawFn) -> list[CaseMessage]:
     """Draw the delivered messages of one exchange. Some are cancellations, some share a second."""
     written = st.sampled_from(written_stories())
     contents = draw(st.lists(CONTENTS, min_size=1, max_size=8) | written)
@@ -100,14 +100,14 @@ def stories(draw: st.DrawFn) -> list[Message]:
     ]
 
 
-def values_of(story: list[Message]) -> Iterator[tuple[Any, Any]]:
+def values_of(story: list[CaseMessage]) -> Iterator[tuple[Any, Any]]:
     return leaves([each.envelopes for each in story])
 
 
 @settings(max_examples=seeds.examples(100), deadline=None)
 @given(stories(), st.data())
 def test_the_order_of_arrival_and_duplicates_do_not_change_the_state(
-    story: list[Message], data: st.DataObject
+    story: list[CaseMessage], data: st.DataObject
 ) -> None:
     duplicates = data.draw(st.lists(st.sampled_from(story), max_size=3))
     assert state_of(*data.draw(st.permutations(story + duplicates))) == state_of(*story)
@@ -116,17 +116,17 @@ def test_the_order_of_arrival_and_duplicates_do_not_change_the_state(
 @settings(max_examples=seeds.examples(50), deadline=None)
 @given(stories(), stories())
 def test_refused_messages_and_messages_to_another_partner_do_not_change_the_state(
-    story: list[Message], noise: list[Message]
+    story: list[CaseMessage], noise: list[CaseMessage]
 ) -> None:
-    refused = [Message(PARTIES, each.model, None) for each in noise]
-    elsewhere = [Message(OTHERS, each.model, each.envelopes) for each in noise]
-    unread_elsewhere = Message(OTHERS, "", [])
+    refused = [CaseMessage(PARTIES, each.model, None) for each in noise]
+    elsewhere = [CaseMessage(OTHERS, each.model, each.envelopes) for each in noise]
+    unread_elsewhere = CaseMessage(OTHERS, "", [])
     assert state_of(*refused, *elsewhere, unread_elsewhere, *story) == state_of(*story)
 
 
 @settings(max_examples=seeds.examples(100), deadline=None)
 @given(stories())
-def test_each_value_of_the_state_comes_from_a_delivered_message(story: list[Message]) -> None:
+def test_each_value_of_the_state_comes_from_a_delivered_message(story: list[CaseMessage]) -> None:
     said = {value for _, value in values_of(story)}
     for place, value in leaves(msgspec.to_builtins(state_of(*story))):
         if value and value is not True and place[0] not in ("contradictions", "unknown_parts"):
@@ -138,7 +138,7 @@ def test_each_value_of_the_state_comes_from_a_delivered_message(story: list[Mess
 
 @settings(max_examples=seeds.examples(100), deadline=None)
 @given(stories())
-def test_no_delivered_note_disappears_from_a_known_state(story: list[Message]) -> None:
+def test_no_delivered_note_disappears_from_a_known_state(story: list[CaseMessage]) -> None:
     case = state_of(*story)
     reports = [each for each in story if (each.envelopes or ())[0]["distributionKind"] != "Cancel"]
     notes = {
@@ -199,17 +199,17 @@ def test_a_cancelled_status_is_withdrawn_unless_a_later_one_has_superseded_it(
 @pytest.mark.parametrize(
     ("last", "unknown"),
     [
-        (Message(PARTIES, "RS-RR", []), {Part.REQUESTS}),
-        (Message(PARTIES, "RS-EDA-MAJ", []), {Part.SITUATION}),
-        (Message(PARTIES, "RC-RI", []), {Part.VEHICLES}),
-        (Message(PARTIES, "", []), set(Part)),
-        (Message(PARTIES, "RS-URL", []), set()),
+        (CaseMessage(PARTIES, "RS-RR", []), {Part.REQUESTS}),
+        (CaseMessage(PARTIES, "RS-EDA-MAJ", []), {Part.SITUATION}),
+        (CaseMessage(PARTIES, "RC-RI", []), {Part.VEHICLES}),
+        (CaseMessage(PARTIES, "", []), set(Part)),
+        (CaseMessage(PARTIES, "RS-URL", []), set()),
         (delivered(priority("P0"), 9, "Cancel"), {Part.SITUATION}),
         (delivered(answer("ACCEPTEE"), 9, "Cancel"), {Part.REQUESTS}),
     ],
 )
 def test_an_unread_or_undefined_message_empties_only_its_own_part_of_the_state(
-    last: Message, unknown: set[Part]
+    last: CaseMessage, unknown: set[Part]
 ) -> None:
     contents = priority("P0"), REQUEST, status("DEPART", -7200)
     case = state_of(*(delivered(each, second) for second, each in enumerate(contents)), last)

@@ -12,16 +12,16 @@ from itertools import pairwise
 from typing import Any, Final, NamedTuple
 
 from validators import Pack
-from web.sandbox.case.checks import (
+from validators.case.checks import (
     check_envelope,
     check_header,
     check_use_case,
     is_age_possible,
     position_of,
 )
-from web.sandbox.case.fields import Field
-from web.sandbox.case.sentences import contradiction
-from web.sandbox.case.state import (
+from validators.case.fields import JsonField
+from validators.case.sentences import contradiction
+from validators.case.state import (
     Answer,
     Case,
     Coded,
@@ -69,7 +69,7 @@ _STAGES: Final = (
     *("FINMED", "FINPEC", "ANNULE", "RETOUR", "RET-BASE", "REN-BASE"),
 )
 
-_History = list[tuple[float, Field]]
+_History = list[tuple[float, JsonField]]
 """The statuses of one vehicle in one message, each with its epoch seconds."""
 
 
@@ -102,7 +102,7 @@ def fold_case(messages: Iterable[Any], now_seconds: float, packs: Iterable[Pack]
     in: they name the message types, and their code lists say which label belongs to which code.
     """
     fold = _Fold(now_seconds, tuple(packs))
-    envelopes = [Field(message) for message in messages]
+    envelopes = [JsonField(message) for message in messages]
     ranked = [(_rank(each, index), each) for index, each in enumerate(envelopes)]
     # The id decides only in which order the notes and vehicles of one rank are listed.
     ranked.sort(key=lambda pair: (pair[0], pair[1].text("distributionID")))
@@ -111,7 +111,7 @@ def fold_case(messages: Iterable[Any], now_seconds: float, packs: Iterable[Pack]
     return fold.finish()
 
 
-def _rank(envelope: Field, index: int) -> _Rank:
+def _rank(envelope: JsonField, index: int) -> _Rank:
     sent_seconds = envelope.seconds("dateTimeSent")
     if sent_seconds is None:
         return _Rank(index, 1)
@@ -154,10 +154,10 @@ class _Fold:
         self._has_patient_list = False
         self._patients_of_updates: list[tuple[str, Contradiction]] = []
         """The patient ids that updates mention, each with the warning for an unknown patient."""
-        self._envelope = Field(None)
+        self._envelope = JsonField(None)
         self._rank = _Rank(0, 0)
 
-    def read(self, envelope: Field, rank: _Rank) -> None:
+    def read(self, envelope: JsonField, rank: _Rank) -> None:
         self._envelope = envelope
         self._rank = rank
         identity = envelope.text("senderID"), self._message_id
@@ -201,10 +201,10 @@ class _Fold:
     def _is_cancel(self) -> bool:
         return self._envelope.text("distributionKind") == "Cancel"
 
-    def _warn(self, field: Field, rule: str) -> None:
+    def _warn(self, field: JsonField, rule: str) -> None:
         self._case.contradictions.append(contradiction(self._message_id, field.path, rule))
 
-    def _write(self, part: object, name: str, field: Field, value: object = None) -> None:
+    def _write(self, part: object, name: str, field: JsonField, value: object = None) -> None:
         """Give a field of the state the `value` that a message has at `field`; by default its text.
 
         An empty value changes nothing. If two messages of one rank disagree, the state's field is
@@ -226,7 +226,7 @@ class _Fold:
         setattr(part, name, value)
 
     def _check_age(self, victim: Victim) -> None:
-        opened_seconds = Field(self._case.opened_at).seconds()
+        opened_seconds = JsonField(self._case.opened_at).seconds()
         if not is_age_possible(victim.age, victim.birth_date, opened_seconds, self._now_seconds):
             origin = max(self._written[id(victim), name] for name in ("age", "birth_date"))
             age = self._written[id(victim), "age"]
@@ -235,7 +235,7 @@ class _Fold:
                 contradiction(blamed.message_id, blamed.path, "age_of_another_birth")
             )
 
-    def _read_use_case(self, root: str, body: Field) -> None:
+    def _read_use_case(self, root: str, body: JsonField) -> None:
         # Free content has no model, and an error report quotes a message that is not its own.
         if root in ("customContent", "error"):
             return
@@ -275,7 +275,7 @@ class _Fold:
             case _:
                 self._case.has_other_models = True
 
-    def _read_situation(self, root: str, body: Field) -> None:
+    def _read_situation(self, root: str, body: JsonField) -> None:
         case = self._case
         qualification = body.get("qualification")
         self._write(case, "priority", qualification.get("details.priority"))
@@ -303,7 +303,7 @@ class _Fold:
                 note = Note(each.text("freetext"), at=each.text("creation"))
                 self._notes["", note.at, note.text] = note
 
-    def _read_place(self, body: Field) -> None:
+    def _read_place(self, body: JsonField) -> None:
         place = self._case.place
         location = body.get("location")
         address = location.get("detailedAddress.complete", "detailedAddress.highway.name")
@@ -314,7 +314,7 @@ class _Fold:
         self._write(place, "city", location.get("city.name"))
         self._write(place, "position", coordinates, position_of(coordinates))
 
-    def _read_patients(self, root: str, body: Field) -> None:
+    def _read_patients(self, root: str, body: JsonField) -> None:
         self._has_patient_list = self._has_patient_list or root == "createCaseHealth"
         for patient in body.each("patient"):
             self._read_victim(patient)
@@ -328,7 +328,7 @@ class _Fold:
             victim = self._victims_decided_on.setdefault(patient_id, Victim(patient_id))
             self._write(victim, "orientation", decision.get("orientationType"))
 
-    def _read_victim(self, patient: Field) -> None:
+    def _read_victim(self, patient: JsonField) -> None:
         patient_id = patient.text("patientId", "idPat")
         victim = self._victims.setdefault(patient_id, Victim(patient_id))
         usual = patient.get("identity.nonStrictFeatures")
@@ -343,7 +343,7 @@ class _Fold:
         self._write(victim, "care_level", patient.get("detail.careLevel"))
         self._write(victim, "diagnosis", diagnosis, _coded(diagnosis))
 
-    def _patient_meant(self, root: str, item: Field) -> str:
+    def _patient_meant(self, root: str, item: JsonField) -> str:
         """Return the patient id in a note, decision or vehicle; warn if the case lacks it."""
         reference = item.get("patientId", "idPat")
         patient_id = reference.text()
@@ -358,14 +358,14 @@ class _Fold:
     def _vehicle(self, vehicle_id: str) -> Vehicle:
         return self._vehicles.setdefault(vehicle_id, Vehicle(vehicle_id))
 
-    def _cancel_vehicle(self, resource: Field) -> None:
+    def _cancel_vehicle(self, resource: JsonField) -> None:
         """Withdraw a vehicle of a cancelled list, until a later message names it again."""
         vehicle = self._vehicle(resource.text("resourceId"))
         vehicle.name = vehicle.name or resource.text("name")
         vehicle.is_cancelled = True
         vehicle.status = vehicle.status_at = ""
 
-    def _cancel_status(self, body: Field) -> None:
+    def _cancel_status(self, body: JsonField) -> None:
         """Leave a vehicle without a status, unless the cancelled status was already superseded."""
         vehicle = self._vehicle(body.text("resourceId"))
         status = body.text("state.status", "status")
@@ -373,7 +373,7 @@ class _Fold:
         if status == vehicle.status or (vehicle.id, status, seconds) not in self._seen_statuses:
             vehicle.status = vehicle.status_at = ""
 
-    def _read_vehicle(self, resource: Field, states: list[Field]) -> None:
+    def _read_vehicle(self, resource: JsonField, states: list[JsonField]) -> None:
         vehicle = self._vehicle(resource.text("resourceId"))
         vehicle.is_cancelled = False
         vehicle.name = resource.text("name") or vehicle.name
@@ -397,9 +397,9 @@ class _Fold:
             (vehicle.id, state.text("status"), seconds) for seconds, state in dated
         )
 
-    def _stale_after_known_status(self, vehicle: Vehicle, dated: _History) -> Iterator[Field]:
+    def _stale_after_known_status(self, vehicle: Vehicle, dated: _History) -> Iterator[JsonField]:
         """Yield a vehicle's new statuses that should follow its known one, but predate it."""
-        known_seconds = Field(vehicle.status_at).seconds()
+        known_seconds = JsonField(vehicle.status_at).seconds()
         if known_seconds is None or not dated or self._status_ranks[vehicle.id] == self._rank:
             return
         _, newest = _newest(dated)
@@ -416,16 +416,16 @@ class _Fold:
             ):
                 yield state
 
-    def _is_repeated(self, vehicle: Vehicle, seconds: float, state: Field) -> bool:
+    def _is_repeated(self, vehicle: Vehicle, seconds: float, state: JsonField) -> bool:
         """Return whether a vehicle's status was already sent.
 
         Lists of vehicles often repeat statuses.
         """
         return (vehicle.id, state.text("status"), seconds) in self._seen_statuses
 
-    def _keep_newest_status(self, vehicle: Vehicle, seconds: float, state: Field) -> None:
+    def _keep_newest_status(self, vehicle: Vehicle, seconds: float, state: JsonField) -> None:
         """Keep the status with the latest time, then of the latest message, then the furthest."""
-        known_seconds = Field(vehicle.status_at).seconds()
+        known_seconds = JsonField(vehicle.status_at).seconds()
         if known_seconds is not None:
             known = known_seconds, self._status_ranks[vehicle.id], _stage_of(vehicle.status)
             is_older = (seconds, self._rank, _stage(state)) < known
@@ -435,7 +435,7 @@ class _Fold:
         vehicle.status_at = state.text("datetime")
         self._status_ranks[vehicle.id] = self._rank
 
-    def _read_position(self, report: Field) -> None:
+    def _read_position(self, report: JsonField) -> None:
         vehicle = self._vehicle(report.text("resourceId", "id"))
         seconds = report.seconds("datetime")
         if seconds is not None:
@@ -447,7 +447,7 @@ class _Fold:
     def _request(self, request_id: str) -> Request:
         return self._requests.setdefault(request_id, Request(request_id))
 
-    def _read_request(self, body: Field) -> None:
+    def _read_request(self, body: JsonField) -> None:
         request = self._request(body.text("request.requestId"))
         self._write(request, "purpose", body.get("request.purpose"))
         request.at = request.at or body.text("request.datetime")
@@ -457,7 +457,7 @@ class _Fold:
             key: value for key, value in self._is_granted.items() if key[0] != request.id
         }
 
-    def _read_answer(self, body: Field) -> None:
+    def _read_answer(self, body: JsonField) -> None:
         request = self._request(body.text("requestId"))
         response = body.get("response")
         answer = Answer(
@@ -481,7 +481,7 @@ class _Fold:
         self._is_granted[request.id, answer.sender] = is_granted
 
 
-def _messages_in(envelope: Field) -> list[Field]:
+def _messages_in(envelope: JsonField) -> list[JsonField]:
     """Return the objects of an envelope that each contain a header and a message's content.
 
     For content without an envelope, return the argument itself.
@@ -492,15 +492,15 @@ def _messages_in(envelope: Field) -> list[Field]:
     return contents or [envelope]
 
 
-def _is_opening(envelope: Field) -> bool:
+def _is_opening(envelope: JsonField) -> bool:
     return any(message.get(*_OPENINGS).value is not None for message in _messages_in(envelope))
 
 
-def _newest(dated: _History) -> tuple[float, Field]:
+def _newest(dated: _History) -> tuple[float, JsonField]:
     return max(dated, key=lambda each: (each[0], _stage(each[1])))
 
 
-def _stale_in_history(dated: _History) -> list[Field]:
+def _stale_in_history(dated: _History) -> list[JsonField]:
     """Return a vehicle's statuses that are a later stage than the one before, but dated earlier."""
     times = [seconds for seconds, _ in dated]
     goes_backwards = any(
@@ -515,15 +515,15 @@ def _stale_in_history(dated: _History) -> list[Field]:
     ]
 
 
-def _coded(field: Field) -> Coded | None:
+def _coded(field: JsonField) -> Coded | None:
     return Coded(field.text("code"), field.text("label")) if field.text("code") else None
 
 
-def _last_position(coordinates: list[Field]) -> Position | None:
+def _last_position(coordinates: list[JsonField]) -> Position | None:
     return position_of(coordinates[-1]) if coordinates else None
 
 
-def _stage(state: Field) -> int:
+def _stage(state: JsonField) -> int:
     return _stage_of(state.text("status"))
 
 

@@ -12,10 +12,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from validators import Pack
-from web.sandbox.case.fold import PART_OF_ROOT, fold_case
-from web.sandbox.case.state import Case, Part
+from validators.case.fold import PART_OF_ROOT, fold_case
+from validators.case.state import Case, Part
 
-Parties = frozenset[str]
+Pair = frozenset[str]
 """The ids of the two parties of an exchange."""
 
 _RULES_ACROSS_MESSAGES: Final = {
@@ -26,7 +26,7 @@ _RULES_ACROSS_MESSAGES: Final = {
 """The contradictions that an unread message may explain, each with that message's part."""
 
 
-class Message(Struct, frozen=True):
+class CaseMessage(Struct, frozen=True):
     """One message of a case, as far as the page knows it.
 
     `model` is a name such as "RS-RR", or "" if it is not known. `envelopes` has the parsed bodies
@@ -34,13 +34,13 @@ class Message(Struct, frozen=True):
     message was not delivered, and empty if it was delivered and cannot be read.
     """
 
-    parties: Parties
+    parties: Pair
     model: str
     envelopes: Sequence[Any] | None
 
 
 def state_between(
-    parties: Parties, messages: Iterable[Message], now_seconds: float, packs: Sequence[Pack]
+    parties: Pair, messages: Iterable[CaseMessage], now_seconds: float, packs: Sequence[Pack]
 ) -> Case:
     """Return the state of the exchange between two parties. The order of `messages` is free."""
     delivered = [

@@ -1,8 +1,8 @@
 """A growing hub gets warnings and then refusals (docs/how-to/scale.md#limits)."""
 
+from admin.directory.capacity import capacity_faults, capacity_warnings
 from router.core.directory.clients import Client
 from router.core.directory.version import Version
-from router.directory.capacity import capacity_faults, capacity_warnings
 from router.settings.sections import MIB
 from tests.unit.admin.topology.support import version
 

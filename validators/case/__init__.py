@@ -4,8 +4,8 @@ The package does no I/O, and only produces warnings: routing never depends on it
 docs/reference/validation.md#contradictions.
 """
 
-from web.sandbox.case.fold import fold_case
-from web.sandbox.case.state import (
+from validators.case.fold import fold_case
+from validators.case.state import (
     Answer,
     Case,
     Coded,

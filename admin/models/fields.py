@@ -11,10 +11,10 @@ from typing import Any, Final
 import orjson
 from msgspec import Struct
 
+from admin.models.notes import note_of
 from validators.limits import Limit, limits_of
 from validators.manifest import MANIFEST, Manifest, ModelEntry, UseCase, read_manifest
 from validators.schema import DEFINITION, NOMENCLATURE, NOTE
-from web.sandbox.specs.notes import note_of
 
 KINDS: Final = {"string": "text", "object": "group"}
 

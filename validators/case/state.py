@@ -104,7 +104,7 @@ class Contradiction(msgspec.Struct, frozen=True):
     """Something in a message that cannot be true. The sentences quote no value of the message.
 
     `message_id` is the `distributionID`, or "" for content without an envelope. `path` is a JSON
-    path like that of a validation fault. `rule` is a key of `web.sandbox.case.sentences.SENTENCES`.
+    path like that of a validation fault. `rule` is a key of `validators.case.sentences.SENTENCES`.
     """
 
     message_id: str

@@ -14,11 +14,11 @@ import interegular
 from interegular.fsm import Alphabet
 from msgspec import Struct, structs
 
+from admin.models import words
+from admin.models.fields import Field, Models
 from validators import Lang
 from validators.pattern_words import rule_of
 from validators.patterns import matcher
-from web.sandbox.specs import words
-from web.sandbox.specs.fields import Field, Models
 
 _SENTENCES: Final[Mapping[str, tuple[str, str]]] = {
     "model_added": ("le modèle est nouveau", "the model is new"),
@@ -63,7 +63,7 @@ _WIDER: Final = {
 }
 
 
-class Change(Struct, frozen=True):
+class FieldChange(Struct, frozen=True):
     """One change of a field, or of the model if `field` is "". `what` is a key of `_SENTENCES`."""
 
     model: str
@@ -92,7 +92,7 @@ class Change(Struct, frozen=True):
         return _SENTENCES[self.what][lang == "en"].format(old=old, new=new).strip()
 
 
-def compare(old: Models, new: Models) -> list[Change]:
+def compare(old: Models, new: Models) -> list[FieldChange]:
     """Return every change between two packs, starting with those that break senders.
 
     The changes that break only recipients come next.
@@ -103,25 +103,25 @@ def compare(old: Models, new: Models) -> list[Change]:
     )
 
 
-def _models(old: Models, new: Models) -> Iterator[Change]:
+def _models(old: Models, new: Models) -> Iterator[FieldChange]:
     """Yield the changes of all models, matching them by root element rather than by name."""
     was = old.manifest.base_namespace
     is_now = new.manifest.base_namespace
     if was != is_now:
         aliases = (old.manifest.namespace_aliases, new.manifest.namespace_aliases)
-        yield Change(
+        yield FieldChange(
             "XML", "", "namespace", was not in aliases[1], is_now not in aliases[0], was, is_now
         )
     for root in dict.fromkeys((*old.entries, *new.entries)):
         before = old.entries.get(root)
         after = new.entries.get(root)
         if before is None and after is not None:
-            yield Change(after.model, "", "model_added", False, True)
+            yield FieldChange(after.model, "", "model_added", False, True)
         elif after is None and before is not None:
-            yield Change(before.model, "", "model_removed", True, False)
+            yield FieldChange(before.model, "", "model_removed", True, False)
         elif before is not None and after is not None:
             if before.model != after.model:
-                yield Change(after.model, "", "renamed", False, False, before.model)
+                yield FieldChange(after.model, "", "renamed", False, False, before.model)
             yield from _fields(
                 after.model, old.by_name[before.model], new.by_name[after.model], old, new
             )
@@ -129,20 +129,20 @@ def _models(old: Models, new: Models) -> Iterator[Change]:
 
 def _fields(
     model: str, before: Mapping[str, Field], after: Mapping[str, Field], old: Models, new: Models
-) -> Iterator[Change]:
+) -> Iterator[FieldChange]:
     for name, field in before.items():
         above = ".".join(field.path[:-1])
         if name not in after and above in after:
             # A removed field breaks senders unless its class is open, and recipients if it was
             # required.
-            yield Change(model, name, "removed", not after[above].is_open, field.low > 0)
+            yield FieldChange(model, name, "removed", not after[above].is_open, field.low > 0)
     for name, field in after.items():
         above = ".".join(field.path[:-1])
         if name in before:
             for change in _field(before[name], field, old, new):
                 yield structs.replace(change, model=model, field=name)
         elif above in before:
-            yield Change(
+            yield FieldChange(
                 model,
                 name,
                 "added",
@@ -152,13 +152,13 @@ def _fields(
             )
 
 
-def _field(before: Field, after: Field, old: Models, new: Models) -> Iterator[Change]:
+def _field(before: Field, after: Field, old: Models, new: Models) -> Iterator[FieldChange]:
     """Yield the changes of one field. `_fields` fills in the model and the field's name."""
     if words.shape_of(before) != words.shape_of(after):
         # Every whole number is a number, and every date a text.
         widened = (words.shape_of(before), words.shape_of(after)) in _WIDER
         narrowed = (words.shape_of(after), words.shape_of(before)) in _WIDER
-        yield Change(
+        yield FieldChange(
             "", "", "type", not widened, not narrowed, words.shape_of(before), words.shape_of(after)
         )
         if widened or narrowed:
@@ -168,7 +168,7 @@ def _field(before: Field, after: Field, old: Models, new: Models) -> Iterator[Ch
     yield from _times(before, after)
     yield from _texts(before, after, old, new)
     if before.is_open != after.is_open:
-        yield Change(
+        yield FieldChange(
             "",
             "",
             "fields_opened" if after.is_open else "fields_closed",
@@ -177,29 +177,31 @@ def _field(before: Field, after: Field, old: Models, new: Models) -> Iterator[Ch
         )
 
 
-def _times(before: Field, after: Field) -> Iterator[Change]:
+def _times(before: Field, after: Field) -> Iterator[FieldChange]:
     """Yield the changes in how often a field may occur."""
     if bool(before.low) != bool(after.low):
-        yield Change("", "", "required" if after.low else "optional", after.low > 0, before.low > 0)
+        yield FieldChange(
+            "", "", "required" if after.low else "optional", after.low > 0, before.low > 0
+        )
     most, most_now = (field.high or inf for field in (before, after))
     if most != most_now or max(before.fewest, after.fewest) > 1 and before.fewest != after.fewest:
         fewer = most_now < most or after.fewest > before.fewest
         more = most_now > most or after.fewest < before.fewest
-        yield Change("", "", "cardinality", fewer, more, before.cardinality, after.cardinality)
+        yield FieldChange("", "", "cardinality", fewer, more, before.cardinality, after.cardinality)
     elif before.fewest != after.fewest:
-        yield Change(
+        yield FieldChange(
             "", "", "filled" if after.fewest else "emptied", after.fewest > 0, before.fewest > 0
         )
 
 
-def _limits(before: Field, after: Field) -> Iterator[Change]:
+def _limits(before: Field, after: Field) -> Iterator[FieldChange]:
     """Yield the change in the limits of a number, or of a text's length."""
     if before.limits != after.limits:
         old, new = (
             ", ".join(f"{each.keyword} {each.number}" for each in field.limits)
             for field in (before, after)
         )
-        yield Change(
+        yield FieldChange(
             "", "", "limits", _is_stricter(after, before), _is_stricter(before, after), old, new
         )
 
@@ -212,30 +214,30 @@ def _is_stricter(field: Field, other: Field) -> bool:
     )
 
 
-def _texts(before: Field, after: Field, old: Models, new: Models) -> Iterator[Change]:
+def _texts(before: Field, after: Field, old: Models, new: Models) -> Iterator[FieldChange]:
     """Yield the changes in a text field's list of allowed codes, or in its pattern."""
     if before.codes is None and after.codes is None:
         if before.pattern != after.pattern:
             fewer = _takes_more(before.pattern, after.pattern, before.is_date)
             more = _takes_more(after.pattern, before.pattern, before.is_date)
-            yield Change("", "", "pattern", fewer, more, before.pattern, after.pattern)
+            yield FieldChange("", "", "pattern", fewer, more, before.pattern, after.pattern)
         elif before.nomenclature and after.nomenclature:
             # Codes outside an open list are warned of, never refused.
             was = old.codes_of(before.nomenclature).keys()
             is_now = new.codes_of(after.nomenclature).keys()
             if was != is_now:
-                yield Change(
+                yield FieldChange(
                     "", "", "labels", False, False, new=f"+{len(is_now - was)} −{len(was - is_now)}"
                 )
         return
     if before.codes is None:
-        yield Change("", "", "list_closed", True, False)
+        yield FieldChange("", "", "list_closed", True, False)
     elif after.codes is None:
-        yield Change("", "", "list_opened", False, True, new=after.pattern)
+        yield FieldChange("", "", "list_opened", False, True, new=after.pattern)
     if gone := [code for code in before.codes or () if not _takes(after, code)]:
-        yield Change("", "", "codes_removed", True, False, old=_listed(gone))
+        yield FieldChange("", "", "codes_removed", True, False, old=_listed(gone))
     if come := [code for code in after.codes or () if not _takes(before, code)]:
-        yield Change("", "", "codes_added", False, True, new=_listed(come))
+        yield FieldChange("", "", "codes_added", False, True, new=_listed(come))
 
 
 def _takes(field: Field, code: str) -> bool:

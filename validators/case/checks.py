@@ -7,10 +7,10 @@ from functools import lru_cache
 from typing import Final
 
 from validators import Pack
+from validators.case.fields import JsonField
+from validators.case.sentences import contradiction
+from validators.case.state import Contradiction, Position
 from validators.model import Text, find_node
-from web.sandbox.case.fields import Field
-from web.sandbox.case.sentences import contradiction
-from web.sandbox.case.state import Contradiction, Position
 
 CLOCK_TOLERANCE_SECONDS: Final = 300
 """How far two clocks may differ before a time counts as wrong."""
@@ -52,13 +52,17 @@ _TERRITORIES: Final = {
 _EARLIEST_MIDNIGHT: Final = "T00:00:00+14:00"
 
 
-def check_envelope(message_id: str, envelope: Field, now_seconds: float) -> Iterator[Contradiction]:
+def check_envelope(
+    message_id: str, envelope: JsonField, now_seconds: float
+) -> Iterator[Contradiction]:
     """Yield a contradiction if the envelope says that it was sent in the future."""
     if _is_future(envelope.get("dateTimeSent"), now_seconds):
         yield contradiction(message_id, envelope.get("dateTimeSent").path, "future_time")
 
 
-def check_header(message_id: str, envelope: Field, header: Field) -> Iterator[Contradiction]:
+def check_header(
+    message_id: str, envelope: JsonField, header: JsonField
+) -> Iterator[Contradiction]:
     """Yield a contradiction for each field of the header (RC-DE) that differs from the envelope."""
 
     def differs(in_header: str, in_envelope: str) -> bool:
@@ -95,7 +99,7 @@ def check_header(message_id: str, envelope: Field, header: Field) -> Iterator[Co
 
 
 def check_use_case(
-    message_id: str, root: str, body: Field, now_seconds: float, packs: Sequence[Pack]
+    message_id: str, root: str, body: JsonField, now_seconds: float, packs: Sequence[Pack]
 ) -> Iterator[Contradiction]:
     """Yield the contradictions in a message's content, whose root element is `root`.
 
@@ -119,7 +123,7 @@ def check_use_case(
                 )
 
 
-def position_of(coordinates: Field) -> Position | None:
+def position_of(coordinates: JsonField) -> Position | None:
     """Return the position in an object with a latitude and a longitude; None for other values."""
     lat = coordinates.get("lat", "LAT").value
     lon = coordinates.get("lon", "LONG").value
@@ -130,18 +134,18 @@ def position_of(coordinates: Field) -> Position | None:
     )
 
 
-def _client_id(party: Field) -> str:
+def _client_id(party: JsonField) -> str:
     return party.text("URI").rpartition(":")[2]
 
 
-def _is_future(time: Field, now_seconds: float) -> bool:
+def _is_future(time: JsonField, now_seconds: float) -> bool:
     seconds = time.seconds()
     return seconds is not None and seconds > now_seconds + CLOCK_TOLERANCE_SECONDS
 
 
-def _is_future_day(date: Field, now_seconds: float) -> bool:
+def _is_future_day(date: JsonField, now_seconds: float) -> bool:
     """Return whether a date is still in the future in every time zone, since it names none."""
-    return _is_future(Field(date.text().partition("T")[0] + _EARLIEST_MIDNIGHT), now_seconds)
+    return _is_future(JsonField(date.text().partition("T")[0] + _EARLIEST_MIDNIGHT), now_seconds)
 
 
 def _is_possible(position: Position) -> bool:
@@ -154,7 +158,7 @@ def _is_possible(position: Position) -> bool:
     return is_on_the_globe and not is_unset and not is_swapped
 
 
-def _nomenclature_against(coded: Field, root: str, dotted: str, packs: Sequence[Pack]) -> str:
+def _nomenclature_against(coded: JsonField, root: str, dotted: str, packs: Sequence[Pack]) -> str:
     """Return the name of a code list in which this label belongs to a different code, or "".
 
     The result is "" if any pack gives the label to this code. A label that is in no code list is
@@ -209,7 +213,7 @@ def is_age_possible(
     its units and a tenth. Values that cannot be read are possible.
     """
     written = re.fullmatch(r"P(\d{1,4})([YMWD])", age)
-    born_seconds = Field(f"{birth_date}T00:00:00+00:00").seconds()
+    born_seconds = JsonField(f"{birth_date}T00:00:00+00:00").seconds()
     if written is None or born_seconds is None or born_seconds > now_seconds:
         return True
     unit_seconds = _DAYS_IN_UNIT[written[2]] * 86_400

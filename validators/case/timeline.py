@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from validators import Pack
-from web.sandbox.case.fold import fold_case
-from web.sandbox.case.state import Case, Request, Vehicle
+from validators.case.fold import fold_case
+from validators.case.state import Case, Request, Vehicle
 
 Labels = Mapping[str, Mapping[str, str]]
 """The label of each code, by the name of the state's field."""

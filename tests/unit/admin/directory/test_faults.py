@@ -5,11 +5,11 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from admin.directory.faults import declined_faults, directory_faults, kept_faults
 from router.core.directory.clients import Client, Naming
-from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import Content, Former
 from router.core.directory.vhosts import HEALTH, Perimeter, Vhost
-from router.directory.faults import declined_faults, directory_faults, kept_faults
 from router.names import HUB_VHOST
 from tests.unit.admin.topology.support import AT, FIRE, LINK, A, config_in
 
@@ -161,7 +161,7 @@ def test_a_client_whose_removal_is_pending_must_keep_the_sharing_rules_that_rest
         replace(A, groups=("out",)),
         SharingRule("no-patients", False, recipients=(party,)),
     )
-    in_force = Content((client,), Policy(rule=(rule,)))
+    in_force = Content((client,), SharingPolicy(rule=(rule,)))
     (fault,) = kept_faults(in_force, Content(), [client, client])
     assert "without the rule no-patients" in str(fault)
     assert not list(kept_faults(in_force, Content(sharing=in_force.sharing), [client]))

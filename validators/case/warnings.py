@@ -5,9 +5,9 @@ from typing import Final
 import orjson
 
 from validators import Lang, Pack
+from validators.case.fold import fold_case
 from validators.documents import Document
 from validators.xml.paths import element_path
-from web.sandbox.case.fold import fold_case
 
 MAX_WARNINGS: Final = 100
 

@@ -16,7 +16,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import fields, replace
 
-from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import (
     SHARING,
     Change,
@@ -113,9 +113,9 @@ class _Merge:
 
     def _entry(self, name: str, base: Any, mine: Any, theirs: Any) -> Any:
         """Merge an entry key by key, if both sides have it."""
-        if isinstance(mine, Policy) and base is not _UNKNOWN:
+        if isinstance(mine, SharingPolicy) and base is not _UNKNOWN:
             exercise = self._value(name, "exercise", base.exercise, mine.exercise, theirs.exercise)
-            return Policy(exercise, self._rules(base.rule, mine.rule, theirs.rule))
+            return SharingPolicy(exercise, self._rules(base.rule, mine.rule, theirs.rule))
         if not (isinstance(mine, Struct) and isinstance(theirs, Struct)):
             return self._value(name, "", base, mine, theirs)
         merged = {}

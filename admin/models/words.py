@@ -3,9 +3,9 @@
 from collections.abc import Mapping
 from typing import Final
 
+from admin.models.fields import Field
 from validators import Lang
 from validators.limits import LENGTHS
-from web.sandbox.specs.fields import Field
 
 KINDS: Final[Mapping[str, tuple[str, str]]] = {
     "text": ("texte", "text"),

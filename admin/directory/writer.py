@@ -48,7 +48,7 @@ class QueueCounts(Struct, frozen=True):
     consumers: int
 
 
-class Writer:
+class DirectoryWriter:
     """A blocking AMQP client for commands that change the directory; use it in a `with` block.
 
     From `lock` to the end of the block, no other command can change the directory. The methods

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from web.sandbox.case.state import Contradiction
+from validators.case.state import Contradiction
 
 SENTENCES: Final = {
     "unknown_patient": (

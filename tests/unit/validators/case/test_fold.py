@@ -17,10 +17,10 @@ from tests.support import seeds
 from tests.support.recette import EDITOR, NOW, PACK, envelope_of, header_of
 from tests.unit.validators.support import REFERENCE, needs_reference
 from validators import load_pack
+from validators.case import Case, Position, fold_case
+from validators.case.warnings import contradictions_in
 from validators.documents import judge
 from web.sandbox import stories
-from web.sandbox.case import Case, Position, fold_case
-from web.sandbox.case.warnings import contradictions_in
 from web.sandbox.recette.values import changed, leaves
 
 Content = dict[str, Any]

@@ -10,13 +10,13 @@ from typing import Any, Final
 
 import orjson
 
+from admin.models.fields import Field, Models
 from clientlib.messages import MessageIdentity, new_id, new_message
 from examples import MESSAGES
 from validators.limits import admit
 from validators.manifest import UseCase
 from validators.pattern_words import DATE_TIME, example_of
 from validators.patterns import matcher
-from web.sandbox.specs.fields import Field, Models
 
 _UNIQUE: Final = "4f0c"
 _NUMBER: Final = 1

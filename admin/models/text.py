@@ -6,12 +6,12 @@ from typing import Any, Final
 
 import orjson
 
+from admin.models import words
+from admin.models.compare import FieldChange
+from admin.models.examples import text_for
+from admin.models.fields import Field, Models
 from validators import Lang
 from validators.pattern_words import rule_of
-from web.sandbox.specs import words
-from web.sandbox.specs.compare import Change
-from web.sandbox.specs.examples import text_for
-from web.sandbox.specs.fields import Field, Models
 
 _SIDES: Final = (
     (True, True, "casse les émetteurs et les destinataires", "breaks senders and recipients"),
@@ -32,7 +32,7 @@ _XML_TYPES: Final = {
 }
 
 
-def sides(changes: list[Change], lang: Lang) -> Iterator[tuple[str, list[Change]]]:
+def sides(changes: list[FieldChange], lang: Lang) -> Iterator[tuple[str, list[FieldChange]]]:
     """Group the changes by whom they break; yield each group's title and changes."""
     for senders, recipients, *titles in _SIDES:
         found = [
@@ -44,7 +44,7 @@ def sides(changes: list[Change], lang: Lang) -> Iterator[tuple[str, list[Change]
             yield titles[lang == "en"], found
 
 
-def comparison(old: str, new: str, changes: list[Change], lang: Lang) -> Iterator[str]:
+def comparison(old: str, new: str, changes: list[FieldChange], lang: Lang) -> Iterator[str]:
     """Yield a comparison for the terminal: the counts, then a line for each change."""
     if not changes:
         yield (
@@ -62,7 +62,7 @@ def comparison(old: str, new: str, changes: list[Change], lang: Lang) -> Iterato
             )
 
 
-def markdown(old: str, new: str, changes: list[Change], lang: Lang) -> Iterator[str]:
+def markdown(old: str, new: str, changes: list[FieldChange], lang: Lang) -> Iterator[str]:
     """Yield a comparison as Markdown, with a table for each group of changes."""
     yield f"# {old} → {new}"
     if not changes:
@@ -81,7 +81,7 @@ def markdown(old: str, new: str, changes: list[Change], lang: Lang) -> Iterator[
             )
 
 
-def as_json(changes: Iterable[Change]) -> list[dict[str, Any]]:
+def as_json(changes: Iterable[FieldChange]) -> list[dict[str, Any]]:
     return [
         {
             "model": each.model,

@@ -7,10 +7,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
+from admin.directory.merge import Merged, merge, merge_new
 from router.core.directory.clients import Client
-from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import Content
-from router.directory.merge import Merged, merge, merge_new
 from tests.unit.admin.topology.support import VHOST, content, version
 
 A, B, C = (Client(f"fr.health.{name}", vhosts=(VHOST,)) for name in "abc")
@@ -75,9 +75,11 @@ def test_merging_a_never_applied_file_neither_removes_nor_restores_a_client() ->
 # ---- rules ---------------------------------------------------------------------------------------
 
 
-def policy(letters: str) -> Policy:
+def policy(letters: str) -> SharingPolicy:
     """Return a policy with a rule for each letter: upper case allows, lower case refuses."""
-    return Policy(rule=tuple(SharingRule(letter.lower(), letter.isupper()) for letter in letters))
+    return SharingPolicy(
+        rule=tuple(SharingRule(letter.lower(), letter.isupper()) for letter in letters)
+    )
 
 
 def merged_rules(base: str, mine: str, theirs: str) -> str | None:
@@ -119,9 +121,9 @@ def test_sharing_rules_are_merged_only_when_their_order_is_unambiguous(
 
 def test_a_directory_merge_conflicts_when_both_sides_edit_the_same_sharing_rule() -> None:
     rule = SharingRule("r", False, recipients=(A.id,))
-    base = version(A, B, sharing=Policy(rule=(rule,)))
-    theirs = version(A, B, after=base, sharing=Policy(rule=(replace(rule, allow=True),)))
-    mine = content(A, B, sharing=Policy(rule=(replace(rule, recipients=(A.id, B.id)),)))
+    base = version(A, B, sharing=SharingPolicy(rule=(rule,)))
+    theirs = version(A, B, after=base, sharing=SharingPolicy(rule=(replace(rule, allow=True),)))
+    mine = content(A, B, sharing=SharingPolicy(rule=(replace(rule, recipients=(A.id, B.id)),)))
     assert places(merge(base, mine, theirs)) == [("the sharing policy", "rule r")]
 
 

@@ -9,13 +9,13 @@ from validators.faults import field_path
 
 
 @dataclass(frozen=True, slots=True)
-class Field:
+class JsonField:
     """A value of a message, with its JSON path. The value of an absent field is None."""
 
     value: Any
     path: str = "$"
 
-    def get(self, *spellings: str) -> "Field":
+    def get(self, *spellings: str) -> "JsonField":
         """Return the field at the first of these dotted paths that is present.
 
         Callers give several paths when the packs spell a field differently.
@@ -25,7 +25,7 @@ class Field:
             found = self
             for name in spelling.split("."):
                 value = found.value.get(name) if isinstance(found.value, dict) else None
-                found = Field(value, f"{found.path}.{name}")
+                found = JsonField(value, f"{found.path}.{name}")
             if found.value is not None:
                 break
         return found
@@ -42,7 +42,7 @@ class Field:
         except ValueError:
             return None
 
-    def each(self, *spellings: str) -> list["Field"]:
+    def each(self, *spellings: str) -> list["JsonField"]:
         """Return the elements of the list at a dotted path.
 
         A single object counts as a list of one, because a list in one pack may be an object in
@@ -50,10 +50,12 @@ class Field:
         """
         found = self.get(*spellings)
         if isinstance(found.value, list):
-            return [Field(item, f"{found.path}[{index}]") for index, item in enumerate(found.value)]
+            return [
+                JsonField(item, f"{found.path}[{index}]") for index, item in enumerate(found.value)
+            ]
         return [found] if isinstance(found.value, dict) else []
 
-    def objects(self) -> Iterator[tuple[str, "Field"]]:
+    def objects(self) -> Iterator[tuple[str, "JsonField"]]:
         """Yield this object and every nested object, each with its dotted path without indices."""
         waiting = [("", self)]
         while waiting:
@@ -67,6 +69,6 @@ class Field:
                         waiting.append(
                             (
                                 f"{dotted}.{name}".lstrip("."),
-                                Field(value, field_path(field.path, name)),
+                                JsonField(value, field_path(field.path, name)),
                             )
                         )

@@ -1,0 +1,1 @@
+"""Describes and compares the data models of packs, for `hubex schemas` and the web pages."""
