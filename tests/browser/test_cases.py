@@ -108,6 +108,7 @@ def test_the_message_list_shows_an_emergency_case_as_one_row_with_its_state_and_
         "healthMotive": {"code": "M01.01", "label": "Suspicion d’arrêt cardiaque, mort subite"},
     }
     case["patient"][0]["detail"] = {"age": "P67Y"}
+    del case["patient"][0]["identity"]["strictFeatures"]["birthDate"]
     first = send(site, page, opening)
 
     def send_status(status: str, at: str, later_seconds: int) -> str:

@@ -209,8 +209,8 @@ def is_age_possible(
 ) -> bool:
     """Return whether a person born on this day had this age at some time since the case opened.
 
-    `age` is a duration such as "P67Y". It may be rounded or estimated, so it may be off by one of
-    its units and a tenth. Values that cannot be read are possible.
+    `age` is a duration such as "P67Y". It may be rounded, so it may be off by one of its units
+    and 2 %. Values that cannot be read are possible.
     """
     written = re.fullmatch(r"P(\d{1,4})([YMWD])", age)
     born_seconds = JsonField(f"{birth_date}T00:00:00+00:00").seconds()
@@ -218,7 +218,7 @@ def is_age_possible(
         return True
     unit_seconds = _DAYS_IN_UNIT[written[2]] * 86_400
     age_seconds = int(written[1]) * unit_seconds
-    margin_seconds = unit_seconds + age_seconds / 10 + 86_400
+    margin_seconds = unit_seconds + age_seconds / 50 + 86_400
     youngest_seconds = 0 if opened_seconds is None else opened_seconds - born_seconds
     oldest_seconds = now_seconds - born_seconds
     return youngest_seconds - margin_seconds <= age_seconds <= oldest_seconds + margin_seconds
