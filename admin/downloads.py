@@ -38,10 +38,11 @@ def downloaded_keys(audit: Audit, guest: str) -> list[Download]:
 
     Raises AuditError.
     """
-    downloads = dict.fromkeys(audit.read(_ACTION, Download))
-    return [download for download in downloads if download.guest == guest and download.serial != ""]
+    return [download for download in downloads(audit) if download.guest == guest]
 
 
-def downloaded_serials(audit: Audit) -> set[str]:
-    """Return the serial numbers of the certificates that any guest has. Raises AuditError."""
-    return {download.serial for download in audit.read(_ACTION, Download)}
+def downloads(audit: Audit) -> list[Download]:
+    """Return all guests' distinct downloads that contained a private key. Raises AuditError."""
+    return [
+        download for download in dict.fromkeys(audit.read(_ACTION, Download)) if download.serial
+    ]

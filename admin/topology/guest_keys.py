@@ -7,13 +7,14 @@ See docs/how-to/invite-testers.md#when-a-test-client-goes-live.
 
 import shlex
 from collections.abc import Iterator
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
-from admin.downloads import downloaded_serials
+from admin.downloads import downloads
 from deploy.pki.authority import MACHINE_FILE, Authority
 from router.core.directory.version import Content, Version
-from router.observe.audit import Audit
+from router.observe.audit import Audit, AuditError
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
 from router.settings.tls import certificate_file, read_certificates
@@ -29,23 +30,30 @@ def guest_key_faults(
     if before is None or not config.ihm.vhosts:
         return
     known = (*(former.client for former in before.former), *before.content.clients)
-    of_tests = {login for client in known if client.test for login in client.users}
+    exposed = {login for client in known if client.test for login in client.users}
+    # The directory forgets a removed client after a day, and a guest's key lasts longer.
+    if _shares_audit_log(config):
+        with suppress(AuditError):
+            exposed |= {download.client for download in downloads(Audit.of(config))}
     real_before = {each.id: each.users for each in before.content.clients if not each.test}
     for client in (each for each in wanted.clients if not each.test):
         for login in sorted(
-            of_tests.intersection(client.users).difference(real_before.get(client.id, ()))
+            exposed.intersection(client.users).difference(real_before.get(client.id, ()))
         ):
             if remedy := _remedy(config, login):
                 problem = f"it would be real, but a guest of the sandbox may have a key of {login}"
                 yield SettingsFault(f"client {client.id}", problem, remedy)
 
 
+def _shares_audit_log(config: Config) -> bool:
+    return config.ihm.file.exists() and config.ihm.file.parent == config.directory.file.parent
+
+
 def _remedy(config: Config, login: str) -> str:
     """Return what must happen before a login may be real, or "" if no guest has a valid key."""
-    shares_audit_log = (
-        config.ihm.file.exists() and config.ihm.file.parent == config.directory.file.parent
-    )
-    downloaded = downloaded_serials(Audit.of(config)) if shares_audit_log else None
+    downloaded = None
+    if _shares_audit_log(config):
+        downloaded = {download.serial for download in downloads(Audit.of(config))}
 
     def is_exposed(serials: set[str]) -> bool:
         return bool(serials if downloaded is None else serials & downloaded)

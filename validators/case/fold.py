@@ -156,6 +156,10 @@ class _Fold:
         """The patient ids that updates mention, each with the warning for an unknown patient."""
         self._envelope = JsonField(None)
         self._rank = _Rank(0, 0)
+        self._case_id_of_envelope = ""
+        """The case of the envelope's first content. Its further contents may be about others."""
+        self._decision_seconds: dict[str, float] = {}
+        """The time of each patient's orientation, by the patient's id."""
 
     def read(self, envelope: JsonField, rank: _Rank) -> None:
         self._envelope = envelope
@@ -165,6 +169,7 @@ class _Fold:
             return
         self._seen_messages.add(identity)
         self._case.contradictions += check_envelope(self._message_id, envelope, self._now_seconds)
+        self._case_id_of_envelope = ""
         for message in _messages_in(envelope):
             self._case.contradictions += check_header(self._message_id, envelope, message)
             for name in message.value if isinstance(message.value, dict) else ():
@@ -225,6 +230,13 @@ class _Fold:
             value = "" if isinstance(value, str) else None
         setattr(part, name, value)
 
+    def _forget(self, part: object, *names: str) -> None:
+        """Empty these fields of the state, unless a message of the current rank has given them."""
+        for name in names:
+            written = self._written.get((id(part), name))
+            if written is not None and written.rank < self._rank:
+                setattr(part, name, "" if isinstance(getattr(part, name), str) else None)
+
     def _check_age(self, victim: Victim) -> None:
         opened_seconds = JsonField(self._case.opened_at).seconds()
         if not is_age_possible(victim.age, victim.birth_date, opened_seconds, self._now_seconds):
@@ -242,7 +254,11 @@ class _Fold:
         self._case.contradictions += check_use_case(
             self._message_id, root, body, self._now_seconds, self._packs
         )
-        self._case.id = self._case.id or body.text("caseId")
+        case_id = body.text("caseId")
+        self._case_id_of_envelope = self._case_id_of_envelope or case_id
+        if case_id not in ("", self._case_id_of_envelope):
+            return
+        self._case.id = self._case.id or case_id
         match root:
             case _ if self._is_cancel and root in _UNDEFINED_CANCELS:
                 self._case.unknown_parts.add(PART_OF_ROOT[root])
@@ -308,6 +324,11 @@ class _Fold:
         location = body.get("location")
         address = location.get("detailedAddress.complete", "detailedAddress.highway.name")
         coordinates = location.get("geometry.point.coord")
+        # What earlier messages said of another town or address is not true of the new one.
+        if place.city and location.text("city.name") not in ("", place.city):
+            self._forget(place, "name", "address", "position")
+        elif place.address and address.text() not in ("", place.address):
+            self._forget(place, "name", "position")
         self._write(place, "kind", body.get("qualification.locationKind.label"))
         self._write(place, "name", location.get("name", "locLabel"))
         self._write(place, "address", address)
@@ -324,9 +345,17 @@ class _Fold:
             note = Note(each.text("freetext"), author, each.text("creation"), patient_id)
             self._notes[patient_id, each.text("medicalNoteId", "idObs"), note.text] = note
         for decision in body.each("decision"):
-            patient_id = self._patient_meant(root, decision)
-            victim = self._victims_decided_on.setdefault(patient_id, Victim(patient_id))
-            self._write(victim, "orientation", decision.get("orientationType"))
+            self._read_decision(self._patient_meant(root, decision), decision)
+
+    def _read_decision(self, patient_id: str, decision: JsonField) -> None:
+        """Keep the orientation that was decided last, wherever a message lists it."""
+        seconds = decision.seconds("creation")
+        if seconds is not None and decision.text("orientationType"):
+            if seconds < self._decision_seconds.get(patient_id, seconds):
+                return
+            self._decision_seconds[patient_id] = seconds
+        victim = self._victims_decided_on.setdefault(patient_id, Victim(patient_id))
+        self._write(victim, "orientation", decision.get("orientationType"))
 
     def _read_victim(self, patient: JsonField) -> None:
         patient_id = patient.text("patientId", "idPat")
@@ -449,9 +478,14 @@ class _Fold:
 
     def _read_request(self, body: JsonField) -> None:
         request = self._request(body.text("request.requestId"))
-        self._write(request, "purpose", body.get("request.purpose"))
+        is_cancelled = self._is_cancel or body.text("status") == "ANNULEE"
+        purpose = body.get("request.purpose")
+        has_new_purpose = request.purpose and purpose.text() not in ("", request.purpose)
+        if not is_cancelled and (request.is_cancelled or has_new_purpose):
+            request.answers.clear()  # They answered another question.
+        self._write(request, "purpose", purpose)
         request.at = request.at or body.text("request.datetime")
-        request.is_cancelled = self._is_cancel or body.text("status") == "ANNULEE"
+        request.is_cancelled = is_cancelled
         # A request that is sent again, changed or cancelled, may get another answer.
         self._is_granted = {
             key: value for key, value in self._is_granted.items() if key[0] != request.id

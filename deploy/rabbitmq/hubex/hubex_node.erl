@@ -42,9 +42,10 @@ start() ->
         show(none)
     end).
 
-%% Return what router/directory/release.py computes for the modules of its own release.
+%% Return what router/directory/release.py computes for the modules of its own release. The folder may still
+%% have a module of an earlier release, which does not count.
 digest_of_sources() ->
-    Files = filelib:wildcard("*.erl", os:getenv("HUBEX_MODULES")),
+    Files = [atom_to_list(Module) ++ ".erl" || {Module, _} <- ?MODULES],
     Sources = [Text || File <- lists:sort(Files), {ok, Text} <- [file:read_file(filename:join(os:getenv("HUBEX_MODULES"), File))]],
     string:lowercase(binary:encode_hex(binary:part(crypto:hash(sha256, Sources), 0, 6))).
 

@@ -48,11 +48,17 @@ async def case(request: Request) -> Response:
             party.vhost, party.client.id, request.path_params["id"]
         )
         copies = _delivered_copies(sandbox.history, party, rows)
+        hidden = [
+            CaseMessage(Pair((event.sender, event.recipient)), event.use_case, [])
+            for row in rows
+            for event in sandbox.history.recipients_hidden_by(row, party.client.id)
+            if event.case_id == row.case_id
+        ]
     chosen_id = request.query_params.get("message")
     chosen = next((row for row in rows if row.id == chosen_id), rows[0] if rows else None)
     parties = _parties_of(chosen) if chosen else Pair()
     packs = dict(sandbox.parties.packs)
-    told = await off_loop(request, lambda: _tell(rows, copies, parties, packs, party.vhost))
+    told = await off_loop(request, lambda: _tell(rows, copies, hidden, parties, packs, party.vhost))
     return answer({"messages": rows, "is_cut": len(rows) == CASE_ROWS, **told})
 
 
@@ -81,25 +87,30 @@ def _delivered_copies(
 def _tell(
     rows: Sequence[MessageRow],
     copies: Sequence[list[Copy] | None],
+    hidden: Sequence[CaseMessage],
     parties: Pair,
     packs_by_vhost: Mapping[str, Pack],
     vhost: str,
 ) -> dict[str, Any]:
-    """Return the fields of the answer that come from the bodies."""
+    """Return the fields of the answer that come from the bodies.
+
+    `hidden` are delivered messages that have no row, because they reuse the id of another.
+    """
     packs = list(packs_by_vhost.values())
     messages = [
         CaseMessage(_parties_of(row), row.use_case, own and _parse(own, packs_by_vhost))
         for row, own in zip(rows, copies, strict=True)
     ]
+    everything = [*messages, *hidden]
     exchanges = dict.fromkeys((*(each.parties for each in messages), parties))
-    states = {each: state_between(each, messages, time.time(), packs) for each in exchanges}
+    states = {each: state_between(each, everything, time.time(), packs) for each in exchanges}
     labels = _labels(packs_by_vhost[vhost]) if any(copies) else {}
     names = {each.id: each.name for state in states.values() for each in state.vehicles}
     return {
         "parties": sorted(parties),
         "state": states[parties],
         "labels": labels,
-        "unread": sum(each.envelopes == [] for each in messages if each.parties == parties),
+        "unread": sum(each.envelopes == [] for each in everything if each.parties == parties),
         "contradictions": [each for state in states.values() for each in state.contradictions],
         "sentences": {
             row.id: sentence_of(message.envelopes, names, labels, packs)

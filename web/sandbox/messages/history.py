@@ -502,6 +502,21 @@ class History:
             return [*filter(None, copies)] or robots
         return self.copies_at(message, client) or robots
 
+    def recipients_hidden_by(self, message: MessageRow, client: str) -> list[MessageEvent]:
+        """Return an event for each other recipient that got a message of this client with this id.
+
+        A row shows only one of the messages that share an id.
+        """
+        if client != message.publisher:
+            return []
+        return [
+            each.subject
+            for each in recent.read_statuses(self._database, redact(message.id))
+            if message.key in _keys(each)
+            and each.is_with_recipient
+            and each.subject.recipient != message.recipient
+        ]
+
     def _copy_in(self, table: str, message: MessageRow, client: str) -> Copy | None:
         row = self._database.execute(
             f"SELECT vhost, content FROM {table} WHERE id = ? AND publisher = ? AND client = ? "

@@ -52,6 +52,7 @@ def test_only_a_downloaded_key_that_is_still_valid_keeps_its_client_from_becomin
     authority.renew(TEST.id)
     assert f"`hubex pki revoke {TEST.id}`" in refusal(config, REAL)
     assert refusal(config, TEST) == ""
+    assert refusal(config, REAL, before=replace(BEFORE, content=Content())), "long after removal"
     authority.revoke(TEST.id)
     authority.issue(TEST.id)
     assert refusal(config, REAL) == ""

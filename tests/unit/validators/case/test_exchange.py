@@ -21,6 +21,7 @@ from tests.support.recette import EDITOR, NOW, PACK, envelope_of
 from tests.unit.validators.case.test_fold import (
     Content,
     answer,
+    at,
     history,
     opening,
     state,
@@ -169,6 +170,36 @@ def test_two_statuses_of_the_same_second_get_no_warning_in_either_order_of_their
             delivered(status("ARRIVEE", -7000), 5, name=second),
         )
         assert (case.vehicles[0].status, case.contradictions) == ("ARRIVEE", [])
+
+
+def test_the_orientation_that_was_decided_last_counts_wherever_it_is_listed() -> None:
+    decisions = [
+        {"patientId": "p1", "creation": at(seconds), "orientationType": code}
+        for code, seconds in (("REA-USI", -7000), ("URGENCES", -7200))
+    ]
+    case = state_of(delivered(opening(patient=[{"patientId": "p1"}], decision=decisions), 1))
+    assert case.victims[0].orientation == "REA-USI"
+
+
+def test_a_further_content_about_another_case_does_not_change_the_state() -> None:
+    first = envelope_of("m", priority("P2"))
+    other = {"createCaseHealthUpdate": priority("P0")["createCaseHealthUpdate"] | {"caseId": "D2"}}
+    first["content"] += envelope_of("m", other)["content"]
+    assert state_of(CaseMessage(PARTIES, "RS-EDA-MAJ", [first])).priority == "P2"
+
+
+def test_a_request_that_is_made_again_after_its_cancellation_has_no_answer_yet() -> None:
+    story = [delivered(REQUEST, 1), delivered(answer("ACCEPTEE"), 2)]
+    assert state_of(*story, delivered(REQUEST, 3)).requests[0].answers
+    again = delivered(REQUEST, 3, "Cancel"), delivered(REQUEST, 4)
+    assert state_of(*story, *again).requests[0].answers == []
+
+
+def test_a_case_that_moves_to_another_town_keeps_nothing_of_its_old_address() -> None:
+    old = {"name": "Gymnase", "detailedAddress": {"complete": "1 rue A"}, "city": {"name": "Vire"}}
+    moved = update(location={"city": {"name": "Caen"}})
+    place = state_of(delivered(opening(location=old), 1), delivered(moved, 2)).place
+    assert (place.name, place.address, place.city) == ("", "", "Caen")
 
 
 def test_a_cancelled_case_keeps_its_last_priority_and_is_reopened_by_a_later_opening() -> None:
