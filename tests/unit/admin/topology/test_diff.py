@@ -175,7 +175,7 @@ def test_the_topology_plan_removes_stray_bindings_but_keeps_those_of_foreign_que
     )
     result = repaired(config, more, A)
     assert result.operations == (Unbind(VHOST, wrong), Unbind(VHOST, stray))
-    assert "an upgrade to 3.0.0 first" in str(*result.faults)
+    assert result.left_alone == ("[v] queue tap: not the hub's",)
 
 
 def test_the_topology_plan_deletes_an_obsolete_hub_policy_and_keeps_a_harmless_foreign_one(
