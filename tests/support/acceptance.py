@@ -6,6 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from deploy.local import LocalCluster
+from router.names import DEAD_INBOX
 from tests.support.hub import FENCE, Hub, removed_afterwards
 from tests.support.waiting import PATIENCE_SECONDS
 
@@ -32,8 +33,7 @@ def running_hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory)
         assert hub.clear() == {}
         # The broker calls a dead letter redelivered if its inbox had delivered it.
         redelivered = hub.events("received", redelivered=True)
-        dead = {line["distribution_id"] for line in hub.events("refused") if "dead_in" in line}
-        assert [line for line in redelivered if line["distribution_id"] not in dead] == []
+        assert [line for line in redelivered if line["queue"] != DEAD_INBOX] == []
         warnings = [line for line in hub.events("notice") if line.get("level", "info") != "info"]
         # That notice says only that the management API took more than 2 s to answer.
         assert [line for line in warnings if line["name"] != "consumers_unread"] == []
