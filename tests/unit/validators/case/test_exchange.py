@@ -18,7 +18,7 @@ from hypothesis import strategies as st
 from examples import MESSAGES
 from tests.support import seeds
 from tests.support.recette import EDITOR, NOW, PACK, envelope_of
-from tests.unit.validators.case.test_fold import (
+from tests.unit.validators.case.contents import (
     Content,
     answer,
     at,

@@ -1,8 +1,6 @@
 """Tests the state that is computed from a case's messages, and the warnings about them."""
 
-from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
 
 import msgspec
 import orjson
@@ -10,11 +8,20 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from clientlib.messages import date_time
 from examples import MESSAGES
 from router.settings.pack_folders import shipped_packs
 from tests.support import seeds
 from tests.support.recette import EDITOR, NOW, PACK, envelope_of, header_of
+from tests.unit.validators.case.contents import (
+    Content,
+    answer,
+    at,
+    history,
+    opening,
+    state,
+    status,
+    update,
+)
 from tests.unit.validators.support import REFERENCE, needs_reference
 from validators import load_pack
 from validators.case import Case, Position, fold_case
@@ -23,14 +30,9 @@ from validators.documents import judge
 from web.sandbox import stories
 from web.sandbox.recette.values import changed, leaves
 
-Content = dict[str, Any]
 PACKS = (PACK, *(load_pack(shipped_packs() / name) for name in ("v2", "v1")))
 IN_MESSAGE = "$.content[0].jsonContent.embeddedJsonContent.message."
 ARREST = {"code": "M01.01", "label": "Suspicion d’arrêt cardiaque, mort subite"}
-
-
-def at(seconds: float) -> str:
-    return date_time(datetime.fromtimestamp(NOW + seconds, UTC))
 
 
 def fold(*contents: Content) -> Case:
@@ -44,32 +46,6 @@ def found(case: Case) -> list[tuple[str, str, str]]:
         (each.message_id, each.rule, each.path.removeprefix(IN_MESSAGE))
         for each in case.contradictions
     ]
-
-
-def opening(**fields: Any) -> Content:
-    return {"createCaseHealth": {"caseId": "D1"} | fields}
-
-
-def update(**fields: Any) -> Content:
-    return {"createCaseHealthUpdate": {"caseId": "D1"} | fields}
-
-
-def state(name: str, seconds: float) -> Content:
-    return {"status": name, "datetime": at(seconds)}
-
-
-def status(name: str, seconds: float) -> Content:
-    return {"resourcesStatus": {"caseId": "D1", "resourceId": "v1", "state": state(name, seconds)}}
-
-
-def history(*states: Content) -> Content:
-    return {
-        "resourcesInfo": {"caseId": "D1", "resource": [{"resourceId": "v1", "state": list(states)}]}
-    }
-
-
-def answer(word: str) -> Content:
-    return {"resourcesResponse": {"caseId": "D1", "requestId": "r1", "response": {"answer": word}}}
 
 
 def test_the_state_of_a_medical_emergency_case_is_computed_from_its_messages() -> None:

@@ -10,6 +10,7 @@ from clientlib.messages import USE_CASES, date_time
 from tests.support.recette import (
     EDITOR,
     NOW,
+    PACK,
     acknowledge,
     envelope_of,
     new_run,
@@ -18,10 +19,9 @@ from tests.support.recette import (
     take,
     take_whole,
 )
-from tests.unit.web.sandbox.recette.test_mistakes import cases_of
 from web.sandbox.recette import report
 from web.sandbox.recette import run as rules
-from web.sandbox.recette.book import Case, Step
+from web.sandbox.recette.book import OWN_BOOK, Case, Step, find_files, read_book
 from web.sandbox.recette.run import Run, Verdict
 from web.sandbox.recette.values import Kind, Mark
 
@@ -317,7 +317,11 @@ def test_a_second_message_content_in_one_envelope_fails_its_acceptance_step() ->
 def test_the_shipped_book_fails_a_patient_with_another_name_or_an_impossible_age(
     field: str, value: str | None, is_wrong: bool
 ) -> None:
-    step = cases_of("ours")[0].steps[0]
+    book, _ = read_book(
+        "ours", OWN_BOOK.read_bytes(), find_files(OWN_BOOK.read_bytes(), OWN_BOOK.parent), [PACK]
+    )
+    assert book is not None
+    step = book.cases[0].steps[0]
     run = new_run(Case("15-15", "Test", "", (step,)))
     content = deepcopy(step.content)
     case = content["createCaseHealth"]
