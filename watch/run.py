@@ -243,7 +243,6 @@ class Watch:
         counts = self.findings.counts
         index = self._store.index
         findings.last_number = index.last
-        counts["hubex_watch_events_total"] += len(taken.events)
         counts["hubex_watch_unreadable_total"] += taken.unreadable
         counts["hubex_watch_forgotten_total"] += taken.untracked
         for wait in taken.waits:
@@ -258,7 +257,6 @@ class Watch:
             forgotten, early = self._store.trim(time.time())
             counts["hubex_watch_forgotten_total"] += forgotten
             counts["hubex_watch_events_early_total"] += early
-            counts["hubex_watch_events_kept"] = index.last + 1 - index.oldest
             self._trimmed_at = time.monotonic()
 
     # ---- judging ---------------------------------------------------------------------------------

@@ -63,12 +63,6 @@ METRICS: Final = (
         ("vhost", "code"),
         "Messages refused, by their error code",
     ),
-    Metric(
-        "hubex_sharing_refusals_total",
-        _C,
-        ("vhost", "rule"),
-        "Messages refused 501 by a rule of the sharing policy, or as exercise traffic (exercise)",
-    ),
     Metric("hubex_messages_retried_total", _C, ("vhost", "rung"), "Inputs put into a retry queue"),
     Metric("hubex_messages_parked_total", _C, ("vhost", "reason"), "Inputs parked"),
     Metric(
@@ -167,14 +161,6 @@ METRICS: Final = (
         ("vhost",),
         "From the delivery to the last confirm of its outputs",
     ),
-    Metric(
-        "hubex_queue_wait_seconds",
-        _H,
-        ("vhost",),
-        "From the publish to the decision, for messages with an AMQP timestamp (whole seconds, "
-        "their client's clock)",
-    ),
-    Metric("hubex_decide_seconds", _H, ("vhost",), "From the delivery to the end of its decision"),
     Metric("hubex_confirm_seconds", _H, ("vhost",), "From a publish to its confirm"),
     # Work in progress, and the assignment of queues to workers.
     Metric("hubex_unsettled_inputs", _G, ("vhost",), "Deliveries taken and not yet settled"),
@@ -206,12 +192,6 @@ METRICS: Final = (
         _G,
         ("vhost", "queue"),
         "Workers subscribed to a queue, stand-bys included",
-    ),
-    Metric(
-        "hubex_pack_info",
-        _G,
-        ("vhost", "pack", "version"),
-        "1 a worker, labelled with its model pack",
     ),
     # Connections.
     Metric(
@@ -360,19 +340,11 @@ METRICS: Final = (
         "Notices and reports of loss that it asked for",
         _WATCH,
     ),
-    Metric("hubex_watch_events_total", _C, (), "Events heard", _WATCH),
     Metric(
         "hubex_watch_spans_lost_total",
         _C,
         (),
         "Spans that the collector of `otlp.url` did not take",
-        _WATCH,
-    ),
-    Metric(
-        "hubex_watch_events_kept",
-        _G,
-        (),
-        "Events that the watch keeps, of 24 hours at most",
         _WATCH,
     ),
     Metric(

@@ -4,7 +4,6 @@ The other metrics of messages are counted in `recorder.py`. A sender that is not
 counted as `other`. Each message costs a lookup and a few additions.
 """
 
-import time
 from collections.abc import Iterable
 from typing import Final
 
@@ -18,7 +17,6 @@ from router.core.routing.delivery import Delivery, Role
 from router.names import (
     ABOUT_ANOTHER,
     ACK,
-    ENTRANCE,
     MESSAGE,
     REASON_NACKED,
     REASON_PARKED_EXPIRED,
@@ -44,8 +42,6 @@ CACHE_ENTRIES: Final = 4096
 """How many combinations of sender and use case have cached counters, at 200 bytes each."""
 ANSWER_MAX_BYTES: Final = 64 * 1024
 """No sender can make an acknowledgement larger than this, even with the longest ids in XML."""
-LONGEST_WAIT_SECONDS: Final = 86_400.0
-"""A longer time since a message's timestamp is ignored, because the client's clock is wrong."""
 
 
 def outcome_of(decision: Decision) -> str:
@@ -71,8 +67,6 @@ class MessageMetrics:
         self._counts = counts
         self._vhost = vhost
         self._forwards: dict[tuple[str, str, str, Traffic, str], tuple[Cell, Cell]] = {}
-        self._wait = counts.latency("hubex_queue_wait_seconds", vhost)
-        self._decide = counts.latency("hubex_decide_seconds", vhost)
         self._by_id: dict[str, Client] = {}
         self._client_of = client_finder(())
         self._dead: dict[str, Cell] = {}
@@ -132,12 +126,8 @@ class MessageMetrics:
         for cell in self._muted:
             cell.n = 1
 
-    def received(self, delivery: Delivery, wall: float) -> None:
-        """Measure a delivery's size, its wait in the queue, and the time taken to decide it.
-
-        `wall` is the current time in epoch seconds.
-        """
-        self._decide.observe(time.monotonic() - delivery.received_at)
+    def received(self, delivery: Delivery) -> None:
+        """Count a delivery's bytes for its sender."""
         sent_bytes = self._bytes.get(delivery.queue)
         decision = delivery.decision
         if sent_bytes is not None:
@@ -146,15 +136,6 @@ class MessageMetrics:
             is_valid_answer = decision.facts.kind in ABOUT_ANOTHER and type(decision) is not Refuse
             if not is_valid_answer or len(delivery.body) > ANSWER_MAX_BYTES:
                 sent_bytes.n += len(delivery.body)
-        properties = delivery.properties
-        if (
-            properties is not None
-            and properties.timestamp_seconds
-            and delivery.exchange == ENTRANCE
-        ):
-            waited = wall - properties.timestamp_seconds
-            if abs(waited) < LONGEST_WAIT_SECONDS:
-                self._wait.observe(waited if waited > 0.0 else 0.0)
 
     def forwarded(self, delivery: Delivery, decision: Forward | Relay) -> None:
         """Count a message that was confirmed in its inbox."""

@@ -139,7 +139,7 @@ class Recorder:
         if delivery.role is _OVERDUE:
             return
         self._received.n += 1
-        self._tallies.received(delivery, wall)
+        self._tallies.received(delivery)
         if wall - self._at_seconds >= 0.001 or wall < self._at_seconds:
             self._at_seconds = wall
         delivery.decided_at = self._at_seconds
@@ -405,8 +405,6 @@ class Recorder:
 
     def _add_refusal(self, event: MessageEvent, refusal: Refuse) -> None:
         """Add a refusal's code and cause to an event, and count its sharing rule if it has one."""
-        if refusal.rule:
-            self._counts.cell("hubex_sharing_refusals_total", self._vhost, refusal.rule).n += 1
         event.status_code = int(refusal.code)
         event.cause = _loggable_cause(refusal)
         event.rule = refusal.rule

@@ -183,7 +183,6 @@ class Worker:
             before = session.rules.pack
             session.replace_rules(rules[vhost])
             if session.rules.pack is not before:
-                self._counts.cell("hubex_pack_info", vhost, before.name, before.version).n = 0
                 collect_everything()
         for vhost in [name for name in rules if name not in self._sessions]:
             self._recorders[vhost] = Recorder(
@@ -389,8 +388,6 @@ class Worker:
         for vhost, session in self._sessions.items():
             for name, value in session.gauges().items():
                 cell(f"hubex_{name}", vhost).n = value
-            pack = session.rules.pack
-            cell("hubex_pack_info", vhost, pack.name, pack.version).n = 1
             for queue, subscribed in session.subscriptions().items():
                 cell("hubex_queue_subscribers", vhost, queue).n = subscribed
             for (name, use), share in session.sender_gauges().items():

@@ -65,7 +65,6 @@ def test_a_message_type_denied_by_a_sharing_rule_is_refused_as_unroutable_and_co
         "politique de partage",
         "sharing policy",
     )
-    hub.wait_metric("hubex_sharing_refusals_total", 1.0, rule="cases-stay")
     refused = hub.wait_event("refused", distribution_id=case["distributionID"])
     assert (refused["rule"], refused["status_code"]) == ("cases-stay", 501)
     s.receives(a2.send(a2.message(s, "Ack")), "ack")
@@ -90,7 +89,6 @@ def test_messages_marked_as_a_drill_pass_only_between_the_clients_listed_for_dri
         sender.reported(
             501, str(sent["distributionID"]), "Exercise", "exercice", sender.id, recipient.id
         )
-    hub.wait_metric("hubex_sharing_refusals_total", 2.0, rule="exercise")
     a.send(exercise(a, b))
     assert b"<distributionStatus>Exercise<" in b.take("message").body
     hub.quiet(a, a2, b)

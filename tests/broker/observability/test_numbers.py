@@ -155,7 +155,7 @@ def metrics_agree(hub: Hub, run: Run, verdict: LedgerResult) -> None:
     assert value("publishes_total", kind="forward", outcome="confirmed") == verdict.delivered
     assert value("publishes_total", kind="report", outcome="confirmed") == verdict.reported
     assert value("publishes_total") == value("confirm_seconds_count") == verdict.published
-    assert value("delivery_seconds_count") == value("decide_seconds_count") == verdict.published
+    assert value("delivery_seconds_count") == verdict.published
     for (sender, outcome), messages in run.by_sender.items():
         assert value("sender_messages_total", sender=sender, outcome=outcome) == messages
     assert value("sender_messages_total") == value("use_case_messages_total") == verdict.published

@@ -1,7 +1,6 @@
 """Messages are counted and timed, with labels that come only from the directory and the pack."""
 
 import re
-import time
 from datetime import UTC, datetime
 
 import pytest
@@ -185,30 +184,6 @@ def test_the_metric_label_cache_is_bounded_and_loses_no_count(
         assert len(counted.tallies._forwards) <= 4
     assert list(counted.series("hubex_sender_messages_total").values()) == [100.0]
     assert set(counted.series("hubex_use_case_messages_total").values()) == {10.0}
-
-
-def test_the_queue_wait_metric_is_computed_from_the_amqp_timestamp_of_the_client() -> None:
-    counted = Counted()
-    wall = 1_800_000_000.5
-    for timestamp, exchange in (
-        (1_799_999_997, names.ENTRANCE),
-        (1_800_000_009, names.ENTRANCE),  # a clock that is ahead
-        (1, names.ENTRANCE),  # no clock
-        (None, names.ENTRANCE),
-        (1_799_999_997, names.SHARD_EXCHANGE),  # from a retry queue
-    ):
-        taken = delivery(
-            b"{}",
-            KEY,
-            exchange=exchange,
-            timestamp=at(timestamp),
-            received_at=time.monotonic() - 0.003,
-        )
-        counted.tallies.received(taken, wall)
-    text = counted.text()
-    assert 'hubex_queue_wait_seconds_count{vhost="v"} 2.0' in text
-    assert 'hubex_queue_wait_seconds_sum{vhost="v"} 3.5' in text
-    assert 'hubex_decide_seconds_count{vhost="v"} 5.0' in text
 
 
 def test_metric_series_used_by_alerts_keep_their_labels_with_thousands_of_clients() -> None:
