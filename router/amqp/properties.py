@@ -76,8 +76,7 @@ class Properties(Struct, eq=False):
     """The properties of one delivery.
 
     `correlation_id` and `message_id` are encoded short strings, b"" where the client gave none or
-    no text. `timestamp_seconds` is the publish time that the client claims, in epoch seconds, or 0.
-    `expiration` is in milliseconds, as text.
+    no text. `expiration` is in milliseconds, as text.
     """
 
     content_type: str | None = None
@@ -87,7 +86,6 @@ class Properties(Struct, eq=False):
     correlation_id: bytes = b""
     expiration: bytes = b""
     message_id: bytes = b""
-    timestamp_seconds: int = 0
 
     def value(self, name: str) -> Any:
         """Decode a hub or broker header. Return None if it is absent or unreadable.
@@ -175,7 +173,6 @@ def _read(raw: bytes) -> Properties:
         if is_short_text(raw[start + 1 : at]):
             parsed.message_id = raw[start:at]
     if flags & _TIMESTAMP:
-        (parsed.timestamp_seconds,) = _U64.unpack_from(raw, at)
         at += 8
     for _ in range((flags & _LAST_TEXTS).bit_count()):
         at += 1 + raw[at]

@@ -16,7 +16,7 @@ OF_PROMETHEUS = {"up", "ALERTS", "alertmanager_notifications_failed_total"}
 NAME = re.compile(r"\b[a-zA-Z_:][a-zA-Z0-9_:]*")
 NOT_NAMES = re.compile(
     r'"[^"]*"|\[[^]]*\]|\boffset '
-    r"\w+|\b(?:by|on|without|group_left|group_right)\s*\([^)]*\)|\b(?:and|or|unless|bool)\b"
+    r"\w+|\b(?:by|on|without|group_left|group_right)\s*\([^)]*\)|\b(?:and|or|unless|bool|group_left)\b"
 )
 
 

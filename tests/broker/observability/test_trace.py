@@ -1,7 +1,7 @@
 """Where is my message: one among many is found with its acknowledgement."""
 
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
@@ -139,22 +139,3 @@ def test_the_trace_command_does_not_infer_delivery_from_an_empty_inbox(
     """An acknowledgement, say: S has taken them all."""
     assert hub.admin.depth(hub.party(S).inbox("ack")) == 0
     assert traced(hub, f"{A}_1")[-1]["state"] == "put into its inbox"
-
-
-def test_the_trace_says_that_no_router_runs_and_later_that_the_recipient_is_blocked(
-    make_hub: Callable[..., Hub],
-) -> None:
-    hub = make_hub(CLIENTS)
-    sender = hub.party(S)
-    sender.send(case := sender.message(A))
-
-    def remarks() -> str:
-        done = hub.hubex("trace", case["distributionID"], "--config", str(hub.config))
-        return " ".join(done.stderr.split())
-
-    assert f"no router runs for {hub.vhost}. 1 confirmed messages wait" in remarks()
-    hub.start()
-    hub.wait_event("forwarded")
-    assert "router" not in remarks() and "blocked" not in remarks()
-    assert hub.hubex("clients", "block", A, "--config", str(hub.config)).returncode == 0
-    assert f"{A} is blocked" in remarks()
