@@ -2,13 +2,14 @@
 
 from collections.abc import Callable
 
-from tests.support.hub import CLIENTS, A, Hub, S
+from router.core.directory.clients import Client
+from tests.support.hub import A, Hub, S
 
 
 def test_the_trace_says_that_no_router_runs_and_later_that_the_recipient_is_blocked(
     make_hub: Callable[..., Hub],
 ) -> None:
-    hub = make_hub(CLIENTS)
+    hub = make_hub([Client(A), Client(S)])
     sender = hub.party(S)
     sender.send(case := sender.message(A))
 

@@ -37,6 +37,8 @@ def place(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -
     hub = Hub(
         tls_cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost=VHOST, ihm={"vhosts": [VHOST]}
     )
+    # The commands see the sandbox's file, and so know that no guest has downloaded a key.
+    load_config(hub.config, {}).ihm.file.touch()
     yield hub
     hub.remove()
 

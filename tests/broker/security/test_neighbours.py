@@ -6,8 +6,6 @@ Under `--nightly` the long test has the default limits. `-rP` shows its figures.
 
 import json
 import math
-import os
-import signal
 import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -19,6 +17,7 @@ from pathlib import Path
 from threading import Event
 from typing import NamedTuple
 
+import psutil
 import pytest
 
 from router.core.directory.clients import Client
@@ -323,11 +322,13 @@ def test_a_case_overtakes_the_backlog_that_another_client_has_published_before_i
     # The first publish of a channel to a queue is slow, so it comes before the test.
     recipient.receives(neighbour.send(neighbour.message(recipient)))
 
-    os.killpg(hub.running_pid, signal.SIGSTOP)
+    # A worker has a process group of its own, so a signal to the router's group would miss it.
+    (worker,) = psutil.Process(hub.running_pid).children()
+    worker.suspend()
     login = login_of(hub, FLOODER)
     confirmed, _ = flood(login, case_to(RECIPIENT), Style(), tmp_path / "enough", backlog)
     case = neighbour.send(neighbour.message(recipient))
-    os.killpg(hub.running_pid, signal.SIGCONT)
+    worker.resume()
 
     bodies = [arrived.body for arrived in recipient.take_many(MESSAGE, backlog + 1)]
     assert len(confirmed) == backlog

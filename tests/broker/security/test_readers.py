@@ -92,11 +92,19 @@ def test_an_exclusive_consumer_is_refused_and_its_connection_works_on(hub: Hub) 
         assert subscribes(amqp, party.inbox("message"))
 
 
-def test_a_global_prefetch_closes_the_connection_as_the_protocol_says(hub: Hub) -> None:
+@pytest.mark.needs(RABBITMQ_4_3)
+def test_a_global_prefetch_counts_for_each_consumer_as_the_protocol_says(hub: Hub) -> None:
     party = hub.party(SLOW)
-    with party.another_connection() as amqp, pytest.raises(Closed, match=r"540.*(?i:global)"):
-        amqp.call("basic_qos", prefetch_count=10, global_qos=True)
-        amqp.call("basic_consume", queue=party.inbox("message"), on_message_callback=print)
+    inboxes = party.inbox("message"), party.inbox("ack")
+    for inbox in inboxes:
+        fill(hub, inbox, 1)
+    with party.another_connection() as amqp:
+        amqp.call("basic_qos", prefetch_count=1, global_qos=True)
+        for inbox in inboxes:
+            amqp.consume(inbox)
+        arrived = [wait_until("a message comes", amqp.next) for _ in inboxes]
+        for each in arrived:
+            amqp.ack(each)
 
 
 def test_the_broker_limits_the_consumers_of_one_channel(hub: Hub) -> None:
