@@ -131,8 +131,8 @@ MESSAGES: Final = (
     Case(
         "HubReportsUndeliverable",
         {
-            f'hubex_unreported_total{{{VHOST},sender="a",instance="r"}}': "1x2 stale _x25 1x40",
-            'hubex_workers_ready{instance="r"}': "1x80",
+            f'hubex_unreported_total{{{VHOST},sender="a"}}': "1x2 stale _x25 1x40",
+            f"hubex_workers_ready{{{HUB}}}": "1x80",
         },
         28,
         29,
