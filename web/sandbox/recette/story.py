@@ -186,7 +186,12 @@ def _new_contradictions(story: Story, content: Content, believed: Case) -> list[
         for each in by_the_book.contradictions
         if each.message_id == _THIS_MESSAGE
     }
-    times_of_the_book = [value for place, value in leaves(due) if moment_of(place, value)]
+    # The book's times and ages were true when it was written, and a tester may copy them.
+    times_of_the_book = [
+        value
+        for place, value in leaves(due)
+        if moment_of(place, value) or place[-1] in ("age", "birthDate")
+    ]
     found = [
         each
         for each in believed.contradictions

@@ -360,10 +360,12 @@ def test_no_shipped_example_message_contradicts_itself() -> None:
 
 
 @needs_reference
-def test_the_published_samples_get_warnings_only_for_their_two_real_mistakes() -> None:
+def test_the_published_samples_get_warnings_only_for_their_three_real_mistakes() -> None:
     assert warned_files(REFERENCE / "samples") == {
         ("RC-EDA-DouleurThoracique-PierreLegrand", "label_of_another_code"),  # M02.01 is an injury
         ("RC-EDA", "envelope_mismatch"),  # its messageId is the word "messageId"
+        # A child born in 2017 is said to be 21 months old in 2024.
+        ("RS-EDA_partageDossier_EnfantsNguyen.01", "age_of_another_birth"),
     }
 
 
