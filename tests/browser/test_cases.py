@@ -327,6 +327,7 @@ def test_a_message_is_shown_before_and_after_conversion_only_to_a_user_of_both_i
     expect(page.locator(".changes")).to_contain_text(
         re.compile("Perdu.*Patient.*Rempli par le hub", re.DOTALL)
     )
+    expect(page.locator(".case")).to_contain_text("État inconnu")  # and not the lost patient
     page.locator(".conversion").evaluate("each => each.scrollIntoView()")
     look(page, "case-converted", "light")
 

@@ -102,6 +102,8 @@ These parts have no events of their own, and are shown together with the origina
 _ONE: Final = "vhost = ? AND id = ? AND publisher = ?"
 _NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
 """The actions of the events by which the watch reports a delivered message as overdue."""
+_MEDICAL_FIELDS: Final = ("patient", "medicalNote", "decision", "qualification.details")
+"""The fields of a case's state that a conversion for another force leaves out."""
 _DATED_TABLES: Final = ("message", "body", "sent_copy", "robot_copy", "recent")
 
 Key = tuple[str, str, str]
@@ -494,7 +496,7 @@ class History:
         if len(delivered) > 1:
             return []  # The recipient may have taken any of these bodies for a duplicate.
         robots = self.copies_at(message, client, by_robot=True)
-        if is_publisher and any(event.status_code for event in forwards):
+        if is_publisher and any(map(_arrived_in_part, forwards)):
             return robots  # The hub left a part out, so the sender's body says too much.
         if is_publisher and len({step.body_sha256 for step in receptions}) > 1:
             # The hub has refused another body with this id.
@@ -608,6 +610,12 @@ def new_message(
 def id_of_digest(publisher: str, body_sha256: str) -> str:
     """Return the id under which a body without a distributionID is listed."""
     return f"{publisher}_sans-id-{body_sha256[:12]}"
+
+
+def _arrived_in_part(forward: MessageEvent) -> bool:
+    """Return whether the hub reported a part as left out, or a conversion lost a medical field."""
+    is_medical = (field.startswith(_MEDICAL_FIELDS) for field in forward.lost.split(", "))
+    return bool(forward.status_code) or any(is_medical)
 
 
 def _receptions(status: Status | None) -> list[MessageEvent]:
