@@ -215,8 +215,6 @@ HEADER_REASON: Final = "x-hub-reason"
 HEADER_DEATH: Final = "x-hub-death"
 """The header that says why and in which queue the message was dead-lettered (string)."""
 
-HEADER_NOTICE_1_0: Final = "x-hub-unreported"
-"""A header that hubex 1.0 wrote and that is now only read: "overdue", or a reason for parking."""
 
 HEADER_NOT_FINAL: Final = "x-hub-not-final"
 """The header of an error report about a message that may still arrive. It is true or absent."""
@@ -283,9 +281,6 @@ REASON_NOTICE_FAILED: Final = "notice_failed"
 
 REASON_PARKED_EXPIRED: Final = "parked_expired"
 """The message stayed in the parking queue until it expired."""
-
-REASON_OVERDUE: Final = "overdue"
-"""The message is a request for an overdue notice, written by hubex 1.0."""
 
 REASON_DEAD_REPORT: Final = "dead_report"
 """The message is an error report that was dead-lettered."""

@@ -41,8 +41,7 @@ class Stamp(Struct, frozen=True):
     @classmethod
     def of(cls, key: str) -> "Stamp":
         """Parse a routing key. Raises ValueError."""
-        stream, number, *times_ms = key.split(":")  # hubex 1.0 wrote one time
-        complete_ms, sent_ms = (times_ms * 2)[:2]
+        stream, number, complete_ms, sent_ms = key.split(":")
         return cls(stream, int(number), int(complete_ms) / 1000, int(sent_ms) / 1000)
 
 

@@ -351,10 +351,10 @@ def _audit(config: Config, planned: Planned, options: Options, say: Say) -> None
 def _check_broker_version(api: Management) -> list[str]:
     """Return the warnings about the broker's version. Raises TopologyRefused if it is unsafe."""
     overview = api.get("overview")
-    broker = overview["rabbitmq_version"], overview["cluster_name"]
-    if faults := version_faults(*broker):
+    version = overview["rabbitmq_version"]
+    if faults := version_faults(version):
         raise TopologyRefused(*faults)
-    return version_warnings(*broker)
+    return version_warnings(version, overview["cluster_name"])
 
 
 def _planned(

@@ -85,7 +85,7 @@ def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
     """Read the broker's users, its free disk and these vhosts. Raises ManagementError."""
     ours = tuple(vhosts)
     there = {vhost["name"] for vhost in api.get("vhosts")}
-    users = {user["name"]: _tags(user.get("tags", "")) for user in api.get("users")}
+    users = {user["name"]: tuple(user["tags"]) for user in api.get("users")}
     elsewhere = {right["user"] for right in api.get("permissions") if right["vhost"] not in ours}
     return Actual(
         vhosts={
@@ -153,12 +153,6 @@ def _user_limits(api: Management) -> dict[str, UserLimits] | None:
         user: UserLimits(value.get("max-connections", 0), value.get("max-channels", 0))
         for user, value in limits.items()
     }
-
-
-def _tags(tags: object) -> tuple[str, ...]:
-    """Parse a user's tags: a list since RabbitMQ 3.9, comma-separated text before."""
-    parts = tags.split(",") if isinstance(tags, str) else tags if isinstance(tags, list) else ()
-    return tuple(tag for tag in parts if tag)
 
 
 def _disk_free_bytes(api: Management) -> int | None:

@@ -15,11 +15,10 @@ WHY: Final = (
 INSTEAD: Final = "RabbitMQ 4.3 (docs/how-to/move-to-a-new-broker.md)"
 
 
-def version_faults(version: str, cluster_name: str) -> list[SettingsFault]:
-    """Return the reasons to refuse a broker's version. The local demo broker is never refused."""
+def version_faults(version: str) -> list[SettingsFault]:
+    """Return the reasons to refuse a broker's version."""
     is_too_old = (0,) <= series_of(version) < OLDEST
-    is_refused = is_too_old and cluster_name != LOCAL_CLUSTER_NAME
-    return [SettingsFault(f"RabbitMQ {version}", WHY, INSTEAD)] if is_refused else []
+    return [SettingsFault(f"RabbitMQ {version}", WHY, INSTEAD)] if is_too_old else []
 
 
 def version_warnings(version: str, cluster_name: str) -> list[str]:

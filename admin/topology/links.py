@@ -60,10 +60,7 @@ def _shovels(named: LinkShovels, client: Client, there: Client) -> Iterable[Shov
 
 
 def _for_foreign_queue(client: Client) -> dict[str, object]:
-    """Return the extra shovel settings for fetching from a queue that is not a hub's inbox.
-
-    RabbitMQ 3.10 does not support all of them.
-    """
+    """Return the extra shovel settings for fetching from a queue that is not a hub's inbox."""
     return {
         # Without this, the shovel would declare a missing queue, and a misspelt name would go
         # unnoticed.

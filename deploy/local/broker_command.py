@@ -1,9 +1,9 @@
 """Finds the RabbitMQ that a local broker runs, and builds the command lines of its tools.
 
 The first of these that exists is used: the RabbitMQ that HUBEX_RABBITMQ names, the pinned version
-in the user's cache, the machine's own, and apt's in the user's cache. `broker_install` fills the
-cache. Debian's wrappers in /usr/sbin are never used, because they switch to the user and the
-folders of the system's own broker.
+in the user's cache, and the machine's own if that is RabbitMQ 4. `broker_install` fills the cache.
+Debian's wrappers in /usr/sbin are never used, because they switch to the user and the folders of
+the system's own broker.
 """
 
 import hashlib
@@ -77,11 +77,6 @@ def pinned_folder() -> Path:
     return cache() / f"rabbitmq-{pinned_version()}-{digest[:8]}"
 
 
-def apt_folder() -> Path:
-    """Return where apt's packages are unpacked."""
-    return cache() / "rabbitmq-apt"
-
-
 @dataclass(frozen=True)
 class Broker:
     """An installed RabbitMQ: the folder of its tools, and the command prefix that runs them.
@@ -123,17 +118,15 @@ def find_broker() -> Broker:
     """Return the RabbitMQ that local brokers run. Raises BrokerNotFound."""
     if named := named_broker():
         return named
-    folders = [
-        *_if_complete(pinned_folder(), "lib/rabbitmq/sbin"),
-        *MACHINE_FOLDERS,
-        *_if_complete(apt_folder(), "usr/lib/rabbitmq/bin"),
-    ]
-    for folder in folders:
-        if os.access(folder / "rabbitmq-server", os.X_OK):
-            return Broker(folder, _words())
+    if os.path.exists(pinned_folder() / COMPLETE):
+        return Broker(pinned_folder() / "lib/rabbitmq/sbin", _words())
+    for folder in MACHINE_FOLDERS:
+        broker = Broker(folder, _words())
+        if os.access(folder / "rabbitmq-server", os.X_OK) and not broker.version().startswith("3."):
+            return broker
     raise BrokerNotFound(
-        "RabbitMQ is not installed. The ./hubex of a checkout installs it; or install\n"
-        f"the package rabbitmq-server, or name the folder of its tools in {VARIABLE}."
+        "RabbitMQ 4 is not installed. On x86-64 Linux, ./hubex installs it. Elsewhere,\n"
+        f"install it yourself, and name the folder of its tools in {VARIABLE}."
     )
 
 
@@ -154,10 +147,6 @@ def named_broker() -> Broker | None:
 
 def _words() -> tuple[str, ...]:
     return tuple(shlex.split(os.environ.get(VARIABLE, "")))
-
-
-def _if_complete(installation: Path, tools: str) -> list[Path]:
-    return [installation / tools] if os.path.exists(installation / COMPLETE) else []
 
 
 def _output(command: list[str]) -> str:

@@ -1,8 +1,7 @@
 """Builds the files and the environment of a local node: configuration, plugins and users.
 
 The files that every node of a hub has come from deploy/rabbitmq; this module adds the local
-settings. The fallback broker, Debian's RabbitMQ 3.10, must understand them all, because it refuses
-to start with an unknown key.
+settings.
 """
 
 import json

@@ -1,8 +1,8 @@
 """Installs RabbitMQ into the user's cache, without root. The launcher `./hubex` runs this module.
 
-It installs the pinned packages of conda-forge. If that fails, the machine's RabbitMQ is used, or
-else apt's packages are unpacked. One installer works at a time. A folder is used only once it has
-the marker file `COMPLETE`, so the next run repeats an interrupted installation.
+It installs the pinned packages of conda-forge. If that fails, the machine's RabbitMQ is used.
+One installer works at a time. A folder is used only once it has the marker file `COMPLETE`, so the
+next run repeats an interrupted installation.
 """
 
 import asyncio
@@ -13,7 +13,6 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Callable
 from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path
@@ -22,7 +21,6 @@ from typing import Final
 from deploy.local.broker_command import (
     COMPLETE,
     BrokerNotFound,
-    apt_folder,
     cache,
     find_broker,
     named_broker,
@@ -33,7 +31,6 @@ from deploy.local.broker_command import (
 from router.settings.files import locked
 
 RATTLER_LOCK: Final = Path(__file__).parents[2] / "requirements/broker.lock"
-UNPACK_APT: Final = Path(__file__).with_name("apt_unpack.sh")
 ANSWER_SECONDS: Final = 15
 """The timeout for a registry's first answer, which is lost once if a firewall drops packets."""
 DOWNLOAD_SECONDS: Final = 900
@@ -65,26 +62,21 @@ def main() -> int:
 def _install() -> None:
     """Install the pinned RabbitMQ or find another. Raises BrokerNotFound."""
     try:
-        _fill(pinned_folder(), _install_pinned)
+        _fill(pinned_folder())
         return
     except InstallError as error:
         reason = error
     try:
         find_broker()
     except BrokerNotFound as missing:
-        try:
-            _fill(apt_folder(), _unpack_apt)
-        except InstallError as error:
-            with suppress(OSError):
-                _failure_note().unlink()  # Without any broker, the next command must try again.
-            raise BrokerNotFound(
-                f"from conda-forge: {reason.__cause__ or reason}\nfrom apt: {error}\n{missing}"
-            ) from None
+        with suppress(OSError):
+            _failure_note().unlink()  # Without any broker, the next command must try again.
+        raise BrokerNotFound(f"from conda-forge: {reason.__cause__ or reason}\n{missing}") from None
     _say(f"using RabbitMQ {find_broker().version()}, not {pinned_version()}: {reason}")
 
 
-def _fill(folder: Path, install: Callable[[Path, Path], None]) -> None:
-    """Call `install(folder, scratch)` unless the folder is complete. Raises InstallError."""
+def _fill(folder: Path) -> None:
+    """Install the pinned RabbitMQ into a folder, unless it is complete. Raises InstallError."""
     if any(character.isspace() for character in str(folder)):
         # RabbitMQ's scripts split their own path.
         raise InstallError("XDG_CACHE_HOME must have no space")
@@ -100,7 +92,7 @@ def _fill(folder: Path, install: Callable[[Path, Path], None]) -> None:
             try:
                 # In place, not by a rename: the packages' files get the folder's path written into
                 # them.
-                install(folder, scratch)
+                _install_pinned(folder, scratch)
             except InstallError:
                 shutil.rmtree(folder, ignore_errors=True)
                 raise
@@ -175,13 +167,6 @@ async def _download(folder: Path, scratch: Path) -> None:
     await rattler.install(
         records, folder, cache_dir=scratch, client=client, execute_link_scripts=False
     )
-
-
-def _unpack_apt(folder: Path, scratch: Path) -> None:
-    if not shutil.which("apt-get"):
-        raise InstallError("this machine has no apt-get")
-    _say(f"unpacking apt's RabbitMQ into {cache()} (once)")
-    _run(["sh", str(UNPACK_APT), str(folder), str(scratch)])
 
 
 def _run(command: list[str]) -> None:

@@ -11,7 +11,6 @@ from router.names import sender_of
 from tests.support.amqp import ACCESS_REFUSED, Closed, Properties
 from tests.support.hub import A2, A, Hub, S
 from tests.support.messages import encoded, message
-from tests.support.needs import RABBITMQ_4
 from tests.support.party import is_marked
 
 pytest_plugins = ("tests.support.acceptance",)
@@ -31,7 +30,6 @@ def test_a_message_with_an_amqp_bcc_header_is_delivered_only_once(hub: Hub) -> N
     hub.quiet(a, b)
 
 
-@pytest.mark.needs(RABBITMQ_4)
 @pytest.mark.parametrize("header", ["CC", "BCC"])
 def test_the_broker_refuses_cc_or_bcc_with_the_routing_key_of_another_client(
     hub: Hub, header: str

@@ -12,7 +12,6 @@ import pytest
 from deploy.local import LocalCluster
 from router.broker.management import Management
 from tests.support.amqp import Amqp, Arrived, Properties
-from tests.support.needs import RABBITMQ_4
 from tests.support.waiting import wait_until
 
 VHOST = "broker-facts"
@@ -93,7 +92,6 @@ def test_rabbitmq_expires_a_message_only_at_the_queue_head_and_never_delivers_it
     assert bodies(amqp.take_many("expired", 1)) == b"b"
 
 
-@pytest.mark.needs(RABBITMQ_4)
 def test_rabbitmq_restarts_the_x_death_count_when_a_dead_letter_is_republished(
     connect: Connect,
 ) -> None:
@@ -166,7 +164,6 @@ def test_a_single_active_consumer_handover_keeps_order_only_without_basic_cancel
     assert bodies(delivered(stand_by, 4)) == order
 
 
-@pytest.mark.needs(RABBITMQ_4)
 @pytest.mark.parametrize(
     ("key", "applies"), [("delivery-limit", False), ("consumer-timeout", True)]
 )

@@ -24,7 +24,6 @@ from tests.support.hub import Hub
 from tests.support.loss import make_inbox_small
 from tests.support.messages import encoded, inner
 from tests.support.monitoring import monitoring
-from tests.support.needs import RABBITMQ_4
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 from tests.support.watch import Watch
@@ -32,7 +31,6 @@ from tests.unit.deploy.monitoring.deployed import needs_monitoring
 
 pytestmark = [
     needs_monitoring,
-    pytest.mark.needs(RABBITMQ_4),
     pytest.mark.long,
 ]
 

@@ -19,15 +19,12 @@ from router.status.links import link_states
 from tests.support.amqp import Amqp, Properties
 from tests.support.hub import Hub, removed_afterwards
 from tests.support.messages import encoded, message
-from tests.support.needs import RABBITMQ_4
 from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
 from watch.client_status import ClientObservation
 from watch.readings import observe_clients
 from web.public.health import HealthSnapshot, national_health
 from web.public.serving import ask_broker
-
-pytestmark = pytest.mark.needs(RABBITMQ_4)
 
 VHOST, FAR_VHOST, FAR_QUEUE, FAR_USER = "fetching", "fire/far", "sga.to-health", "health-at-fire"
 LOGIN, SDIS = "nexsis.example.org", "fr.fire.sdis50"

@@ -23,7 +23,7 @@ from router.settings.tls import read_certificates
 from router.status.certificates import CertificateExpiry
 from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.hub import A, Hub, wait_until
-from tests.support.needs import RABBITMQ_4, RABBITMQ_4_3
+from tests.support.needs import RABBITMQ_4_3
 from tests.support.tls import context, secret_of
 from tests.support.waiting import PATIENCE_SECONDS
 
@@ -36,7 +36,6 @@ ERLANG_HELLO = b"N" + bytes(12) + b"\0\x0estranger@local"
 """A node's name without any capabilities. The other node answers with a status, and hangs up."""
 
 
-@pytest.mark.needs(RABBITMQ_4)
 def test_inter_node_tls_trusts_only_the_cluster_certificate_in_both_directions(
     three: LocalCluster, tmp_path: Path
 ) -> None:
@@ -68,7 +67,6 @@ def test_inter_node_tls_trusts_only_the_cluster_certificate_in_both_directions(
     )
 
 
-@pytest.mark.needs(RABBITMQ_4)
 def test_each_node_reports_its_own_certificates_whichever_node_is_asked(
     three: LocalCluster,
 ) -> None:

@@ -11,10 +11,8 @@ from deploy.local import LocalCluster
 from router import names
 from router.core.directory.clients import Client
 from tests.support.hub import Hub, wait_until
-from tests.support.needs import RABBITMQ_4
 
 pytestmark = [
-    pytest.mark.needs(RABBITMQ_4),
     pytest.mark.long,
 ]
 VHOST = "members"

@@ -17,13 +17,11 @@ from router.core.directory.clients import Client
 from router.settings.files import write_atomically
 from tests.support.hub import CHECKOUT, HUBEX, A, Hub
 from tests.support.monitoring import Alert, Receivers, monitoring
-from tests.support.needs import RABBITMQ_4
 from tests.support.revocation import distribution_point, made_list, signer_of
 from tests.unit.deploy.monitoring.deployed import DEPLOY, needs_monitoring
 
 pytestmark = [
     needs_monitoring,
-    pytest.mark.needs(RABBITMQ_4),
     pytest.mark.long,
 ]
 VHOST = "paging"

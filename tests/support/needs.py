@@ -60,7 +60,6 @@ def _series() -> tuple[int, ...]:
 
 
 RABBITMQ: Final = Need("RabbitMQ", "", lambda: _finds(find_broker))
-RABBITMQ_4: Final = Need("RabbitMQ 4", "", lambda: not find_broker().version().startswith("3."))
 RABBITMQ_4_2: Final = Need("RabbitMQ 4.2", "", lambda: find_broker().version().startswith("4.2."))
 RABBITMQ_4_3: Final = Need("RabbitMQ 4.3", "", lambda: _series() >= (4, 3))
 HAPROXY: Final = Need("the balancer HAProxy", "haproxy", lambda: _finds(haproxy))

@@ -8,8 +8,7 @@ import { main, of, openShell, OPERATOR_PLACES } from "./shell.js";
 import { text } from "./texts.js";
 
 const AGAIN_MS = 3000;
-// "fiche" is the start's address of 1.0.
-const CLIENT_PAGES = { "": "exchanges", m: "exchanges", demarrer: "start", fiche: "start", ecrire: "write", robot: "robot" };
+const CLIENT_PAGES = { "": "exchanges", m: "exchanges", demarrer: "start", ecrire: "write", robot: "robot" };
 
 /** Returns what the address says: /c/CLIENT@VHOST/ecrire → {page, name}; `rest` follows the page. */
 function place() {

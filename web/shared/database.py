@@ -2,8 +2,7 @@
 
 These files are not caches, so an upgrade must keep their data. A file's version (`PRAGMA
 user_version`) is the number of migration steps applied to it. To change a table, add a step; never
-edit a step. The first step says IF NOT EXISTS, because release 1.0.0 created its tables without a
-version.
+edit a step.
 """
 
 import sqlite3

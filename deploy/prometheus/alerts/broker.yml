@@ -1,4 +1,4 @@
-# The broker's nodes. Metric names are those that RabbitMQ 3.10 and 4.x share.
+# The broker's nodes.
 groups:
   - name: hub-broker
     rules:

@@ -4,8 +4,8 @@
 %% RabbitMQ limits only the consumers of one channel, and limits their arguments only to the size of
 %% a frame. It copies all consumers with their arguments whenever those of a vhost are listed.
 %%
-%% Invariant: the module closes the channel that asks (406), and nothing else; RabbitMQ 3.10 closes
-%% that channel's connection (541, measured). Queues that are not inboxes of a hub are left alone.
+%% Invariant: the module closes the channel that asks (406), and nothing else. Queues that are not
+%% inboxes of a hub are left alone.
 -module(hubex_consumers).
 -behaviour(rabbit_channel_interceptor).
 -export([run/0, description/0, init/1, applies_to/0, intercept/3]).

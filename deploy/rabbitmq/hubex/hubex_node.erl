@@ -14,7 +14,7 @@
 %% clients, so the modules that enforce limits start before it.
 -define(ALL, {[0], [infinity]}).
 -define(MODULES, [
-    {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_guard, ?ALL}, {hubex_unstored, ?ALL},
+    {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_guard, ?ALL},
     {hubex_check, ?ALL}, {hubex_members, ?ALL}, {hubex_tls, ?ALL}, {?MODULE, ?ALL},
     {hubex_compaction, {[4, 3], [infinity]}}, {hubex_failover, {[4, 3], [4, 4]}}
 ]).
@@ -104,8 +104,7 @@ show(Shown) ->
         % Any number is less than the atom `never`.
         broken => maps:from_list([{Module, Why} || {{broken, Module}, Why, Until} <- Rows, now_ms() < Until]),
         peers => lists:sort(nodes()),
-        % 3.x has no such setting, and no AMQP 1.0 without a plugin.
-        accepts_amqp10 => application:get_env(rabbit, session_max_per_connection, 0) =/= 0,
+        accepts_amqp10 => application:get_env(rabbit, session_max_per_connection) =/= {ok, 0},
         has_cluster_tls => has_cluster_tls()
     },
     Facts =:= Shown orelse attempt(?MODULE, fun() -> publish(Facts) end, ok),
@@ -161,10 +160,8 @@ intercept_channels(Module, Tables) ->
     timer:sleep(?ROUND_MS),
     intercept_channels(Module, Tables).
 
-%% Return the cluster's nodes; none while the broker is stopped. The function had another name before RabbitMQ 3.12.
-members() ->
-    [Function | _] = [Name || Name <- [list_members, all], exists({rabbit_nodes, Name, 0})],
-    [Node || rabbit:is_running(), Node <- rabbit_nodes:Function()].
+%% Return the cluster's nodes; none while the broker is stopped.
+members() -> [Node || rabbit:is_running(), Node <- rabbit_nodes:list_members()].
 
 %% Return a queue and the name of its policy, or `none` if the queue is gone. The policy's name
 %% shows what the hub uses the queue for.

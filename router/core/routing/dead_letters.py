@@ -94,11 +94,10 @@ def from_parking(delivery: Delivery, rules: Rules, now: float) -> Decision:
     reference = properties.text(names.HEADER_REFERENCE) if properties is not None else ""
     reference = reference or scan_reference(delivery.body)  # retry queues do not keep that header
     facts = Facts(distribution_id=redact(reference))
-    reason, queue = delivery.death()
+    reason, _ = delivery.death()
     if client is None:
         return Discard(names.REASON_PARKED_EXPIRED, client_id, facts)
 
-    # The message expired in parking. After an upgrade from 1.0, `queue` may be a retry queue.
     has_expired = reason == _EXPIRED and not delivery.died_in_inbox
     text = cause("parked_expired") if has_expired else death_cause(delivery)
     report = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts)
@@ -113,11 +112,6 @@ def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
     The watch took the ids in its request from an event, so they are already redacted. They go
     unchanged into the next event, from which every watch learns that the sender was notified.
     """
-    properties = delivery.properties
-    reason_1_0 = properties.text(names.HEADER_NOTICE_1_0) if properties is not None else ""
-    if reason_1_0 not in ("", names.REASON_OVERDUE):
-        return _from_1_0(delivery, rules, reason_1_0)
-
     overdue = msgspec.json.decode(delivery.body, type=Overdue)
     clients = rules.directory.routes.clients
     client, client_id = reported_to(delivery, rules)
@@ -141,16 +135,3 @@ def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
         Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, "", is_lost, identity
     )
     return Discard(overdue.reason.value, client_id, facts, report)
-
-
-def _from_1_0(delivery: Delivery, rules: Rules, parked_for: str) -> Decision:
-    """Build the report about a parked message that hubex 1.0 had not yet sent at the upgrade."""
-    client, client_id = reported_to(delivery, rules)
-    reference = scan_reference(delivery.body)
-    facts = Facts(redact(reference))
-    is_dead = names.is_inbox(delivery.death()[1])
-    text = death_cause(delivery) if is_dead else cause("parked", reason=parked_for)
-    notice = Refuse(
-        Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, is_final=is_dead
-    )
-    return Discard(names.REASON_OVERDUE, client_id, facts, notice)

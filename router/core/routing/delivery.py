@@ -241,9 +241,6 @@ class Delivery(Struct, eq=False):
         self.replayed = properties.text(names.HEADER_ORIGIN) == names.ORIGIN_REPLAY
         self.attempt = max(0, properties.number(names.HEADER_ATTEMPT))
         self.first_seen_ms = properties.number(names.HEADER_FIRST_SEEN)
-        if self.role is Role.DEAD_PARKED and properties.text(names.HEADER_NOTICE_1_0):
-            # hubex 1.0 queued its requests for notices here. They are not expired messages.
-            self.role = Role.OVERDUE
 
     @property
     def publisher(self) -> str:

@@ -13,7 +13,6 @@ from router.broker.monitor import Monitor
 from router.core.directory.clients import Client
 from router.status.nodes import Nodes
 from tests.support.hub import A, Hub, wait_until
-from tests.support.needs import RABBITMQ_4, need
 
 EDITS = {
     "conf.d/local.conf": ("load_definitions", "#"),
@@ -24,7 +23,6 @@ EDITS = {
 
 @pytest.fixture(scope="module")
 def site() -> Iterator[LocalCluster]:
-    need(RABBITMQ_4)
     shipped = (broker_files.DEPLOYED / "rabbitmq.conf").read_text()
     first_user = "".join(re.findall(r"^default_.*\n", shipped, re.MULTILINE))
     install = Node.install

@@ -24,7 +24,6 @@ from router.settings.config import Config, load_config
 from tests.support.amqp import Properties
 from tests.support.hub import CHECKOUT, FENCE, A, Hub, S, budget_for, removed_afterwards, wait_until
 from tests.support.messages import ODD_TIMES, encoded, message
-from tests.support.needs import RABBITMQ_4
 from tests.support.policies import Policies
 from tests.support.scale import Scale
 from tests.support.secret_files import secret_file
@@ -341,8 +340,8 @@ def test_reading_the_parking_queue_is_refused_exactly_while_a_harmful_policy_is_
     (
         ("policies", PRIORITY - 1, 0),
         ("operator-policies", 0, None),
-        pytest.param("policies", PRIORITY + 1, -1, marks=pytest.mark.needs(RABBITMQ_4)),
-        pytest.param("operator-policies", 0, -1, marks=pytest.mark.needs(RABBITMQ_4)),
+        ("policies", PRIORITY + 1, -1),
+        ("operator-policies", 0, -1),
     ),
 )
 def test_a_policy_that_imposes_no_delivery_limit_does_not_prevent_reading_the_parking_queue(

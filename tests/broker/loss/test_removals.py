@@ -15,11 +15,8 @@ from router.core.directory.clients import Client, Format
 from tests.support.amqp import Properties
 from tests.support.hub import A, B, Hub
 from tests.support.messages import encoded, message
-from tests.support.needs import RABBITMQ_4
 from tests.support.party import error_of
 from tests.support.waiting import wait_until
-
-pytestmark = pytest.mark.needs(RABBITMQ_4)
 
 PARTNER: Final = Client("fr.fire.hub", speaks_for=("fr.fire",), format=Format.JSON)
 COPIES: Final = {

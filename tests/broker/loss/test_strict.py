@@ -4,7 +4,6 @@ priorities."""
 import re
 from collections.abc import Callable
 
-import pytest
 from msgspec.structs import replace
 
 from bench.hub import make_clients
@@ -16,7 +15,6 @@ from router.core.directory.clients import Client, Format, Ordering
 from tests.support.hub import A2, FENCE, TWIN, A, Hub, S
 from tests.support.log_lines import plain
 from tests.support.loss import SMALL_INBOX_MESSAGES, kill9, make_inbox_small, workers_of
-from tests.support.needs import RABBITMQ_4
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
@@ -123,7 +121,6 @@ def test_a_held_strict_order_message_does_not_block_other_clients_after_a_worker
         wait_until("they are still held", lambda: held(router) > 1)
 
 
-@pytest.mark.needs(RABBITMQ_4)
 def test_a_high_priority_message_gets_the_duplicate_flag_and_is_refused_in_strict_order(
     make_hub: Callable[..., Hub],
 ) -> None:

@@ -32,14 +32,12 @@ from tests.support.conversions import SAMPLES
 from tests.support.hub import MIB, Hub, removed_afterwards
 from tests.support.messages import encoded, inner, message
 from tests.support.national import NEXSIS, RC, V3, entry
-from tests.support.needs import RABBITMQ_4
 from tests.support.party import is_marked
 from tests.support.relay import Relay
 from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
 
 pytestmark = [
-    pytest.mark.needs(RABBITMQ_4),
     pytest.mark.long,
 ]
 

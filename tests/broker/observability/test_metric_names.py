@@ -1,5 +1,5 @@
 """Rules and dashboards ask only for what is exported: by the hub's catalogue, by the broker's
-exporter as it runs here (RabbitMQ 3.10 or later), or by Prometheus and Alertmanager themselves.
+exporter as it runs here, or by Prometheus and Alertmanager themselves.
 """
 
 import re

@@ -11,12 +11,9 @@ from router.core.directory.clients import Client, Format
 from tests.support import amqp10
 from tests.support.hub import A2, A, Hub, S
 from tests.support.messages import Body, encoded
-from tests.support.needs import RABBITMQ_4
 from tests.support.party import Party, is_marked
 from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
-
-pytestmark = pytest.mark.needs(RABBITMQ_4)
 
 
 def publish(hub: Hub, sender: Party, body: Body, trace: bytes = amqp10.NULL) -> None:

@@ -11,10 +11,8 @@ from router.core.directory.clients import Client
 from router.names import DEAD_SHARD, INBOX_EXCHANGE, dispatch_queue
 from tests.support.amqp import Closed, Properties
 from tests.support.hub import MIB, Hub, removed_afterwards, wait_until
-from tests.support.needs import RABBITMQ_4
 from tests.support.party import Party
 
-pytestmark = pytest.mark.needs(RABBITMQ_4)
 SMALL_EXPIRING_MAX = 512
 PRECONDITION_FAILED = 406
 

@@ -16,10 +16,8 @@ from router.names import INBOX_EXCHANGE, KINDS
 from router.settings.sections import GIB, MIB
 from tests.support.amqp import Amqp, Arrived, Closed, Properties
 from tests.support.hub import A, B, Hub, wait_until
-from tests.support.needs import RABBITMQ_4, RABBITMQ_4_3
+from tests.support.needs import RABBITMQ_4_3
 from tests.support.watch import Watch
-
-pytestmark = pytest.mark.needs(RABBITMQ_4)
 
 LEAKS, HOLDS, SLOW, SKIPS, REJECTS = (
     f"fr.health.{name}" for name in ("leaks", "holds", "slow", "skips", "rejects")

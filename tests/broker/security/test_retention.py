@@ -4,18 +4,14 @@ erase it."""
 import uuid
 from collections.abc import Callable
 
-import pytest
-
 from router.core.directory.clients import Client
 from tests.support.hub import Hub
 from tests.support.messages import inner
-from tests.support.needs import RABBITMQ_4
 from tests.support.policies import Policies
 
 SENDER, RECIPIENT = Client("fr.health.retention.a"), Client("fr.health.retention.b")
 
 
-@pytest.mark.needs(RABBITMQ_4)
 def test_an_expired_message_leaves_the_inbox_but_its_body_stays_on_disk(
     make_hub: Callable[..., Hub],
 ) -> None:

@@ -21,7 +21,7 @@ from router.status.nodes import UNREACHED
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.loss import wait_readiness
-from tests.support.needs import HAPROXY, RABBITMQ, RABBITMQ_4, need, need_namespaces
+from tests.support.needs import HAPROXY, RABBITMQ, need, need_namespaces
 from tests.support.scale import Scale
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch, everything
@@ -95,7 +95,6 @@ def test_a_three_node_cluster_loses_no_message_under_each_kind_of_injected_fault
     assert found.verdict.marked_duplicates > 0, "no fault struck between a confirm and its ack"
 
 
-@pytest.mark.needs(RABBITMQ_4)
 @pytest.mark.parametrize(
     ("cut_from", "out"),
     [((2, 3), {1}), pytest.param((2,), {1, 2}, marks=pytest.mark.long)],

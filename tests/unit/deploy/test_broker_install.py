@@ -1,5 +1,5 @@
-"""Which RabbitMQ local brokers run, and how it gets into the cache. A function stands in for each
-registry."""
+"""Which RabbitMQ local brokers run, and how it gets into the cache. A function stands in for
+conda-forge."""
 
 import asyncio
 import re
@@ -47,13 +47,9 @@ class Registry:
             raise self.error
 
 
-def no_apt(_folder: Path, _scratch: Path) -> None:
-    raise broker_install.InstallError("no mirror answers")
-
-
 @pytest.fixture
 def registry(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Registry:
-    """An x86-64 machine without RabbitMQ, with an empty cache, on which apt fails."""
+    """An x86-64 machine without RabbitMQ, with an empty cache."""
     made = Registry()
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.delenv("HUBEX_RABBITMQ", raising=False)
@@ -61,7 +57,6 @@ def registry(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Registry:
     monkeypatch.setattr("platform.machine", lambda: "x86_64")
     monkeypatch.setattr(broker_install, "_install_rattler", lambda: None)
     monkeypatch.setattr(broker_install, "_download", made.download)
-    monkeypatch.setattr(broker_install, "_unpack_apt", no_apt)
     return made
 
 
@@ -73,7 +68,7 @@ def test_every_rabbitmq_package_is_pinned_by_hash_and_not_by_url() -> None:
 def test_concurrent_first_runs_download_the_pinned_rabbitmq_once_and_prefer_it(
     registry: Registry, tmp_path: Path
 ) -> None:
-    lay_out(tmp_path / "machine/sbin", "3.10.8")
+    lay_out(tmp_path / "machine/sbin", "4.3.6")
     with ThreadPoolExecutor() as pool:
         assert [run.result() for run in [pool.submit(broker_install.main) for _ in range(2)]] == [
             0,
@@ -102,25 +97,24 @@ def test_a_failed_rabbitmq_download_falls_back_to_the_system_rabbitmq(
     slow_seconds: float,
     downloads: int,
 ) -> None:
-    lay_out(tmp_path / "machine/sbin", "3.10.8")
+    lay_out(tmp_path / "machine/sbin", "4.3.6")
     monkeypatch.setattr(broker_install, "SLOW_SECONDS", slow_seconds)
     registry.error = OSError("timed out")
     for _ in range(2):
         assert broker_install.main() == 0
         (line,) = capsys.readouterr().err.splitlines()
-        assert f"using RabbitMQ 3.10.8, not {PINNED}" in line
+        assert f"using RabbitMQ 4.3.6, not {PINNED}" in line
     assert registry.downloads == downloads and not pinned_folder().exists()
     assert "timed out" in (tmp_path / "cache/hubex/download-failed").read_text()
 
 
-def test_rabbitmq_is_installed_from_apt_on_a_platform_without_a_pinned_build(
-    registry: Registry, monkeypatch: pytest.MonkeyPatch
+def test_a_platform_without_a_pinned_build_is_told_to_install_rabbitmq_4_although_it_has_3(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("platform.machine", lambda: "aarch64")
-    monkeypatch.setattr(
-        broker_install, "_unpack_apt", lambda to, _: lay_out(to / "usr/lib/rabbitmq/bin", "3.10.8")
-    )
-    assert (broker_install.main(), find_broker().version(), registry.downloads) == (0, "3.10.8", 0)
+    lay_out(tmp_path / "machine/sbin", "3.13.7")
+    assert broker_install.main() == 1
+    assert "RabbitMQ 4 is not installed" in capsys.readouterr().err
 
 
 def test_a_failed_rabbitmq_installation_says_why_and_is_retried_next_time(
@@ -130,7 +124,7 @@ def test_a_failed_rabbitmq_installation_says_why_and_is_retried_next_time(
     registry.error = OSError("timed out")
     assert broker_install.main() == 1
     said = capsys.readouterr().err
-    assert all(words in said for words in ("timed out", "no mirror answers", "HUBEX_RABBITMQ"))
+    assert all(words in said for words in ("timed out", "HUBEX_RABBITMQ"))
     registry.error = None
     assert broker_install.main() == 0
 

@@ -106,7 +106,8 @@ class FakeManagement(Management):
                 )
                 self.vhosts.setdefault(vhost, {kind: {} for kind in kinds})
             case ("users", user):
-                self.users[user] = {"name": user, "tags": [], **body}
+                tags = [tag for tag in body.get("tags", "").split(",") if tag]
+                self.users[user] = {"name": user, **body, "tags": tags}
             case ("permissions", vhost, user):
                 self._found(self.users, user)
                 self._vhost(vhost)["permissions"][user] = {"user": user, "vhost": vhost, **body}

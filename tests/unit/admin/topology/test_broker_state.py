@@ -1,4 +1,4 @@
-"""Tests reading the broker's state from the API's answers, for RabbitMQ 3.10 and later."""
+"""Tests reading the broker's state from the API's answers."""
 
 from typing import Any
 
@@ -45,17 +45,6 @@ def test_reading_the_broker_state_skips_default_and_exchange_to_exchange_binding
 def test_reading_the_broker_state_marks_a_missing_vhost_as_absent(api: FakeManagement) -> None:
     actual = read_actual(api, ["v", "w"])
     assert actual.vhosts["v"].exists and not actual.vhosts["w"].exists
-
-
-@pytest.mark.parametrize(
-    "tags, read",
-    [(["a", "b"], ("a", "b")), ("a,b", ("a", "b")), ("", ()), ([], ()), ([""], ()), (None, ())],
-)
-def test_user_tags_are_read_in_the_format_of_each_rabbitmq_version(
-    api: FakeManagement, tags: Any, read: tuple[str, ...]
-) -> None:
-    api.users["u"] = {"name": "u", "tags": tags}
-    assert read_actual(api, ["v"]).users["u"] == read
 
 
 @pytest.mark.parametrize(

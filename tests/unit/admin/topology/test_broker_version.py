@@ -8,17 +8,16 @@ from router.names import LOCAL_CLUSTER_NAME
 
 
 @pytest.mark.parametrize("version", ["3.10.8", "3.13.7", "3.9.0+dfsg"])
-def test_rabbitmq_before_version_4_is_refused_unless_it_is_the_local_test_broker(
+def test_rabbitmq_before_version_4_is_refused(
     version: str,
 ) -> None:
-    (fault,) = version_faults(version, "rabbit@localhost")
+    (fault,) = version_faults(version)
     assert all(words in str(fault) for words in (version, "BCC", "RabbitMQ 4.3"))
-    assert version_faults(version, LOCAL_CLUSTER_NAME) == []
 
 
 @pytest.mark.parametrize("version", ["4.0.0", "4.1.0-rc.1", pinned_version(), "4.3.6"])
 def test_rabbitmq_4_and_later_is_accepted(version: str) -> None:
-    assert version_faults(version, "rabbit@mq1") == []
+    assert version_faults(version) == []
 
 
 def test_rabbitmq_before_4_3_gets_a_warning_unless_it_is_the_local_test_broker() -> None:

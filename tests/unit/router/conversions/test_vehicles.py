@@ -326,7 +326,7 @@ def test_a_vehicle_status_from_a_sender_with_a_fast_clock_does_not_hide_the_real
         assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
 
 
-def test_stored_vehicle_state_is_compatible_with_hubex_release_1_0_0_in_both_directions() -> None:
+def test_a_stored_fleet_with_only_the_required_fields_is_read_and_written_back() -> None:
     class Former(msgspec.Struct, array_like=True):
         id: str
         engaged_at: str | None

@@ -20,7 +20,7 @@ from web.sandbox.recette.store import RunStore
 from web.shared.access import Access
 from web.shared.database import IHM_STEPS, RECETTE_STEPS, open_database
 
-DUMPS = Path(__file__).with_name("files_of_1_0_0")
+DUMPS = Path(__file__).with_name("files_of_3_0_0")
 FILES = {"ihm": IHM_STEPS, "ihm-recette": RECETTE_STEPS}
 STEPS = (
     "CREATE TABLE word (text TEXT); INSERT INTO word VALUES ('a;b');",
@@ -43,7 +43,7 @@ def rows(file: Path, query: str) -> list[Any]:
         return database.execute(query).fetchall()
 
 
-def test_web_ui_databases_of_the_first_release_are_migrated_without_data_loss(
+def test_web_ui_databases_of_release_3_0_0_are_migrated_without_data_loss(
     tmp_path: Path,
 ) -> None:
     file, _ = (old_file(tmp_path, name) for name in FILES)

@@ -306,41 +306,13 @@ def test_an_expired_parked_message_that_needs_no_report_is_discarded_silently(
     assert isinstance(decision, Discard) and decision.report is None
 
 
-OVERDUE_REQUEST = msgspec.json.encode(
-    Overdue(REFERENCE, SAMU.id, SDIS.id, Reason.NOT_ACKNOWLEDGING)
-)
-
-
-@pytest.mark.parametrize(
-    "payload, headers, words, is_final, role",
-    (
-        (body(), {}, "before it expired", True, Role.DEAD_PARKED),
-        (body(), {"x-hub-unreported": "poison"}, "is parked (poison)", False, Role.OVERDUE),
-        (
-            body(),
-            {"x-hub-unreported": "x", "x-hub-death": "rejected a.in.message"},
-            "rejected in",
-            True,
-            Role.OVERDUE,
-        ),
-        (OVERDUE_REQUEST, {"x-hub-unreported": "overdue"}, "acknowledge", False, Role.OVERDUE),
-    ),
-    ids=("expired while parked", "parked", "a parked dead letter", "overdue"),
-)
-def test_an_error_report_that_hubex_release_1_0_was_retrying_is_sent_after_the_upgrade(
-    payload: bytes, headers: dict[str, str], words: str, is_final: bool, role: Role
-) -> None:
+def test_the_report_about_an_expired_parked_message_is_still_sent_after_a_retry() -> None:
     death = {"reason": "expired", "queue": "hub.retry.60s"}
-    given = at_its_end(payload, **{"x-hub-reference": None, "x-death": [death], **headers})
+    given = at_its_end(body(), **{"x-hub-reference": None, "x-death": [death]})
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Discard) and (report := decision.report) is not None
-    assert (report.client, report.reference, report.is_final, given.role) == (
-        SAMU,
-        REFERENCE,
-        is_final,
-        role,
-    )
-    assert words in report.cause
+    assert (report.client, report.reference, report.is_final) == (SAMU, REFERENCE, True)
+    assert "before it expired" in report.cause
 
 
 @pytest.mark.parametrize("reason", names.REASONS_UNDECODED)
