@@ -14,4 +14,3 @@ configMapGenerator:
       - hubex/hubex_node.erl
       - hubex/hubex_publishes.erl
       - hubex/hubex_tls.erl
-      - hubex/hubex_unstored.erl

@@ -1,41 +1,60 @@
 %% Closes a client's connections before the client raises the memory alarm, which would block all
 %% publishers. See docs/concepts/broker.md#the-guard.
 %%
-%% RabbitMQ keeps the deliveries that a client has not read from its socket yet (`unsent`) in memory,
-%% without a limit in bytes.
+%% RabbitMQ has no limit in bytes for three things, which this module measures:
 %%
-%% Invariant: a message that was confirmed and not acknowledged stays in its queue.
+%% - Unsent deliveries, which a client has not read from its socket yet.
+%% - Unstored publishes. RabbitMQ stops reading from a channel when 432 of its publishes are not
+%%   stored yet. It does not add up the channels of a user, so a hundred channels could hold 42 GiB.
+%% - Unfinished bodies. A connection keeps one for each of its 2 047 channels, for as long as the
+%%   client withholds the rest.
+%%
+%% Invariants: a message that was confirmed and not acknowledged stays in its queue. A user that
+%% publishes on one channel is never disconnected, however long its queue has no leader.
 -module(hubex_guard).
--export([run/0, report_closed/1, size_bytes/1]).
+-export([run/0]).
 
 -define(MIB, (1024 * 1024)).
 %% Unsent deliveries of all users together may always take this much, however short memory is.
 -define(UNSENT_MIN_BYTES, (32 * ?MIB)).
 %% A process that is smaller than this is not counted.
 -define(SMALL_BYTES, (64 * 1024)).
-%% Channels are measured each time the node's input or its binary memory changes by this much.
--define(STEP_BYTES, (2 * ?MIB)).
+%% Deliveries are measured each time the node's input or its binary memory changes by this much.
+-define(UNSENT_STEP_BYTES, (2 * ?MIB)).
+%% The most bytes of unstored publishes that one user may hold on this node, in all its channels but
+%% the fullest. It may hold as much again in unfinished bodies.
+-define(UNSTORED_MAX_BYTES, (128 * ?MIB)).
+%% Publishes are measured each time the node has read this many more bytes.
+-define(UNSTORED_STEP_BYTES, (?UNSTORED_MAX_BYTES div 8)).
+%% A channel or a connection takes up to this much for itself, which does not count. Spring AMQP opens
+%% a channel for each unconfirmed message.
+-define(IDLE_BYTES, (32 * 1024)).
+-define(KILL_CHANNEL_MS, 500).
+-define(END_CONNECTION_MS, 1000).
 -define(ROUND_MS, 100).
 %% How long `hubex health` shows that a user was disconnected.
 -define(TOLD_SECONDS, 300).
 
 run() ->
     process_flag(priority, high),
-    watch({0, 0}, #{}, #{}).
+    spawn_urgent(fun() -> watch_publishes(0) end),
+    watch_deliveries({0, 0}, #{}, #{}).
 
-watch({InputThen, BinariesThen} = MeasuredAt, Measuring, ClosedBefore) ->
-    enforce(#{}),
+%% ---- unsent deliveries ---------------------------------------------------------------------------
+
+watch_deliveries({InputThen, BinariesThen} = MeasuredAt, Measuring, ClosedBefore) ->
+    enforce_unsent(#{}),
     Closed = closed(ClosedBefore, os:system_time(second)),
     hubex_node:tell(closed, Closed),
     % Watch the binaries too: deliveries from a backlog come from the disk, and do not count as
     % input.
     {{{input, Input}, _}, Binaries} = {statistics(io), erlang:memory(binary)},
-    {At, Measurers} = case max(Input - InputThen, abs(Binaries - BinariesThen)) >= ?STEP_BYTES of
+    {At, Measurers} = case max(Input - InputThen, abs(Binaries - BinariesThen)) >= ?UNSENT_STEP_BYTES of
         true -> {{Input, Binaries}, measure_all(Measuring)};
         false -> {MeasuredAt, Measuring}
     end,
     timer:sleep(?ROUND_MS),
-    watch(At, Measurers, Closed).
+    watch_deliveries(At, Measurers, Closed).
 
 %% Return a map from each recently disconnected user to the time of that, in seconds since 1970.
 closed(Closed, Now) ->
@@ -44,8 +63,6 @@ closed(Closed, Now) ->
     after 0 ->
         maps:filter(fun(_, At) -> Now - At < ?TOLD_SECONDS end, Closed)
     end.
-
-%% ---- measuring -----------------------------------------------------------------------------------
 
 %% Start to measure each channel with unsent deliveries, unless it is still being measured.
 %% Return a map from each channel to the process that measures it.
@@ -82,18 +99,16 @@ busy_writer(Channel) ->
     [Pid || {parent, Supervisor} <- [process_info(Channel, parent)], {links, Pids} <- [process_info(Supervisor, links)],
             Pid <- Pids -- [Channel], {message_queue_len, Waiting} <- [process_info(Pid, message_queue_len)], Waiting > 0].
 
-%% ---- closing -------------------------------------------------------------------------------------
-
 %% Close the connections of the users that hold too many bytes, according to the measurements in the
 %% mailbox.
-enforce(Held) ->
+enforce_unsent(Held) ->
     receive
-        {holds, Pid, Holding} -> enforce(Held#{Pid => Holding})
+        {holds, Pid, Holding} -> enforce_unsent(Held#{Pid => Holding})
     after 0 ->
         Add = fun(_, {User, _, Bytes}, Sums) -> Sums#{User => Bytes + maps:get(User, Sums, 0)} end,
         ByUser = [{Bytes, User} || {User, Bytes} <- maps:to_list(maps:fold(Add, #{}, Held))],
         Users = excessive(lists:reverse(lists:sort(ByUser))),
-        [close(User, Connection, Pid) || {Pid, {User, Connection, _}} <- maps:to_list(Held), lists:member(User, Users)]
+        [close_reader(User, Connection, Pid) || {Pid, {User, Connection, _}} <- maps:to_list(Held), lists:member(User, Users)]
     end.
 
 %% Return the users to disconnect so that the others fit the limit, from a list of {Bytes, User}
@@ -113,10 +128,80 @@ max_bytes() ->
 
 %% Close a user's connection, and report it. A client that does not read its socket delays the close, so the writer that
 %% holds the bytes is killed.
-close(User, Connection, Writer) ->
+close_reader(User, Connection, Writer) ->
     Why = "lecture trop lente : baissez le prefetch / reading too slowly: lower the prefetch",
     spawn(fun() -> catch rabbit_networking:close_connection(Connection, Why) end),
     timer:kill_after(0, Writer),
     report_closed(User).
 
 report_closed(User) -> ?MODULE ! {closed, User}.
+
+
+
+%% ---- unstored publishes and unfinished bodies ----------------------------------------------------
+
+%% The tables belong to hubex_publishes and to RabbitMQ. If one is gone, deliveries are still watched.
+watch_publishes(MeasuredAt) ->
+    timer:sleep(?ROUND_MS),
+    {{input, Input}, _} = statistics(io),
+    case Input - MeasuredAt >= ?UNSTORED_STEP_BYTES andalso rabbit:is_running() of
+        true ->
+            hubex_node:attempt(?MODULE, fun enforce_on_publishers/0, ok),
+            watch_publishes(Input);
+        false ->
+            watch_publishes(MeasuredAt)
+    end.
+
+enforce_on_publishers() ->
+    maps:foreach(fun enforce_unstored/2, hubex_publishes:channels_by_user()),
+    maps:foreach(fun enforce_unfinished/2, connections_by_user()).
+
+enforce_unstored(_, [_]) ->
+    ok;
+enforce_unstored(User, Channels) ->
+    Sizes = sizes_bytes(Channels),
+    lists:sum(Sizes) - lists:max(Sizes) > ?UNSTORED_MAX_BYTES andalso close_publisher(User, Channels).
+
+%% The first sum includes garbage, and only spares most users the slower measurement.
+enforce_unfinished(User, Connections) ->
+    lists:sum(lists:map(fun size_bytes/1, Connections)) > ?UNSTORED_MAX_BYTES andalso
+        lists:sum(sizes_bytes(Connections)) > ?UNSTORED_MAX_BYTES andalso
+        close_publisher(User, [Channel || {Channel, Facts} <- ets:tab2list(channel_created),
+                                lists:member(proplists:get_value(connection, Facts), Connections)]).
+
+connections_by_user() ->
+    Rows = [Row || {Connection, _} = Row <- ets:tab2list(connection_created), node(Connection) =:= node()],
+    maps:groups_from_list(fun({_, Facts}) -> proplists:get_value(user, Facts) end, fun({Connection, _}) -> Connection end, Rows).
+
+%% Return the bytes that each channel or connection holds. They are measured in parallel: on a flooded
+%% node each answer is slow, and measuring them in turn would take seconds.
+sizes_bytes(Pids) ->
+    Self = self(),
+    Measurers = [spawn_urgent(fun() -> Self ! {self(), held_bytes(Pid)} end) || Pid <- Pids],
+    [receive {Measurer, Bytes} -> Bytes end || Measurer <- Measurers].
+
+%% Return the bytes of a process with its mailbox. The mailbox is outside the heap, so the size of
+%% the process does not include it. The mailbox is read last, so that no body counts twice.
+held_bytes(Pid) ->
+    garbage_collect(Pid),
+    HeapBytes = size_bytes(Pid),
+    max(0, HeapBytes + erlang:external_size(process_info(Pid, messages)) - ?IDLE_BYTES).
+
+%% Close the connections of these channels. A connection stops reading as soon as it is asked to
+%% shut down, and sends the reason to the client when its channels have ended.
+%%
+%% The request goes directly to the connection: rabbit_networking would first ask all nodes, while
+%% the flood goes on. Later the connection is ordered to terminate, because a flooding client may
+%% never answer. It is not killed, because it would then count against its user's connection limit
+%% for ever.
+close_publisher(User, Channels) ->
+    Why = "trop de publications en cours : attendez les confirmations / too many publishes under way: wait for confirms",
+    hubex_publishes:delay_new_channels(User),
+    Connections = lists:usort([proplists:get_value(connection, Facts)
+                               || Channel <- Channels, {_, Facts} <- ets:lookup(channel_created, Channel)]),
+    [spawn_urgent(fun() -> catch rabbit_reader:shutdown(Connection, Why) end) || Connection <- Connections],
+    [timer:kill_after(?KILL_CHANNEL_MS, Channel) || Channel <- Channels],
+    [timer:send_after(?END_CONNECTION_MS, Connection, terminate_connection) || Connection <- Connections],
+    report_closed(User).
+
+spawn_urgent(Work) -> spawn_opt(Work, [link, {priority, high}]).

@@ -124,7 +124,7 @@ close_channel_once(Why) ->
 
 %% Make the channel wait while its user has used up the bytes of the current period. All queues of a
 %% node write to one log, so a flood into one queue delays the confirms of all. While a channel
-%% waits here, message bodies pile up in its mailbox; hubex_unstored.erl limits those.
+%% waits here, message bodies pile up in its mailbox; hubex_guard.erl limits those.
 wait_for_turn(User, Bytes) ->
     case count({turn, User}, Bytes, ?TURN_MS) of
         {Before, _} when Before < ?TURN_MAX_BYTES -> ok;

@@ -1,4 +1,4 @@
-"""The guard in each node (hubex_guard.erl, hubex_unstored.erl), and what health makes of its
+"""The guard in each node (hubex_guard.erl), and what health makes of its
 facts."""
 
 import json
