@@ -15,7 +15,7 @@ from pamqp.commands import Basic
 from yarl import URL
 
 from router.amqp import writer
-from router.amqp.reader import Confirm, Content, Event
+from router.amqp.reader import Confirm, Event, ReceivedMessage
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, amqp_url, broker_errors
 
 MAX_BODY_BYTES: Final = 16 * 1024 * 1024
@@ -177,7 +177,7 @@ class Publisher(_Connection, Generic[Note]):
 
     def _events(self, events: list[Event]) -> None:
         for event in events:
-            if isinstance(event, Content):
+            if isinstance(event, ReceivedMessage):
                 self.returned.add(event.routing_key)
             elif isinstance(event, Confirm):
                 self._heard_at = time.monotonic()
@@ -223,7 +223,7 @@ class Reader(_Connection):
     def _events(self, events: list[Event]) -> None:
         newest: dict[int, int] = {}
         for event in events:
-            if isinstance(event, Content) and event.tag:
+            if isinstance(event, ReceivedMessage) and event.tag:
                 queue = self._queues[event.channel]
                 self._on_delivery(queue, event.raw_properties, event.body, event.redelivered)
                 newest[event.channel] = event.tag

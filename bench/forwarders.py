@@ -12,7 +12,7 @@ from urllib.parse import quote
 
 from bench.bodies import PACK
 from bench.hub import BenchHub
-from bench.job import ForwardJob, Route
+from bench.job import ForwardJob, SenderRoute
 from bench.processes import STOP, ChildProcess, LoadError, wait_until
 from bench.procstat import cpu_seconds, peak_rss_bytes, tree
 from bench.results import FASTSTREAM, NULL, ROUTER, SHOVEL, Options
@@ -197,7 +197,7 @@ class ShovelForwarder(Forwarder):
     through AMQP on loopback.
     """
 
-    def __init__(self, name: str, hub: BenchHub, routes: Sequence[Route]) -> None:
+    def __init__(self, name: str, hub: BenchHub, routes: Sequence[SenderRoute]) -> None:
         """Create the shovel's exchange and bindings. Raises ManagementError."""
         self.name = name
         self._hub = hub
@@ -275,7 +275,9 @@ class RivalForwarder(Forwarder):
     Each process consumes its share of the dispatch queues.
     """
 
-    def __init__(self, name: str, hub: BenchHub, routes: Sequence[Route], folder: Path) -> None:
+    def __init__(
+        self, name: str, hub: BenchHub, routes: Sequence[SenderRoute], folder: Path
+    ) -> None:
         self.name = name
         self._folder = folder
         queues = _dispatch_queues(routes)
@@ -323,6 +325,6 @@ class RivalForwarder(Forwarder):
         return tuple(process.pid for process in self._processes)
 
 
-def _dispatch_queues(routes: Sequence[Route]) -> list[str]:
+def _dispatch_queues(routes: Sequence[SenderRoute]) -> list[str]:
     """Return the dispatch queue of each sender, once."""
     return list(dict.fromkeys(dispatch_queue(route.sender) for route in routes))

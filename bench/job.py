@@ -9,7 +9,7 @@ from router.core.directory.clients import Client, Format
 from router.names import INFO, KINDS
 
 
-class Route(Struct, frozen=True):
+class SenderRoute(Struct, frozen=True):
     """A sender and its recipient, with the routing key and inbox for each kind of message.
 
     The kinds are message, ack and info.
@@ -46,7 +46,7 @@ class SendJob(Struct, frozen=True):
     """
 
     target: Target
-    routes: tuple[Route, ...]
+    routes: tuple[SenderRoute, ...]
     inboxes: tuple[str, ...]
     journal: str
     seed: int
@@ -95,14 +95,14 @@ class ForwardJob(Struct, frozen=True):
 
 def routes_of(
     pairs: Sequence[tuple[Client, Client]], xml_senders: float = 0.0
-) -> tuple[Route, ...]:
+) -> tuple[SenderRoute, ...]:
     """Build a route for each (sender, recipient) pair.
 
     `xml_senders` is the share of senders that write XML, counted from the first pair.
     """
     writing_xml = round(len(pairs) * xml_senders)
     return tuple(
-        Route(
+        SenderRoute(
             sender.id,
             recipient.id,
             dict(

@@ -18,7 +18,7 @@ from yarl import URL
 
 from bench.amqp import Publisher, Reader, properties
 from bench.bodies import Bodies
-from bench.job import Route, Target
+from bench.job import SenderRoute, Target
 from bench.load import NUMBERS_PER_SECOND
 from bench.processes import LoadError
 from bench.reading import read
@@ -62,7 +62,7 @@ class Drain(NamedTuple):
     run_up_left: int
 
 
-def with_own_key(route: Route) -> Route:
+def with_own_key(route: SenderRoute) -> SenderRoute:
     """Return the route of markers for a forwarder that finds the inbox by the routing key alone.
 
     The sender's own keys lead to the recipient of its load. The name of its dispatch queue is the
@@ -79,7 +79,7 @@ class Markers:
     """
 
     def __init__(
-        self, target: Target, routes: Sequence[Route], bodies: Bodies, run_up: int
+        self, target: Target, routes: Sequence[SenderRoute], bodies: Bodies, run_up: int
     ) -> None:
         self._target = target
         self._routes = routes
@@ -113,7 +113,7 @@ class Markers:
         for route in self._routes:
             await self._publish(route, range(self._first + BACK, self._first + BACK + 1))
 
-    async def _publish(self, route: Route, numbers: range) -> None:
+    async def _publish(self, route: SenderRoute, numbers: range) -> None:
         answered = asyncio.Event()
 
         def on_confirm(_: None, stored: bool) -> None:
@@ -141,7 +141,7 @@ class Markers:
         finally:
             await publisher.close()
 
-    def _way_in(self, route: Route) -> tuple[URL, str]:
+    def _way_in(self, route: SenderRoute) -> tuple[URL, str]:
         """Return the URL and the exchange with which to publish on a route.
 
         The key from `with_own_key` needs the router's user, because no client may publish with it.

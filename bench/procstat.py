@@ -24,7 +24,7 @@ PACKAGES: Final = (
 )  # fmt: skip
 
 
-class Process(Struct, frozen=True):
+class ProcessUse(Struct, frozen=True):
     """The resource use of one process. `cpu_seconds` includes the time of its reaped children."""
 
     pid: int
@@ -32,7 +32,7 @@ class Process(Struct, frozen=True):
     rss_bytes: int
 
 
-def tree(pid: int) -> tuple[Process, ...]:
+def tree(pid: int) -> tuple[ProcessUse, ...]:
     """Return the process and all its living descendants, the process first; () when it is gone."""
     found = []
     with suppress(psutil.Error):
@@ -41,7 +41,7 @@ def tree(pid: int) -> tuple[Process, ...]:
             with suppress(psutil.Error):
                 times = each.cpu_times()
                 seconds = times.user + times.system + times.children_user + times.children_system
-                found.append(Process(each.pid, seconds, each.memory_info().rss))
+                found.append(ProcessUse(each.pid, seconds, each.memory_info().rss))
     return tuple(found)
 
 

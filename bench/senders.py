@@ -15,7 +15,7 @@ from zlib import crc32
 
 from bench.amqp import Publisher, properties
 from bench.bodies import Bodies
-from bench.job import Route, SendJob
+from bench.job import SenderRoute, SendJob
 from bench.journal import NOWHERE, JournalWriter, RecordKind
 from bench.processes import BURST, END, STATUS_SECONDS, STOP, Commands, main, report
 from clientlib.send import CONFIRM_TIMEOUT_SECONDS
@@ -36,7 +36,7 @@ BURST_SECONDS: Final = 0.1
 """A burst is spread over this time, which is less than the hub needs to forward it."""
 
 
-class Note(NamedTuple):
+class UnconfirmedPublish(NamedTuple):
     """An unconfirmed publish.
 
     `like` is the number of the message's first publish, and `due` its scheduled time in ns.
@@ -53,7 +53,7 @@ class Sender:
     `due` has the scheduled times (ns) of its unsent messages, and `again` the publishes to resend.
     """
 
-    def __init__(self, index: int, route: Route, run: "Load") -> None:
+    def __init__(self, index: int, route: SenderRoute, run: "Load") -> None:
         self._index = index
         self._route = route
         self._run = run
@@ -61,8 +61,8 @@ class Sender:
         self.due: deque[int] = deque()
         self.remaining = 0
         """The number of messages left to send in a load without a fixed rate."""
-        self.again: deque[Note] = deque()
-        self._publisher: Publisher[Note] | None = None
+        self.again: deque[UnconfirmedPublish] = deque()
+        self._publisher: Publisher[UnconfirmedPublish] | None = None
         self._pump_planned = False
         self._paused_until = 0.0
         self.why = "not connected yet"
@@ -89,7 +89,7 @@ class Sender:
             user = self._route.sender
             password = self._run.job.target.clients_password
             url = self._run.job.target.address.url(user, password)
-            publisher: Publisher[Note] = Publisher(url, self._answered, _once(lost))
+            publisher: Publisher[UnconfirmedPublish] = Publisher(url, self._answered, _once(lost))
             try:
                 async with self._run.connecting:
                     await publisher.open()
@@ -135,7 +135,7 @@ class Sender:
             free_slots -= 1
         publisher.flush()
 
-    def _next(self, publisher: Publisher[Note]) -> bool:
+    def _next(self, publisher: Publisher[UnconfirmedPublish]) -> bool:
         """Publish the next message; return False if there is none."""
         if self.again:
             note = self.again.popleft()
@@ -150,13 +150,17 @@ class Sender:
         return True
 
     def _publish(
-        self, publisher: Publisher[Note], kind: RecordKind, like: int, due_nanoseconds: int
+        self,
+        publisher: Publisher[UnconfirmedPublish],
+        kind: RecordKind,
+        like: int,
+        due_nanoseconds: int,
     ) -> None:
         run = self._run
         route = self._route
         self._number += 1
         number = self._number
-        note = Note(number, like or number, due_nanoseconds)
+        note = UnconfirmedPublish(number, like or number, due_nanoseconds)
         message = run.bodies.message(
             self._index, route.sender, route.recipient, number, note.like, route.xml, time.time()
         )
@@ -167,7 +171,7 @@ class Sender:
         run.counts[kind] += 1
         publisher.publish(ENTRANCE, route.keys[message.kind], raw, message.body, note)
 
-    def _answered(self, note: Note, stored: bool) -> None:
+    def _answered(self, note: UnconfirmedPublish, stored: bool) -> None:
         run = self._run
         if stored:
             run.journal.add(RecordKind.CONFIRMED, self._index, note.number)

@@ -34,7 +34,7 @@ GROWTH_BYTES: Final = 2 * MIB
 GROWTH_DESCRIPTORS: Final = 2.0
 
 
-class Sample(Struct, frozen=True):
+class ResourceSample(Struct, frozen=True):
     """The resource use of one router process, `seconds` after the soak began."""
 
     seconds: float
@@ -47,7 +47,7 @@ class Soak(ResultFile, frozen=True, kw_only=True):
     """The result of a soak: one round for each segment, the samples, and any growth found."""
 
     result: Result
-    samples: tuple[Sample, ...]
+    samples: tuple[ResourceSample, ...]
     growing: tuple[str, ...]
 
 
@@ -68,7 +68,7 @@ def soak(
         replace(options, seconds=seconds / segments),
         lambda text, _: say(text, min(1.0, (time.monotonic() - begun) / seconds)),
     )
-    samples: list[Sample] = []
+    samples: list[ResourceSample] = []
 
     def rounds() -> Iterator[Round]:
         with RouterForwarder(bench.hub, folder, bench.options) as router:
@@ -95,7 +95,7 @@ def soak(
 class Sampler:
     """A context manager whose thread samples the memory and descriptors of a process tree."""
 
-    def __init__(self, pid: int, every_seconds: float, samples: list[Sample]) -> None:
+    def __init__(self, pid: int, every_seconds: float, samples: list[ResourceSample]) -> None:
         self._pid = pid
         self._every_seconds = every_seconds
         self._samples = samples
@@ -116,10 +116,10 @@ class Sampler:
             for process in tree(self._pid):
                 with suppress(psutil.Error):  # it has just ended
                     count = psutil.Process(process.pid).num_fds()
-                    self._samples.append(Sample(now, process.pid, process.rss_bytes, count))
+                    self._samples.append(ResourceSample(now, process.pid, process.rss_bytes, count))
 
 
-def find_growth(samples: Iterable[Sample]) -> Iterable[str]:
+def find_growth(samples: Iterable[ResourceSample]) -> Iterable[str]:
     """Yield a line for each process that grew (by linear regression) or did not run throughout."""
     found = list(samples)
     last = max((sample.seconds for sample in found), default=0.0)

@@ -25,7 +25,7 @@ from demo.log_tail import LogTail
 from demo.mesh import linked_hubs
 from demo.mesh import play as play_mesh
 from demo.play import SAMU, SDIS, StepMissing, play
-from demo.script import Role
+from demo.script import ControlRoom
 from demo.story import Handled, play_demo_story
 from deploy.local import BrokerNotFound, LocalClusterError, checkout, state_root
 from router.broker.management import ManagementError
@@ -172,7 +172,9 @@ def _invitation(config: Config) -> str:
 
     access = Access(config.ihm.file)
     access.revoke("demo")
-    rescue = (CAST[role].id for role in (Role.SAMU, Role.FIRE, Role.SECOND_SAMU))
+    rescue = (
+        CAST[role].id for role in (ControlRoom.SAMU, ControlRoom.FIRE, ControlRoom.SECOND_SAMU)
+    )
     token = access.invite("demo", (*rescue, SDIS, SAMU, EDITOR.id), is_operator=True)
     access.close()
     return f"{config.ihm.address}/#{token}"

@@ -9,7 +9,14 @@ from cli.app import add_group
 from cli.parts.fail import failing
 from cli.parts.terminal import say
 from demo.files import furnish
-from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, Shape, Status, state_root
+from deploy.local import (
+    BrokerNotFound,
+    ClusterStatus,
+    LocalCluster,
+    LocalClusterError,
+    Shape,
+    state_root,
+)
 from router.settings.tls import PkiError
 
 Name = Annotated[str, typer.Option(help="Which local cluster; each has its own folder and ports.")]
@@ -124,7 +131,7 @@ def _failing() -> AbstractContextManager[None]:
     return failing(LocalClusterError, BrokerNotFound, PkiError, ValueError)
 
 
-def _show(found: Status) -> None:
+def _show(found: ClusterStatus) -> None:
     state = "serving" if found.serving else "not whole" if found.pids else "down"
     say(f"{found.name}: {state}")
     for program, pid in found.pids.items():

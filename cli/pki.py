@@ -22,7 +22,7 @@ from deploy.pki.books import Issued
 from deploy.pki.check import Checked, check
 from deploy.pki.fetching import FAILED, fetch_lists
 from deploy.pki.list_stores import update_config_map, update_folder
-from deploy.pki.making import Use
+from deploy.pki.making import CertificateUse
 from router.broker.management import ManagementError, management_of
 from router.core.directory.version import NotPossible
 from router.directory.file import read_directory
@@ -370,7 +370,11 @@ def _file_faults(file: Path, ca_file: Path) -> Iterator[str]:
 
 
 def _summary(file: Path, found: Checked) -> str:
-    use = {Use.CLIENT: "client", Use.SERVER: "server", None: "neither client nor server"}[found.use]
+    use = {
+        CertificateUse.CLIENT: "client",
+        CertificateUse.SERVER: "server",
+        None: "neither client nor server",
+    }[found.use]
     until = f"until {found.expires:%Y-%m-%d}, {found.days_left} days left"
     return f"{file}: {found.name}, {use}, by {found.issuer}, {until}"
 

@@ -326,11 +326,11 @@ def _remote(invitation: str, client: str, config: Path | None) -> Iterator["Remo
     from router.observe.audit import Audit
     from router.observe.person import account, command_person
     from router.settings.config import find_config
-    from web.sandbox.recette.remote import HubAway, Refused, Remote
+    from web.sandbox.recette.remote import HubAway, Remote, ServerRefused
     from web.shared.access import Access
 
     when_terminated(_interrupt)
-    with failing(Refused, HubAway):
+    with failing(ServerRefused, HubAway):
         if invitation:
             yield Remote(invitation, client, tell)
             return

@@ -9,7 +9,7 @@ import msgspec
 import typer
 
 from admin.trace.context import remarks
-from admin.trace.live import Following, events_after
+from admin.trace.live import EventFilter, events_after
 from admin.trace.search import MOST_EVENTS, NOT_HEARING, by_filters, by_id, find_events
 from admin.trace.story import (
     TracedMessage,
@@ -159,7 +159,7 @@ def _follow(settings: Config, identifier: str, log: Path | None, json: bool) -> 
     for message in describe_messages(history):
         _show(message, json)
     tell(f"following {printable(identifier)}")
-    related = filter(Following(identifier, history).accept, events_after(watch, last, tell))
+    related = filter(EventFilter(identifier, history).accept, events_after(watch, last, tell))
     for event in chain.from_iterable(each.steps() for each in related):
         stage = stage_of(event)
         if json:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from clientlib.messages import sample_case
 from clientlib.send import with_recipient
 from demo.play import SAMU, SDIS
-from demo.script import Role
+from demo.script import ControlRoom
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
 from router.core.directory.vhosts import FIRE, HEALTH, Vhost
@@ -51,11 +51,13 @@ This client exists only on a local hub.
 """
 STORY_VHOST: Final = Vhost("15-15_v3", "v3", HEALTH)
 CAST: Final = {
-    Role.FIRE: Client(
+    ControlRoom.FIRE: Client(
         "fr.fire.sdis-14", "hubex demo", format=Format.XML, test=True, vhosts=(VHOSTS[0].name,)
     ),
-    Role.SAMU: Client("fr.health.samu140", "hubex demo", test=True, vhosts=(STORY_VHOST.name,)),
-    Role.SECOND_SAMU: Client(
+    ControlRoom.SAMU: Client(
+        "fr.health.samu140", "hubex demo", test=True, vhosts=(STORY_VHOST.name,)
+    ),
+    ControlRoom.SECOND_SAMU: Client(
         "fr.health.samu610", "hubex demo", test=True, vhosts=(VHOSTS[1].name,)
     ),
 }

@@ -20,7 +20,7 @@ from clientlib.messages import printable, sample_case, summary
 from clientlib.send import fresh_body, publish
 from demo.files import VHOSTS
 from demo.hub import DemoHub, Site
-from demo.play import SAMU, SDIS, Party, joined
+from demo.play import SAMU, SDIS, ConnectedClient, joined
 from router import names
 from router.core.directory.clients import Client, Format
 from router.settings.config import Config
@@ -81,7 +81,11 @@ async def play(fire: Config, health: Config, show: Callable[[str], None]) -> Non
 
 
 async def _passed(
-    sender: Party, recipient: Party, kind: str, body: bytes, show: Callable[[str], None]
+    sender: ConnectedClient,
+    recipient: ConnectedClient,
+    kind: str,
+    body: bytes,
+    show: Callable[[str], None],
 ) -> Received:
     """Publish a message, wait until the recipient has it, and show how long that took."""
     read = summary(body)
@@ -94,7 +98,7 @@ async def _passed(
     return received
 
 
-async def _refused(sender: Party, body: bytes, show: Callable[[str], None]) -> None:
+async def _refused(sender: ConnectedClient, body: bytes, show: Callable[[str], None]) -> None:
     """Send a message to a recipient that the remote hub does not know, and wait for the error."""
     read = summary(body)
     started = time.perf_counter()
@@ -109,7 +113,7 @@ async def _refused(sender: Party, body: bytes, show: Callable[[str], None]) -> N
     )
 
 
-async def _arrival(party: Party, is_expected: Callable[[Received], bool]) -> Received:
+async def _arrival(party: ConnectedClient, is_expected: Callable[[Received], bool]) -> Received:
     try:
         async with asyncio.timeout(LATE_SECONDS):
             while True:

@@ -73,7 +73,7 @@ def format_step(number: int, queue: str, latency: str) -> str:
     return f"{number:<3}{translate(*_STEPS[number]):<30} {printable(queue):<34} {latency:>11}"
 
 
-class Party(Struct, frozen=True):
+class ConnectedClient(Struct, frozen=True):
     """A connected client, with a channel to publish on and its inboxes to read."""
 
     client: Client
@@ -103,7 +103,7 @@ async def play(
     return [received, answer]
 
 
-async def joined(stack: AsyncExitStack, config: Config, client_id: str) -> Party:
+async def joined(stack: AsyncExitStack, config: Config, client_id: str) -> ConnectedClient:
     """Connect as a client, and stay connected until `stack` is closed.
 
     Raises ClientError or SettingsError.
@@ -114,7 +114,7 @@ async def joined(stack: AsyncExitStack, config: Config, client_id: str) -> Party
     async with refusals(login):
         channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS)
     inboxes = await stack.enter_async_context(Inboxes(connection, login, client))
-    return Party(client, login, channel, inboxes)
+    return ConnectedClient(client, login, channel, inboxes)
 
 
 class _Leg:
@@ -123,8 +123,8 @@ class _Leg:
     def __init__(
         self,
         first: int,
-        sender: Party,
-        recipient: Party,
+        sender: ConnectedClient,
+        recipient: ConnectedClient,
         kind: str,
         body: bytes,
         log: LogTail,

@@ -25,7 +25,7 @@ _QUALIFICATION: Final = {
 _LOCATION: Final = {"name": "Gymnase des Essais", "city": {"name": "Bayeux", "inseeCode": "14047"}}
 
 
-class Role(Enum):
+class ControlRoom(Enum):
     """The three emergency control rooms that take part in the demo's rescue."""
 
     FIRE = auto()
@@ -40,8 +40,8 @@ class Scene(Struct, frozen=True):
     """
 
     title: str
-    sender: Role
-    recipient: Role
+    sender: ControlRoom
+    recipient: ControlRoom
     use_case: Body
     arrives_as: tuple[str, ...]
     kind: str = "Report"
@@ -57,7 +57,7 @@ class Script(Struct, frozen=True):
     fire_id: str
     samu_id: str
     generation: str
-    opened_by: Role
+    opened_by: ControlRoom
     number: str
     opened_at: datetime
 
@@ -67,8 +67,8 @@ class Script(Struct, frozen=True):
         They are the case, a request for assistance, its answer, the vehicles and their statuses,
         and the hand-over to a second ambulance service.
         """
-        fire = Role.FIRE
-        samu = Role.SAMU
+        fire = ControlRoom.FIRE
+        samu = ControlRoom.SAMU
         opener, other = (fire, samu) if self.opened_by is fire else (samu, fire)
         case, read_as = (
             (self._fire_case(), "RS-EDA") if opener is fire else (self._health_case(), "RC-EDA")
@@ -122,7 +122,7 @@ class Script(Struct, frozen=True):
             Scene(
                 translate("Un autre SAMU prend la suite", "Another SAMU takes over"),
                 samu,
-                Role.SECOND_SAMU,
+                ControlRoom.SECOND_SAMU,
                 self._health_case(),
                 ("RS-EDA",),
             ),
@@ -138,7 +138,7 @@ class Script(Struct, frozen=True):
 
     @property
     def _opener_id(self) -> str:
-        return self.fire_id if self.opened_by is Role.FIRE else self.samu_id
+        return self.fire_id if self.opened_by is ControlRoom.FIRE else self.samu_id
 
     def _at(self, minute: int) -> str:
         return date_time(self.opened_at + timedelta(minutes=minute))
@@ -166,7 +166,7 @@ class Script(Struct, frozen=True):
         }
 
     def _ask(self) -> Body:
-        purpose = "SMUR" if self.opened_by is Role.FIRE else "SAP"
+        purpose = "SMUR" if self.opened_by is ControlRoom.FIRE else "SAP"
         request = {
             "requestId": self.request_id,
             "datetime": self._at(1),

@@ -31,8 +31,8 @@ from clientlib.messages import (
 from clientlib.send import kind_of, publish
 from demo.files import CAST
 from demo.language import translate
-from demo.play import Party, joined
-from demo.script import Role, Scene, Script
+from demo.play import ConnectedClient, joined
+from demo.script import ControlRoom, Scene, Script
 from router.core.directory.clients import Format
 from router.settings.config import Config
 from router.settings.packs import Packs
@@ -60,7 +60,7 @@ class Actor(Struct, frozen=True):
 
     id: str
     name: str
-    party: Party
+    party: ConnectedClient
     pack: Pack
     handled: list[Handled] = []
     """The list to which each body that the actor sends or receives is appended."""
@@ -123,22 +123,27 @@ async def play_demo_story(config: Config, show: Callable[[str], None]) -> list[H
             )
             show(f"  {short_name(client.id)}  {client.id:<18} {speaks}")
         show("")
-        await play_story(cast, Role.FIRE, show)
+        await play_story(cast, ControlRoom.FIRE, show)
     return handled
 
 
 async def play_story(
-    cast: Mapping[Role, Actor], opened_by: Role, show: Callable[[str], None]
+    cast: Mapping[ControlRoom, Actor], opened_by: ControlRoom, show: Callable[[str], None]
 ) -> list[bytes]:
     """Play the rescue as a new emergency case; return the JSON of each message that was received.
 
     Raises ClientError.
     """
-    samu = cast[Role.SAMU]
+    samu = cast[ControlRoom.SAMU]
     opened_at = datetime.now().astimezone() - _STORY_LASTS
     number = f"EX{uuid4().hex[:8]}"
     script = Script(
-        cast[Role.FIRE].id, samu.id, samu.pack.manifest.generation, opened_by, number, opened_at
+        cast[ControlRoom.FIRE].id,
+        samu.id,
+        samu.pack.manifest.generation,
+        opened_by,
+        number,
+        opened_at,
     )
     arrived: list[bytes] = []
     for scene in script.write_scenes():

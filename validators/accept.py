@@ -38,7 +38,7 @@ _DATE_TIME_LENGTH: Final = len("2024-01-31T12:00:00+01:00\n")
 _is_date_time: Final = re.compile(STRICT).match
 
 
-class Field(NamedTuple):
+class StructField(NamedTuple):
     """A field of a generated Struct."""
 
     attribute: str
@@ -46,7 +46,7 @@ class Field(NamedTuple):
     required: bool
 
 
-Fields = Mapping[int, list[Field]]
+Fields = Mapping[int, list[StructField]]
 """The fields of each class that has a Struct, by the node's id."""
 
 
@@ -72,7 +72,7 @@ class StructMaker:
     def __init__(self, listed: bool = False) -> None:
         self._made: dict[int, Any] = {}
         self._listed = listed
-        self.fields: dict[int, list[Field]] = {}
+        self.fields: dict[int, list[StructField]] = {}
         """The fields of each class that has a Struct, by the node's id."""
 
     def type_of(self, node: Node) -> Any:
@@ -126,7 +126,7 @@ class StructMaker:
             if field_type is not None:
                 fields[name] = (field_type, required)
         self.fields[id(node)] = [
-            Field(f"f{at}", node.fields[name], required)
+            StructField(f"f{at}", node.fields[name], required)
             for at, (name, (_, required)) in enumerate(fields.items())
         ]
         return make_struct(node.name, fields)
@@ -173,7 +173,7 @@ def make_struct(name: str, fields: dict[str, tuple[Any, bool]]) -> Any:
 
 
 def generate_check(
-    due: Iterable[str], parts: Iterable[Field], maker: StructMaker
+    due: Iterable[str], parts: Iterable[StructField], maker: StructMaker
 ) -> Callable[[Any], bool]:
     """Generate the function that finishes the validation of a decoded Struct.
 
@@ -229,7 +229,7 @@ class _Writer:
         self._matchers: dict[Matcher, str] = {}
         self._variables = 0
 
-    def lines(self, variable: str, parts: Iterable[Field], depth: int) -> None:
+    def lines(self, variable: str, parts: Iterable[StructField], depth: int) -> None:
         """Write the checks for the Struct in `variable`."""
         for field in parts:
             if self._is_bound(field.node):
@@ -312,7 +312,9 @@ class _Case:
     `matches(message)` checks its required header and its values.
     """
 
-    def __init__(self, model: str, due: list[str], parts: list[Field], maker: StructMaker) -> None:
+    def __init__(
+        self, model: str, due: list[str], parts: list[StructField], maker: StructMaker
+    ) -> None:
         self.model = model
         self.alone = KnownWhole((model,))
         self._due = due
@@ -353,7 +355,9 @@ class Acceptor:
             for name, struct_type in header_types.items()
             if struct_type is not None
         }
-        parts = [Field(f"f{at}", header.fields[name], False) for at, name in enumerate(fields)]
+        parts = [
+            StructField(f"f{at}", header.fields[name], False) for at, name in enumerate(fields)
+        ]
         required_attributes = [
             f"f{at}" for at, name in enumerate(fields) if name in header.required
         ]
@@ -363,7 +367,7 @@ class Acceptor:
             struct_type = maker.type_of(node)
             if struct_type is not None and root not in fields and (usable or not headed):
                 attribute = f"f{len(fields)}"
-                whole = [*parts, Field(attribute, node, True)]
+                whole = [*parts, StructField(attribute, node, True)]
                 cases[attribute] = _Case(model, required_attributes if headed else [], whole, maker)
                 fields[root] = (_noted(struct_type, self._made.append), False)
         wrapped = _noted(make_struct("Message", fields), self._made.append)

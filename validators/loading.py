@@ -17,7 +17,7 @@ from validators.manifest import (
 )
 from validators.model import Array, Node, Object, Text
 from validators.model_validator import ModelValidator
-from validators.nomenclatures import Code, Nomenclature
+from validators.nomenclatures import ListedCode, Nomenclature
 from validators.packs import Model, Pack
 from validators.schema import Schema, SchemaReader
 
@@ -99,7 +99,7 @@ class _Loader:
         except ManifestError as error:
             raise PackError(self._folder, list(error.faults)) from None
 
-    def _nomenclature(self, path: Path) -> tuple[Code, ...]:
+    def _nomenclature(self, path: Path) -> tuple[ListedCode, ...]:
         name = f"{NOMENCLATURES_FOLDER}/{path.name}"
         try:
             found = msgspec.json.decode(path.read_bytes(), type=Nomenclature)

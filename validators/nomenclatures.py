@@ -22,7 +22,7 @@ _BEFORE_THE_FIELD: Final = re.compile(
 )
 
 
-class Code(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class ListedCode(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One code and what it stands for. A published list may have one code under several labels."""
 
     code: str
@@ -33,7 +33,7 @@ class Nomenclature(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One file in a pack's `nomenclatures` folder. `version` is "" if the publisher gives none."""
 
     nomenclature: str
-    codes: tuple[Code, ...]
+    codes: tuple[ListedCode, ...]
     version: str = ""
 
 

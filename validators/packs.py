@@ -21,7 +21,7 @@ from validators.faults import ContentFaults, EnoughFaults, Fault, Findings, fiel
 from validators.manifest import Manifest
 from validators.model import Object
 from validators.model_validator import ModelValidator
-from validators.nomenclatures import Code, NomenclatureIndex
+from validators.nomenclatures import ListedCode, NomenclatureIndex
 from validators.reading import parse
 from validators.repeats import PATH_TO_MESSAGE, mark_duplicates, repeats
 from validators.xml import XmlForm, XmlReading
@@ -46,7 +46,7 @@ class Pack:
         header: Model,
         use_cases: Mapping[str, Model],
         code_maps: CodeMaps,
-        nomenclatures: Mapping[str, tuple[Code, ...]],
+        nomenclatures: Mapping[str, tuple[ListedCode, ...]],
     ) -> None:
         """Build the pack. `use_cases` maps root elements to models.
 

@@ -17,8 +17,8 @@ from msgspec.structs import replace
 
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
-from router.core.limits.traffic import TRAFFIC_OF_USE_CASE, Traffic
 from router.core.protocol.overdue import Overdue, Reason, deadline_seconds
+from router.core.protocol.traffic import TRAFFIC_OF_USE_CASE, Traffic
 from watch.api import ClientStatus
 from watch.waiting import WaitingMessage
 

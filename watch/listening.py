@@ -61,7 +61,7 @@ _OFFSET: Final = "x-stream-offset"
 _ENDED: Final = "the broker ended the subscription"
 
 
-class Entry(Struct, frozen=True, gc=False):
+class StreamEntry(Struct, frozen=True, gc=False):
     """A message of the stream, with its routing `key`: a batch of events, or a barrier."""
 
     offset: int
@@ -71,7 +71,7 @@ class Entry(Struct, frozen=True, gc=False):
 
 async def _subscribe(
     channel: AbstractChannel, offset: int | str | datetime
-) -> Callable[[], Awaitable[list[Entry]]]:
+) -> Callable[[], Awaitable[list[StreamEntry]]]:
     """Start consuming the stream at an offset, and return a function that reads entries.
 
     That function waits for one entry, and returns it together with the entries that have already
@@ -85,15 +85,15 @@ async def _subscribe(
         EVENTS, arrived.put, arguments={_OFFSET: offset}, timeout=RPC_TIMEOUT_SECONDS
     )
 
-    async def read() -> list[Entry]:
-        entries = list[Entry]()
+    async def read() -> list[StreamEntry]:
+        entries = list[StreamEntry]()
         size_bytes = 0
         tag = 0
         while not entries or (size_bytes < BATCH_MAX_BYTES and not arrived.empty()):
             if (message := await arrived.get()) is None:
                 raise BrokerRefusal(_ENDED)
             entries.append(
-                Entry(
+                StreamEntry(
                     parse(raw_properties(message)).number(_OFFSET),
                     message.routing_key or "",
                     message.body,
@@ -164,7 +164,7 @@ class Listener:
         """
         async with asyncio.timeout(SILENT_SECONDS):
             read = await _subscribe(channel := await self._new_channel(), "next")
-            entries = list[Entry]()
+            entries = list[StreamEntry]()
             barrier = await self._write_barrier()
             while not (end := [entry for entry in entries if entry.key == barrier]):
                 entries = await read()
@@ -193,7 +193,7 @@ class Listener:
             raise BrokerRefusal(f"the directory: {error.what}") from None
 
     async def read(
-        self, offset: int, take: Callable[[list[Entry]], None], stored_at: float = 0.0
+        self, offset: int, take: Callable[[list[StreamEntry]], None], stored_at: float = 0.0
     ) -> None:
         """Pass the entries after an offset to `take`, until cancelled.
 

@@ -19,7 +19,7 @@ from typing import Final
 from msgspec import Struct
 
 from router.core.directory.clients import ClientOf
-from router.core.limits.traffic import Traffic, traffic_of
+from router.core.protocol.traffic import Traffic, traffic_of
 from router.observe.events import Action, MessageEvent
 
 EVENTS_PER_HOUR: Final = {

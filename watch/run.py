@@ -36,7 +36,7 @@ from router.status.http import HttpServer
 from router.status.watches import WatchState
 from watch.client_status import ClientKey, ClientObservation, Judgement, judge
 from watch.database import transaction
-from watch.listening import Entry, Listener, announce
+from watch.listening import Listener, StreamEntry, announce
 from watch.metrics import Findings
 from watch.notices import publish_requests
 from watch.pages import WatchPages, require_token
@@ -233,7 +233,7 @@ class Watch:
             self._judge_forever(listener),
         )
 
-    def take(self, entries: list[Entry]) -> None:
+    def take(self, entries: list[StreamEntry]) -> None:
         """Store entries of the stream, and update the metrics. Raises the errors of `Store`."""
         taken = self._store.take(entries, self._client_of, self._directory_origin)
         self._report_trouble("file", "")

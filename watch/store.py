@@ -19,7 +19,7 @@ from router.observe.events import MessageEvent, decode_events
 from watch import daily, index, waiting
 from watch.database import connect, transaction
 from watch.event_time import EventTime, Stamp
-from watch.listening import BARRIER_PREFIX, Entry
+from watch.listening import BARRIER_PREFIX, StreamEntry
 from watch.rate_limit import RateLimiter
 
 _SCHEMA: Final = f"{index.SCHEMA}{daily.SCHEMA}{waiting.SCHEMA}CREATE TABLE position (json);"
@@ -120,7 +120,7 @@ class Store:
 
     def take(
         self,
-        entries: Iterable[Entry],
+        entries: Iterable[StreamEntry],
         client_of: ClientOf = str,
         directory_origin: int | None = None,
     ) -> Taken:
@@ -146,7 +146,7 @@ class Store:
         return taken
 
     def _take(
-        self, entry: Entry, position: StreamPosition, taken: Taken, client_of: ClientOf
+        self, entry: StreamEntry, position: StreamPosition, taken: Taken, client_of: ClientOf
     ) -> None:
         step = 1
         events = []

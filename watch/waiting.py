@@ -20,7 +20,7 @@ from msgspec import Struct
 
 from router import names
 from router.conversions.context import own_id
-from router.core.limits.traffic import Traffic, traffic_of
+from router.core.protocol.traffic import Traffic, traffic_of
 from router.names import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 from watch.state import State, ending_after, is_answer

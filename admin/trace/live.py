@@ -11,7 +11,7 @@ from watch.api import EventsError, WatchClient
 RETRY_SECONDS: Final = 1.0
 
 
-class Following:
+class EventFilter:
     """Selects, from a stream of events, those of the followed messages and of their answers."""
 
     def __init__(self, identifier: str, history: list[MessageEvent]) -> None:

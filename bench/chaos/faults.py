@@ -22,7 +22,7 @@ class Act(StrEnum):
     POWER = "power cut"
 
 
-class Victim(StrEnum):
+class FaultTarget(StrEnum):
     """The process or network link that a fault is applied to."""
 
     WORKER = "worker"
@@ -40,17 +40,22 @@ class Victim(StrEnum):
     """All broker nodes, together with the router and the watch."""
 
 
-def victims_among(nodes: int) -> frozenset[Victim]:
+def victims_among(nodes: int) -> frozenset[FaultTarget]:
     """Return the possible victims in a hub on one node, or on three behind a balancer."""
-    of_a_cluster = {Victim.FOLLOWER, Victim.BALANCER, Victim.NODES, Victim.NODE_LINK}
-    return frozenset(Victim) if nodes > 1 else frozenset(Victim) - of_a_cluster
+    of_a_cluster = {
+        FaultTarget.FOLLOWER,
+        FaultTarget.BALANCER,
+        FaultTarget.NODES,
+        FaultTarget.NODE_LINK,
+    }
+    return frozenset(FaultTarget) if nodes > 1 else frozenset(FaultTarget) - of_a_cluster
 
 
 class FaultKind(Struct, frozen=True):
     """An action on a victim. After `seconds` the victim is restarted, resumed or reconnected."""
 
     act: Act
-    victim: Victim
+    victim: FaultTarget
     seconds: float
     gap_limit_seconds: float = 0.0
     """The longest time that an inbox may wait for a message during this fault, or 0 for no limit.
@@ -82,24 +87,30 @@ BEYOND_SECONDS: Final = 10.0
 """The time by which a node fault outlasts its limit, to tell a stall from a slow failover."""
 
 KINDS: Final = (
-    FaultKind(Act.KILL, Victim.WORKER, 0.0, 2.0),  # its supervisor starts it again
-    FaultKind(Act.KILL, Victim.SUPERVISOR, RESTART_SECONDS),
-    FaultKind(Act.KILL, Victim.LEADER, RESTART_SECONDS, 15.0),
-    FaultKind(Act.KILL, Victim.FOLLOWER, RESTART_SECONDS, 15.0),
-    FaultKind(Act.KILL, Victim.BALANCER, RESTART_SECONDS, 5.0),
-    FaultKind(Act.FREEZE, Victim.WORKER, FREEZE_SECONDS),
-    FaultKind(Act.FREEZE, Victim.SUPERVISOR, FREEZE_SECONDS),
-    FaultKind(Act.FREEZE, Victim.LEADER, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS),
-    FaultKind(Act.FREEZE, Victim.FOLLOWER, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS),
-    FaultKind(Act.FREEZE, Victim.BALANCER, FREEZE_SECONDS),
-    FaultKind(Act.CUT, Victim.NODES, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS),
-    FaultKind(Act.CUT, Victim.NODE_LINK, LINK_LIMIT_SECONDS + BEYOND_SECONDS, LINK_LIMIT_SECONDS),
-    FaultKind(Act.CUT, Victim.LINK, CUT_SECONDS),
-    FaultKind(Act.POWER, Victim.EVERYTHING, RESTART_SECONDS),
+    FaultKind(Act.KILL, FaultTarget.WORKER, 0.0, 2.0),  # its supervisor starts it again
+    FaultKind(Act.KILL, FaultTarget.SUPERVISOR, RESTART_SECONDS),
+    FaultKind(Act.KILL, FaultTarget.LEADER, RESTART_SECONDS, 15.0),
+    FaultKind(Act.KILL, FaultTarget.FOLLOWER, RESTART_SECONDS, 15.0),
+    FaultKind(Act.KILL, FaultTarget.BALANCER, RESTART_SECONDS, 5.0),
+    FaultKind(Act.FREEZE, FaultTarget.WORKER, FREEZE_SECONDS),
+    FaultKind(Act.FREEZE, FaultTarget.SUPERVISOR, FREEZE_SECONDS),
+    FaultKind(
+        Act.FREEZE, FaultTarget.LEADER, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS
+    ),
+    FaultKind(
+        Act.FREEZE, FaultTarget.FOLLOWER, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS
+    ),
+    FaultKind(Act.FREEZE, FaultTarget.BALANCER, FREEZE_SECONDS),
+    FaultKind(Act.CUT, FaultTarget.NODES, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS),
+    FaultKind(
+        Act.CUT, FaultTarget.NODE_LINK, LINK_LIMIT_SECONDS + BEYOND_SECONDS, LINK_LIMIT_SECONDS
+    ),
+    FaultKind(Act.CUT, FaultTarget.LINK, CUT_SECONDS),
+    FaultKind(Act.POWER, FaultTarget.EVERYTHING, RESTART_SECONDS),
 )
 
 
-class Fault(Struct, frozen=True):
+class ScheduledFault(Struct, frozen=True):
     """One scheduled fault. `chance`, from 0 to 1, chooses among several victims."""
 
     kind: FaultKind
@@ -111,7 +122,7 @@ class Fault(Struct, frozen=True):
 
 
 def kinds_of(
-    victims: Collection[Victim], freeze_seconds: float = 0.0, cut_seconds: float = 0.0
+    victims: Collection[FaultTarget], freeze_seconds: float = 0.0, cut_seconds: float = 0.0
 ) -> tuple[FaultKind, ...]:
     """Return the kinds of fault that apply to these victims.
 
@@ -119,9 +130,9 @@ def kinds_of(
     frozen, deliveries may pause for any time (there is no gap limit).
     """
     seconds = {Act.FREEZE: freeze_seconds, Act.CUT: cut_seconds}
-    alone = FaultKind(Act.FREEZE, Victim.LEADER, FREEZE_SECONDS)
+    alone = FaultKind(Act.FREEZE, FaultTarget.LEADER, FREEZE_SECONDS)
     kinds = (
-        alone if kind.name == alone.name and Victim.FOLLOWER not in victims else kind
+        alone if kind.name == alone.name and FaultTarget.FOLLOWER not in victims else kind
         for kind in KINDS
     )
     return tuple(
@@ -131,11 +142,11 @@ def kinds_of(
     )
 
 
-def schedule(seed: int, kinds: Sequence[FaultKind]) -> Iterator[Fault]:
+def schedule(seed: int, kinds: Sequence[FaultKind]) -> Iterator[ScheduledFault]:
     """Yield faults endlessly. Raises ValueError if `kinds` is empty."""
     if not kinds:
         raise ValueError("no kind of fault can strike here")
     chance = Random(seed)
     while True:
         for kind in chance.sample(kinds, len(kinds)):
-            yield Fault(kind, chance.random())
+            yield ScheduledFault(kind, chance.random())

@@ -12,7 +12,7 @@ from typing import Final
 from msgspec import Struct
 
 from bench.chaos.evidence import keep
-from bench.chaos.faults import Fault, FaultKind, schedule
+from bench.chaos.faults import FaultKind, ScheduledFault, schedule
 from bench.chaos.power import PowerCuts
 from bench.chaos.result import IN_HAND_MIN, Chaos, Strike
 from bench.chaos.router import RouterUnderTest
@@ -216,7 +216,7 @@ class Striker:
         self._tail = Tail(load.journals)
         self._begun = time.monotonic_ns()
 
-    def strike(self, fault: Fault) -> Strike:
+    def strike(self, fault: ScheduledFault) -> Strike:
         """Inject a fault, undo it even on an error, and wait for the hub to recover."""
         tail = self._tail
         wait_until(self._has_caught_up, CATCH_UP_SECONDS, LOOK_SECONDS)

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Callable
 from typing import NamedTuple
 
-from bench.chaos.faults import Act, Fault, Victim, victims_among
+from bench.chaos.faults import Act, FaultTarget, ScheduledFault, victims_among
 from bench.chaos.power import PowerCuts
 from bench.chaos.router import RouterUnderTest
 from bench.hub import BenchHub
@@ -30,12 +30,12 @@ class Aim(NamedTuple):
     check: Callable[[], None] = lambda: None
 
 
-def victims_of(cluster: LocalCluster) -> frozenset[Victim]:
+def victims_of(cluster: LocalCluster) -> frozenset[FaultTarget]:
     """Return the possible victims in a hub on this cluster."""
     missing = {
-        Victim.BALANCER: cluster.balancer,
-        Victim.NODES: cluster.network,
-        Victim.NODE_LINK: cluster.network,
+        FaultTarget.BALANCER: cluster.balancer,
+        FaultTarget.NODES: cluster.network,
+        FaultTarget.NODE_LINK: cluster.network,
     }
     return victims_among(len(cluster.nodes)) - {
         victim for victim, part in missing.items() if part is None
@@ -75,7 +75,7 @@ class Victims:
         found = [(node, node.running_peers()) for node in self._cluster.nodes]
         return min(found, key=lambda each: len(each[1]))
 
-    def aim(self, fault: Fault) -> Aim:
+    def aim(self, fault: ScheduledFault) -> Aim:
         """Find a fault's victim and prepare the fault.
 
         Raises LocalClusterError, or ProcessLookupError if the victim is not running.
@@ -83,37 +83,37 @@ class Victims:
         act = fault.kind.act
         router = self._router
         match fault.kind.victim:
-            case Victim.WORKER:
+            case FaultTarget.WORKER:
                 workers = router.workers()
                 if not workers:
                     raise ProcessLookupError("the router has no worker")
                 # Its supervisor starts it again.
                 return _signalled(act, workers[fault.choose(len(workers))])
-            case Victim.SUPERVISOR:
+            case FaultTarget.SUPERVISOR:
                 return _signalled(act, router.running.pid, router.start)
-            case Victim.LINK:
+            case FaultTarget.LINK:
                 return _signalled(Act.FREEZE, router.relay_pid)
-            case Victim.EVERYTHING:
+            case FaultTarget.EVERYTHING:
                 self._power.prepare()
                 return Aim(
                     "the site", self._power.cut, self._power.restore, self._power.check_directory
                 )
-            case Victim.NODES | Victim.NODE_LINK:
+            case FaultTarget.NODES | FaultTarget.NODE_LINK:
                 return self._cut(fault)
-            case Victim.BALANCER:
+            case FaultTarget.BALANCER:
                 assert self._cluster.balancer is not None  # victims_of
                 return _struck(act, self._cluster.balancer)
-            case Victim.LEADER | Victim.FOLLOWER as which:
-                return _struck(act, self._ranked()[-1 if which is Victim.LEADER else 0])
+            case FaultTarget.LEADER | FaultTarget.FOLLOWER as which:
+                return _struck(act, self._ranked()[-1 if which is FaultTarget.LEADER else 0])
 
-    def _cut(self, fault: Fault) -> Aim:
+    def _cut(self, fault: ScheduledFault) -> Aim:
         nodes = self._cluster.nodes
         network = self._cluster.network
         assert network is not None  # victims_of
         index = fault.choose(len(nodes))
         one = nodes[index]
         others = [*nodes[index + 1 :], *nodes[:index]]
-        single = fault.kind.victim is Victim.NODE_LINK
+        single = fault.kind.victim is FaultTarget.NODE_LINK
 
         def cut() -> None:
             for other in others[:1] if single else others:

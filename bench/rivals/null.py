@@ -15,7 +15,7 @@ from bench.amqp import Publisher, Reader
 from bench.job import ForwardJob
 from bench.rivals.serving import main, url_of
 from router.amqp import writer
-from router.amqp.reader import Content, Event
+from router.amqp.reader import Event, ReceivedMessage
 from router.names import INBOX_EXCHANGE
 
 Delivery = tuple[int, int]
@@ -26,13 +26,18 @@ class UnacknowledgingReader(Reader):
     """A consumer that passes on whole deliveries, and leaves acknowledging them to its caller."""
 
     def __init__(
-        self, url: URL, on_contents: Callable[[list[Content]], None], on_lost: Callable[[str], None]
+        self,
+        url: URL,
+        on_contents: Callable[[list[ReceivedMessage]], None],
+        on_lost: Callable[[str], None],
     ) -> None:
         super().__init__(url, lambda *_: None, on_lost)
         self._on_contents = on_contents
 
     def _events(self, events: list[Event]) -> None:
-        self._on_contents([event for event in events if isinstance(event, Content) and event.tag])
+        self._on_contents(
+            [event for event in events if isinstance(event, ReceivedMessage) and event.tag]
+        )
 
     def acknowledge(self, channel: int, tag: int) -> None:
         """Acknowledge all deliveries up to `tag`."""
@@ -81,7 +86,7 @@ class NullForwarder:
     def _broken(self, reason: str) -> None:
         self.lost = reason
 
-    def _take(self, contents: list[Content]) -> None:
+    def _take(self, contents: list[ReceivedMessage]) -> None:
         for each in contents:
             inbox = self._job.inboxes[each.routing_key]
             self._publisher.publish(

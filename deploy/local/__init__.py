@@ -1,7 +1,7 @@
 """A private RabbitMQ for trying, testing and measuring: `LocalCluster`."""
 
 from deploy.local.broker_command import BrokerNotFound
-from deploy.local.cluster import LocalCluster, Status
+from deploy.local.cluster import ClusterStatus, LocalCluster
 from deploy.local.layout import Shape
 from deploy.local.places import checkout, state_root, temporary_cluster
 from deploy.local.processes import LocalClusterError
@@ -11,7 +11,7 @@ __all__ = [
     "LocalCluster",
     "LocalClusterError",
     "Shape",
-    "Status",
+    "ClusterStatus",
     "checkout",
     "state_root",
     "temporary_cluster",

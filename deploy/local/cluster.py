@@ -51,7 +51,7 @@ class DataOfAnotherVersion(LocalClusterError):
 
 
 @dataclass(frozen=True)
-class Status:
+class ClusterStatus:
     """The state of a cluster.
 
     `pids` has the pid of each node, of "epmd" and of "haproxy". `behind` has the state of each node
@@ -263,7 +263,7 @@ class LocalCluster(Access):
                     self.network.remove()
                 shutil.rmtree(self.folder)
 
-    def status(self) -> Status:
+    def status(self) -> ClusterStatus:
         """Return the cluster's current state, without waiting for it to come up."""
         machines = {
             part.name: part.processes() for part in (*self._parts.served, *self._parts.epmds)
@@ -272,7 +272,7 @@ class LocalCluster(Access):
         serving = len(pids) == len(machines) and all(part.serves() for part in self._parts.served)
         behind = self.balancer.servers() if self.balancer else {}
         where = (self.address, self.amqp_port, self.management_url, self.folder)
-        return Status(self.name, serving, pids, behind, *where)
+        return ClusterStatus(self.name, serving, pids, behind, *where)
 
     def pids(self) -> list[int]:
         """Return the pid of every process of the cluster, including helpers and tools."""

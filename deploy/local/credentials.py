@@ -15,7 +15,7 @@ from typing import Final
 
 from deploy.local.processes import output_of
 from deploy.pki.authority import Authority
-from deploy.pki.making import Use
+from deploy.pki.making import CertificateUse
 from router.settings.files import write_atomically
 
 ADMIN: Final = "hubex-admin"
@@ -101,7 +101,7 @@ class Certificates:
 
     def server(self, name: str) -> Path:
         """Return the file with a server's certificate and key."""
-        return self.authority.file(name, Use.SERVER)
+        return self.authority.file(name, CertificateUse.SERVER)
 
     def client(self, user: str) -> Path:
         """Return the file with a user's certificate and key, issuing one if needed."""

@@ -27,7 +27,7 @@ from msgspec import structs
 
 from deploy.pki import making
 from deploy.pki.books import PRIVATE, Books, Issued, Revocation, read_books, write_books
-from deploy.pki.making import Signer, Use
+from deploy.pki.making import CertificateUse, Signer
 from deploy.pki.revocation import parse_list
 from router.settings.files import locked, write_atomically
 from router.settings.tls import PkiError, certificate_file
@@ -64,7 +64,7 @@ class Authority:
         self.crl_folder = folder / "crl"
         self._books = folder / "books.json"
 
-    def file(self, name: str, use: Use = Use.CLIENT) -> Path:
+    def file(self, name: str, use: CertificateUse = CertificateUse.CLIENT) -> Path:
         """Return the path of a certificate and its key. Raises PkiError for an invalid name."""
         if not name or name.startswith(".") or "\0" in name:
             raise PkiError(f"{name!r} is not a valid certificate name: use no leading dot")
@@ -92,7 +92,7 @@ class Authority:
 
         Raises PkiError if the name already has a valid certificate: renew that instead.
         """
-        use = Use.SERVER if hosts else Use.CLIENT
+        use = CertificateUse.SERVER if hosts else CertificateUse.CLIENT
         with self._locked():
             books = read_books(self._books)
             last = books.latest(name)
@@ -245,7 +245,7 @@ class Authority:
         command: str,
         books: Books,
         name: str,
-        use: Use,
+        use: CertificateUse,
         hosts: tuple[str, ...],
         lifetime: timedelta,
     ) -> Path:

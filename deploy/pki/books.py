@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 from msgspec import Struct, structs
 
-from deploy.pki.making import Use
+from deploy.pki.making import CertificateUse
 from router.settings.files import write_atomically
 from router.settings.tls import PkiError
 
@@ -26,7 +26,7 @@ class Issued(Struct, frozen=True):
 
     serial: str
     name: str
-    use: Use
+    use: CertificateUse
     authority: str
     expires: datetime
     hosts: tuple[str, ...] = ()

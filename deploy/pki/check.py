@@ -13,7 +13,7 @@ from cryptography import x509
 from cryptography.x509.oid import ExtensionOID
 from msgspec import Struct
 
-from deploy.pki.making import EXTENDED_USAGE, Use
+from deploy.pki.making import EXTENDED_USAGE, CertificateUse
 from deploy.pki.verification import refusal
 from router.settings.chains import is_signed
 from router.settings.tls import common_names
@@ -28,7 +28,7 @@ class Checked(Struct, frozen=True):
     """The result of checking one file. Without `faults`, a broker accepts the file for `use`."""
 
     name: str
-    use: Use | None
+    use: CertificateUse | None
     issuer: str
     expires: datetime
     days_left: int
@@ -59,14 +59,16 @@ def check(
         roots = [each for each in trusted if is_signed(each, each)]
         path = _path(leaf, [*certificates[1:], *trusted], roots)
         faults += [*_chain(path, roots, now), *_usage(leaf, use), *_name(names, use, logins)]
-        if use is Use.SERVER and not _has(leaf, _E.SUBJECT_ALTERNATIVE_NAME):
+        if use is CertificateUse.SERVER and not _has(leaf, _E.SUBJECT_ALTERNATIVE_NAME):
             faults.append(
                 "a server's certificate names its hosts as subject alternative names; it has none"
             )
         if not faults and use is not None:
             *shown, root = path
             # The broker uses revocation lists; clients do not.
-            if why := refusal(shown, root, use, crl_folder if use is Use.CLIENT else None):
+            if why := refusal(
+                shown, root, use, crl_folder if use is CertificateUse.CLIENT else None
+            ):
                 faults.append(
                     "the other side refuses it: "
                     f"{why} ({' < '.join(_subject(each) for each in path)})"
@@ -140,7 +142,7 @@ def _may_sign(certificate: x509.Certificate) -> bool:
     )
 
 
-def _use(certificate: x509.Certificate) -> Use | None:
+def _use(certificate: x509.Certificate) -> CertificateUse | None:
     """Return whether a certificate is for a client or for a server.
 
     A certificate that allows both, as those of linked hubs do, counts as a server's if it names
@@ -149,7 +151,11 @@ def _use(certificate: x509.Certificate) -> Use | None:
     if not _has(certificate, _E.EXTENDED_KEY_USAGE):
         return None
     allowed = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
-    uses = [use for use in (Use.SERVER, Use.CLIENT) if EXTENDED_USAGE[use] in allowed]
+    uses = [
+        use
+        for use in (CertificateUse.SERVER, CertificateUse.CLIENT)
+        if EXTENDED_USAGE[use] in allowed
+    ]
     return (
         uses[-1]
         if uses and not _has(certificate, _E.SUBJECT_ALTERNATIVE_NAME)
@@ -157,7 +163,7 @@ def _use(certificate: x509.Certificate) -> Use | None:
     )
 
 
-def _usage(certificate: x509.Certificate, use: Use | None) -> Iterable[str]:
+def _usage(certificate: x509.Certificate, use: CertificateUse | None) -> Iterable[str]:
     if use is None:
         yield "extended key usage is neither clientAuth nor serverAuth"
     if _has(certificate, _E.KEY_USAGE):
@@ -167,10 +173,12 @@ def _usage(certificate: x509.Certificate, use: Use | None) -> Iterable[str]:
             yield "key usage lacks digitalSignature"
 
 
-def _name(names: Sequence[str], use: Use | None, logins: Collection[str] | None) -> Iterable[str]:
+def _name(
+    names: Sequence[str], use: CertificateUse | None, logins: Collection[str] | None
+) -> Iterable[str]:
     if len(names) != 1:
         yield f"has {len(names)} common names: the broker's user is the one common name"
-    elif use is Use.CLIENT and logins is not None and names[0] not in logins:
+    elif use is CertificateUse.CLIENT and logins is not None and names[0] not in logins:
         yield f"CN {names[0]!r} is no login of the directory"
 
 

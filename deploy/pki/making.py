@@ -26,14 +26,14 @@ _OID = 0x06
 _UTF8_STRING = 0x0C
 
 
-class Use(StrEnum):
+class CertificateUse(StrEnum):
     CLIENT = "client"
     SERVER = "server"
 
 
 EXTENDED_USAGE: Final = {
-    Use.CLIENT: ExtendedKeyUsageOID.CLIENT_AUTH,
-    Use.SERVER: ExtendedKeyUsageOID.SERVER_AUTH,
+    CertificateUse.CLIENT: ExtendedKeyUsageOID.CLIENT_AUTH,
+    CertificateUse.SERVER: ExtendedKeyUsageOID.SERVER_AUTH,
 }
 
 
@@ -64,7 +64,7 @@ def new_signer(name: str, now: datetime, lifetime: timedelta) -> Signer:
 def new_certificate(
     signer: Signer,
     key: Key,
-    use: Use,
+    use: CertificateUse,
     name: str,
     hosts: Iterable[str],
     now: datetime,

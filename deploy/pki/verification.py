@@ -15,7 +15,7 @@ from typing import Final
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from deploy.pki.making import Use, key_pem, new_certificate, new_key, new_signer, pem
+from deploy.pki.making import CertificateUse, key_pem, new_certificate, new_key, new_signer, pem
 
 _HANDSHAKE: Final = b"\x16\x03\x03"
 """The first bytes of a TLS 1.2 record with handshake messages. The record's length follows."""
@@ -24,7 +24,10 @@ _RECORD_MAX_BYTES: Final = 16_384
 
 
 def refusal(
-    chain: Sequence[x509.Certificate], root: x509.Certificate, use: Use, crl_folder: Path | None
+    chain: Sequence[x509.Certificate],
+    root: x509.Certificate,
+    use: CertificateUse,
+    crl_folder: Path | None,
 ) -> str:
     """Return OpenSSL's reason for refusing the chain (leaf first), or "" if it is accepted.
 
@@ -37,7 +40,7 @@ def refusal(
     client.check_hostname = False
     client.verify_mode = ssl.CERT_NONE
     _show_any(server)
-    judge = server if use is Use.CLIENT else client
+    judge = server if use is CertificateUse.CLIENT else client
     judge.verify_mode = ssl.CERT_REQUIRED
     judge.load_verify_locations(cadata=pem(root).decode())
     if crl_folder is not None:
@@ -50,7 +53,7 @@ def refusal(
     answering = server.wrap_bio(to_server, to_client, server_side=True)
     _go_on(asking)
     _go_on(answering)
-    if use is Use.CLIENT:
+    if use is CertificateUse.CLIENT:
         to_server.write(_shown(chain))
         return _go_on(answering)
     hello = _first_message(to_client.read())
@@ -99,7 +102,9 @@ def _any_certificate() -> bytes:
     day = timedelta(days=1)
     key = new_key()
     return pem(
-        new_certificate(new_signer("any", now, day), key, Use.SERVER, "any", (), now, day)
+        new_certificate(
+            new_signer("any", now, day), key, CertificateUse.SERVER, "any", (), now, day
+        )
     ) + key_pem(key)
 
 

@@ -81,7 +81,7 @@ def wrap_properties(frame: bytes) -> bytes:
     return frame[:3] + _PACK_U32(len(payload)) + payload + frame[-1:]
 
 
-class Content(Struct, frozen=True, gc=False):
+class ReceivedMessage(Struct, frozen=True, gc=False):
     """A complete message from the broker: a `basic.deliver` or a `basic.return`.
 
     A delivery has a `tag` above 0. A returned message has the tag 0 and a `reply_code` above 0.
@@ -125,7 +125,7 @@ class Blocked(Struct, frozen=True, gc=False):
     blocked: bool
 
 
-Event = Content | Confirm | Closed | Blocked
+Event = ReceivedMessage | Confirm | Closed | Blocked
 
 
 class _Partial:
@@ -133,7 +133,7 @@ class _Partial:
 
     __slots__ = ("begun", "chunks", "missing", "raw_properties")
 
-    def __init__(self, begun: Content) -> None:
+    def __init__(self, begun: ReceivedMessage) -> None:
         self.begun = begun
         self.raw_properties: bytes | None = None
         self.missing = 0
@@ -300,7 +300,7 @@ class Inbound:
                 properties = data[at + _BEFORE_PROPERTIES_BYTES : behind_header - 1]
                 body = data[behind_header + 7 : after - 1]
                 events.append(
-                    Content(
+                    ReceivedMessage(
                         channel,
                         tag,
                         redelivered,
@@ -313,7 +313,7 @@ class Inbound:
                 )
                 return after
         self._partial[channel] = _Partial(
-            Content(channel, tag, redelivered, reply_code, exchange, routing_key, b"", b"")
+            ReceivedMessage(channel, tag, redelivered, reply_code, exchange, routing_key, b"", b"")
         )
         return at
 
@@ -345,6 +345,6 @@ def _names(raw: bytes) -> tuple[str, str]:
     return exchange, routing_key
 
 
-def _complete(content: _Partial) -> Content:
+def _complete(content: _Partial) -> ReceivedMessage:
     body = content.chunks[0] if len(content.chunks) == 1 else b"".join(content.chunks)
     return structs.replace(content.begun, raw_properties=content.raw_properties or b"", body=body)

@@ -14,7 +14,7 @@ from yarl import URL
 
 from router.amqp import writer
 from router.amqp.properties import publish_number
-from router.amqp.reader import Confirm, Content, Event
+from router.amqp.reader import Confirm, Event, ReceivedMessage
 from router.broker.connection import Link, ignore
 from router.core.publishing.outcomes import CircuitBreaker, Outcome
 from router.core.publishing.outputs import Output
@@ -114,7 +114,7 @@ class ProbeLink:
 
     def _events(self, events: list[Event]) -> None:
         for event in events:
-            if isinstance(event, Content):
+            if isinstance(event, ReceivedMessage):
                 try:
                     self._returned = publish_number(event.raw_properties) == self._number
                 except MalformedProperties:

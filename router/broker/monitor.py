@@ -17,7 +17,7 @@ from router.broker.management import (
     Unreachable,
     monitor_api,
 )
-from router.core.limits.traffic import POSITION_PRIORITY
+from router.core.protocol.traffic import POSITION_PRIORITY
 from router.settings.sections import Config
 
 GUARD: Final = "hubex_guard"
@@ -141,7 +141,7 @@ class Application(Struct, frozen=True):
     description: str = ""
 
 
-class Node(Struct, frozen=True):
+class ListedNode(Struct, frozen=True):
     """A node of the cluster. `running` is also False if the answering node cannot reach it."""
 
     name: str
@@ -278,12 +278,12 @@ class Monitor:
     def __init__(self, api: Management) -> None:
         self._api = api
 
-    def nodes(self) -> list[Node]:
+    def nodes(self) -> list[ListedNode]:
         """Return the cluster's nodes, as the answering node sees them.
 
         If a peer is unresponsive, the answer may take until the Erlang net tick, 12 s.
         """
-        return self._list(Node, "nodes")
+        return self._list(ListedNode, "nodes")
 
     def administrator_ends(self, own_vhost: str) -> int:
         """Return the expiry of the certificate that `topology apply` last used, or 0 if unknown.

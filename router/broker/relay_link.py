@@ -15,7 +15,7 @@ from aiormq.abc import AbstractChannel
 from yarl import URL
 
 from router.amqp.properties import publish_number
-from router.amqp.reader import Blocked, Confirm, Content, Event
+from router.amqp.reader import Blocked, Confirm, Event, ReceivedMessage
 from router.broker.connection import Link, PersistentLink, cancel_all
 from router.broker.half_open_probe import ProbeLink
 from router.core.publishing.ledger import UnconfirmedOutputs
@@ -131,7 +131,7 @@ class RelayLink(PersistentLink):
                                 output.queue, time.monotonic() - output.published_at
                             )
                         answers.append((output, outcome))
-                elif isinstance(event, Content):
+                elif isinstance(event, ReceivedMessage):
                     self._ledger.returned(publish_number(event.raw_properties))
                 elif isinstance(event, Blocked):
                     self._block(event.blocked)

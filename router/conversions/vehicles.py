@@ -37,7 +37,7 @@ NAMED_MAX_CHARACTERS: Final = 256
 """A report names at most this many vehicles for each reason, with ids truncated to this length."""
 
 
-class Vehicle(Struct, frozen=True, array_like=True):
+class StoredVehicle(Struct, frozen=True, array_like=True):
     """The stored state of a vehicle's latest engagement, without free text.
 
     Times are in epoch seconds, by the sender's clock. Workers of two hub versions may share the
@@ -71,7 +71,7 @@ class Vehicle(Struct, frozen=True, array_like=True):
 class Fleet(Struct, frozen=True, array_like=True):
     """The vehicles of one case, as one sender announced them to one recipient."""
 
-    vehicles: tuple[Vehicle, ...] = ()
+    vehicles: tuple[StoredVehicle, ...] = ()
     listed_at: float = 0.0
     """When the newest RS-RI was sent, in epoch seconds."""
 
@@ -280,14 +280,14 @@ class _Case:
                 self.vehicles[vehicle.id] = self._forget_status(before)
         return outgoing
 
-    def take_status(self, vehicle: Vehicle, state: Element) -> list[Element]:
+    def take_status(self, vehicle: StoredVehicle, state: Element) -> list[Element]:
         """Apply a status update (RS-SR), and return all vehicles that are still engaged."""
         if not self._is_outdated(vehicle, state):
             self.vehicles[vehicle.id] = vehicle = self._give(vehicle, state)
         self._note_if_ignored(vehicle, state)
         return self._recall_listed()
 
-    def cancel_status(self, vehicle: Vehicle, state: Element) -> list[Element]:
+    def cancel_status(self, vehicle: StoredVehicle, state: Element) -> list[Element]:
         """Apply the cancellation of a status update (RS-SR).
 
         Return this vehicle alone, because a cancelled RC-RI cancels every vehicle that it lists.
@@ -307,7 +307,7 @@ class _Case:
             self.vehicles[vehicle.id] = structs.replace(vehicle, changed_at=self._clock.sent_at)
         return [_with_state(self._recall(vehicle), state)]
 
-    def _give(self, vehicle: Vehicle, state: Element) -> Vehicle:
+    def _give(self, vehicle: StoredVehicle, state: Element) -> StoredVehicle:
         """Return the vehicle with the new status, unless the message or status is outdated."""
         clock = self._clock
         date = _parse_date(state)
@@ -319,25 +319,25 @@ class _Case:
             vehicle, state=dict(state), changed_at=clock.sent_at, is_date_credible=is_credible
         )
 
-    def _note_if_ignored(self, vehicle: Vehicle, given: Element) -> None:
+    def _note_if_ignored(self, vehicle: StoredVehicle, given: Element) -> None:
         """Add the vehicle to `passed_over` if the status `given` by the sender was not stored."""
         if vehicle.state != given:
             self.passed_over[vehicle.id] = None
 
-    def _is_outdated(self, vehicle: Vehicle, state: Element) -> bool:
+    def _is_outdated(self, vehicle: StoredVehicle, state: Element) -> bool:
         """Return whether a status update predates the vehicle's last change or its assignment."""
         clock = self._clock
         return clock.is_late(vehicle.changed_at) or clock.is_before(
             _parse_date(state), vehicle.began_at
         )
 
-    def _forget_status(self, vehicle: Vehicle) -> Vehicle:
+    def _forget_status(self, vehicle: StoredVehicle) -> StoredVehicle:
         changed_at = (
             vehicle.changed_at if self._clock.is_late(vehicle.changed_at) else self._clock.sent_at
         )
         return structs.replace(vehicle, state=None, changed_at=changed_at, is_date_credible=False)
 
-    def _begin_anew(self, vehicle: Vehicle, states: Sequence[Element]) -> Vehicle:
+    def _begin_anew(self, vehicle: StoredVehicle, states: Sequence[Element]) -> StoredVehicle:
         """Return the vehicle with the start time of a new assignment to the same case.
 
         `engaged_at` is ignored if both engagements have the same value.
@@ -348,8 +348,8 @@ class _Case:
         began_at = min(sent_at, engaged_at if is_own_time else inf, *map(_parse_date, states))
         return structs.replace(vehicle, changed_at=sent_at, began_at=began_at)
 
-    def _end(self, vehicle: Vehicle) -> Vehicle:
-        return Vehicle(vehicle.id, vehicle.engaged_at, changed_at=self._clock.sent_at)
+    def _end(self, vehicle: StoredVehicle) -> StoredVehicle:
+        return StoredVehicle(vehicle.id, vehicle.engaged_at, changed_at=self._clock.sent_at)
 
     def _pop_states(self, element: Element) -> list[Element]:
         """Remove a vehicle's statuses and return them sorted by date.
@@ -365,7 +365,7 @@ class _Case:
         listed = (each for each in self.vehicles.values() if each.is_listed and each.id not in but)
         return [_with_state(self._recall(each), each.state) for each in listed]
 
-    def _recall(self, vehicle: Vehicle) -> Element:
+    def _recall(self, vehicle: StoredVehicle) -> Element:
         """Build a vehicle's entry for the fire service from stored state, without a status."""
         if vehicle.name == "":
             self._context.lost["resource.name"] = None
@@ -380,11 +380,11 @@ class _Case:
         return {name: value for name, value in fields.items() if value}
 
 
-def _read(element: Element) -> Vehicle:
+def _read(element: Element) -> StoredVehicle:
     """Return a vehicle of a health service's list as newly assigned, without a status."""
     mission = element.get("missionId") or element.get("operationId")
     name = element.get("name") or None
-    return Vehicle(
+    return StoredVehicle(
         element["resourceId"],
         element.get("datetime"),
         element.get("requestId"),
@@ -397,7 +397,7 @@ def _read(element: Element) -> Vehicle:
     )
 
 
-def _describe(known: Vehicle, listed: Vehicle) -> Vehicle:
+def _describe(known: StoredVehicle, listed: StoredVehicle) -> StoredVehicle:
     """Return a stored vehicle, updated with the description that a newer vehicle list gives."""
     request_id, mission_hash = (new or old for old, new in _pair_ids(known, listed))
     known = structs.replace(known, request_id=request_id, mission_hash=mission_hash)
@@ -406,7 +406,7 @@ def _describe(known: Vehicle, listed: Vehicle) -> Vehicle:
     )
 
 
-def _is_same_engagement(known: Vehicle, listed: Vehicle) -> bool:
+def _is_same_engagement(known: StoredVehicle, listed: StoredVehicle) -> bool:
     """Return whether a listed vehicle continues its stored assignment to the case.
 
     A request or mission id may be added later, but after a final status it means a new engagement.
@@ -422,11 +422,13 @@ def _is_same_engagement(known: Vehicle, listed: Vehicle) -> bool:
     )
 
 
-def _have_other_ids(known: Vehicle, listed: Vehicle) -> bool:
+def _have_other_ids(known: StoredVehicle, listed: StoredVehicle) -> bool:
     return any(old and new and old != new for old, new in _pair_ids(known, listed))
 
 
-def _pair_ids(known: Vehicle, listed: Vehicle) -> tuple[tuple[str | None, str | None], ...]:
+def _pair_ids(
+    known: StoredVehicle, listed: StoredVehicle
+) -> tuple[tuple[str | None, str | None], ...]:
     return (known.request_id, listed.request_id), (known.mission_hash, listed.mission_hash)
 
 

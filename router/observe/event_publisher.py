@@ -23,7 +23,7 @@ from aiormq.abc import AbstractChannel
 from yarl import URL
 
 from router.amqp import writer
-from router.amqp.reader import Confirm, Content, Event
+from router.amqp.reader import Confirm, Event, ReceivedMessage
 from router.broker.connection import Link, PersistentLink
 from router.names import EVENTS
 from router.observe.stream import BATCH_MAX_BYTES, EventStream
@@ -94,5 +94,5 @@ class EventLink(PersistentLink):
         for event in events:
             if isinstance(event, Confirm):
                 self._stream.answered(event.stored and not self._was_returned)
-            elif isinstance(event, Content):
+            elif isinstance(event, ReceivedMessage):
                 self._was_returned = True

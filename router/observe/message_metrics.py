@@ -8,10 +8,10 @@ from collections.abc import Iterable
 from typing import Final
 
 from router.core.directory.clients import Client, client_finder
-from router.core.limits.traffic import Traffic
 from router.core.message.envelope import is_error_report, quotes_a_position
 from router.core.protocol.error_codes import Code
 from router.core.protocol.overdue import Reason
+from router.core.protocol.traffic import Traffic
 from router.core.routing.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry
 from router.core.routing.delivery import Delivery, Role
 from router.names import (

@@ -17,7 +17,7 @@ from itertools import count
 from typing import Final
 
 from router.amqp.properties import publish_number
-from router.amqp.reader import Blocked, Closed, Confirm, Content, Event
+from router.amqp.reader import Blocked, Closed, Confirm, Event, ReceivedMessage
 from router.core.publishing.outcomes import Outcome
 from router.core.publishing.outputs import Output
 from router.core.routing.decisions import Rules
@@ -103,7 +103,7 @@ class Flow:
         """Add each delivery from the consuming connection to the pending inputs of its pipeline."""
         now = self.shared.clock()
         for event in events:
-            if type(event) is not Content:
+            if type(event) is not ReceivedMessage:
                 if type(event) is Closed:
                     self._channel_closed(self.by_consume.get(event.channel))
                 continue
@@ -144,7 +144,7 @@ class Flow:
                 continue
             if type(event) is Confirm:
                 self._confirmed(pipeline, event, now)
-            elif type(event) is Content:
+            elif type(event) is ReceivedMessage:
                 pipeline.outputs.returned(publish_number(event.raw_properties))
             else:
                 self._channel_closed(pipeline)

@@ -20,8 +20,8 @@ from aiormq.abc import AbstractChannel
 from router import names
 from router.core.directory.clients import Client
 from router.core.limits.quota import Admission, InboxAccount, Use
-from router.core.limits.traffic import traffic_of
 from router.core.message.envelope import scan_sender, scan_traffic
+from router.core.protocol.traffic import traffic_of
 from router.core.publishing import outputs
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.ledger import Inputs, UnconfirmedOutputs

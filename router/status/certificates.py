@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from router.broker.management import ManagementError
-from router.broker.monitor import Consumer, Guard, Monitor, Node
+from router.broker.monitor import Consumer, Guard, ListedNode, Monitor
 from router.settings.sections import BrokerConfig, Config
 from router.settings.tls import PkiError, file_ends, read_certificates
 from router.status.watches import newest_states
@@ -62,7 +62,7 @@ class CertificateExpiry:
                 with suppress(ManagementError):
                     self._take(read(self._config, self._monitor))
 
-    def take_nodes(self, nodes: Iterable[Node]) -> None:
+    def take_nodes(self, nodes: Iterable[ListedNode]) -> None:
         """Store the expiry times that the broker's nodes report."""
         guards = ((node.name, node.guard()) for node in nodes)
         self._take(

@@ -7,7 +7,7 @@ gets no part here, because it is already reported as DOWN.
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
-from router.broker.monitor import Node
+from router.broker.monitor import ListedNode
 from router.status.health import Health, Part, PartKind
 
 TWO_NODES: Final = (
@@ -20,7 +20,7 @@ NOT_REPORTED: Final = (
 DRAINED: Final = "it is in maintenance: restart it when the work is done"
 
 
-def member_parts(nodes: Sequence[Node], vhosts: Collection[str]) -> Iterable[Part]:
+def member_parts(nodes: Sequence[ListedNode], vhosts: Collection[str]) -> Iterable[Part]:
     """Yield a part for each running node of a cluster, about the queues of `vhosts`."""
     if len(nodes) == 2:
         yield Part(PartKind.MEMBERS, "all", Health.DEGRADED, TWO_NODES)
@@ -32,7 +32,7 @@ def member_parts(nodes: Sequence[Node], vhosts: Collection[str]) -> Iterable[Par
             )
 
 
-def _problem(node: Node, vhosts: Collection[str]) -> str:
+def _problem(node: ListedNode, vhosts: Collection[str]) -> str:
     if node.being_drained:
         return DRAINED
     guard = node.guard()

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from itertools import combinations
 from typing import Final
 
-from router.broker.monitor import Node
+from router.broker.monitor import ListedNode
 from router.status.health import Health, Part, PartKind
 
 CUT_SECONDS: Final = 12.0
@@ -49,7 +49,7 @@ class Nodes:
         self._starting_since: dict[str, float] = {}
         self._earlier: set[tuple[str, str, int]] | None = None
 
-    def disconnected(self, nodes: Sequence[Node]) -> list[tuple[str, str, int]]:
+    def disconnected(self, nodes: Sequence[ListedNode]) -> list[tuple[str, str, int]]:
         """Return the node, user and time of each client that a node has recently disconnected.
 
         It is the hub's Erlang module on the node (the guard) that disconnects clients.
@@ -63,7 +63,7 @@ class Nodes:
             self._earlier = closed
         return sorted(closed - self._earlier)
 
-    def parts(self, nodes: Sequence[Node], now: float, modules: str = "") -> list[Part]:
+    def parts(self, nodes: Sequence[ListedNode], now: float, modules: str = "") -> list[Part]:
         """Return the health of each broker node.
 
         `modules` is the digest that each node's Erlang modules must have, or "" if any will do.
@@ -105,7 +105,7 @@ class Nodes:
         return parts
 
 
-def administrator_parts(nodes: Sequence[Node], own: str) -> Iterable[Part]:
+def administrator_parts(nodes: Sequence[ListedNode], own: str) -> Iterable[Part]:
     """Yield a part for each administrator of the broker other than `own`, the hub's.
 
     The part is DEGRADED unless the user has `APPROVED_TAG`. RabbitMQ's default user `guest` is
@@ -120,7 +120,7 @@ def administrator_parts(nodes: Sequence[Node], own: str) -> Iterable[Part]:
         )
 
 
-def _reached_by_all(nodes: Sequence[Node]) -> list[str]:
+def _reached_by_all(nodes: Sequence[ListedNode]) -> list[str]:
     """Return the nodes that are not running but are connected to all running nodes.
 
     Such a node is probably starting: the broker reports a node as running only after it has
@@ -134,7 +134,7 @@ def _reached_by_all(nodes: Sequence[Node]) -> list[str]:
     ]
 
 
-def _cut_links(nodes: Sequence[Node]) -> Iterable[Link]:
+def _cut_links(nodes: Sequence[ListedNode]) -> Iterable[Link]:
     """Yield the pairs of live nodes that are not connected to each other.
 
     A node counts as live if the node that answered the request, or any other, reaches it.
@@ -150,7 +150,7 @@ def _cut_links(nodes: Sequence[Node]) -> Iterable[Link]:
             yield frozenset(pair)
 
 
-def _faults(node: Node, cluster: Sequence[Node], modules: str) -> Iterable[str]:
+def _faults(node: ListedNode, cluster: Sequence[ListedNode], modules: str) -> Iterable[str]:
     """Yield what is wrong with a running node."""
     if len(cluster) > 1 and sum(each.running for each in cluster) == 1:
         yield "it reaches no other node"

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
-from router.broker.monitor import Node, RevocationList, Revocations
+from router.broker.monitor import ListedNode, RevocationList, Revocations
 from router.status.health import Health, Part, PartKind
 
 LOCKED_OUT: Final = "no list is in force for its certificates: the broker refuses new connections"
@@ -26,7 +26,7 @@ NOT_TRIED: Final = (
 NO_JUDGE: Final = "handshakes use lists that were not tried: install this release's advanced.config"
 
 
-def revocations_of(nodes: Sequence[Node]) -> dict[str, Revocations]:
+def revocations_of(nodes: Sequence[ListedNode]) -> dict[str, Revocations]:
     """Return the revocation lists of each running node that checks certificates against them."""
     guards = ((node.name, node.guard()) for node in nodes if node.running)
     return {name: guard.revocations for name, guard in guards if guard and guard.revocations}

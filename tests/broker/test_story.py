@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from demo.play import joined
-from demo.script import PATIENT_NAME, Role
+from demo.script import PATIENT_NAME, ControlRoom
 from demo.story import Actor, play_story
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
@@ -42,7 +42,7 @@ def values(element: Any, *names: str) -> list[str]:
     ]
 
 
-def check_facts(arrived: list[bytes], opened_by: Role, generation: str) -> None:
+def check_facts(arrived: list[bytes], opened_by: ControlRoom, generation: str) -> None:
     header = ("messageId", "sender", "sentAt", "kind", "status", "recipient")
     bodies = [
         next(body for root, body in inner(json.loads(each)).items() if root not in header)
@@ -53,7 +53,7 @@ def check_facts(arrived: list[bytes], opened_by: Role, generation: str) -> None:
     for each in (case, handed_over):
         assert "M01.01" in values(each, "code") and each["location"]["name"] == "Gymnase des Essais"
     assert values(request, "purpose", "deadline") == [
-        "SMUR" if opened_by is Role.FIRE else "SAP",
+        "SMUR" if opened_by is ControlRoom.FIRE else "SAP",
         "DEL0",
     ]
     assert (answer["requestId"], answer["response"]["answer"]) == (
@@ -101,9 +101,13 @@ def test_ambulance_and_fire_services_handle_a_whole_incident_in_each_direction_a
             samus, partner = [actors[each.id] for each in SAMUS], actors[PARTNER.id]
             pairs = list(product(samus, (actors[each.id] for each in FIRES)))
             pairs.append((samus[-1], Actor(BEHIND, BEHIND, partner.party, partner.pack)))
-            for (samu, fire), opened_by in product(pairs, (Role.FIRE, Role.SAMU)):
+            for (samu, fire), opened_by in product(pairs, (ControlRoom.FIRE, ControlRoom.SAMU)):
                 print(samu.id, fire.id, opened_by)
-                cast = {Role.SAMU: samu, Role.FIRE: fire, Role.SECOND_SAMU: actors[SECOND.id]}
+                cast = {
+                    ControlRoom.SAMU: samu,
+                    ControlRoom.FIRE: fire,
+                    ControlRoom.SECOND_SAMU: actors[SECOND.id],
+                }
                 check_facts(
                     await play_story(cast, opened_by, print),
                     opened_by,

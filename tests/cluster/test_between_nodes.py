@@ -82,7 +82,7 @@ def test_each_node_reports_its_own_certificates_whichever_node_is_asked(
 
     def is_shown(answer: object) -> bool:
         watch = CertificateExpiry(Config(), None)
-        watch.take_nodes(msgspec.convert(answer, list[monitor.Node]))
+        watch.take_nodes(msgspec.convert(answer, list[monitor.ListedNode]))
         return wanted.items() <= watch.expiries().items()
 
     wait_until(

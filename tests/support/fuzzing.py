@@ -9,7 +9,7 @@ from router import names
 from router.amqp import writer
 from router.amqp.headers import MAX_HEADER_BYTES
 from router.amqp.properties import parse
-from router.amqp.reader import Content, Event, Inbound
+from router.amqp.reader import Event, Inbound, ReceivedMessage
 from router.core.message.envelope import fast_read
 from router.core.publishing import outputs
 from router.core.publishing.outputs import Output
@@ -47,7 +47,7 @@ def _frame(kind: int, payload: bytes) -> bytes:
     return struct.pack(">BHI", kind, CHANNEL, len(payload)) + payload + b"\xce"
 
 
-def read_back(data: bytes, rnd: Random) -> Content:
+def read_back(data: bytes, rnd: Random) -> ReceivedMessage:
     """The one content that the frame reader makes of these bytes, cut anywhere."""
     parser = Inbound(FRAME_BYTES + MAX_HEADER_BYTES, 1 << 20)
     parser.take_channel(CHANNEL)
@@ -55,7 +55,7 @@ def read_back(data: bytes, rnd: Random) -> Content:
     cut = rnd.randrange(len(data))
     assert parser.feed(data[:cut], events) == b"" and parser.feed(data[cut:], events) == b""
     (event,) = events
-    assert isinstance(event, Content)
+    assert isinstance(event, ReceivedMessage)
     return event
 
 

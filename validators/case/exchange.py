@@ -13,15 +13,15 @@ from msgspec.structs import replace
 
 from validators import Pack
 from validators.case.fold import PART_OF_ROOT, fold_case
-from validators.case.state import Case, Part
+from validators.case.state import Case, CasePart
 
 Pair = frozenset[str]
 """The ids of the two parties of an exchange."""
 
 _RULES_ACROSS_MESSAGES: Final = {
-    "unknown_patient": Part.SITUATION,
-    "age_of_another_birth": Part.SITUATION,
-    "reversed_answer": Part.REQUESTS,
+    "unknown_patient": CasePart.SITUATION,
+    "age_of_another_birth": CasePart.SITUATION,
+    "reversed_answer": CasePart.REQUESTS,
 }
 """The contradictions that an unread message may explain, each with that message's part."""
 
@@ -52,7 +52,7 @@ def state_between(
     roots = {each.model: each.root for pack in packs for each in pack.manifest.use_cases}
     for model in {each.model for each in delivered if not each.envelopes}:
         if model not in roots:
-            case.unknown_parts |= set(Part)
+            case.unknown_parts |= set(CasePart)
         elif roots[model] in PART_OF_ROOT:
             case.unknown_parts.add(PART_OF_ROOT[roots[model]])
         else:
@@ -63,9 +63,9 @@ def state_between(
 def _without_unknown_parts(case: Case) -> Case:
     unknown = case.unknown_parts
     return replace(
-        Case(case.id) if Part.SITUATION in unknown else case,
-        requests=[] if Part.REQUESTS in unknown else case.requests,
-        vehicles=[] if Part.VEHICLES in unknown else case.vehicles,
+        Case(case.id) if CasePart.SITUATION in unknown else case,
+        requests=[] if CasePart.REQUESTS in unknown else case.requests,
+        vehicles=[] if CasePart.VEHICLES in unknown else case.vehicles,
         contradictions=[
             each
             for each in case.contradictions

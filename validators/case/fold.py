@@ -24,10 +24,10 @@ from validators.case.sentences import contradiction
 from validators.case.state import (
     Answer,
     Case,
+    CasePart,
     Coded,
     Contradiction,
     Note,
-    Part,
     Position,
     Request,
     Vehicle,
@@ -35,14 +35,14 @@ from validators.case.state import (
 )
 
 PART_OF_ROOT: Final = {
-    "createCase": Part.SITUATION,
-    "createCaseHealth": Part.SITUATION,
-    "createCaseHealthUpdate": Part.SITUATION,
-    "resourcesRequest": Part.REQUESTS,
-    "resourcesResponse": Part.REQUESTS,
-    "resourcesInfo": Part.VEHICLES,
-    "resourcesInfoCisu": Part.VEHICLES,
-    "resourcesStatus": Part.VEHICLES,
+    "createCase": CasePart.SITUATION,
+    "createCaseHealth": CasePart.SITUATION,
+    "createCaseHealthUpdate": CasePart.SITUATION,
+    "resourcesRequest": CasePart.REQUESTS,
+    "resourcesResponse": CasePart.REQUESTS,
+    "resourcesInfo": CasePart.VEHICLES,
+    "resourcesInfoCisu": CasePart.VEHICLES,
+    "resourcesStatus": CasePart.VEHICLES,
 }
 """The part of the state that a message changes, by the root element of its content."""
 _UNDEFINED_CANCELS: Final = ("createCaseHealthUpdate", "resourcesResponse")
@@ -504,7 +504,7 @@ class _Fold:
         rank, last_word = self._last_answers.get(request.id, (None, ""))
         if rank == self._rank and last_word != answer.answer:
             self._warn(response.get("answer"), "same_time")
-            self._case.unknown_parts.add(Part.REQUESTS)
+            self._case.unknown_parts.add(CasePart.REQUESTS)
         self._last_answers[request.id] = self._rank, answer.answer
         request.answers.append(answer)
         is_granted = _IS_GRANTED.get(answer.answer)

@@ -8,7 +8,7 @@ from enum import StrEnum
 import msgspec
 
 
-class Part(StrEnum):
+class CasePart(StrEnum):
     """A part of a case's state. Each type of message changes one part at most."""
 
     SITUATION = "situation"
@@ -141,5 +141,5 @@ class Case(msgspec.Struct):
     vehicles: list[Vehicle] = []
     requests: list[Request] = []
     contradictions: list[Contradiction] = []
-    unknown_parts: set[Part] = set()
+    unknown_parts: set[CasePart] = set()
     has_other_models: bool = False

@@ -25,8 +25,8 @@ from watch.api import ClientDay, ClientStatus, EventsError, Minute, WatchClient
 from web.shared.causes import (
     BROKER,
     BrokerView,
-    Cause,
     Passing,
+    RootCause,
     SenderCall,
     find_causes,
     find_sender_calls,
@@ -82,7 +82,7 @@ class Figures(Struct, frozen=True):
 
     at: float
     passing: Passing
-    causes: list[Cause]
+    causes: list[RootCause]
     calls: list[ClientStatus] | None
     sender_calls: list[SenderCall]
     unreported: int | None

@@ -17,7 +17,7 @@ from router.core.directory.clients import Client, force_of
 from router.core.directory.version import Content
 from router.core.directory.vhosts import FIRE, HEALTH
 from router.status.health import Health, HealthReport, PartKind
-from web.shared.causes import ALARM, BROKER, MANAGEMENT, BrokerView, Cause, Passing, find_causes
+from web.shared.causes import ALARM, BROKER, MANAGEMENT, BrokerView, Passing, RootCause, find_causes
 
 FIRE_FORCES: Final = frozenset({"fr.fire.", "fr.cisu."})
 WATCHED_KINDS: Final = (names.MESSAGE, names.ACK)
@@ -139,7 +139,7 @@ def _leaves(statuses: Mapping[str, Status]) -> dict[str, Any]:
     return {name: {"status": status} for name, status in statuses.items()}
 
 
-def _broker_status(passing: Passing, causes: Iterable[Cause], broker: BrokerView) -> Status:
+def _broker_status(passing: Passing, causes: Iterable[RootCause], broker: BrokerView) -> Status:
     kinds = {cause.kind for cause in causes}
     # Without a router, only the management API can show that the broker is down.
     if kinds & {BROKER, ALARM} or (broker.is_unreachable and passing is Passing.NONE):

@@ -83,7 +83,7 @@ class BrokerView(Struct, frozen=True):
     is_unreachable: bool = False
 
 
-class Cause(Struct, frozen=True):
+class RootCause(Struct, frozen=True):
     """One root cause of trouble, shown as one row of the overview page.
 
     `kind` is the kind of the failing health checks, `names` are their names, and `details` are
@@ -124,7 +124,7 @@ def find_causes(
     called_links: Collection[str] = (),
     *,
     others_forward: bool = False,
-) -> tuple[Passing, list[Cause]]:
+) -> tuple[Passing, list[RootCause]]:
     """Return whether messages pass, and the root causes of trouble, the worst first.
 
     `watch_error` is "" if the watch is up to date. `called_links` names the links whose partner
@@ -164,16 +164,16 @@ def find_causes(
         reasons = _of(bad, PartKind.REPLICA) or _of(bad, PartKind.HUB)
         health = Health.DOWN if is_stopped else Health.DEGRADED
         if not (is_refusing and _of(bad, PartKind.REPLICA)):
-            causes.append(Cause(PartKind.HUB, health, (), _cause("", health, reasons).details))
+            causes.append(RootCause(PartKind.HUB, health, (), _cause("", health, reasons).details))
         explained |= {PartKind.REPLICA, PartKind.QUEUES} if is_stopped else {PartKind.REPLICA}
     if any(part.name == STREAMS for part in _of(bad, PartKind.QUEUES)):
         explained.add(PartKind.WATCH)  # it reads a stream
     elif watch_error and not (alarms or is_stopped):
-        causes.append(Cause(PartKind.WATCH, Health.DEGRADED, (), (watch_error,)))
+        causes.append(RootCause(PartKind.WATCH, Health.DEGRADED, (), (watch_error,)))
         explained.add(PartKind.WATCH)
     if broker.error or unknown:
         causes.append(
-            Cause(
+            RootCause(
                 MANAGEMENT,
                 Health.DEGRADED,
                 (),
@@ -231,7 +231,7 @@ def _is_down(parts: Iterable[Part], kind: PartKind) -> bool:
     return any(part.health is Health.DOWN for part in _of(parts, kind))
 
 
-def _by_kind(parts: Iterable[Part]) -> list[Cause]:
+def _by_kind(parts: Iterable[Part]) -> list[RootCause]:
     bad = list(parts)
     return [
         _cause(kind, Health.DEGRADED, _of(bad, kind))
@@ -239,10 +239,10 @@ def _by_kind(parts: Iterable[Part]) -> list[Cause]:
     ]
 
 
-def _cause(kind: str, health: Health, parts: Sequence[Part]) -> Cause:
+def _cause(kind: str, health: Health, parts: Sequence[Part]) -> RootCause:
     names = dict.fromkeys(part.name for part in parts)
     details = dict.fromkeys(part.why for part in parts)
-    return Cause(kind, health, tuple(names), tuple(details))
+    return RootCause(kind, health, tuple(names), tuple(details))
 
 
 def find_sender_calls(

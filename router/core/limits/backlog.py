@@ -9,7 +9,7 @@ unread.
 from collections import Counter, defaultdict, deque
 from typing import Final, NamedTuple
 
-from router.core.limits.traffic import Traffic
+from router.core.protocol.traffic import Traffic
 
 Source = tuple[str, Traffic]
 """A party (see `parties`) and a kind of traffic."""

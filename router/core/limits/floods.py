@@ -7,7 +7,7 @@ Times are monotonic seconds.
 
 from typing import Final
 
-from router.core.limits.traffic import Traffic
+from router.core.protocol.traffic import Traffic
 
 MESSAGES_PER_SECOND: Final = {Traffic.CASE: 2, Traffic.STATUS: 20}
 BYTES_PER_SECOND: Final = 256 * 1024

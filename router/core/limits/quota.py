@@ -17,7 +17,7 @@ from router import names
 from router.core.limits.backlog import Backlog, Source
 from router.core.limits.floods import FloodDetector
 from router.core.limits.parties import PartnerSenders
-from router.core.limits.traffic import Traffic
+from router.core.protocol.traffic import Traffic
 
 _MIB: Final = 1024 * 1024
 

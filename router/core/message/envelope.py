@@ -22,8 +22,8 @@ import orjson
 from msgspec import Raw, Struct, structs
 
 from router.core.directory.clients import Format
-from router.core.limits.traffic import Traffic, traffic_of
 from router.core.protocol.error_codes import Code, cause, cause_of, cut
+from router.core.protocol.traffic import Traffic, traffic_of
 from router.names import KIND_OF_DISTRIBUTION, NO_REFERENCE
 from validators import CROWDED, ContentFaults, Fault, Pack, is_crowded_json
 from validators.dates import parse_date_time

@@ -14,9 +14,9 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct
 
 from router.cause import Cause
-from router.core.limits.traffic import TRAFFIC_OF_USE_CASE, Traffic
 from router.core.protocol.error_codes import utc_text
 from router.core.protocol.message_ids import DIGEST
+from router.core.protocol.traffic import TRAFFIC_OF_USE_CASE, Traffic
 
 DEADLINE_MAX_SECONDS: Final = 3600
 ANSWERS: Final = ("RC-REF", "RS-ERROR")

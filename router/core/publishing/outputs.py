@@ -22,11 +22,11 @@ from router.amqp.properties import (
 from router.conversions.context import own_id
 from router.core.directory.clients import Client
 from router.core.limits.quota import InboxAccount
-from router.core.limits.traffic import POSITION_PRIORITY, Traffic
 from router.core.message.envelope import read_envelope, scan_sender
 from router.core.message.formats import CONTENT_TYPE, written_in
 from router.core.message.report import Report, report, report_id
 from router.core.protocol.overdue import Reason
+from router.core.protocol.traffic import POSITION_PRIORITY, Traffic
 from router.core.publishing.outcomes import Outcome, OutputKind
 from router.core.routing.decisions import Discard, Forward, Park, Refuse, Relay, Rules
 from router.core.routing.delivery import Delivery, Role
@@ -234,8 +234,8 @@ def _return_queue(delivery: Delivery) -> str:
     """Return the queue that a retried message goes back to after its delay.
 
     Normally that is `dispatch.unknown`: a client can keep its own dispatch queue full, and a retry
-    that cannot enter it would block the retries of all other clients. Only a message of an ordered
-    sequence must return to the worker that has the rest of the sequence.
+    that cannot enter it would block the retries of all other clients. Only a message that must
+    stay in order with others returns to its own queue, whose worker has those others.
     """
     if delivery.role is Role.DISPATCH and not delivery.sequence:
         return names.UNKNOWN_QUEUE

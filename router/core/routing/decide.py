@@ -30,7 +30,6 @@ from router.core.directory.routes import Route
 from router.core.directory.sharing import EXERCISE, Sharing
 from router.core.directory.vhost_view import Directory
 from router.core.directory.vhosts import IN_ALL_PERIMETERS
-from router.core.limits.traffic import NORMAL_PRIORITY
 from router.core.message.answers import FREE_TEXTS, bare_answer, passes_only_as_answer
 from router.core.message.envelope import (
     Envelope,
@@ -64,6 +63,7 @@ from router.core.protocol.message_ids import (
     within_limit,
 )
 from router.core.protocol.overdue import ANSWERS, most_urgent
+from router.core.protocol.traffic import NORMAL_PRIORITY
 from router.core.routing import dead_letters
 from router.core.routing.decisions import (
     NO_FACTS,

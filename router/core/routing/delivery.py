@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from router import names
 from router.amqp.properties import Properties, parse
-from router.core.limits.traffic import NORMAL_PRIORITY, Traffic
+from router.core.protocol.traffic import NORMAL_PRIORITY, Traffic
 from router.core.routing.decisions import Decision, Wait
 from router.errors import MalformedProperties
 
@@ -105,9 +105,11 @@ class UndeliverableReport(NamedTuple):
 class Delivery(Struct, eq=False):
     """A message that the worker has received from the broker, with its processing state.
 
-    `received_at` is a monotonic time, in seconds.
+    `received_at` is a monotonic time, in seconds. The fields are grouped by the module that writes
+    them. The groups are not objects, because each would be allocated for every message.
     """
 
+    # Given by the broker.
     queue: str
     role: Role
     tag: int
@@ -121,6 +123,8 @@ class Delivery(Struct, eq=False):
     """
     body: bytes
     received_at: float
+
+    # Read from the properties, once, when the delivery is made.
     properties: Properties | None = None
     """The parsed AMQP properties, or None if they are malformed."""
     has_trusted_headers: bool = False
@@ -147,19 +151,39 @@ class Delivery(Struct, eq=False):
     """How many times the message has been through a retry queue."""
     first_seen_ms: int = 0
     """When the hub first received the message, in epoch milliseconds; 0 on its first arrival."""
+
+    # Written by `poison`.
     delivery_count: int = 0
     crashes: int = 0
     """How many workers of this replica died while they processed the message."""
-    possible_duplicate: bool = False
-    """The duplicate flag: the recipient may already have this message, or a later one."""
+
+    # Written by `ledger.Inputs`.
     state: DeliveryState = DeliveryState.BROKER
     counted_bytes: int = 0
     """The bytes that this delivery counts for in `ledger.Sizes`: its body and its outputs' bodies.
     """
+    ledger: object = None
+    """The `Inputs` of the channel that delivered the message.
+
+    If the pipeline now has another `Inputs`, that channel has closed.
+    """
+
+    # Written by `waiting`.
     sequence: str = ""
-    """The name of the ordered sequence that the message belongs to, or "" (see `waiting`)."""
+    """The name of the group of messages with which this one must stay in order, or "" if none."""
     fallback: Fallback | None = None
-    """Set when the worker stops retrying this message, or an earlier one of its sequence."""
+    """Set when the worker stops retrying this message, or an earlier one of its group."""
+
+    # Written by the pipeline, and by its relay to another vhost.
+    decision: Decision = UNDECIDED
+    traffic: Traffic = Traffic.CASE
+    party: str = ""
+    """The sender behind a partner hub that the message counts against, or "" for its client.
+
+    The first decision sets `traffic` and `party`.
+    """
+    possible_duplicate: bool = False
+    """The duplicate flag: the recipient may already have this message, or a later one."""
     was_measured: bool = False
     """Whether the recipient's inbox was just measured for this message's quota check.
 
@@ -175,22 +199,12 @@ class Delivery(Struct, eq=False):
 
     That is either the report about this message, or this message if it is itself a report.
     """
+
+    # Written by the recorder.
     body_sha256: str = ""
     """The body's hash, cached when the first event is written so that it is computed once."""
     decided_at: float = 0.0
     """When the decision was made, in epoch seconds. The message's events carry this time."""
-    decision: Decision = UNDECIDED
-    traffic: Traffic = Traffic.CASE
-    party: str = ""
-    """The sender behind a partner hub that the message counts against, or "" for its client.
-
-    The first decision sets `traffic` and `party`.
-    """
-    ledger: object = None
-    """The `Inputs` of the channel that delivered the message.
-
-    If the pipeline now has another `Inputs`, that channel has closed.
-    """
 
     def __post_init__(self) -> None:
         role = self.role

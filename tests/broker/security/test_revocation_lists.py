@@ -18,7 +18,7 @@ from deploy.local import LocalCluster
 from deploy.pki.fetching import FAILED, fetch_lists
 from deploy.pki.list_stores import update_folder
 from deploy.pki.making import Signer, issuer_hash, key_pem, pem
-from router.broker.monitor import Node
+from router.broker.monitor import ListedNode
 from router.core.directory.clients import Client
 from router.settings.files import write_atomically
 from router.status.dependencies import METHOD_FRAME, PROTOCOL_HEADER
@@ -93,7 +93,8 @@ class Site:
     def wait_health(self, worst: str, words: str) -> None:
         def is_said() -> bool:
             nodes = msgspec.convert(
-                self.cluster.nodes[0].api("nodes?columns=name,running,applications"), list[Node]
+                self.cluster.nodes[0].api("nodes?columns=name,running,applications"),
+                list[ListedNode],
             )
             said = [
                 (part.health.name, f"{part.name}: {part.why}")

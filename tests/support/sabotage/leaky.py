@@ -7,7 +7,7 @@ import sys
 import time
 from typing import Any
 
-from router.amqp.reader import Content
+from router.amqp.reader import ReceivedMessage
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Decision, Rules
 from router.core.routing.delivery import Delivery
@@ -35,7 +35,7 @@ def careless(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 def consumed(self: Flow, events: list[Any]) -> None:
     for event in events:
-        if type(event) is Content and IN_A_CALLBACK in event.body and not event.redelivered:
+        if type(event) is ReceivedMessage and IN_A_CALLBACK in event.body and not event.redelivered:
             raise Leak(event.body)
     real_consumed(self, events)
 

@@ -4,7 +4,7 @@ import sys
 
 from router.core.limits import quota
 from router.core.limits.quota import InboxAccount, QueueMeasurement, Totals
-from router.core.limits.traffic import Traffic
+from router.core.protocol.traffic import Traffic
 from router.session import measuring
 from tests.support.sabotage.poisoned import main
 from tests.support.waiting import PATIENCE_SECONDS

@@ -12,7 +12,7 @@ from bench import amqp
 from bench.amqp import Publisher, Reader, properties
 from router.amqp import writer
 from router.amqp.properties import parse
-from router.amqp.reader import Confirm, Content, Event
+from router.amqp.reader import Confirm, Event, ReceivedMessage
 
 URL_ = URL("amqp://127.0.0.1:1/v")
 
@@ -207,7 +207,7 @@ def test_the_bench_consumer_acks_the_newest_delivery_of_each_channel_in_one_writ
         link = FakeLink.made[0]
         link.events(
             [
-                Content(c, tag, False, 0, "x", "k", b"", b"%d" % tag)
+                ReceivedMessage(c, tag, False, 0, "x", "k", b"", b"%d" % tag)
                 for c, tag in ((1, 1), (2, 1), (1, 2))
             ]
         )

@@ -17,7 +17,7 @@ from bench.hub import make_clients
 from bench.job import SendJob, Target, inboxes_of, ring, routes_of
 from bench.journal import NOWHERE, Record, RecordKind, records
 from bench.processes import BURST, END, STOP, Commands
-from bench.senders import Load, Note, Sender
+from bench.senders import Load, Sender, UnconfirmedPublish
 from clientlib.send import CONFIRM_TIMEOUT_SECONDS
 from router.errors import BrokerError
 from tests.support.virtual_time import run_in_virtual_time
@@ -34,10 +34,13 @@ class FakePublisher:
     """The number of upcoming connection attempts that will fail."""
 
     def __init__(
-        self, _url: Any, on_confirm: Callable[[Note, bool], None], on_lost: Callable[[str], None]
+        self,
+        _url: Any,
+        on_confirm: Callable[[UnconfirmedPublish, bool], None],
+        on_lost: Callable[[str], None],
     ) -> None:
         self.on_confirm, self.lost = on_confirm, on_lost
-        self.notes: list[Note] = []
+        self.notes: list[UnconfirmedPublish] = []
         self.published: list[tuple[str, bytes]] = []
         self.writable = True
         self.silent_seconds = 0.0
@@ -49,7 +52,9 @@ class FakePublisher:
             FakePublisher.refuse -= 1
             raise BrokerError("refused")
 
-    def publish(self, _exchange: str, key: str, _raw: bytes, body: bytes, note: Note) -> None:
+    def publish(
+        self, _exchange: str, key: str, _raw: bytes, body: bytes, note: UnconfirmedPublish
+    ) -> None:
         self.notes.append(note)
         self.published.append((key, body))
 
@@ -60,7 +65,7 @@ class FakePublisher:
         return len(self.notes)
 
     @property
-    def unconfirmed(self) -> list[Note]:
+    def unconfirmed(self) -> list[UnconfirmedPublish]:
         return list(self.notes)
 
     async def close(self) -> None: ...

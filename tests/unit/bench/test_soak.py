@@ -3,16 +3,18 @@
 from collections.abc import Callable, Iterator
 from random import Random
 
-from bench.soak import Sample, find_growth
+from bench.soak import ResourceSample, find_growth
 from router.settings.sections import MIB
 
 
 def samples(
     memory: Callable[[float], float], files: Callable[[float], float] = lambda _: 20
-) -> Iterator[Sample]:
+) -> Iterator[ResourceSample]:
     """Yield a sample every ten seconds for an hour. The functions take the elapsed hours."""
     for second in range(0, 3600, 10):
-        yield Sample(float(second), 7, int(memory(second / 3600) * MIB), int(files(second / 3600)))
+        yield ResourceSample(
+            float(second), 7, int(memory(second / 3600) * MIB), int(files(second / 3600))
+        )
 
 
 def test_the_leak_detector_ignores_noise_and_warm_up_growth() -> None:
@@ -40,7 +42,9 @@ def test_the_leak_detector_tolerates_slight_growth_of_a_small_process() -> None:
 def test_the_leak_detector_reports_processes_that_exited_or_started_during_the_run() -> None:
     gone = [sample for sample in samples(lambda _: 50) if sample.seconds < 2000]
     other = [
-        Sample(s.seconds, 8, s.rss_bytes, 20) for s in samples(lambda _: 50) if s.seconds >= 2000
+        ResourceSample(s.seconds, 8, s.rss_bytes, 20)
+        for s in samples(lambda _: 50)
+        if s.seconds >= 2000
     ]
     assert [text.split(" was ")[0] for text in find_growth(gone + other)] == [
         "process 7",

@@ -9,7 +9,7 @@ from router.core.directory.clients import Client, Naming
 from router.core.directory.version import Content
 from router.core.directory.vhosts import Vhost
 from router.observe.events import MessageEvent, message_event
-from watch.listening import Entry
+from watch.listening import StreamEntry
 from watch.store import Store, Taken
 
 NOW = 1_800_000_000.0
@@ -40,11 +40,11 @@ def answer(identifier: str, at: float = NOW + 1, **fields: Any) -> MessageEvent:
     return event(f"ack-{identifier}", at, references=identifier, **way | fields)
 
 
-def entry(offset: int, *events: MessageEvent, number: int | None = None) -> Entry:
+def entry(offset: int, *events: MessageEvent, number: int | None = None) -> StreamEntry:
     """Return a stream entry from a single worker that sends one batch each second."""
     at_ms = 1000 * (offset + 1)
     key = f"host/0.a:{offset + 1 if number is None else number}:{at_ms}:{at_ms}"
-    return Entry(offset, key, msgspec.json.Encoder().encode_lines(events))
+    return StreamEntry(offset, key, msgspec.json.Encoder().encode_lines(events))
 
 
 def take(store: Store, *events: MessageEvent) -> Taken:

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 import pytest
 
 from router.core.directory.clients import Client, client_finder
-from router.core.limits.traffic import Traffic
+from router.core.protocol.traffic import Traffic
 from router.observe.events import MessageEvent
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, waiting_ids
 from watch.index import EVENTS_MAX

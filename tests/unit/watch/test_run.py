@@ -14,7 +14,7 @@ from router.settings.sections import WatchConfig
 from tests.unit.watch.making import CONTENT, HUB, SAMU, answer, entry, event, take
 from watch import listening, run
 from watch.client_status import RECOVERED_SECONDS, ClientObservation
-from watch.listening import Entry, Listener
+from watch.listening import Listener, StreamEntry
 from watch.run import Watch
 from watch.store import Store
 
@@ -77,7 +77,7 @@ def test_the_last_stored_stream_entry_is_not_processed_again_after_resubscribing
     """That entry needs no write, so a watch with a full disk would report a working file."""
     read = AsyncMock(side_effect=[[entry(7)], [entry(8)], EOFError])
     monkeypatch.setattr(listening, "_subscribe", AsyncMock(return_value=read))
-    taken: list[Entry] = []
+    taken: list[StreamEntry] = []
     with pytest.raises(EOFError):
         asyncio.run(Listener(AsyncMock()).read(7, taken.extend))
     assert taken == [entry(8)]
@@ -88,7 +88,7 @@ def test_a_standby_monitor_takes_over_from_a_silent_lock_holder_until_an_active_
 ) -> None:
     """The broker does not free the lock while the node of its holder is down."""
     monkeypatch.setattr(listening, "TAKE_OVER_SECONDS", 0.0)
-    read = AsyncMock(side_effect=[[Entry(0, "mark/active/other", b"")], EOFError])
+    read = AsyncMock(side_effect=[[StreamEntry(0, "mark/active/other", b"")], EOFError])
     monkeypatch.setattr(listening, "_subscribe", AsyncMock(return_value=read))
     channel = AsyncMock(queue_declare=AsyncMock(side_effect=ChannelLockedResource))
     listener = Listener(AsyncMock(channel=AsyncMock(return_value=channel)))

@@ -9,7 +9,7 @@ import pytest
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.unit.watch.making import NOW, answer, entry, event, take, waiting_ids
-from watch.listening import BARRIER_PREFIX, Entry
+from watch.listening import BARRIER_PREFIX, StreamEntry
 from watch.run import Watch
 from watch.store import ASIDE, ASIDE_SECONDS, FILE_ERRORS, Store, is_damage
 
@@ -20,9 +20,9 @@ def test_the_event_database_ignores_repeated_stream_entries_and_batches(store: S
         [
             first,
             first,
-            Entry(1, f"{BARRIER_PREFIX}x", b""),
+            StreamEntry(1, f"{BARRIER_PREFIX}x", b""),
             entry(2, event("1"), number=1),
-            Entry(3, "?", b"?"),
+            StreamEntry(3, "?", b"?"),
         ]
     )
     assert (len(taken.events), taken.unreadable, taken.has_gap) == (1, 1, False)
@@ -31,7 +31,7 @@ def test_the_event_database_ignores_repeated_stream_entries_and_batches(store: S
 
 @pytest.mark.parametrize("after", (entry(1, event("2"), number=3), entry(9, event("2"), number=2)))
 def test_a_gap_in_the_event_stream_marks_earlier_pending_messages_as_uncertain(
-    store: Store, after: Entry
+    store: Store, after: StreamEntry
 ) -> None:
     take(store, event("1"))
     assert store.take([after]).has_gap
@@ -47,7 +47,7 @@ def test_a_refusal_that_release_2_0_logged_with_an_obsolete_flag_is_read_as_a_pl
     refusal = event("1", action="refused", status_code=501)
     batch = entry(0, refusal)
     body = batch.body.replace(b"}\n", b',"hubex.over_budget":true}\n')
-    assert body != batch.body and store.take([Entry(0, batch.key, body)]).events == [refusal]
+    assert body != batch.body and store.take([StreamEntry(0, batch.key, body)]).events == [refusal]
 
 
 def test_a_stream_offset_skipped_by_the_broker_is_not_treated_as_lost_events(store: Store) -> None:

@@ -39,7 +39,7 @@ def facts(
     ]
 
 
-class Step(Struct, frozen=True):
+class ChecklistStep(Struct, frozen=True):
     """One step of the checklist. `name` is the key of its label, and `what` is the evidence."""
 
     name: str
@@ -71,7 +71,7 @@ def connected_and_reading(
     return f"{own[-1].software} ({'TLS' if own[-1].has_tls else 'sans TLS / no TLS'})", readers
 
 
-def checklist(by: str, readers: Mapping[str, int], software: Software) -> list[Step]:
+def checklist(by: str, readers: Mapping[str, int], software: Software) -> list[ChecklistStep]:
     """Return the checklist of first steps. Only the client's own software can complete a step.
 
     `by` and `readers` are the two results of `connected_and_reading`.
@@ -79,9 +79,9 @@ def checklist(by: str, readers: Mapping[str, int], software: Software) -> list[S
     inboxes = len(names.KINDS)
     evidence = ", ".join(f"{count}/{inboxes} ({vhost})" for vhost, count in readers.items())
     return [
-        Step("connected", bool(by), by),
-        Step("reads", set(readers.values()) == {inboxes}, evidence if by else ""),
-        Step("firstAccepted", software.has_sent),
-        Step("firstAnswered", software.was_acknowledged),
-        Step("firstAcknowledged", software.has_acknowledged),
+        ChecklistStep("connected", bool(by), by),
+        ChecklistStep("reads", set(readers.values()) == {inboxes}, evidence if by else ""),
+        ChecklistStep("firstAccepted", software.has_sent),
+        ChecklistStep("firstAnswered", software.was_acknowledged),
+        ChecklistStep("firstAcknowledged", software.has_acknowledged),
     ]

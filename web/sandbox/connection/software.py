@@ -15,7 +15,7 @@ PAGE_CONNECTION_NAME: Final = "hubex ihm page"
 """The name of each connection by which the page reads or sends as a client."""
 
 
-class Connection(Struct, frozen=True):
+class SoftwareConnection(Struct, frozen=True):
     """One AMQP connection of a client's software.
 
     `name` is the broker's name for the connection, and `software` is how the software names itself.
@@ -27,7 +27,7 @@ class Connection(Struct, frozen=True):
     has_tls: bool
 
 
-def software_connections(config: Config, client: Client) -> list[Connection] | None:
+def software_connections(config: Config, client: Client) -> list[SoftwareConnection] | None:
     """Return the connections of a client's software, or None if the management API fails.
 
     The call blocks.
@@ -51,7 +51,7 @@ def software_connections(config: Config, client: Client) -> list[Connection] | N
                 if properties.get(key)
             )
             connections.append(
-                Connection(
+                SoftwareConnection(
                     connection.get("name", ""),
                     connection.get("vhost", ""),
                     words or "?",

@@ -35,7 +35,7 @@ from web.sandbox.recette import report, view
 from web.sandbox.recette import run as rules
 from web.sandbox.recette.book import Shelved, own_book, read_book, shelved
 from web.sandbox.recette.confirmation import Confirmation, confirmation_of
-from web.sandbox.recette.offer import Stage, offer, stages_of
+from web.sandbox.recette.offer import OfferedVhost, offer, stages_of
 from web.sandbox.recette.run import Attempt, Run
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import LastRun
@@ -151,7 +151,7 @@ async def cases(request: Request, sandbox: Sandbox, party: Party) -> Response:
 
 
 def _listed(
-    book: Shelved, stages: list[Stage], last: dict[tuple[str, int], LastRun], lang: Lang
+    book: Shelved, stages: list[OfferedVhost], last: dict[tuple[str, int], LastRun], lang: Lang
 ) -> view.View:
     def listed(number: int) -> view.View:
         case = book.case(number)

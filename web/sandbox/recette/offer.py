@@ -16,7 +16,7 @@ from web.shared.parties import Parties, Party
 _ABOUT_FIRE: Final = re.compile(r"15.?18|nexsis|cisu", re.IGNORECASE)
 
 
-class Stage(Struct, frozen=True):
+class OfferedVhost(Struct, frozen=True):
     """A vhost on which a client could run tests, with the robots that are available there."""
 
     party: Party
@@ -39,13 +39,13 @@ class Offer(Struct, frozen=True):
     """The ids, among the client and the robot, that belong to a health service."""
 
 
-async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[Stage]:
+async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[OfferedVhost]:
     """Return the vhosts on which the client can run tests, starting with the vhost of `party`.
 
     Raises ClientError or SettingsError.
     """
     return [
-        Stage(
+        OfferedVhost(
             each,
             (await parties.directory(each.vhost)).perimeter,
             parties.packs[each.vhost],
@@ -60,7 +60,7 @@ async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[Stag
     ]
 
 
-def offer(case: Case, stages: Sequence[Stage]) -> Offer:
+def offer(case: Case, stages: Sequence[OfferedVhost]) -> Offer:
     """Choose the vhost and the robot for a test case.
 
     Among the vhosts that can carry the case, prefer the perimeter that the case's category names.
@@ -68,7 +68,7 @@ def offer(case: Case, stages: Sequence[Stage]) -> Offer:
     """
     is_about_fire = bool(_ABOUT_FIRE.search(case.category))
 
-    def rank(stage: Stage) -> tuple[bool, bool]:
+    def rank(stage: OfferedVhost) -> tuple[bool, bool]:
         is_named = stage.perimeter.name.lower() in case.category.lower()
         fits_force = (stage.perimeter.name == FIRE) == is_about_fire
         return not is_named, not fits_force
@@ -80,7 +80,7 @@ def offer(case: Case, stages: Sequence[Stage]) -> Offer:
     return next((each for each in offers if each.partner), offers[0] if offers else nobody)
 
 
-def _offer_on(case: Case, stage: Stage, is_about_fire: bool) -> Offer:
+def _offer_on(case: Case, stage: OfferedVhost, is_about_fire: bool) -> Offer:
     party = stage.party
     robots = stage.robots if is_about_fire or stage.perimeter.name == FIRE else stage.robots[::-1]
     for step in case.steps:

@@ -20,7 +20,7 @@ AWAY_SECONDS: Final = 300.0
 AGAIN_SECONDS: Final = 1.0
 
 
-class Refused(Exception):
+class ServerRefused(Exception):
     """The web server refused a request, or has never answered. The text is for the user."""
 
 
@@ -41,7 +41,7 @@ class Remote:
             or not parts.fragment.isascii()
             or not parts.fragment
         ):
-            raise Refused("an invitation is a link such as https://hub.example/#TOKEN")
+            raise ServerRefused("an invitation is a link such as https://hub.example/#TOKEN")
         self.address = f"{parts.scheme}://{parts.netloc}"
         self._token = parts.fragment
         self._tell = tell
@@ -53,7 +53,7 @@ class Remote:
         try:
             return orjson.loads(self.fetch(f"{path}{'&' if '?' in path else '?'}lang=en", body))
         except orjson.JSONDecodeError:
-            raise Refused(f"what answers at {self.address} is not `hubex ihm`") from None
+            raise ServerRefused(f"what answers at {self.address} is not `hubex ihm`") from None
 
     def fetch(self, path: str, body: object = None) -> bytes:
         return self._call(f"/recette{path}", None if body is None else msgspec.json.encode(body))
@@ -75,14 +75,14 @@ class Remote:
                 with error:
                     reason = _reason(error)
                 if error.code < 500:
-                    raise Refused(reason) from None
+                    raise ServerRefused(reason) from None
             except (OSError, HTTPException) as error:
                 reason = (
                     f"`hubex ihm` does not answer at {self.address} "
                     f"({getattr(error, 'reason', error)})"
                 )
                 if not self._has_answered:
-                    raise Refused(reason) from None
+                    raise ServerRefused(reason) from None
             if away_since is None:
                 away_since = time.monotonic()
                 self._tell(f"waiting: {reason}")

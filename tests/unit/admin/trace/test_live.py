@@ -1,15 +1,15 @@
 """`--follow` shows each new event once: those of the followed messages and of their answers."""
 
-from admin.trace.live import Following
+from admin.trace.live import EventFilter
 from tests.unit.admin.trace.making import acknowledged, passed
 
 
 def test_trace_follow_does_not_repeat_events_already_shown() -> None:
-    assert not any(map(Following("a_1", passed("a_1")).accept, passed("a_1")))
+    assert not any(map(EventFilter("a_1", passed("a_1")).accept, passed("a_1")))
 
 
 def test_trace_follow_shows_replies_but_not_unrelated_messages() -> None:
-    following = Following("c_1", passed("a_1", case_id="c_1"))
+    following = EventFilter("c_1", passed("a_1", case_id="c_1"))
     news = [
         *passed("b_1", 2.0),
         *acknowledged("a_1", 3.0),
@@ -19,4 +19,4 @@ def test_trace_follow_shows_replies_but_not_unrelated_messages() -> None:
 
 
 def test_trace_follow_with_an_empty_id_matches_nothing() -> None:
-    assert not any(map(Following("", []).accept, passed("a_1")))
+    assert not any(map(EventFilter("", []).accept, passed("a_1")))

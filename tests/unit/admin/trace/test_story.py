@@ -6,7 +6,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from admin.trace.live import Following
+from admin.trace.live import EventFilter
 from admin.trace.story import (
     UNDELIVERABLE_TEXTS,
     TracedMessage,
@@ -178,7 +178,7 @@ def test_the_trace_command_finds_a_message_with_a_free_text_id_by_its_hash() -> 
     sentence = "fr.health.samu050_M. Dupont"
     lines = [*passed(as_told(sentence)), *passed("a_2", 2.0), *acknowledged(as_told(sentence))]
     assert [message.kind for message in story(sentence, *lines)] == ["Report", "Ack"]
-    following = Following(sentence, [])
+    following = EventFilter(sentence, [])
     assert [
         line.kind
         for line in Remembered(*lines).find({"a_2", as_told(sentence)})

@@ -4,7 +4,15 @@ from itertools import islice
 
 import pytest
 
-from bench.chaos.faults import KINDS, Act, Fault, Victim, kinds_of, schedule, victims_among
+from bench.chaos.faults import (
+    KINDS,
+    Act,
+    FaultTarget,
+    ScheduledFault,
+    kinds_of,
+    schedule,
+    victims_among,
+)
 
 
 def test_the_chaos_fault_schedule_is_determined_by_its_seed() -> None:
@@ -29,7 +37,8 @@ def test_every_chaos_target_that_can_be_killed_can_also_be_frozen() -> None:
     assert (
         killed
         == frozen
-        == set(Victim) - {Victim.NODES, Victim.NODE_LINK, Victim.LINK, Victim.EVERYTHING}
+        == set(FaultTarget)
+        - {FaultTarget.NODES, FaultTarget.NODE_LINK, FaultTarget.LINK, FaultTarget.EVERYTHING}
     )
 
 
@@ -48,7 +57,7 @@ def test_chaos_node_freezes_and_partitions_last_longer_than_the_allowed_delivery
 
 
 def test_chaos_faults_follow_the_chosen_targets_and_durations() -> None:
-    kinds = kinds_of({Victim.WORKER, Victim.LINK}, freeze_seconds=3.0, cut_seconds=4.0)
+    kinds = kinds_of({FaultTarget.WORKER, FaultTarget.LINK}, freeze_seconds=3.0, cut_seconds=4.0)
     assert [(kind.name, kind.seconds) for kind in kinds] == [
         ("kill -9 worker", 0.0),
         ("SIGSTOP worker", 3.0),
@@ -59,6 +68,6 @@ def test_chaos_faults_follow_the_chosen_targets_and_durations() -> None:
 
 
 def test_random_chaos_target_selection_covers_all_targets_and_stays_in_range() -> None:
-    chosen = [Fault(KINDS[0], chance / 100).choose(3) for chance in range(101)]
+    chosen = [ScheduledFault(KINDS[0], chance / 100).choose(3) for chance in range(101)]
     assert set(chosen) == {0, 1, 2}
-    assert Fault(KINDS[0], 1.0).choose(1) == 0
+    assert ScheduledFault(KINDS[0], 1.0).choose(1) == 0

@@ -5,13 +5,13 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from bench.chaos.faults import KINDS, FaultKind, Victim, kinds_of, victims_among
+from bench.chaos.faults import KINDS, FaultKind, FaultTarget, kinds_of, victims_among
 from bench.chaos.result import TIMELINE_HEADING, Chaos, Strike, summary, timeline_row
 from bench.ledger import Ledger, LedgerResult
 from bench.procstat import describe_machine
 
 WORKER, *_ = KINDS
-NODES = next(kind for kind in KINDS if kind.victim is Victim.NODES)
+NODES = next(kind for kind in KINDS if kind.victim is FaultTarget.NODES)
 
 
 def strike(kind: FaultKind = WORKER, **other: Any) -> Strike:

@@ -22,7 +22,7 @@ from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.core.directory.vhosts import Vhost
 from router.core.limits.quota import QueueMeasurement
-from router.core.limits.traffic import POSITION_PRIORITY
+from router.core.protocol.traffic import POSITION_PRIORITY
 from router.core.routing.delivery import Role
 from router.observe.catalogue import BY_NAME
 from router.observe.events import Event, MessageEvent

@@ -14,7 +14,7 @@ from cryptography import x509
 
 from deploy.pki import making
 from deploy.pki.authority import Authority
-from deploy.pki.making import Use
+from deploy.pki.making import CertificateUse
 from router.settings.tls import PkiError, common_names, read_certificates
 
 A, B = "fr.health.hub.samu050", "fr.health.hub.samu51"
@@ -173,7 +173,7 @@ def test_a_certificate_never_outlives_its_authority() -> None:
     now = datetime.now(UTC)
     signer = making.new_signer("short", now, timedelta(days=1))
     made = making.new_certificate(
-        signer, making.new_key(), Use.CLIENT, A, (), now, timedelta(days=365)
+        signer, making.new_key(), CertificateUse.CLIENT, A, (), now, timedelta(days=365)
     )
     assert made.not_valid_after_utc == signer.certificate.not_valid_after_utc
 

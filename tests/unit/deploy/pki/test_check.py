@@ -8,7 +8,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.x509.oid import NameOID
 
 from deploy.pki.check import Checked, check
-from deploy.pki.making import Signer, Use, new_certificate, new_key, new_signer
+from deploy.pki.making import CertificateUse, Signer, new_certificate, new_key, new_signer
 
 NOW = datetime.now(UTC).replace(microsecond=0)
 DAY = timedelta(days=1)
@@ -19,7 +19,7 @@ OTHER = new_signer("root", NOW - 10 * DAY, 3650 * DAY)
 
 def certificate(
     signer: Signer = ROOT,
-    use: Use = Use.CLIENT,
+    use: CertificateUse = CertificateUse.CLIENT,
     name: str = A,
     lifetime: timedelta = 30 * DAY,
     *hosts: str,
@@ -49,9 +49,14 @@ def unusual(*extensions: x509.ExtensionType, names: tuple[str, ...] = (A,)) -> x
 
 def test_the_certificate_check_accepts_valid_client_and_server_certificates() -> None:
     client = found(certificate())
-    assert (client.name, client.use, client.days_left, client.faults) == (A, Use.CLIENT, 30, ())
-    server = found(certificate(ROOT, Use.SERVER, "broker", 7 * DAY, "localhost", "::1"))
-    assert (server.use, server.days_left, server.faults) == (Use.SERVER, 7, ())
+    assert (client.name, client.use, client.days_left, client.faults) == (
+        A,
+        CertificateUse.CLIENT,
+        30,
+        (),
+    )
+    server = found(certificate(ROOT, CertificateUse.SERVER, "broker", 7 * DAY, "localhost", "::1"))
+    assert (server.use, server.days_left, server.faults) == (CertificateUse.SERVER, 7, ())
 
 
 def test_the_certificate_check_reports_expired_and_not_yet_valid_certificates() -> None:
@@ -73,8 +78,8 @@ def test_the_certificate_check_rejects_an_untrusted_authority_that_has_a_trusted
 
 def test_the_certificate_check_rejects_a_certificate_signed_by_a_client() -> None:
     key = new_key()
-    middle = new_certificate(ROOT, key, Use.CLIENT, A, (), NOW, 30 * DAY)
-    leaf = new_certificate(Signer(middle, key), new_key(), Use.CLIENT, A, (), NOW, DAY)
+    middle = new_certificate(ROOT, key, CertificateUse.CLIENT, A, (), NOW, 30 * DAY)
+    leaf = new_certificate(Signer(middle, key), new_key(), CertificateUse.CLIENT, A, (), NOW, DAY)
     assert f"CN={A} is not allowed to sign certificates" in found(leaf, middle).faults
 
 
@@ -103,6 +108,6 @@ def test_the_certificate_check_terminates_and_fails_on_a_long_untrusted_chain(de
     signer, chain = OTHER, [OTHER.certificate]
     for _ in range(depth):
         key = new_key()
-        made = new_certificate(signer, key, Use.CLIENT, A, (), NOW, DAY)
+        made = new_certificate(signer, key, CertificateUse.CLIENT, A, (), NOW, DAY)
         signer, chain = Signer(made, key), [made, *chain]
     assert found(*chain).faults != ()

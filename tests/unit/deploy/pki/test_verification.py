@@ -17,7 +17,15 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from deploy.local.broker_command import find_broker
 from deploy.pki.check import check
-from deploy.pki.making import Signer, Use, key_pem, new_certificate, new_key, new_signer, pem
+from deploy.pki.making import (
+    CertificateUse,
+    Signer,
+    key_pem,
+    new_certificate,
+    new_key,
+    new_signer,
+    pem,
+)
 from tests.support.needs import RABBITMQ, need
 
 NOW = datetime.now(UTC).replace(microsecond=0)
@@ -133,7 +141,7 @@ def taken(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, bool]]
     folder = tmp_path_factory.mktemp("tls")
     key = new_key()
     server = new_certificate(
-        new_signer("x", NOW, DAY), key, Use.SERVER, "x", ("127.0.0.1",), NOW, DAY
+        new_signer("x", NOW, DAY), key, CertificateUse.SERVER, "x", ("127.0.0.1",), NOW, DAY
     )
     (folder / "server.pem").write_bytes(pem(server) + key_pem(key))
     for number, (_, shown, trusted) in enumerate(CHAINS.values()):

@@ -16,9 +16,9 @@ from router.amqp.reader import (
     WRAPPING_BYTES,
     Blocked,
     Closed,
-    Content,
     Event,
     Inbound,
+    ReceivedMessage,
 )
 from router.errors import FrameError
 from tests.unit.router.amqp import wire
@@ -168,7 +168,7 @@ def test_a_routing_key_that_is_not_utf8_comes_back_as_the_same_bytes() -> None:
     payload = b"\x00\x3c\x00\x3c\x01t" + pack(">QB", 5, 0) + b"\x00" + bytes((len(key),)) + key
     data = made_frame(1, CONSUMING, payload) + wire.content(wire.properties(), b"", CONSUMING)
     (event,), passed = fed(data)
-    assert isinstance(event, Content) and passed == b""
+    assert isinstance(event, ReceivedMessage) and passed == b""
     assert event.routing_key.encode("utf-8", "surrogateescape") == key
 
 
@@ -302,7 +302,7 @@ def survive(pieces: list[bytes]) -> None:
         except FrameError:
             return
         assert wire.held_bytes(parser) <= HELD_MAX_BYTES
-        bodies = sum(len(event.body) for event in events if isinstance(event, Content))
+        bodies = sum(len(event.body) for event in events if isinstance(event, ReceivedMessage))
         headers = given_bytes // SHORTEST_HEADER_BYTES
         assert (
             passed_bytes + wire.held_bytes(parser) + bodies
@@ -399,7 +399,7 @@ def test_bodies_sent_in_one_byte_frames_buffer_no_more_than_their_size() -> None
     assert events == []
     assert wire.held_bytes(parser) == len(channels) * (BODY_MAX_BYTES - 1)
     parser.feed(b"".join(made_frame(3, channel, b"x") for channel in channels), events)
-    assert [len(event.body) for event in events if isinstance(event, Content)] == [
+    assert [len(event.body) for event in events if isinstance(event, ReceivedMessage)] == [
         BODY_MAX_BYTES
     ] * len(channels)
     assert wire.held_bytes(parser) == 0
@@ -408,7 +408,7 @@ def test_bodies_sent_in_one_byte_frames_buffer_no_more_than_their_size() -> None
 def test_the_frame_reader_distinguishes_a_basic_return_from_a_delivery() -> None:
     data, event = wire.returned(b"body")
     (seen,), _ = fed(data)
-    assert seen == event and isinstance(seen, Content)
+    assert seen == event and isinstance(seen, ReceivedMessage)
     assert (seen.tag, seen.reply_code, seen.channel) == (0, 312, PUBLISHING)
 
 

@@ -5,7 +5,7 @@ import struct
 from pamqp import base, body, frame, header
 from pamqp.commands import Basic, Channel, Connection
 
-from router.amqp.reader import RAW_HEADER, Blocked, Confirm, Content, Event, Inbound
+from router.amqp.reader import RAW_HEADER, Blocked, Confirm, Event, Inbound, ReceivedMessage
 
 FRAME_MAX_BYTES = 256
 """Small, so that a body of a few hundred bytes takes several frames."""
@@ -43,21 +43,23 @@ def deliver(
     exchange: str = "hubsante",
     routing_key: str = "fr.health.hub.samu050.out.message",
     values: Basic.Properties | None = None,
-) -> tuple[bytes, Content]:
+) -> tuple[bytes, ReceivedMessage]:
     """Return the bytes of a delivery, and the event that the reader must produce for them."""
     values = values or properties(content_type="application/json", delivery_mode=2)
     method = Basic.Deliver("hubex.1.0.dispatch.00", tag, redelivered, exchange, routing_key)
     data = frame.marshal(method, channel) + content(values, payload, channel)
-    return data, Content(channel, tag, redelivered, 0, exchange, routing_key, raw(values), payload)
+    return data, ReceivedMessage(
+        channel, tag, redelivered, 0, exchange, routing_key, raw(values), payload
+    )
 
 
 def returned(
     payload: bytes, *, channel: int = PUBLISHING, values: Basic.Properties | None = None
-) -> tuple[bytes, Content]:
+) -> tuple[bytes, ReceivedMessage]:
     values = values or properties(headers={"x-hub-publish": 7})
     method = Basic.Return(312, "NO_ROUTE", "hub.inbox", "fr.x.in.message")
     data = frame.marshal(method, channel) + content(values, payload, channel)
-    return data, Content(
+    return data, ReceivedMessage(
         channel, 0, False, 312, "hub.inbox", "fr.x.in.message", raw(values), payload
     )
 
@@ -113,7 +115,7 @@ def _event(made: tuple[bytes, Event]) -> Step:
     return made[0], made[1], False
 
 
-def _split(made: tuple[bytes, Content], at_frame: int, between: list[Step]) -> list[Step]:
+def _split(made: tuple[bytes, ReceivedMessage], at_frame: int, between: list[Step]) -> list[Step]:
     """A message with the frames of other channels between its own."""
     data, event = made
     cuts, at = [0], 0

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from yarl import URL
 
 from router.amqp.properties import encode_halves, own
-from router.amqp.reader import Confirm, Content, Event
+from router.amqp.reader import Confirm, Event, ReceivedMessage
 from router.broker import half_open_probe as module
 from router.broker.half_open_probe import ProbeLink
 from router.core.publishing.outcomes import Outcome, OutputKind
@@ -64,8 +64,10 @@ def confirm(number: int = 1, stored: bool = True) -> Confirm:
     return Confirm(5, number, False, stored)
 
 
-def returned(publish: Publish) -> Content:
-    return Content(5, 0, False, 312, publish.exchange, publish.key, publish.raw, publish.body)
+def returned(publish: Publish) -> ReceivedMessage:
+    return ReceivedMessage(
+        5, 0, False, 312, publish.exchange, publish.key, publish.raw, publish.body
+    )
 
 
 async def until_written(count: int = 1) -> FakeLink:

@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from router.cause import Cause
 from router.core.directory.clients import Format
-from router.core.limits.traffic import Traffic
 from router.core.message.envelope import Unread, read_xml
 from router.core.protocol.error_codes import Code, cause, cause_of
+from router.core.protocol.traffic import Traffic
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Decision, Discard, Facts, Park, Refuse, Relay, Retry
 from router.core.routing.delivery import Role, UndeliverableReason, UndeliverableReport

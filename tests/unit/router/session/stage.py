@@ -13,10 +13,10 @@ from pamqp.commands import Basic
 from pamqp.header import ContentHeader
 
 from router import names
-from router.amqp.reader import Blocked, Confirm, Content
+from router.amqp.reader import Blocked, Confirm, ReceivedMessage
 from router.core.directory.clients import Client
 from router.core.limits.quota import Quotas, Use
-from router.core.limits.traffic import POSITION_PRIORITY
+from router.core.protocol.traffic import POSITION_PRIORITY
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.outcomes import CircuitBreaker, Failure, Outcome, OutputKind
 from router.core.publishing.outputs import Output
@@ -425,16 +425,18 @@ class Stage:
         exchange: str = names.ENTRANCE,
         redelivered: bool = False,
         **values: Any,
-    ) -> Content:
+    ) -> ReceivedMessage:
         """Build a delivery for a pipeline, with the next delivery tag."""
         channel = pipeline.consume_number
         tag = self._tags[channel] = self._tags.get(channel, 0) + 1
         raw = raw_properties(**values)
-        return Content(
+        return ReceivedMessage(
             channel, tag, redelivered, 0, exchange, key, raw, body() if payload is None else payload
         )
 
-    def from_hub(self, pipeline: Pipeline, payload: bytes | None = None, **values: Any) -> Content:
+    def from_hub(
+        self, pipeline: Pipeline, payload: bytes | None = None, **values: Any
+    ) -> ReceivedMessage:
         """Like `content`, but for a message that the hub itself published back to the queue."""
         headers = {**published_by(KEY), **values.pop("headers", {})}
         queue = pipeline.source.queue
@@ -477,8 +479,8 @@ class Stage:
             [self.return_of(publish), Confirm(publish.channel, publish.number, False, True)]
         )
 
-    def return_of(self, publish: Publish) -> Content:
-        return Content(
+    def return_of(self, publish: Publish) -> ReceivedMessage:
+        return ReceivedMessage(
             publish.channel, 0, False, 312, publish.exchange, publish.key, publish.raw, publish.body
         )
 

@@ -16,7 +16,7 @@ from router.core.limits.quota import (
     Admission,
     InboxAccount,
 )
-from router.core.limits.traffic import Traffic
+from router.core.protocol.traffic import Traffic
 from router.core.routing.delivery import Role
 from tests.unit.router.core.making import FIRE, SAMU, SDIS, EasyPack, body, rules
 from tests.unit.router.session.stage import QUEUE, SHARED_QUEUE, Stage, message

@@ -14,7 +14,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from msgspec.structs import replace
 
 from router import names
-from router.amqp.reader import Confirm, Content
+from router.amqp.reader import Confirm, ReceivedMessage
 from router.core.directory.clients import Ordering
 from router.core.limits.quota import QueueLimits
 from router.core.protocol.overdue import Overdue, Reason
@@ -100,7 +100,7 @@ class EveryRole(RuleBasedStateMachine):
         stage.pipeline(prefetch=PREFETCH)
         for queue, (role, _, _) in OTHER_QUEUES.items():
             stage.pipeline(queue, role, PREFETCH)
-        self.unacknowledged: dict[Place, Content] = {}
+        self.unacknowledged: dict[Place, ReceivedMessage] = {}
         self.left_to_broker: set[Place] = set()
         """The deliveries that were pending at a hand-over. The worker forgets them at once, and
         they stay unacknowledged until their channel closes."""
@@ -122,7 +122,7 @@ class EveryRole(RuleBasedStateMachine):
             ]
         )
 
-    def deliver(self, contents: list[Content]) -> None:
+    def deliver(self, contents: list[ReceivedMessage]) -> None:
         self.unacknowledged |= {(content.channel, content.tag): content for content in contents}
         self.stage.consumed(list(contents))
 

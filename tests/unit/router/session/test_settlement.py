@@ -14,7 +14,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from msgspec import structs
 
 from router import names
-from router.amqp.reader import Confirm, Content
+from router.amqp.reader import Confirm, ReceivedMessage
 from router.core.directory.clients import Client, Ordering
 from router.core.publishing.outcomes import Outcome, OutputKind
 from router.core.publishing.outputs import Output
@@ -72,7 +72,7 @@ class Input:
         self.publishes: list[Publish] = []
         self.trials: list[tuple[Output, str]] = []
 
-    def begin(self, content: Content) -> None:
+    def begin(self, content: ReceivedMessage) -> None:
         self.tag, self.channel = content.tag, content.channel
         self.deliveries += 1
         self.publishes, self.trials = [], []
@@ -123,7 +123,7 @@ class Books(RuleBasedStateMachine):
 
     # ---- what the broker does --------------------------------------------------------------------
 
-    def content(self, found: Input) -> Content:
+    def content(self, found: Input) -> ReceivedMessage:
         again = found.deliveries > 0
         payload, key = message(found.name), KEY
         values: dict[str, Any] = {"redelivered": again}

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 import pytest
 
 from router.core.limits.quota import Admission, InboxAccount, Quotas
-from router.core.limits.traffic import Traffic
+from router.core.protocol.traffic import Traffic
 from router.session.measuring import Measuring
 from tests.support import seeds
 from tests.unit.router.core.making import DAY_SECONDS, EasyPack, rules

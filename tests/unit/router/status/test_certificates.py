@@ -9,7 +9,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from deploy.pki.making import Signer, pem
 from router.broker.management import Management
-from router.broker.monitor import GUARD, Application, Guard, Monitor, Node, NodeCertificates
+from router.broker.monitor import GUARD, Application, Guard, ListedNode, Monitor, NodeCertificates
 from router.settings.sections import BrokerConfig, Config
 from router.status.certificates import FORGET_SECONDS, CertificateExpiry
 from tests.support.revocation import ends_of, signed
@@ -30,12 +30,14 @@ def config(tmp_path: Path) -> Config:
     return Config(broker=BrokerConfig(ca_file=str(ca), certificate_file=str(own)))
 
 
-def node(name: str, server: Signer, *trusted: Signer) -> Node:
+def node(name: str, server: Signer, *trusted: Signer) -> ListedNode:
     shown, *others = (each.certificate.public_bytes(Encoding.DER) for each in (server, *trusted))
     guard = Guard(
         False, frozenset(), True, {}, certificates=NodeCertificates((shown,), (*others, b"damaged"))
     )
-    return Node(name, True, applications=(Application(GUARD, msgspec.json.encode(guard).decode()),))
+    return ListedNode(
+        name, True, applications=(Application(GUARD, msgspec.json.encode(guard).decode()),)
+    )
 
 
 def test_the_certificate_expiry_of_an_unreachable_node_is_still_shown_for_a_day(
@@ -43,7 +45,7 @@ def test_the_certificate_expiry_of_an_unreachable_node_is_still_shown_for_a_day(
 ) -> None:
     now = [0.0]
     watch = CertificateExpiry(config, None, lambda: now[0])
-    for now[0], first in ((0, node("a", OLD)), (FORGET_SECONDS - 1, Node("a"))):
+    for now[0], first in ((0, node("a", OLD)), (FORGET_SECONDS - 1, ListedNode("a"))):
         watch.take_nodes([first, node("b", NEW)])
         assert watch.expiries() == {("server", "a"): ends_of(OLD), ("server", "b"): ends_of(NEW)}
     now[0] += 2

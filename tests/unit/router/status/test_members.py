@@ -3,14 +3,14 @@
 import json
 from typing import Any
 
-from router.broker.monitor import GUARD, Application, Node
+from router.broker.monitor import GUARD, Application, ListedNode
 from router.status.health import Health
 from router.status.members import DRAINED, NOT_REPORTED, TWO_NODES, member_parts
 
 THREE_LACK = {"v": {"count": 2, "first": "dispatch.00"}, "w": {"count": 1, "first": "hub.cases"}}
 
 
-def node(name: str, lacks: dict[str, Any] | None, **more: Any) -> Node:
+def node(name: str, lacks: dict[str, Any] | None, **more: Any) -> ListedNode:
     facts = {
         "accepts_amqp10": False,
         "peers": [],
@@ -18,10 +18,10 @@ def node(name: str, lacks: dict[str, Any] | None, **more: Any) -> Node:
         "broken": {},
         "lacks": lacks,
     }
-    return Node(name, True, applications=(Application(GUARD, json.dumps(facts)),), **more)
+    return ListedNode(name, True, applications=(Application(GUARD, json.dumps(facts)),), **more)
 
 
-def said(*nodes: Node) -> dict[str, str]:
+def said(*nodes: ListedNode) -> dict[str, str]:
     parts = list(member_parts(nodes, {"v", "w"}))
     assert all((part.health is Health.UP) == (not part.why) for part in parts)
     return {part.name: part.why for part in parts}
@@ -29,7 +29,7 @@ def said(*nodes: Node) -> dict[str, str]:
 
 def test_health_lists_missing_queue_replicas_per_running_node_for_the_hub_vhosts_only() -> None:
     elsewhere = {"of another hub": {"count": 5, "first": "dispatch.00"}}
-    assert said(node("a", elsewhere), node("b", THREE_LACK | elsewhere), Node("stopped")) == {
+    assert said(node("a", elsewhere), node("b", THREE_LACK | elsewhere), ListedNode("stopped")) == {
         "a": "",
         "b": (
             "queues and streams without their member here: 3, such as dispatch.00 of v: "
@@ -39,7 +39,7 @@ def test_health_lists_missing_queue_replicas_per_running_node_for_the_hub_vhosts
 
 
 def test_queue_replica_health_flags_a_node_that_has_not_reported_or_is_in_maintenance() -> None:
-    nodes = node("a", None), Node("b", True), node("c", THREE_LACK, being_drained=True)
+    nodes = node("a", None), ListedNode("b", True), node("c", THREE_LACK, being_drained=True)
     assert said(*nodes) == {"a": NOT_REPORTED, "b": NOT_REPORTED, "c": DRAINED}
 
 

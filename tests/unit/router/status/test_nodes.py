@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from router.broker.monitor import GUARD, Application, Node
+from router.broker.monitor import GUARD, Application, ListedNode
 from router.status.health import Health
 from router.status.nodes import (
     APPROVED_TAG,
@@ -22,22 +22,28 @@ from router.status.nodes import (
 WELL = {"accepts_amqp10": False, "peers": [], "has_cluster_tls": True, "broken": {}}
 
 
-def node(name: str, peers: str, closed: dict[str, int] | None = None, **more: Any) -> Node:
+def node(name: str, peers: str, closed: dict[str, int] | None = None, **more: Any) -> ListedNode:
     """Return a node's report. `peers` has one letter for each node that it reaches."""
     facts = WELL | {"peers": list(peers), "closed": closed or {}}
-    return Node(name, True, applications=(Application(GUARD, json.dumps(facts)),), **more)
+    return ListedNode(name, True, applications=(Application(GUARD, json.dumps(facts)),), **more)
 
 
-def said(nodes: list[Node], after_seconds: float = CUT_SECONDS) -> list[tuple[Health, str]]:
+def said(nodes: list[ListedNode], after_seconds: float = CUT_SECONDS) -> list[tuple[Health, str]]:
     seen = Nodes()
     seen.parts(nodes, 0.0)
     return [(part.health, part.why) for part in seen.parts(nodes, after_seconds)]
 
 
 def test_health_lists_each_broker_node_with_its_problem() -> None:
-    stock = Node("c", True, applications=(Application("rabbit"),))
+    stock = ListedNode("c", True, applications=(Application("rabbit"),))
     assert said(
-        [node("a", "bcd"), node("b", "acd", mem_alarm=True), stock, Node("d", True), Node("e")]
+        [
+            node("a", "bcd"),
+            node("b", "acd", mem_alarm=True),
+            stock,
+            ListedNode("d", True),
+            ListedNode("e"),
+        ]
     ) == [
         (Health.UP, ""),
         (Health.DEGRADED, "memory alarm: publishers are blocked"),
@@ -47,8 +53,8 @@ def test_health_lists_each_broker_node_with_its_problem() -> None:
     ]
 
 
-@pytest.mark.parametrize("b", [node("b", "c"), Node("b")], ids=["c answers", "a answers"])
-def test_health_reports_a_network_partition_on_both_affected_nodes(b: Node) -> None:
+@pytest.mark.parametrize("b", [node("b", "c"), ListedNode("b")], ids=["c answers", "a answers"])
+def test_health_reports_a_network_partition_on_both_affected_nodes(b: ListedNode) -> None:
     assert said([node("a", "c"), b, node("c", "ab")]) == [
         (Health.DEGRADED, "its link to b is cut"),
         (Health.DEGRADED, "its link to a is cut"),
@@ -57,14 +63,14 @@ def test_health_reports_a_network_partition_on_both_affected_nodes(b: Node) -> N
 
 
 def test_a_node_that_just_stopped_is_reported_as_down_and_not_as_partitioned() -> None:
-    assert said([node("a", "c"), Node("b"), node("c", "ab")], CUT_SECONDS - 1)[1] == (
+    assert said([node("a", "c"), ListedNode("b"), node("c", "ab")], CUT_SECONDS - 1)[1] == (
         Health.DOWN,
         UNREACHED,
     )
 
 
 def test_a_cluster_node_that_reaches_no_other_node_is_degraded() -> None:
-    assert said([node("a", ""), Node("b"), Node("c")])[0] == (
+    assert said([node("a", ""), ListedNode("b"), ListedNode("c")])[0] == (
         Health.DEGRADED,
         "it reaches no other node",
     )
@@ -87,9 +93,9 @@ def test_health_names_a_client_that_a_node_disconnected_since_the_first_poll() -
     )
 
 
-def guarded(running: bool = True, **facts: Any) -> Node:
+def guarded(running: bool = True, **facts: Any) -> ListedNode:
     facts = WELL | facts
-    return Node("a", running, applications=(Application(GUARD, json.dumps(facts)),))
+    return ListedNode("a", running, applications=(Application(GUARD, json.dumps(facts)),))
 
 
 def test_health_flags_unapproved_broker_administrators_and_always_flags_guest() -> None:
@@ -105,7 +111,7 @@ def test_health_flags_unapproved_broker_administrators_and_always_flags_guest() 
 
 
 def test_a_node_that_is_reachable_but_not_running_is_reported_as_starting() -> None:
-    nodes = [node("a", "bc"), Node("b"), node("c", "ab")]
+    nodes = [node("a", "bc"), ListedNode("b"), node("c", "ab")]
     assert said(nodes, CUT_SECONDS - 1)[1] == (Health.DOWN, UNREACHED), (
         "its peers may not have noticed its end yet"
     )
@@ -113,10 +119,10 @@ def test_a_node_that_is_reachable_but_not_running_is_reported_as_starting() -> N
 
 
 def test_a_node_whose_modules_are_of_another_release_is_named_once_the_routers_agree() -> None:
-    def with_modules(name: str, **facts: str) -> Node:
-        return Node(name, True, applications=(Application(GUARD, json.dumps(WELL | facts)),))
+    def with_modules(name: str, **facts: str) -> ListedNode:
+        return ListedNode(name, True, applications=(Application(GUARD, json.dumps(WELL | facts)),))
 
-    def why(node: Node, modules: str) -> str:
+    def why(node: ListedNode, modules: str) -> str:
         return Nodes().parts([node], 0.0, modules)[0].why
 
     assert why(with_modules("a", modules="new"), "new") == ""

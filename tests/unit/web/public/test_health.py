@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from router.broker.monitor import Node, QueueDepth
+from router.broker.monitor import ListedNode, QueueDepth
 from router.core.directory.clients import Client, Naming
 from router.core.directory.version import Content
 from router.core.directory.vhosts import PartnerLink, Vhost
@@ -105,7 +105,7 @@ def test_public_health_has_the_same_json_keys_as_the_national_hub() -> None:
     }
 
 
-ALARM = Nodes().parts([Node("secret", running=True, disk_free_alarm=True)], 0.0)
+ALARM = Nodes().parts([ListedNode("secret", running=True, disk_free_alarm=True)], 0.0)
 CASES: dict[str, tuple[list[Part], BrokerView, str]] = {
     "one version of 15-15 is not read": (
         [],

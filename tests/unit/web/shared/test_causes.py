@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from router.broker.monitor import Node, QueueDepth
+from router.broker.monitor import ListedNode, QueueDepth
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.core.protocol.error_codes import Code
@@ -67,7 +67,7 @@ def test_with_its_own_router_down_the_overview_says_messages_pass_only_if_anothe
 
 
 def test_the_overview_shows_a_broker_alarm_as_the_single_cause_of_stalled_queues() -> None:
-    nodes = Nodes().parts([Node("rabbit@a", running=True, disk_free_alarm=True)], 0.0)
+    nodes = Nodes().parts([ListedNode("rabbit@a", running=True, disk_free_alarm=True)], 0.0)
     assert rows(*nodes, degraded(PartKind.QUEUES), watch="hears nothing") == ["none", "alarm"]
 
 
@@ -78,7 +78,7 @@ def test_the_overview_does_not_mistake_an_expired_revocation_list_for_a_broker_o
 
 
 def test_the_overview_shows_no_extra_queue_replica_row_for_an_unresponsive_node() -> None:
-    nodes = [Node(f"rabbit@{name}", running=True) for name in "abc"]
+    nodes = [ListedNode(f"rabbit@{name}", running=True) for name in "abc"]
     members = list(member_parts(nodes, ["v"]))
     assert rows(*Nodes().parts(nodes, 0.0), *members) == ["all", "management"], (
         "it has just started"

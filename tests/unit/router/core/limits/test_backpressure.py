@@ -11,7 +11,7 @@ from router.core.limits.backpressure import (
     latest_resume_at,
 )
 from router.core.limits.quota import InboxAccount, QueueLimits, QueueMeasurement
-from router.core.limits.traffic import Traffic
+from router.core.protocol.traffic import Traffic
 
 START = 100.0
 

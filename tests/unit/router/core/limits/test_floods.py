@@ -3,7 +3,7 @@
 import pytest
 
 from router.core.limits.floods import REMEMBERED_SECONDS, FloodDetector
-from router.core.limits.traffic import Traffic
+from router.core.protocol.traffic import Traffic
 
 KIB = 1024
 

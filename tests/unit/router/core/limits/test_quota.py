@@ -21,7 +21,7 @@ from router.core.limits.quota import (
     Quotas,
     Use,
 )
-from router.core.limits.traffic import Traffic
+from router.core.protocol.traffic import Traffic
 from tests.support import seeds
 
 KIB, MIB = 1 << 10, 1 << 20

@@ -6,11 +6,13 @@ from itertools import permutations
 import pytest
 from msgspec import DecodeError
 
-from router.conversions.vehicles import Fleet, Vehicle
+from router.conversions.vehicles import Fleet, StoredVehicle
 from router.core.routing.fleets import CLIENT_MAX_BYTES, KEPT_SECONDS, Fleets, fits
 
 MIB = 1024 * 1024
-FIRST, SECOND, THIRD = (Fleet((Vehicle(name, "", None, "SMUR", None, True),)) for name in "abc")
+FIRST, SECOND, THIRD = (
+    Fleet((StoredVehicle(name, "", None, "SMUR", None, True),)) for name in "abc"
+)
 
 
 def test_the_newest_vehicle_state_wins_regardless_of_arrival_order_and_clock_skew() -> None:
@@ -54,7 +56,7 @@ def test_a_client_that_floods_the_vehicle_store_evicts_only_its_own_oldest_cases
 
 
 def test_a_flood_does_not_push_the_vehicle_states_of_other_clients_out_of_their_stream() -> None:
-    writer, large = Fleets(), Fleet((Vehicle("x" * 60_000, "", None, "SMUR", None, True),))
+    writer, large = Fleets(), Fleet((StoredVehicle("x" * 60_000, "", None, "SMUR", None, True),))
     stream = [writer.put("quiet", f"{number}", FIRST, 0.0, MIB) for number in range(300)]
     stream += [writer.put("flood", f"{number}", large, number, MIB) for number in range(100)]
     late, kept = Fleets(), stream[-20:]
@@ -84,7 +86,7 @@ def test_a_vehicle_state_belongs_to_one_case_of_one_client() -> None:
 
 def test_a_vehicle_state_is_written_with_older_ones_only_as_far_as_they_fit_the_message() -> None:
     """The broker would close the channel of a larger message."""
-    large = Fleet((Vehicle("x" * 10_000, "", None, "SMUR", None, True),))
+    large = Fleet((StoredVehicle("x" * 10_000, "", None, "SMUR", None, True),))
     assert fits(large, 11_000) and not fits(large, 10_000)
     for max_bytes, is_renewed in ((MIB, True), (11_000, False)):
         fleets = Fleets()
@@ -94,7 +96,7 @@ def test_a_vehicle_state_is_written_with_older_ones_only_as_far_as_they_fit_the_
 
 def test_a_client_beyond_its_memory_limit_loses_its_own_oldest_vehicle_state() -> None:
     fleets = Fleets()
-    large = Fleet((Vehicle("x" * (CLIENT_MAX_BYTES // 3), "", None, "SMUR", None, True),))
+    large = Fleet((StoredVehicle("x" * (CLIENT_MAX_BYTES // 3), "", None, "SMUR", None, True),))
     cases = [("other", "a"), ("samu", "a"), ("samu", "b"), ("samu", "b"), ("samu", "c")]
     for now, case in enumerate(cases):
         fleets.put(*case, large, now, MIB)

@@ -8,7 +8,11 @@ from router.broker.management import ManagementError
 from router.core.directory.clients import Client
 from router.settings.config import Config
 from web.sandbox.connection import software
-from web.sandbox.connection.software import PAGE_CONNECTION_NAME, Connection, software_connections
+from web.sandbox.connection.software import (
+    PAGE_CONNECTION_NAME,
+    SoftwareConnection,
+    software_connections,
+)
 
 
 def test_client_software_connections_exclude_the_web_ui_and_are_unknown_if_the_api_fails(
@@ -39,6 +43,9 @@ def test_client_software_connections_exclude_the_web_ui_and_are_unknown_if_the_a
     ]
     api = Mock(get=Mock(side_effect=[listed, ManagementError("away")]))
     monkeypatch.setattr(software, "monitor_api", lambda _: api)
-    own = [Connection("2", "v", "hubex client a", False), Connection("3", "w", "LRM 4", True)]
+    own = [
+        SoftwareConnection("2", "v", "hubex client a", False),
+        SoftwareConnection("3", "w", "LRM 4", True),
+    ]
     assert software_connections(Config(), Client("fr.health.a", logins=("x", "a"))) == own
     assert software_connections(Config(), Client("a")) is None
