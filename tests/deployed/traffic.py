@@ -29,8 +29,8 @@ from tests.support.tls import context
 PAUSE_SECONDS: Final = 0.1
 SILENCE_SECONDS: Final = 20.0
 CONNECT_SECONDS: Final = 4.0
-"""A client gives up a silent connection, and a silent address, as docs/how-to/three-sites.md
-advises."""
+"""A client gives up a silent connection, and a silent address, as
+docs/protocol.md#when-a-machine-dies advises."""
 SETTLE_SECONDS: Final = 180.0
 INBOX: Final = f"{RECIPIENT}.in.message"
 

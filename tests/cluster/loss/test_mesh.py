@@ -1,5 +1,5 @@
 """Two linked hubs under load while the link, the far broker or the far router fails
-(docs/concepts/linked-hubs.md)."""
+(docs/delivery.md#linked-hubs)."""
 
 import time
 from collections.abc import Iterator
