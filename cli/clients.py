@@ -104,22 +104,22 @@ def add(
     kit: Annotated[
         Path | None,
         typer.Option(
-            metavar="DIR", help="Write everything that the client's editor needs into this folder."
+            metavar="DIR", help="Write everything that the client's vendor needs into this folder."
         ),
     ] = None,
     config: ConfigFile = None,
 ) -> None:
     """Add a client to the hub, with its queues, broker user and rights.
 
-    The command prints what the client's editor needs to connect to each vhost. With --kit it writes
+    The command prints what the client's vendor needs to connect to each vhost. With --kit it writes
     files instead: a certificate, samples, and working clients in Python, Node and Java, in one
     folder for each vhost if there are several. The certificate is issued only by a hub with a
     private authority (`hubex pki`).
 
     The client may send as soon as the command ends. Repeating the command changes nothing. For an
-    existing client, it sets the editor and the format, and adds vhosts and logins; the naming and
-    the routes stay (see `hubex clients move`). A new client with several vhosts of one perimeter
-    receives on the first of them.
+    existing client, it sets the vendor (--editor) and the format, and adds vhosts and logins; the
+    naming and the routes stay (see `hubex clients move`). A new client with several vhosts of one
+    perimeter receives on the first of them.
     """
     with _failing():
         settings = settings_of(config)

@@ -1,6 +1,6 @@
 """`hubex recette`: the commands for the acceptance book ("cahier de recette").
 
-They check a book, play it against an editor's software, or play the editor's side.
+They check a book, play it against a vendor's software, or play the vendor's side.
 """
 
 import asyncio
@@ -297,7 +297,7 @@ def play(
     invitation: Invitation = "",
     config: ConfigFile = None,
 ) -> None:
-    """Play the editor's side of every case that is run for this client, until Ctrl-C.
+    """Play the vendor's side of every case that is run for this client, until Ctrl-C.
 
     This is meant for demonstrations and tests. The command logs in to the broker as `hubex recv`
     does.

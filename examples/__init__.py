@@ -1,4 +1,4 @@
-"""Whole clients for editors to copy, and all sample messages: see README.md."""
+"""Whole clients for vendors to copy, and all sample messages: see README.md."""
 
 from pathlib import Path
 from typing import Final

@@ -19,7 +19,10 @@ HUB_VHOST: Final = "hubex"
 """The default of `hub.vhost`, the vhost for the directory and the events, closed to clients."""
 
 HEALTH_PREFIX: Final = "fr.health."
-"""The start of the id of a health client. Without the final dot, `fr.healthy` would match too."""
+"""The start of the id of each client of the health service.
+
+Without the final dot, `fr.healthy` would match too.
+"""
 
 # ---- exchanges, and queues of the same name ------------------------------------------------------
 

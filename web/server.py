@@ -1,7 +1,7 @@
 """The web server that `hubex ihm` runs.
 
 This module puts together the pages of three audiences: the hub's operators (`operators/`), software
-editors who test their clients (`sandbox/`), and the public (`public/`).
+vendors who test their clients (`sandbox/`), and the public (`public/`).
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""Computes the directory's content after clients are added or removed. Does no I/O.
+"""Computes the directory of clients after some are added or removed. Does no I/O.
 
 Invariant: adding never takes a vhost or a login away from a client. Blocking a client is in
 `admin/topology/blocking.py`.
@@ -29,7 +29,7 @@ class Wanted(Struct, frozen=True):
 def with_client(content: Content, wanted: Wanted) -> Content:
     """Return the content with a new client added, or with an existing client updated.
 
-    An update sets the editor and the format, and adds vhosts and logins. Raises NotPossible for a
+    An update sets the vendor and the format, and adds vhosts and logins. Raises NotPossible for a
     new client without a vhost, for a change of the queues' naming scheme (which would replace the
     client's queues), and for turning a real client into a test client.
     """

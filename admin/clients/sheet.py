@@ -30,7 +30,7 @@ class Sample(Struct, frozen=True):
 
 
 def sheet(config: Config, vhost: str, client: Client, sample_of: Sample | None) -> str:
-    """Format what an editor needs to connect to one vhost: address, names, limits and a sample."""
+    """Format what a vendor needs to connect to one vhost: address, names, limits and a sample."""
     broker = config.broker
     delivery = config.delivery
     topology = config.topology

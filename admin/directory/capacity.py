@@ -1,4 +1,4 @@
-"""Checks the directory against the size limits of one cluster (docs/how-to/scale.md#limits).
+"""Checks the directory of clients against one cluster's limits (docs/how-to/scale.md#limits).
 
 A change that adds clients gets a warning near a limit, and is refused beyond one that the broker
 enforces. The whole directory is stored as one message, so the broker's largest message limits its

@@ -1,4 +1,7 @@
-"""Validates a directory, and finds all its errors rather than the first. No I/O."""
+"""Validates the list of the hub's vhosts, clients and routes (the "directory").
+
+It finds all the errors rather than only the first, and does no I/O.
+"""
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence

@@ -1,4 +1,4 @@
-"""A three-way merge of an operator's file with the directory on the broker. No I/O.
+"""A three-way merge of an operator's file with the directory of clients on the broker. No I/O.
 
 As in git, "base" is the version that the file was made from, "mine" is the file, and "theirs" is
 the version in force. No edit of either side is dropped, and nothing is guessed: what cannot be

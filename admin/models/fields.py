@@ -1,4 +1,4 @@
-"""Presents a pack's models as lists of labelled fields, for people to read, compare and search.
+"""Presents the data models as lists of labelled fields, for people to read, compare and search.
 
 The fields come from the pack's own JSON Schemas, so they show what the hub enforces.
 """

@@ -1,4 +1,4 @@
-"""Keeps the directory file that operators edit in step with the directory on the broker.
+"""Keeps the file that operators edit in step with the directory of clients on the broker.
 
 Invariant: an outdated file does not silently undo other operators' changes. The file stores the
 number of the directory version that it last agreed with (`version`), so it may be copied, kept in

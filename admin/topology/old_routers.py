@@ -1,4 +1,4 @@
-"""Refuses a version of the directory that a running router could not read. No I/O."""
+"""Refuses a version of the directory of clients that a running router could not read. No I/O."""
 
 from collections.abc import Iterable, Iterator, Mapping
 

@@ -1,4 +1,4 @@
-"""Helpers that `hubex validate` and `hubex convert` share, to load a pack and read files."""
+"""Helpers that `hubex validate` and `hubex convert` share, to load schemas and read files."""
 
 import errno
 import os

@@ -24,7 +24,7 @@ _PUBLIC: Final = 0o644
 def write_kit(config: Config, version: Version, client_id: str, target: Path) -> None:
     """Write a client's starter kit into `target`, with a folder for each vhost if it has several.
 
-    From then on the editor's software acts as the client, and the web pages no longer do. Raises
+    From then on the vendor's software acts as the client, and the web pages no longer do. Raises
     PkiError, OSError or SettingsError.
     """
     clients = version.content.clients

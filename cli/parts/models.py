@@ -1,4 +1,4 @@
-"""Loads the message models of a pack, for the commands that show them."""
+"""Loads one version of the data models (a "pack"), for the commands that show them."""
 
 from pathlib import Path
 

@@ -34,6 +34,8 @@ def run_and_clean_up(command: Sequence[str]) -> int:
     The first stop signal asks the command to stop; a second one kills it at once. If the command
     died of a signal, the exit code is 128 plus the signal's number, as in a shell. The stop signals
     stay blocked afterwards, so the caller should exit.
+
+    This works only on Linux. Elsewhere, the command replaces this process and nothing is killed.
     """
     if sys.platform != "linux":  # Local brokers, like subreapers, exist only on Linux.
         os.execv(command[0], list(command))

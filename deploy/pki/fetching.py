@@ -152,7 +152,10 @@ def _read_sources(
 
 
 def _places(given: str) -> list[str]:
-    """Return the files of `given` if it is a folder, or else `given` itself."""
+    """Return the sorted paths of the files in the folder `given`, except hidden files.
+
+    If `given` is not a folder that can be read, return a list that holds only `given`.
+    """
     try:
         return sorted(
             str(each) for each in Path(given).iterdir() if not each.is_dir() and each.name[0] != "."

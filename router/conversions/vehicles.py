@@ -192,9 +192,9 @@ def leave_out(
 
 
 class _Case:
-    """Applies one message to the vehicle state of a case.
+    """Applies one message to what the hub has stored about the vehicles of a case.
 
-    Each public method returns the vehicles to put in the outgoing RC-RI.
+    Each public method returns the vehicles for the list that goes to the fire service (RC-RI).
     """
 
     def __init__(self, known: Fleet, context: Context, clock: _Clock) -> None:
@@ -407,9 +407,12 @@ def _describe(known: StoredVehicle, listed: StoredVehicle) -> StoredVehicle:
 
 
 def _is_same_engagement(known: StoredVehicle, listed: StoredVehicle) -> bool:
-    """Return whether a listed vehicle continues its stored assignment to the case.
+    """Return whether two records describe the same assignment ("engagement") of a vehicle.
 
-    A request or mission id may be added later, but after a final status it means a new engagement.
+    They do if the stored vehicle `known` is still on the case's list, both records have the same
+    time of assignment, and their request and mission ids do not contradict each other. `listed` may
+    add an id that `known` lacks, unless `known` has reached a final status: then the added id shows
+    that the vehicle was assigned again.
     """
     has_new_id = any(new and not old for old, new in _pair_ids(known, listed))
     is_anew = _have_other_ids(known, listed) or (

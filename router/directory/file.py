@@ -1,4 +1,4 @@
-"""Reads and writes the directory's file, `clients.toml`.
+"""Reads and writes the file that holds the directory of clients, `clients.toml`.
 
 The file lists vhosts, links, clients and the sharing policy
 (docs/reference/configuration.md#clientstoml). Operators edit it, and `hubex topology apply` reads

@@ -1,4 +1,4 @@
-"""Reads the directory from the stream `hub.directory` in the hub's own vhost.
+"""Reads the directory of clients from the stream `hub.directory` in the hub's own vhost.
 
 Each message of the stream is a whole version, and the last one is in force. It stays in force while
 the broker is unreachable, and if a newer version cannot be decoded

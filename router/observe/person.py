@@ -78,7 +78,10 @@ def _account_name(uid: int) -> str:
 
 
 def _login_name() -> str:
-    """Return the account that logged in to this session, which sudo and su do not change, or ""."""
+    """Return the account that logged in to this session, which sudo and su do not change.
+
+    Return "" if that account is root or is unknown, or if nobody logged in.
+    """
     # KeyError: a container may inherit the number from whoever started its runtime, and has no such
     # account.
     with suppress(OSError, ValueError, KeyError):

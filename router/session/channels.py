@@ -298,7 +298,10 @@ class Channels:
             await self._publishing.close_channel(publishing)
 
     async def _close_drained(self, pipeline: Pipeline) -> bool:
-        """Stop deciding, settle what was published, then close the consuming channel.
+        """Stop routing a queue's messages, finish those under way, and close the consuming channel.
+
+        A message that was already published is acknowledged once the broker has confirmed the
+        publish. The broker delivers the other messages again.
 
         No `basic.cancel` is sent (docs/delivery.md#order). Return False if the pipeline failed
         meanwhile, in which case it is already being restarted.

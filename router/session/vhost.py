@@ -179,7 +179,10 @@ class VhostSession:
         self._status(False, "stopped")
 
     async def stop(self, deadline_seconds: float) -> None:
-        """Stop deciding, settle the inputs confirmed within the deadline, and disconnect."""
+        """Stop routing messages, finish those under way, and disconnect.
+
+        A consumed message is acknowledged if the broker confirms its publish within the deadline.
+        """
         self._stopping.set()
         connections = self._connections
         if connections is not None:

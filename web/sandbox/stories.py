@@ -42,7 +42,7 @@ def groups() -> list[dict[str, Any]]:
 
     The cards come from `index.json`.
 
-    Each card also gets its `model`, and `health_only` if only health clients may exchange it.
+    Each card also gets its `model`, and `health_only` if only the health service may use it.
     """
     found: list[dict[str, Any]] = orjson.loads((_FOLDER / "index.json").read_bytes())
     for card in (card for group in found for card in group["stories"]):

@@ -43,7 +43,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     editor: str = ""
     naming: Naming = Naming.IN_OUT
     format: Format | None = None
-    """None means JSON for health clients and XML for all others (see `wire_format`)."""
+    """None means JSON for the health service's clients and XML for others (see `wire_format`)."""
     test: bool = False
     """Whether this is a test client, which exchanges messages only with other test clients.
 

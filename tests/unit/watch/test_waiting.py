@@ -440,7 +440,9 @@ def test_a_message_resent_long_after_a_refusal_is_tracked_even_if_its_clock_is_b
     assert waiting_ids(store) == ids
 
 
-def test_beyond_the_rate_limit_only_delivered_messages_count_as_untracked(store: Store) -> None:
+def test_messages_skipped_by_the_rate_limit_are_counted_only_if_delivered_and_not_positions(
+    store: Store,
+) -> None:
     events = [event("1"), event("2", action="parked"), event("3", use_case="GEO-POS")]
     followed = store.waiting.take(events, 0.0, lambda _: False)
     assert (followed.untracked, followed.kept, waiting_ids(store)) == (1, [], [])

@@ -20,6 +20,7 @@ from web.shared.parties import Party
 from web.shared.requests import answer, guest_of, off_loop, party_of
 
 MOST_FOLDED_BYTES: Final = 4_000_000
+"""The largest total size of the bodies that are merged ("folded") into the state of a case."""
 _CODED_FIELDS: Final = (
     ("priority", "createCaseHealth", "qualification.details.priority"),
     ("sex", "createCaseHealth", "patient.identity.strictFeatures.sex"),
@@ -69,10 +70,12 @@ def _parties_of(row: MessageRow) -> Pair:
 def _delivered_copies(
     history: History, party: Party, rows: Sequence[MessageRow]
 ) -> list[list[Copy] | None]:
-    """Return `History.delivered_copies` for each row.
+    """Return, for each row's message, the bodies that its recipient got and that `party` may see.
 
-    Older messages beyond `MOST_FOLDED_BYTES` count as unreadable, and so do all messages of a real
-    client.
+    An entry is None if the recipient does not have the message, and [] if the content is unknown or
+    withheld. Bodies are counted from the newest message back, and are withheld once their total
+    size exceeds `MOST_FOLDED_BYTES`. All are withheld unless `party` is a test client for which the
+    web pages may act.
     """
     found: list[list[Copy] | None] = []
     size_bytes = 0

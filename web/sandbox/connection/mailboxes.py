@@ -1,6 +1,6 @@
 """Consumes the inboxes of the test clients that are operated from a web page.
 
-Invariant: this module never reads the inboxes of a client whose player is the editor's software
+Invariant: this module never reads the inboxes of a client whose player is the vendor's software
 (see `players`). It reads another test client's inboxes while one of that client's pages is open,
 and for a minute longer. A message is stored before it is acknowledged to the broker.
 """
@@ -103,7 +103,7 @@ class Mailboxes:
     async def _attend(self, party: Party) -> None:
         """Start and stop the web page's consumer of a client's inboxes, as needed.
 
-        The need changes when the client's pages open or close, and when the editor's software takes
+        The need changes when the client's pages open or close, and when the vendor's software takes
         over the inboxes or hands them back.
         """
         name = party.name

@@ -1,4 +1,4 @@
-"""Stores the "player" of each test client: its web page, or its editor's software.
+"""Stores the "player" of each test client: its web page, or its vendor's software.
 
 The player is the one that consumes the client's inboxes. The choice is always explicit, and is
 never guessed from the broker's connections.

@@ -21,7 +21,7 @@ from web.shared.parties import Party
 def facts(
     config: Config, party: Party, robot: str, receiving_vhosts: Sequence[str]
 ) -> list[tuple[str, str]]:
-    """Return the settings that an editor copies into the software, as (label key, value) pairs."""
+    """Return the settings that a vendor copies into the software, as (label key, value) pairs."""
     client = party.client
     broker = config.broker
     return [

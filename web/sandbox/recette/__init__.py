@@ -1,12 +1,14 @@
-"""Acceptance testing ("recette"), by which an editor proves that its software works.
+"""Acceptance testing ("recette"), by which a vendor proves that its software works.
+
+Names in the code call the software's vendor the "editor" (French "éditeur").
 
 An acceptance book is a list of test cases. A case is a sequence of steps, in each of which the
-editor's software sends or receives one message. A run is one execution of a case against a robot,
+vendor's software sends or receives one message. A run is one execution of a case against a robot,
 and ends with a verdict (docs/reference/acceptance-book.md).
 
 - `book` reads books. The book that hubex ships is in `examples/messages/book/`.
 - `values`, `texts`, `comparison`, `times`, `story`, `run` and `confirmation` do no I/O.
 - `runner` executes runs through the robot, `store` saves them, and `api` serves them.
 - `view` and `report` present the results.
-- `remote` is the API's client, for `hubex recette run` and for the simulated editor in `play`.
+- `remote` is the API's client, for `hubex recette run` and for the simulated vendor in `play`.
 """

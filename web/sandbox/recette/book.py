@@ -52,9 +52,10 @@ class Step(
     frozen=True,
     rename={"ignored": "ignoredProperties", "overridden": "idOverrideProperties"},
 ):
-    """One message of a test case. `type` says whether the editor sends or receives it.
+    """One message of an acceptance test case.
 
-    Several fields allow None, because the published book has null for an empty cell.
+    `type` says whether the software under test sends or receives the message. Several fields allow
+    None, because the published list of test cases (the "book") has null where a value is empty.
     """
 
     id: str | int
@@ -94,7 +95,7 @@ class Step(
 
     @property
     def right_kinds(self) -> tuple[str, ...]:
-        """The values of `distributionKind` that the editor may use for this step.
+        """The values of `distributionKind` that the vendor may use for this step.
 
         See docs/reference/acceptance-book.md#what-is-compared.
         """
@@ -113,7 +114,7 @@ class Step(
 
 
 class Case(Struct, frozen=True):
-    """One test case of a book: a sequence of messages between the editor and a robot."""
+    """One test case of a book: a sequence of messages between the vendor and a robot."""
 
     category: str
     label: str

@@ -1,7 +1,7 @@
-"""Compares a message that an editor sent with the file of a book's step. No I/O.
+"""Compares a message that a vendor sent with the file of a book's step. No I/O.
 
-Invariant: the editor may choose the id of a patient, request, resource or note at its first
-mention, and must then keep it. The editor's ids map one to one to the book's ids, even where the
+Invariant: the vendor may choose the id of a patient, request, resource or note at its first
+mention, and must then keep it. The vendor's ids map one to one to the book's ids, even where the
 book ignores the field (docs/reference/acceptance-book.md#what-is-compared).
 
 The work is bounded, because it runs on the event loop that serves all guests.
@@ -32,7 +32,7 @@ from web.sandbox.recette.values import (
 
 BINDING: Final = ("patient", "note", "resource", "requestId")
 _MOST_ID_CHARACTERS: Final = 300
-"""The longest id accepted, because the robot repeats an editor's id as often as a book asks."""
+"""The longest id accepted, because the robot repeats a vendor's id as often as a book asks."""
 _FULL_NAMES: Final = (("nonStrictFeatures", "complete"), ("detailedName", "complete"))
 """The fields that software composes of a person's names, in its own order and case, or omits."""
 _GAP: Final = 0.6

@@ -1,4 +1,4 @@
-"""Simulates an editor's software in acceptance runs, for `hubex recette play`.
+"""Simulates a vendor's software in acceptance runs, for `hubex recette play`.
 
 The simulation acknowledges the messages that arrive on the broker, and sends each message that the
 API says the current run expects. On request, it makes one deliberate mistake in each case.
@@ -85,7 +85,7 @@ def _others(place: FieldPath, value: Any, models: Models, model: str) -> Iterato
 
 
 class Editor:
-    """The simulated editor's software.
+    """The simulated vendor's software.
 
     `say` is called with a line of text for each message, and `tell` with a line for each problem.
     """

@@ -106,7 +106,7 @@ class Attempt(Struct):
     """The distributionIDs of the step's message. Each resend adds a new id."""
     answer_id: str = ""
     supplier: Supplier = ""
-    """Whether the software or the page sent the editor's message or answer in this step.
+    """Whether the software or the page sent the vendor's message or answer in this step.
 
     The value is "" in runs that release 1.0.0 stored.
     """
@@ -122,7 +122,7 @@ class Attempt(Struct):
     times: list[Time] = []
     """The date-times in `content` that passed their checks."""
     status: str = ""
-    """The distributionStatus of the editor's message."""
+    """The distributionStatus of the vendor's message."""
 
     def remark(
         self, now: float, french: str, english: str, distribution_id: str = "", case_id: str = ""
@@ -193,7 +193,7 @@ class Run(Struct):
 
     @property
     def awaited(self) -> int | None:
-        """The index of the step that expects the editor's next message, or None.
+        """The index of the step that expects the vendor's next message, or None.
 
         It may lie after the current step, because the software may be ahead of the tester.
         """
@@ -208,7 +208,7 @@ class Run(Struct):
     def timed(self) -> list[tuple[Step, Attempt]]:
         """The steps whose timeout is running, including steps that the tester has left.
 
-        In an attended run, a step in which the editor sends has no timeout.
+        In an attended run, a step in which the vendor sends has no timeout.
         """
         return [
             (step, attempt)
@@ -242,7 +242,7 @@ def verdict_of_value(value: Value, is_attended: bool) -> Verdict:
 def verdict_of_step(attempt: Attempt, is_attended: bool) -> Verdict:
     """Return a step's verdict.
 
-    The step is incomplete if the web page sent its message or answer in place of the editor's
+    The step is incomplete if the web page sent its message or answer in place of the vendor's
     software.
     """
     ended = Verdict.RIGHT if attempt.ended_at and attempt.supplier != "page" else Verdict.INCOMPLETE
@@ -343,7 +343,7 @@ def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
 
 
 def _new_owner(run: Run, step: Step, content: dict[str, Any]) -> dict[FieldPath, str]:
-    """Expect the robot as `owner` if the editor hands the case over to an unknown party."""
+    """Expect the robot as `owner` if the vendor hands the case over to an unknown party."""
     place = step.root, "owner"
     if step.model not in _WITH_OWNER or is_within(place, select(step.ignored, step.content)):
         return {}
@@ -365,7 +365,7 @@ def _ignored(run: Run, step: Step) -> tuple[str | None, ...]:
 def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
     """Make step `at` the current step, and return the content that the robot must now send.
 
-    Return None if the step has already begun, or if the editor is the sender.
+    Return None if the step has already begun, or if the vendor is the sender.
     """
     run.at = at
     attempt = run.attempts[at]
@@ -384,7 +384,7 @@ def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
 def reset(run: Run, at: int) -> None:
     """Discard the result of a step, so that it can be done again.
 
-    The robot will generate the same ids again, and the editor's ids are learned anew.
+    The robot will generate the same ids again, and the vendor's ids are learned anew.
     """
     old = run.attempts[at]
     run.attempts[at] = Attempt(number=old.number + bool(old.began_at))
@@ -473,7 +473,7 @@ def step_that_sent(run: Run, distribution_id: str) -> int | None:
 
 
 def wants(run: Run, content: dict[str, Any]) -> bool:
-    """Return whether the editor's content has the model and the case that the run expects next."""
+    """Return whether the vendor's content has the model and the case that the run expects next."""
     at = run.awaited
     if at is None:
         return False
@@ -490,7 +490,7 @@ def wants(run: Run, content: dict[str, Any]) -> bool:
 def take(
     run: Run, read: Summary, envelope: dict[str, Any], pack: Pack, now: float, supplier: Supplier
 ) -> int | None:
-    """Apply a message from the editor to the run.
+    """Apply a message from the vendor to the run.
 
     Return the index of the step that the message belongs to, or None if it is no step's message.
     """
@@ -578,7 +578,7 @@ def _take_answer(
     supplier: Supplier,
     is_awaited: bool,
 ) -> None:
-    """Apply the editor's acknowledgement or error report to the step that it refers to."""
+    """Apply the vendor's acknowledgement or error report to the step that it refers to."""
     answer_id = read.distribution_id
     about = reference_in(content)
     at = step_that_sent(run, about)
@@ -774,7 +774,7 @@ def _status_due(run: Run, at: int) -> str:
 
 
 def _compare(run: Run, at: int, read: Summary, content: dict[str, Any]) -> Comparison:
-    """Compare the editor's message with a step's file, and store the results in the step."""
+    """Compare the vendor's message with a step's file, and store the results in the step."""
     step = run.case.steps[at]
     attempt = run.attempts[at]
     known = run.ids

@@ -1,4 +1,4 @@
-"""Executes the acceptance runs of all editors through the robots, on the event loop.
+"""Executes the acceptance runs of all vendors through the robots, on the event loop.
 
 Invariant: a run is read, changed and stored without an `await` in between. A robot's message is
 stored before it is published and until it is confirmed, so a run survives a restart of any process.
@@ -41,7 +41,7 @@ LATE_SECONDS: Final = 600.0
 
 
 class Runner:
-    """Drives acceptance runs: sends the robot's messages, takes the editor's, and times steps.
+    """Drives acceptance runs: sends the robot's messages, takes the vendor's, and times steps.
 
     To wait for a change of any run, await the event `more`: each change sets it and then replaces
     it. Methods raise sqlite3.Error.
@@ -270,7 +270,7 @@ class Runner:
                         self.save(run)
 
     def _note_refusals(self) -> None:
-        """Add a remark to open runs for each message of the editor that the hub has refused.
+        """Add a remark to open runs for each message of the vendor that the hub has refused.
 
         The refusals come from the history, because a refused message never reaches the robot.
         """
@@ -326,7 +326,7 @@ def _has_waited(run: Run) -> bool:
 def _choose(
     runs: list[Run], ended: list[Run], distribution_id: str, content: dict[str, Any], now: float
 ) -> Run | None:
-    """Return the run that an editor's message belongs to, or None.
+    """Return the run that a vendor's message belongs to, or None.
 
     `runs` are the open runs, the most recently changed first. `ended` are the runs of the message's
     case that have just ended.

@@ -1,4 +1,4 @@
-"""Checks an editor's message against the earlier messages of its run (the "story"). No I/O.
+"""Checks a vendor's message against the earlier messages of its run (the "story"). No I/O.
 
 `comparison` looks at one message alone. This module reads the message after the earlier ones, as a
 recipient would, and reports where it contradicts itself or them
@@ -59,7 +59,7 @@ _STATUS_ROOTS: Final = ("resourcesInfo", "resourcesInfoCisu", "resourcesStatus")
 class Story(Struct, frozen=True):
     """The earlier steps of a run, against which a new message is checked.
 
-    `told` has each content that was sent, with whether the editor sent it. `in_book` has the book's
+    `told` has each content that was sent, with whether the vendor sent it. `in_book` has the book's
     files of the same steps, followed by the file of the step that is being checked.
     """
 

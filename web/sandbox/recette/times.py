@@ -1,4 +1,4 @@
-"""Checks that the editor's date-times are in the same order as in the book. No I/O.
+"""Checks that the vendor's date-times are in the same order as in the book. No I/O.
 
 Software dates its messages with the real time, so only the order counts. The rules and their
 reasons are in docs/reference/acceptance-book.md#the-story.

@@ -72,11 +72,11 @@ class Kind(StrEnum):
     EQUAL = "equal"
     DIFFERENT = "different"
     EXTRA = "extra"
-    """The editor filled a field that the book's file lacks. That alone is not an error."""
+    """The vendor filled a field that the book's file lacks. That alone is not an error."""
     CONTRADICTION = "contradiction"
     """The value contradicts the rest of its message, or an earlier message."""
     SURPLUS = "surplus"
-    """The editor sent a message of the case that no step expects. `received` is its id."""
+    """The vendor sent a message of the case that no step expects. `received` is its id."""
     FAULT = "fault"
     """An acknowledgement or a message is missing or wrong. A tester cannot accept this failure."""
 
@@ -279,7 +279,7 @@ def renew(
         elif key := id_key(place, value, side):
             unique = sha256(f"{seed} {key}".encode()).hexdigest()[:8].upper()
             family = family_of(place)
-            if family == _ORGANISATION:  # nobody knows yet whether it is the editor's
+            if family == _ORGANISATION:  # nobody knows yet whether it is the vendor's
                 news[place] = ids.get(key, author if side == "send" else value)
             else:
                 news[place] = ids.setdefault(

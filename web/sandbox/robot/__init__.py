@@ -1,1 +1,1 @@
-"""The robots: automatic test clients that answer an editor who has no partner to test with."""
+"""The robots: automatic test clients that answer a vendor who has no partner to test with."""

@@ -156,8 +156,8 @@ class Robots:
     async def partners_of(self, party: Party) -> list[Party]:
         """Return the robots that a client can exchange messages with on its vhost.
 
-        For a health client, the robots of other services (such as fire) come first; any other
-        client gets only health robots. Raises ClientError or SettingsError.
+        For a client of the health service, the robots of other services (such as fire) come first.
+        Any other client gets only the health service's robots. Raises ClientError or SettingsError.
         """
         return sorted(
             (

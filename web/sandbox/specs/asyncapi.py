@@ -1,4 +1,8 @@
-"""Generates the hub's AsyncAPI 3 document from a pack, the configuration and the directory."""
+"""Generates the hub's AsyncAPI 3 document.
+
+It is made from the schemas of one version of the data models (a "pack"), the configuration, and the
+list of the hub's vhosts, clients and routes (the "directory").
+"""
 
 import re
 from collections.abc import Iterable, Iterator

@@ -1,4 +1,4 @@
-"""Reads the documents that the hub gives to editors: the protocol, and the French guides."""
+"""Reads the documents that the hub gives to vendors: the protocol, and the French guides."""
 
 import re
 from pathlib import Path

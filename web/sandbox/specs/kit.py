@@ -1,4 +1,4 @@
-"""Builds a client's starter kit: the files that an editor needs to connect for the first time.
+"""Builds a client's starter kit: the files that a vendor needs to connect for the first time.
 
 A kit has certificates, sample messages, three example programs, a README with the steps to follow,
 and the French documents.
@@ -145,8 +145,9 @@ def kit(
 def robot_for(config: Config, directory: Directory, client: Client) -> str:
     """Return the id of the robot to which a client should write first, or "" if there is none.
 
-    The robot is a health client, because such a client may receive every model. A robot on the
-    client's own vhost is preferred.
+    A robot is a test client that answers automatically. Only robots of the health service (whose
+    ids start with `fr.health.`) are chosen, because they may receive every type of message. The
+    client must be allowed to write to the robot. A robot on the client's own vhost is preferred.
     """
     routes = filter(None, map(directory.route, config.ihm.robots))
     played = (route for route in routes if route.reader.test and route.vhost in config.ihm.vhosts)
@@ -181,8 +182,8 @@ def _samples(
 ) -> Iterator[tuple[str, bytes]]:
     """Yield the name of each model that the hub would deliver for the client, with a sample.
 
-    A sample is addressed to the robot if possible. Otherwise a health client writes to itself, and
-    a client of any other service (such as fire) writes to a health client.
+    A sample is addressed to the robot if possible. Otherwise a client of the health service writes
+    to itself, and a client of any other service (such as fire) writes to one of the health service.
     """
     directory = rules.directory
     now = datetime.now().astimezone()

@@ -1,4 +1,4 @@
-"""Exports a pack's models for editors' tools, as self-contained JSON Schemas and as tables."""
+"""Exports the data models for vendors' tools, as self-contained JSON Schemas and as tables."""
 
 from collections.abc import Iterator
 from pathlib import Path

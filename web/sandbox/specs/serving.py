@@ -58,7 +58,8 @@ def _read(request: Request) -> Response:
 async def _kit(request: Request) -> Response:
     """Serve the starter kit of `hubex clients add --kit` as a ZIP file.
 
-    From then on, the page leaves a test client's inboxes to the editor's software.
+    If the kit is for a test client, the web pages then stop reading that client's inboxes, so that
+    the vendor's own software receives the messages.
     """
     party = await party_of(request)
     sandbox = sandbox_of(request)

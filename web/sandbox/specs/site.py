@@ -175,7 +175,7 @@ def _group(entry: ModelEntry | UseCase, models: Models) -> str:
     """Return the group in which the pages list a model.
 
     The group is `shared` if all emergency services (health, fire, police) use the model, `health`
-    if only health clients do, and `around` if the model is not about a case.
+    if only the health service does, and `around` if the model is not about a case.
     """
     if not isinstance(entry, UseCase) or not entry.header or entry.model.startswith("TECHNICAL"):
         return "around"

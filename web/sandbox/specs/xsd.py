@@ -1,6 +1,6 @@
-"""Generates the XML Schema of a pack.
+"""Generates the XML Schema of one version of the data models (a "pack").
 
-Editors download this schema, and the tests use it as an independent check of the hub's XML parser.
+Vendors download this schema, and the tests use it as an independent check of the hub's XML parser.
 It is derived from the parsed JSON Schemas, and shares nothing else with `validators.xml`.
 
 There is one file for each namespace: the envelope's (`main.xsd`), the message's (the base

@@ -150,7 +150,7 @@ def test_a_partly_delivered_message_is_logged_as_a_success_with_its_error_report
 
 
 @pytest.mark.parametrize(("quoted", "pages"), [("createCase", 1), ("geoPositionsUpdate", 0)])
-def test_an_undelivered_client_error_report_pages_unless_it_quotes_a_position(
+def test_a_clients_undelivered_error_report_raises_the_alert_counter_unless_about_a_position(
     tmp_path: Path, quoted: str, pages: int
 ) -> None:
     deaf = replace(SDIS, reports=False)
