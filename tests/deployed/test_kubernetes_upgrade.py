@@ -45,9 +45,9 @@ def test_the_upgrade_from_3_0_0_brings_routers_modules_and_rules_and_loses_nothi
 ) -> None:
     checkout = f"CHECKOUT={site.checkout_of(NEWER)}\n"
     with site.traffic():
-        site.run(checkout + commands("cp -r . ~/site"))
+        said = site.run(checkout + commands("cp -r . ~/site") + commands("ln -sfn"))
+        assert "nothing to change" in said
         site.folder = STATE / "site"
-        assert "nothing to change" in site.run(checkout + commands("ln -sfn"))
         site.wait_whole()
     for part in ("administration", "router", "watch", "ihm"):
         assert NEWER in site.run(f"on {part} hubex --version")
