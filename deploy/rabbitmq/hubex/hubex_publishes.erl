@@ -2,8 +2,8 @@
 %% and the dead-letter queue. Also keeps a client's messages in order, whatever low priorities it
 %% gives them, and refuses a publish inside a transaction. See docs/concepts/broker.md#publishes.
 %%
-%% Invariant: only the flooding user's own channels are slowed. Besides transactions, only a flood
-%% of oversized properties is refused. The module changes only the decoded copy of the properties.
+%% Invariant: only the flooding user's own channels are slowed, and only transactions are refused.
+%% The module changes only the decoded copy of the properties.
 %% The queue reads priority and expiration from that copy once, at the publish. It stores the
 %% client's original bytes, and those are what the hub's workers receive.
 -module(hubex_publishes).
@@ -28,9 +28,6 @@
 -define(TURN_MS, 250).
 -define(EXPIRING_MAX_BYTES, (4 * ?MIB)).
 -define(EXPIRING_MS, 60000).
--define(USUAL_PROPERTIES_BYTES, (4 * 1024)).
--define(OUTSIZED_MAX_BYTES, (32 * ?MIB)).
--define(OUTSIZED_MS, 60000).
 -define(DELAY_MS, 5000).
 
 -define(CHANNELS, hubex_publishing_channels).
@@ -88,9 +85,7 @@ refuse_in_transaction() ->
 %% that cannot be decoded are left for the channel to refuse.
 admit(Content, User) ->
     ets:insert(?CHANNELS, {self(), User}),
-    {BodyBytes, PropertiesBytes} = {rabbit_basic:msg_size(Content), properties_bytes(Content)},
-    limit_outsized_properties(User, PropertiesBytes, BodyBytes),
-    Bytes = max(?LEAST_BYTES, BodyBytes + PropertiesBytes),
+    Bytes = max(?LEAST_BYTES, rabbit_basic:msg_size(Content) + properties_bytes(Content)),
     wait_for_turn(User, Bytes),
     try rabbit_binary_parser:ensure_content_decoded(Content) of
         Decoded ->
@@ -106,14 +101,6 @@ properties_bytes(Content) ->
         none -> 0;
         Encoded -> byte_size(Encoded)
     end.
-
-%% RabbitMQ 4.2 counts only bodies against a queue's limit, so a flood of large headers could fill the disk.
-limit_outsized_properties(User, PropertiesBytes, BodyBytes) when PropertiesBytes > ?USUAL_PROPERTIES_BYTES, PropertiesBytes > BodyBytes ->
-    {Before, _} = count({outsized, User}, PropertiesBytes, ?OUTSIZED_MS),
-    Before < ?OUTSIZED_MAX_BYTES orelse close_channel_once(
-        "trop de grands en-tetes : raccourcissez-les / too many large headers: shorten them");
-limit_outsized_properties(_, _, _) ->
-    true.
 
 %% A closing channel drops the publishes that were under way, but it still shows them to this module.
 %% A second error would send a second `channel.close`, and the client's answer to it would make the

@@ -7,10 +7,12 @@ from collections.abc import Iterator
 import pytest
 
 from deploy.local import LocalCluster
+from router.broker.queues import dispatch_max_bytes
 from router.core.directory.clients import Client
 from router.names import DEAD_SHARD, INBOX_EXCHANGE, dispatch_queue
 from tests.support.amqp import Closed, Properties
 from tests.support.hub import MIB, Hub, removed_afterwards, wait_until
+from tests.support.needs import RABBITMQ_4_3
 from tests.support.party import Party
 
 SMALL_EXPIRING_MAX = 512
@@ -95,24 +97,19 @@ def test_the_broker_throttles_a_burst_of_publishes_to_its_byte_rate_limit_and_st
     assert hub.admin.depth(dispatch_queue(party.id)) == 41
 
 
-def test_a_flood_of_large_headers_without_bodies_closes_its_channel(hub: Hub, party: Party) -> None:
-    """RabbitMQ 4.2 counts only bodies against a queue's limit, so such a flood could fill the
-    disk."""
-    headers = {"padding": "x" * 100_000}
-    with pytest.raises(Closed) as refusal:
-        for _ in range(50):
-            for _ in range(10):
-                party.publish(b"", headers=headers)
-            assert party.amqp.confirm()
-    assert refusal.value.code == PRECONDITION_FAILED
-    assert 300 < hub.admin.depth(dispatch_queue(party.id)) < 400
-
-    party.send(b"the connection is still open")
-    log = hub.cluster.nodes[0].folder / "log" / "node.log"
-    errors = wait_until(
-        "the broker logs the refusal", lambda: log.read_text().count("large headers")
-    )
-    assert errors == 1, "the publishes that were under way must not close the channel again"
+@pytest.mark.needs(RABBITMQ_4_3)
+def test_a_flood_of_large_headers_without_bodies_is_nacked_at_the_limit_of_its_queue(
+    hub: Hub, party: Party
+) -> None:
+    """RabbitMQ 4.2 counts only bodies, so there such a flood could fill the disk."""
+    padding = "x" * 100_000
+    fitting = dispatch_max_bytes(hub.bench.config, vhosts=1) // len(padding)
+    for _ in range(fitting // 10 + 10):
+        for _ in range(10):
+            party.publish(b"", headers={"padding": padding})
+        if not party.amqp.confirm():
+            return
+    pytest.fail("the queue has taken more than its limit")
 
 
 def test_a_publish_inside_a_transaction_closes_only_its_channel_and_stores_nothing(
@@ -127,6 +124,11 @@ def test_a_publish_inside_a_transaction_closes_only_its_channel_and_stores_nothi
 
     party.send(b"with a confirm")
     assert hub.admin.depth(dispatch_queue(party.id)) == 1
+    log = hub.cluster.nodes[0].folder / "log" / "node.log"
+    errors = wait_until(
+        "the broker logs the refusal", lambda: log.read_text().count("inside a transaction")
+    )
+    assert errors == 1, "the publishes that were under way must not close the channel again"
 
 
 def test_a_client_may_acknowledge_inside_a_transaction(hub: Hub, party: Party) -> None:
