@@ -13,6 +13,7 @@ from tests.deployed.documents import (
     BROKEN,
     LAST_RELEASE,
     NEWER,
+    SENDER,
     VHOST,
     commands,
     unpack_last_release,
@@ -99,7 +100,13 @@ def test_the_cron_job_saves_what_a_restore_needs(site: Site) -> None:
         {commands("restic restore")}""")
     assert STOLEN in (site.folder / "clients.toml").read_text()
     assert "revoked" in site.run(". release/commands.sh kubernetes; hubex pki list")
-    changes = site.run("kubectl apply -k .").splitlines()
-    assert [
-        line for line in changes if line.startswith("secret/") and "unchanged" not in line
-    ] == []
+    differences = site.run("diff -rq ~/lost pilot || true").splitlines()
+    assert sorted(differences) == [
+        f"Only in {STATE}/lost/tls: clients",
+        f"Only in {STATE}/lost: audit.log",
+        "Only in pilot: hubex.toml",
+        "Only in pilot: repository",
+    ]
+    site.run(
+        f"kubectl apply -k .; hubex pki renew {SENDER}; test -e pilot/tls/clients/{SENDER}.pem"
+    )
