@@ -1,7 +1,6 @@
 """`hubex run`: runs the hub itself, a supervisor and its workers, until a signal stops it."""
 
 import os
-from importlib.metadata import version
 from pathlib import Path
 from typing import Annotated
 
@@ -96,7 +95,6 @@ def serve(settings: Config, path: Path | None) -> int:
         metrics = SupervisorMetrics(
             lambda: supervisor.status,
             lambda: log.lost_lines,
-            version("hubex"),
             broker.certificates.expiries,
             stuck.messages,
             lambda: probe.parts(),

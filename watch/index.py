@@ -115,16 +115,12 @@ class Index:
         self._database.executemany("INSERT INTO term VALUES (?, ?, ?)", terms)
         self._database.execute("UPDATE newest SET number = ?", (number,))
 
-    def trim(self, now: float) -> int:
-        """Drop the events beyond the limits of age, count and size. Raises sqlite3.Error.
-
-        Return how many events were dropped early, to free space.
-        """
+    def trim(self, now: float) -> None:
+        """Drop the events beyond the limits of age, count and size. Raises sqlite3.Error."""
         database = self._database
         oldest = self.oldest
         last = self.last
-        in_time = self._first_since(now - KEPT_SECONDS)
-        first = max(in_time, last + 1 - EVENTS_MAX)
+        first = max(self._first_since(now - KEPT_SECONDS), last + 1 - EVENTS_MAX)
         pages, free, page_bytes = (
             database.execute(f"PRAGMA {name}").fetchone()[0]
             for name in ("page_count", "freelist_count", "page_size")
@@ -134,7 +130,6 @@ class Index:
         if first > oldest:
             database.execute("DELETE FROM event WHERE number < ?", (first,))
             database.execute("DELETE FROM term WHERE slice < ?", (first >> SLICE_BITS,))
-        return first - in_time
 
     # ---- reading ---------------------------------------------------------------------------------
 

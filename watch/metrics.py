@@ -12,7 +12,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from router.core.directory.version import Content
 from router.core.protocol.overdue import Reason
 from router.observe.catalogue import METRICS, Home, Metric, MetricType
-from watch.api import ClientDay, ClientStatus
+from watch.api import ClientStatus
 from watch.client_status import Judgement
 from watch.listening import Listener
 
@@ -20,11 +20,8 @@ ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 360
 """The histogram buckets of acknowledgement times: software takes seconds, people minutes."""
 BLIND_SECONDS: Final = 60.0
 """Client statuses are hidden as stale if event time has not advanced for this long."""
-OF_A_DAY: Final = tuple(metric for metric in METRICS if metric.name.startswith("hubex_watch_day_"))
 
-_OWN: Final = tuple(
-    metric for metric in METRICS if metric.home is Home.WATCH and metric not in OF_A_DAY
-)
+_OWN: Final = tuple(metric for metric in METRICS if metric.home is Home.WATCH)
 _FAMILY: Final[dict[MetricType, Any]] = {
     MetricType.COUNTER: CounterMetricFamily,
     MetricType.GAUGE: GaugeMetricFamily,
@@ -115,17 +112,3 @@ class Registry(CollectorRegistry):
         for name, labels, value in self._read():
             families[name].add_metric(labels, value)
         return [*families.values(), *super().collect()]
-
-
-def day_samples(days: Iterable[ClientDay]) -> Iterator[Sample]:
-    """Yield the samples of `/metrics/clients` from each client's statistics of the last day."""
-    for day in days:
-        yield "hubex_watch_day_connected_seconds", (day.client,), day.connected_seconds
-        yield "hubex_watch_day_observed_seconds", (day.client,), day.observed_seconds
-        yield "hubex_watch_day_messages", (day.client, "sent"), day.sent
-        yield "hubex_watch_day_messages", (day.client, "received"), day.received
-        for cause, count in day.refused.items():
-            yield "hubex_watch_day_refusals", (day.client, cause), count
-        for percentile, seconds in (("50", day.median_seconds), ("95", day.p95_seconds)):
-            if seconds is not None:
-                yield "hubex_watch_day_acknowledgement_seconds", (day.client, percentile), seconds

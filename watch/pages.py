@@ -28,14 +28,13 @@ from watch.api import (
     IDS_MAX,
     OVERDUE,
     WAIT_SECONDS_MAX,
-    ClientDay,
     Events,
     EventsError,
     Query,
     Summary,
 )
 from watch.index import PARTIES, is_named, listed_ids
-from watch.metrics import OF_A_DAY, Findings, Registry, day_samples
+from watch.metrics import Findings
 from watch.store import FILE_ERRORS, Store, Unusable, is_damage
 
 MOST_CONNECTIONS: Final = 64
@@ -55,10 +54,8 @@ class WatchPages:
         self._file = file
 
     def routes(self) -> list[Route]:
-        of_a_day = Registry(OF_A_DAY, lambda: day_samples(self._read(self._days)))
         return [
             metrics_route(self._findings.registry),
-            Route("/metrics/clients", metrics_route(of_a_day).endpoint),
             Route("/events", self._events),
             Route("/summary", lambda _: json_response(self._read(self._summarise))),
             Route("/livez", self._livez),
@@ -107,20 +104,17 @@ class WatchPages:
 
     def _summarise(self, store: Store) -> Summary:
         day = store.daily
+        content = self._findings.content
         hears = self._findings.hears
         statuses = self._findings.statuses
         return Summary(
             hears,
             day.last_forwarded_at(),
             day.minutes(),
-            self._days(store),
+            day.clients(client.id for client in (content.clients if content else ())),
             statuses,
             day.latency(),
         )
-
-    def _days(self, store: Store) -> list[ClientDay]:
-        content = self._findings.content
-        return store.daily.clients(client.id for client in (content.clients if content else ()))
 
     async def _livez(self, request: Request) -> Response:
         return json_response({"alive": True})

@@ -254,9 +254,7 @@ class Watch:
         if findings.damage:
             raise Unusable(findings.damage)
         if time.monotonic() - self._trimmed_at > TRIM_SECONDS:
-            forgotten, early = self._store.trim(time.time())
-            counts["hubex_watch_forgotten_total"] += forgotten
-            counts["hubex_watch_events_early_total"] += early
+            counts["hubex_watch_forgotten_total"] += self._store.trim(time.time())
             self._trimmed_at = time.monotonic()
 
     # ---- judging ---------------------------------------------------------------------------------

@@ -192,10 +192,10 @@ class Store:
             self.waiting.set_doubtful()
             return None
 
-    def trim(self, now: float) -> tuple[int, int]:
+    def trim(self, now: float) -> int:
         """Apply the limits of age and size to all tables, at the epoch time `now`.
 
-        Return how many waiting messages and how many events were dropped early to free space.
+        Return how many waiting messages were dropped early to free space.
         """
         if not self._file.exists():
             raise Unusable("it is missing")
@@ -204,7 +204,9 @@ class Store:
                 aside.unlink()
         with transaction(self.database):
             self.daily.trim(now)
-            return self.waiting.trim(self.position().time.now), self.index.trim(now)
+            forgotten = self.waiting.trim(self.position().time.now)
+            self.index.trim(now)
+        return forgotten
 
 
 def open_store(file: Path, report: Callable[[str], None], damage: str = "") -> Store:

@@ -1,5 +1,7 @@
 """The catalogue of all metrics. /metrics and the table in the documentation are made from it.
 
+An alert, a dashboard, a runbook or the bench must use each metric.
+
 A metric's name includes its unit. Label values come from the code, the configuration, the directory
 or the packs, so no input can create a series. The number of series therefore needs no limit; a
 limit would hide series from the alerts. The only label that comes from a message is `party`, and
@@ -70,9 +72,6 @@ METRICS: Final = (
         _C,
         ("vhost", "reason"),
         "Inputs settled without an output",
-    ),
-    Metric(
-        "hubex_messages_expired_total", _C, ("vhost",), "Parked messages that reached their end"
     ),
     Metric("hubex_possible_duplicates_total", _C, ("vhost",), "Outputs marked possible duplicate"),
     Metric(
@@ -201,18 +200,12 @@ METRICS: Final = (
         "Connections by role (consume, publish) and state (open, blocked, down)",
     ),
     Metric(
-        "hubex_connection_failures_total", _C, ("vhost", "role"), "Connections lost while in use"
-    ),
-    Metric(
         "hubex_broker_failures_total",
         _C,
         ("vhost", "failure"),
         "What broke between the hub and the broker (blocked, consumer_cancelled, channel_closed, "
         "undeliverable, deliveries_stopped, connection_lost, heartbeat_missed, silent, "
         "not_stored), once for each session or queue that it hit",
-    ),
-    Metric(
-        "hubex_blocked_seconds_total", _C, ("vhost",), "Time a publishing connection was blocked"
     ),
     # The events for `hubex watch` (hub.events).
     Metric("hubex_events_published_total", _C, (), "Events that the broker stored for the watch"),
@@ -315,7 +308,6 @@ METRICS: Final = (
         "Log lines the supervisor lost",
         _SUPERVISOR,
     ),
-    Metric("hubex_build_info", _G, ("version",), "1, labelled with the hub's version", _SUPERVISOR),
     # `hubex watch`, on its own page.
     Metric(
         "hubex_client_waiting",
@@ -348,13 +340,8 @@ METRICS: Final = (
         _WATCH,
     ),
     Metric(
-        "hubex_watch_events_early_total",
-        _C,
-        (),
-        "Events that went for room before their 24 hours",
-        _WATCH,
+        "hubex_watch_unreadable_total", _C, (), "Batches of events that it could not decode", _WATCH
     ),
-    Metric("hubex_watch_unreadable_total", _C, (), "Batches that were no events", _WATCH),
     Metric(
         "hubex_watch_forgotten_total",
         _C,
@@ -367,44 +354,6 @@ METRICS: Final = (
         _H,
         ("vhost",),
         "From the inbox to the acknowledgement",
-        _WATCH,
-    ),
-    Metric(
-        "hubex_watch_day_connected_seconds",
-        _G,
-        ("client",),
-        "Time connected in the last day",
-        _WATCH,
-    ),
-    Metric(
-        "hubex_watch_day_observed_seconds",
-        _G,
-        ("client",),
-        "Time of it in which the watch could tell",
-        _WATCH,
-    ),
-    Metric(
-        "hubex_watch_day_messages",
-        _G,
-        ("client", "direction"),
-        "Messages delivered in the last day, sent or received, "
-        "without acknowledgements and reports",
-        _WATCH,
-    ),
-    Metric(
-        "hubex_watch_day_refusals",
-        _G,
-        ("client", "cause"),
-        "Its messages refused in the last day, by error code, `policy` for the sharing policy, "
-        "or `quota`;"
-        " `unread_answers` counts the answers to it that were refused for quota",
-        _WATCH,
-    ),
-    Metric(
-        "hubex_watch_day_acknowledgement_seconds",
-        _G,
-        ("client", "percentile"),
-        "Time that it took to acknowledge in the last day: median (50) and 95, within 5 %",
         _WATCH,
     ),
 )

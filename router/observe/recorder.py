@@ -103,7 +103,6 @@ class Recorder:
         self._received = counts.cell("hubex_messages_received_total", vhost)
         self._forwarded = counts.cell("hubex_messages_forwarded_total", vhost)
         self._possible_duplicates = counts.cell("hubex_possible_duplicates_total", vhost)
-        self._expired = counts.cell("hubex_messages_expired_total", vhost)
         self._delivery = counts.latency("hubex_delivery_seconds", vhost)
         self._confirm = counts.latency("hubex_confirm_seconds", vhost)
         self._outcomes: dict[tuple[OutputKind, Outcome], Cell] = {
@@ -336,7 +335,6 @@ class Recorder:
                 return  # the watch's request is retried, not the message that it names
             event = self._event(Action.RETRIED, delivery, decision.reason, delay)
         elif decision.reason == names.REASON_PARKED_EXPIRED:
-            self._expired.n += 1
             event = self._discarded(Action.EXPIRED, delivery, decision)
         elif delivery.role is not _OVERDUE:
             event = self._discarded(Action.DISCARDED, delivery, decision)

@@ -124,7 +124,6 @@ class SupervisorMetrics(Collector):
         self,
         status: Callable[[], HubStatus],
         lost_lines: Callable[[], int],
-        version: str,
         expiries: Callable[[], Mapping[tuple[str, str], float]] = dict,
         stuck: Callable[[], Mapping[str, int]] = dict,
         parts: Callable[[], Iterable[Part]] = list,
@@ -133,7 +132,6 @@ class SupervisorMetrics(Collector):
     ) -> None:
         self._status = status
         self._lost_lines = lost_lines
-        self._version = version
         self._expiries = expiries
         self._stuck = stuck
         self._parts = parts
@@ -187,7 +185,6 @@ class SupervisorMetrics(Collector):
                 ((vhost,), messages) for vhost, messages in self._stuck().items()
             ],
             "hubex_supervisor_log_lines_lost_total": [((), self._lost_lines())],
-            "hubex_build_info": [((self._version,), 1)],
         }
 
 

@@ -395,10 +395,8 @@ class Worker:
             for role, now in session.connection_states().items():
                 for state in ("open", "blocked", "down"):
                     cell("hubex_connections", vhost, role, state).n = int(state == now)
-                cell("hubex_connection_failures_total", vhost, role).n = session.failures[role]
             for failure, count in session.broken.items():
                 cell("hubex_broker_failures_total", vhost, failure).n = count
-            cell("hubex_blocked_seconds_total", vhost).n = session.blocked_seconds
             cell("hubex_hand_overs_total", vhost).n = session.hand_overs
         cell("hubex_log_lines_lost_total").n = self._log.lost_lines
         cell("hubex_log_written_seconds").n = self._log.written_at

@@ -64,7 +64,7 @@ class Settings(Struct, frozen=True):
 class Connections:
     """The consuming and the publishing connection of a session, until either fails.
 
-    `alarm(blocked, seconds)` is called when the broker starts or stops blocking publishers.
+    `alarm(blocked)` is called when the broker starts or stops blocking publishers.
     """
 
     def __init__(
@@ -74,17 +74,15 @@ class Connections:
         settings: Settings,
         scope: ConnectionScope,
         flow: Flow,
-        lost: Callable[[str], None],
-        alarm: Callable[[bool, float], None],
+        alarm: Callable[[bool], None],
         others: OtherVhosts,
         measuring: Measuring,
         isolate: bool = False,
     ) -> None:
         """Prepare the connections without opening them.
 
-        `tls` is called for each connection, so that it gets the newest certificates. `lost(role)`
-        is called when a connection ends while in use. With `isolate`, each queue is consumed on a
-        separate connection.
+        `tls` is called for each connection, so that it gets the newest certificates. With `isolate`,
+        each queue is consumed on a separate connection.
         """
         self._settings = settings
         self.scope = scope
@@ -100,8 +98,7 @@ class Connections:
             role: str, on_events: Callable[[list[Event]], None], on_writable: Callable[[bool], None]
         ) -> Link:
             def on_lost(why: str) -> None:
-                if scope.broke(Failure.CONNECTION_LOST, f"{role} connection: {why}"):
-                    lost(role)
+                scope.broke(Failure.CONNECTION_LOST, f"{role} connection: {why}")
 
             return Link(url(role), settings.max_body_bytes, on_events, on_writable, on_lost, tls())
 
@@ -227,9 +224,9 @@ class Connections:
             case ReadInputs(reading):
                 for link in self._consuming_links():
                     link.pause_reading(not reading)
-            case Alarm(blocked, seconds):
+            case Alarm(blocked):
                 self.scope.alarm(blocked)
-                self._alarm(blocked, seconds)
+                self._alarm(blocked)
 
     # ---- probes ----------------------------------------------------------------------------------
 

@@ -178,7 +178,7 @@ class Flow:
             for pipeline in self.pipelines.values():
                 pipeline.waiting.shift(now - since)
                 pipeline.outputs.shift(now - since)
-            self.shared.outbox.requests.append(Alarm(False, now - since))
+            self.shared.outbox.requests.append(Alarm(False))
 
     # ---- turns -----------------------------------------------------------------------------------
 

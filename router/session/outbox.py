@@ -67,10 +67,9 @@ class Broken(Struct, frozen=True):
 
 
 class Alarm(Struct, frozen=True):
-    """A notification that the broker began to block publishers, or stopped after `seconds`."""
+    """A notification that the broker began or stopped blocking publishers."""
 
     blocked: bool
-    seconds: float = 0.0
 
 
 class ReadInputs(Struct, frozen=True):

@@ -88,10 +88,6 @@ class VhostSession:
         self._ready = False
         self._subscribed: dict[str, int] = {}
         self._stopping = asyncio.Event()
-        self.blocked_seconds = 0.0
-        """The total time that the broker blocked publishers, excluding an alarm in progress."""
-        self.failures = {"consume": 0, "publish": 0}
-        """The number of connections lost while in use, by role."""
         self.broken = dict.fromkeys(Failure, 0)
         """The count of each kind of failure between the hub and the broker."""
 
@@ -216,7 +212,6 @@ class VhostSession:
             settings,
             scope,
             flow,
-            self._lost,
             self._alarm,
             self._others,
             self._measuring,
@@ -274,11 +269,7 @@ class VhostSession:
         if self._connections is not None:
             self._connections.answered(answers)
 
-    def _lost(self, role: str) -> None:
-        self.failures[role] += 1
-
-    def _alarm(self, blocked: bool, seconds: float) -> None:
-        self.blocked_seconds += seconds
+    def _alarm(self, blocked: bool) -> None:
         if blocked or self._ready:
             self._status(
                 not blocked, "blocked by a resource alarm of the broker" if blocked else ""

@@ -21,7 +21,7 @@ def main() -> int:
     health = HttpServer("127.0.0.1", 0)
     log = EventLog(sys.argv[2])
     supervisor = Supervisor(rules, log)
-    metrics = SupervisorMetrics(lambda: supervisor.status, lambda: log.lost_lines, "0.0")
+    metrics = SupervisorMetrics(lambda: supervisor.status, lambda: log.lost_lines)
     health.serve(
         router_routes(
             registry_of(metrics, supervisor.metrics), lambda: supervisor.status, lambda: report([])

@@ -59,7 +59,11 @@ groups:
           summary: 'Prometheus reaches no watch that is up to date: nobody is paged for a control room that fails'
           runbook_url: '{{ $externalLabels.runbooks }}#hubclientsunwatched'
       - alert: HubWatchForgets
-        expr: sum(increase(hubex_watch_forgotten_total[15m]) > 0 or increase(hubex_events_dropped_total[15m]) > 0)
+        expr: |
+          sum(
+            increase(hubex_watch_forgotten_total[15m]) > 0
+            or increase(hubex_watch_unreadable_total[15m]) > 0
+            or increase(hubex_events_dropped_total[15m]) > 0)
         labels: {severity: warning, team: hub}
         annotations:
           summary: 'The watch has lost sight of messages: if they are not acknowledged, their senders may get no notice'

@@ -77,8 +77,6 @@ def test_the_hub_is_unready_during_a_broker_alarm_and_resumes_without_duplicates
             hub.cluster.ctl("set_vm_memory_high_watermark", "absolute", "3GiB")
         wait_readiness(hub, 200)
         load.wait_more(MESSAGES)
-        assert router.gauge("hubex_blocked_seconds_total")[0] >= CONFIRM_TIMEOUT_SECONDS
-        assert router.gauge("hubex_connection_failures_total") == (0.0,)
         assert broken(router, Failure.BLOCKED) >= 1
         assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
         verdict = load.finish(hub.idle)

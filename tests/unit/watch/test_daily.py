@@ -11,7 +11,6 @@ from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take
 from watch.api import ClientDay
 from watch.daily import DAY_SECONDS, SLOT_SECONDS
 from watch.index import is_named
-from watch.metrics import OF_A_DAY, Registry, day_samples
 from watch.store import Store
 
 
@@ -30,26 +29,13 @@ def test_daily_client_statistics_survive_a_restart_of_the_delivery_watch(
         store.daily.count_presence({SAMU.id: is_connected, HUB.id: False}, NOW, 5)
 
     with closing(Store(file)) as reopened:
-        families = list(Registry(OF_A_DAY, lambda: day_samples(days(reopened))).collect())
-    found = {
-        (each.name.removeprefix("hubex_watch_day_"), *each.labels.values()): each.value
-        for family in families
-        for each in family.samples
-    }
-    assert found == {
-        ("connected_seconds", SAMU.id): 5,
-        ("connected_seconds", HUB.id): 0,
-        ("observed_seconds", SAMU.id): 10,
-        ("observed_seconds", HUB.id): 10,
-        ("messages", SAMU.id, "sent"): 0,
-        ("messages", SAMU.id, "received"): 100,
-        ("messages", HUB.id, "sent"): 100,
-        ("messages", HUB.id, "received"): 0,
-        ("refusals", HUB.id, "300"): 1,
-        ("refusals", HUB.id, "policy"): 1,
-        ("acknowledgement_seconds", SAMU.id, "50"): pytest.approx(50, rel=0.05),
-        ("acknowledgement_seconds", SAMU.id, "95"): pytest.approx(95, rel=0.05),
-    }
+        samu, hub = days(reopened)
+    assert (samu.connected_seconds, samu.observed_seconds) == (5, 10)
+    assert (hub.connected_seconds, hub.observed_seconds) == (0, 10)
+    assert (samu.sent, samu.received, samu.refused) == (0, 100, {})
+    assert (hub.sent, hub.received, hub.refused) == (100, 0, {"300": 1, "policy": 1})
+    assert (samu.median_seconds, samu.p95_seconds) == pytest.approx((50, 95), rel=0.05)
+    assert (hub.median_seconds, hub.p95_seconds) == (None, None)
 
 
 def test_daily_statistics_older_than_a_day_are_deleted(store: Store) -> None:

@@ -102,16 +102,19 @@ def test_event_search_filters_by_sender_recipient_and_time_with_the_newest_first
     assert newest(before=found.events[1].number) == [f"{A}_2", f"{A}_1"]
 
 
-def test_the_event_index_deletes_old_events_and_counts_those_evicted_early(
+def test_the_event_index_deletes_events_beyond_its_limits_of_age_count_and_size(
     index: Index, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for seconds in range(10):
         index.add(batch(event(seconds, at=datetime.fromtimestamp(T0 + seconds, UTC))), T0 + 99)
-    assert index.trim(T0 + KEPT_SECONDS + 2.5) == 0 and ids(index.following(0, 100))[0] == f"{A}_3"
+    index.trim(T0 + KEPT_SECONDS + 2.5)
+    assert ids(index.following(0, 100))[0] == f"{A}_3"
     monkeypatch.setattr(index_module, "EVENTS_MAX", 4)
-    assert index.trim(T0 + KEPT_SECONDS + 2.5) == 3 and ids(index.following(0, 100))[0] == f"{A}_6"
+    index.trim(T0 + KEPT_SECONDS + 2.5)
+    assert ids(index.following(0, 100))[0] == f"{A}_6"
     monkeypatch.setattr(index_module, "BYTES_MAX", 1)
-    assert index.trim(T0) == 4 and index.oldest == index.last + 1
+    index.trim(T0)
+    assert index.oldest == index.last + 1
     last = index.last
     index.add(batch(event(11)), T0)
     assert index.following(last, 9).events[0].number == last + 1, (

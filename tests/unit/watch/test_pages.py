@@ -19,7 +19,7 @@ from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, answer, entry, even
 from watch.api import EventsError, Query, WatchClient
 from watch.client_status import ClientObservation, judge
 from watch.listening import Listener
-from watch.metrics import BLIND_SECONDS, OF_A_DAY, Findings
+from watch.metrics import BLIND_SECONDS, Findings
 from watch.pages import OPEN_PATHS, WatchPages, require_token
 from watch.run import Watch
 from watch.store import Store
@@ -67,13 +67,10 @@ def client(port: int, tmp_path: Path) -> WatchClient:
 
 def test_every_metric_of_the_delivery_watch_is_exported(port: int) -> None:
     status, text = page(port, "/metrics")
-    of_clients = page(port, "/metrics/clients", WATCH_TOKEN)[1]
     assert status == 200
     for metric in METRICS:
         if metric.home is Home.WATCH:
-            assert f"# HELP {metric.name} {metric.meaning}" in (
-                of_clients if metric in OF_A_DAY else text
-            )
+            assert f"# HELP {metric.name} {metric.meaning}" in text
     labels = (
         f'client="{SAMU.id}",phone="{SAMU.phone}",reason="not_connected",test="false",vhost="v"'
     )
@@ -143,7 +140,7 @@ def test_an_unknown_path_is_answered_with_http_not_found_and_the_list_of_valid_p
 
 def test_every_http_endpoint_except_metrics_and_health_probes_requires_the_token(port: int) -> None:
     closed = set(msgspec.json.decode(page(port, "/")[1])["paths"]) - set(OPEN_PATHS)
-    assert closed >= {"/summary", "/events", "/metrics/clients"}
+    assert closed >= {"/summary", "/events"}
     for path in closed:
         assert page(port, path, WATCH_TOKEN)[0] == 200
         for wrong in ("", WATCH_TOKEN[:-1], WATCH_TOKEN + "x", "é"):

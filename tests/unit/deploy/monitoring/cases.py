@@ -85,6 +85,8 @@ ROUTER: Final = (
         },
         9, 12, 31,
     ),
+    # After a single lost line, health calls the log DEGRADED for five minutes.
+    Case("HubUnhealthy", {f'hubex_health{{{HUB},kind="log",name="a"}}': "0x9 1x4 0x30"}, 9, 13, 17),
     once("HubWorkerRestarts", f'hubex_worker_restarts_total{{{HUB},worker="0",cause="exit"}}', 5),
     level("HubEventLoopLate", f"hubex_loop_lag_seconds{{{HUB}}}", 0.01, 3),
 )  # fmt: skip
@@ -352,6 +354,7 @@ WATCHING: Final = (
         for values in ("0x9 stale _x19 0x30", "0x9 900x19 0x30")
     ),
     once("HubWatchForgets", f"hubex_watch_forgotten_total{{{WATCH}}}", 40),
+    once("HubWatchForgets", f"hubex_watch_unreadable_total{{{WATCH}}}"),
     once("HubWatchForgets", f"hubex_events_dropped_total{{{HUB}}}", 40),
 )
 

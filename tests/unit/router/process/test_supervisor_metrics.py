@@ -28,7 +28,6 @@ def test_every_metric_of_the_supervisor_is_exported() -> None:
     vitals = SupervisorMetrics(
         lambda: HubStatus(0.0, Phase.RUNNING, (worker, dead)),
         lambda: 7,
-        "1.2",
         lambda: {("client", "a"): 5.0},
         lambda: {"15-18": 3},
         lambda: parts,

@@ -185,7 +185,7 @@ def test_the_broker_session_executes_resubscribe_pause_alarm_and_reconnect_reque
             Resubscribe(QUEUE),
             ReadInputs(False),
             Alarm(True),
-            Alarm(False, 2.0),
+            Alarm(False),
         ):
             made._carry_out(request)
         assert not scope.blocked and not scope.ended.done()
