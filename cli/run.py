@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from cli.parts.fail import fail
+from cli.parts.settings import settings_of
 from router.broker.monitor import monitor_of
 from router.observe.logs import EventLog
 from router.observe.sink import check_target
@@ -15,7 +16,7 @@ from router.process.machine import memory_faults
 from router.process.periodic_checks import SLOW_PERIOD_SECONDS, PeriodicChecks, StuckDeadLetters
 from router.process.supervisor import Supervisor
 from router.process.supervisor_metrics import SupervisorMetrics, registry_of
-from router.settings.config import Config, find_config, load_config
+from router.settings.config import Config, find_config
 from router.settings.sections import host_and_port
 from router.settings.strict import SettingsError
 from router.settings.tls import broker_tls
@@ -39,7 +40,7 @@ def run(
     """
     try:
         path = find_config(config, os.environ)
-        settings = load_config(path, os.environ)
+        settings = settings_of(path)
         check(settings)
         code = serve(settings, path)
     except SettingsError as error:

@@ -46,9 +46,8 @@ class Spans:
 
     def __init__(self, settings: OtlpConfig) -> None:
         session = requests.Session()
-        # As for every request of the hub, only the configuration names a proxy.
+        # As for every request of the hub, the environment's proxy is not used.
         session.trust_env = False
-        session.proxies = dict.fromkeys(("http", "https"), settings.proxy) if settings.proxy else {}
         self._exporter = _CountingExporter(settings.url, timeout=TIMEOUT_SECONDS, session=session)
         self._provider = TracerProvider(
             resource=Resource.create({"service.name": SERVICE}), shutdown_on_exit=False

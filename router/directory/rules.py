@@ -12,6 +12,7 @@ from router.core.routing.decisions import OtherVhost, Rules
 from router.names import TRACE_HEADERS
 from router.settings.config import Config
 from router.settings.pack_folders import shipped_packs
+from router.settings.sections import INBOX_TTL_SECONDS
 from validators import Pack
 
 
@@ -53,7 +54,7 @@ def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dic
             directories[name],
             pack,
             config.delivery.max_message_bytes,
-            int(config.delivery.inbox_ttl_seconds * 1000),
+            INBOX_TTL_SECONDS * 1000,
             sharing,
             other_vhosts(name),
             tuple(dict.fromkeys((*TRACE_HEADERS, *config.delivery.forwarded_headers))),

@@ -20,7 +20,9 @@ from router.settings.strict import SettingsError, SettingsFault
 KIB: Final = 1024
 MIB: Final = 1024 * KIB
 GIB: Final = 1024 * MIB
-DAY_SECONDS: Final = 86_400
+
+INBOX_TTL_SECONDS: Final = 86_400
+"""How long an inbox keeps a message. None is delivered after a day (docs/delivery.md#promise)."""
 
 _PROXY: Final = Meta(
     pattern=r"^(http://[^/\s@]+/?)?$",
@@ -374,10 +376,6 @@ class DeliveryConfig(_Section, frozen=True):
             )
         ),
     ] = ()
-    # No message is delivered after a day (docs/delivery.md#promise).
-    inbox_ttl_seconds: Annotated[
-        int, Meta(ge=1, le=DAY_SECONDS, description="How long an inbox keeps a message.")
-    ] = DAY_SECONDS
 
 
 class HttpConfig(_Section, frozen=True):
@@ -562,10 +560,6 @@ class LoginConfig(_Section, frozen=True):
             )
         ),
     ] = ()
-    # The default is the length of one work shift.
-    session_seconds: Annotated[
-        int, Meta(ge=1, le=DAY_SECONDS, description="How long a login lasts.")
-    ] = 8 * 3600
     ca_file: Annotated[
         str,
         Meta(
@@ -623,8 +617,14 @@ class OtlpConfig(_Section, frozen=True):
             ),
         ),
     ] = ""
-    # No proxy by default, as for all requests of the hub.
-    proxy: Annotated[str, _PROXY] = ""
+
+
+REMOVED_SETTINGS: Final = {
+    ("delivery", "inbox_ttl_seconds"): "an inbox keeps a message for a day",
+    ("login", "session_seconds"): "a login lasts eight hours",
+    ("otlp", "proxy"): "the watch connects to the collector directly",
+}
+"""The keys that release 3.0.0 still had, by section and name, each with what holds in its place."""
 
 
 class Config(_Section, frozen=True):

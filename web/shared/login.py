@@ -42,6 +42,8 @@ from web.shared.requests import (
 CALLBACK: Final = "/login/callback"
 SEED_COOKIE: Final = "hubex-login"
 ATTEMPT_SECONDS: Final = 600
+SESSION_SECONDS: Final = 8 * 3600
+"""A login through the provider lasts for one work shift."""
 PROVIDER_SECONDS: Final = 20.0
 THREADS: Final = 4
 FIRST_PAGE: Final = "/exploitation"
@@ -238,7 +240,7 @@ class LoginRoutes:
         response = HTMLResponse(
             plain_page("Exploitation", link), headers={"Refresh": f"0; url={FIRST_PAGE}"}
         )
-        set_cookie(request, response, COOKIE, cookie, self._config.login.session_seconds)
+        set_cookie(request, response, COOKIE, cookie, SESSION_SECONDS)
         response.delete_cookie(SEED_COOKIE)
         return response
 
@@ -301,7 +303,7 @@ class LoginRoutes:
                 "ihm login", subject=identity.subject, issuer=settings.issuer
             )
             access.leave(request.cookies.get(COOKIE, ""))
-            return access.log_in(identity.name, settings.session_seconds)
+            return access.log_in(identity.name, SESSION_SECONDS)
         except (AuditError, sqlite3.Error) as error:
             raise LoginError(LoginRefusal.NOT_RECORDED, str(error)) from None
 

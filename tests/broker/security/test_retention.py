@@ -22,7 +22,7 @@ def test_an_expired_message_leaves_the_inbox_but_its_body_stays_on_disk(
     """The inbox's day is a second here. If a new broker does erase the body, the documents may
     promise more."""
     hub = make_hub((SENDER, RECIPIENT), workers={"count": 1})
-    # The setting `inbox_ttl_seconds` would also give the sender only a second to read its report.
+    # Only this inbox is changed, so that the sender has time to read its report.
     Policies(hub).change(RECIPIENT.inbox("message"), "hub-inbox", **{"message-ttl": 1000})
     hub.start()
     sender, name = hub.party(SENDER.id), f"Mme {uuid.uuid4()}"

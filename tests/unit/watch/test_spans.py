@@ -49,17 +49,6 @@ def test_each_message_outcome_becomes_a_span_unless_its_trace_is_not_sampled(
     )
 
 
-def test_span_export_uses_the_configured_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("no_proxy", "*")
-    with Collector() as proxy:
-        spans = Spans(
-            OtlpConfig(url=f"{AWAY}/v1/traces", proxy=proxy.url.removesuffix("/v1/traces"))
-        )
-        spans.add(passed("a_1"))
-        spans.close()
-        assert [path for path, _ in proxy.posts] == [f"{AWAY}/v1/traces"]
-
-
 def test_spans_are_counted_as_lost_when_the_collector_is_unreachable(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -25,6 +25,18 @@ def refused(tmp_path: Path, text: str = "", **environ: str) -> ConfigError:
     return caught.value
 
 
+def test_a_removed_setting_is_ignored_with_one_warning(tmp_path: Path) -> None:
+    file = tmp_path / "hubex.toml"
+    file.write_text("[delivery]\ninbox_ttl_seconds = 60\nmax_message_bytes = 2048\n")
+    warnings: list[str] = []
+    config = load_config(file, {"HUBEX_OTLP__PROXY": "http://proxy:3128"}, warnings.append)
+    assert config.delivery.max_message_bytes == 2048
+    assert [line.split()[0] for line in warnings] == [
+        "delivery.inbox_ttl_seconds",
+        "HUBEX_OTLP__PROXY",
+    ]
+
+
 def test_loading_without_a_configuration_file_gives_the_defaults() -> None:
     config = load_config(None, {})
     assert (config.broker.port, config.hub.vhost, config.delivery.max_message_bytes) == (
@@ -51,7 +63,6 @@ def test_loading_without_a_configuration_file_gives_the_defaults() -> None:
         ("[broker]\nhost = ''", "broker.host", "text that is not empty"),
         ("[workers]\nprefetch = 0", "workers.prefetch", "a whole number from 1 to 2000"),
         ("[workers]\ndrain_seconds = nan", "workers.drain_seconds", "a number from 0 to 3600"),
-        ("[delivery]\ninbox_ttl_seconds = 86401", "delivery.inbox_ttl_seconds", "from 1 to 86400"),
         ("[management]\nurl = 'http://u:p@h'", "management.url", "text like ^https?://"),
         (
             "[management]\nurl = 'http://10.0.0.9:15672'",

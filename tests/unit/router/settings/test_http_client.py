@@ -63,8 +63,8 @@ def test_a_configured_http_proxy_is_used_despite_no_proxy_in_the_environment(
     "proxy", ["proxy:3128", "https://proxy:3128", "http://user:password@proxy:3128", "http://"]
 )
 def test_an_invalid_proxy_address_is_a_configuration_error(proxy: str) -> None:
-    with pytest.raises(ConfigError, match="otlp.proxy"):
-        load_config(None, {"HUBEX_OTLP__PROXY": proxy})
+    with pytest.raises(ConfigError, match="login.proxy"):
+        load_config(None, {"HUBEX_LOGIN__PROXY": proxy})
 
 
 def test_the_http_client_does_not_follow_redirects() -> None:
