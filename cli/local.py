@@ -13,19 +13,11 @@ from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, Shape,
 from router.settings.tls import PkiError
 
 Name = Annotated[str, typer.Option(help="Which local cluster; each has its own folder and ports.")]
-WhichNode = Annotated[str, typer.Argument(metavar="NODE", help="The node's number or name.")]
 
 
 def register(app: typer.Typer) -> None:
     add_group(
-        app,
-        "local",
-        "Run a private RabbitMQ that only this machine can reach.",
-        up,
-        down,
-        status,
-        drain,
-        revive,
+        app, "local", "Run a private RabbitMQ that only this machine can reach.", up, down, status
     )
 
 
@@ -99,25 +91,6 @@ def status(name: Name = "default") -> None:
         found = LocalCluster.open(state_root(), name).status()
     _show(found)
     raise typer.Exit(0 if found.serving else 1)
-
-
-def drain(node: WhichNode, name: Name = "default") -> None:
-    """Put a node into maintenance, so that it has no clients and leads no queue.
-
-    The command is refused if a queue would lose its majority.
-    """
-    with _failing():
-        cluster = LocalCluster.open(state_root(), name)
-        cluster.drain(cluster.node(node))
-    say(f"{node}: in maintenance; hubex local revive {node}")
-
-
-def revive(node: WhichNode, name: Name = "default") -> None:
-    """Take a node back into service, and give it its share of the queue leaders."""
-    with _failing():
-        cluster = LocalCluster.open(state_root(), name)
-        cluster.revive(cluster.node(node))
-    say(f"{node}: in service")
 
 
 def _failing() -> AbstractContextManager[None]:

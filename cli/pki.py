@@ -312,9 +312,6 @@ def fetch(
         Path | None,
         typer.Option(help="The trusted authorities (PEM); by default `broker.ca_file`."),
     ] = None,
-    into: Annotated[
-        Path | None, typer.Option(help="The lists' folder.", show_default="crl, beside --ca")
-    ] = None,
     config_map: Annotated[
         str, typer.Option(help="In a pod: the ConfigMap that has the lists.")
     ] = "",
@@ -325,8 +322,9 @@ def fetch(
 ) -> None:
     """Rebuild the broker's folder of revocation lists from their distribution points.
 
-    A source that fails keeps its last list, and the exit code is then 2. The broker decides whether
-    a fetched list comes into force; `hubex health` shows its decision.
+    The folder is `crl`, beside the file of the trusted authorities. A source that fails keeps its
+    last list, and the exit code is then 2. The broker decides whether a fetched list comes into
+    force; `hubex health` shows its decision.
     """
     with _failing():
         loaded = settings_of(config)
@@ -336,7 +334,7 @@ def fetch(
         if config_map:
             changes = update_config_map(config_map, update)
         else:
-            changes = update_folder(into or ca_file.parent / "crl", update)
+            changes = update_folder(ca_file.parent / "crl", update)
     reason = changes.get(FAILED)
     if reason:
         fail(f"the present list stays: {reason.decode()}")

@@ -9,10 +9,9 @@ import orjson
 import typer
 
 from admin.models.compare import compare
-from admin.models.text import as_json, comparison, details, markdown, tree
+from admin.models.text import as_json, comparison, markdown
 from cli.app import add_group
-from cli.parts.fail import fail, failing, tell, unknown
-from cli.parts.files import PackName
+from cli.parts.fail import fail, failing, tell
 from cli.parts.models import models_of, named_folder
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
@@ -72,9 +71,8 @@ def register(app: typer.Typer) -> None:
     add_group(
         app,
         "schemas",
-        "List, inspect, compare and import model packs.",
+        "List, check, compare and import model packs.",
         list_,
-        show,
         diff,
         check,
         import_,
@@ -103,44 +101,6 @@ def list_(config: ConfigFile = None) -> None:
         for case in manifest.use_cases:
             say(f"    {case.model}  {case.root}{'' if case.header else '  (no header)'}")
     raise typer.Exit(1 if broken else 0)
-
-
-def show(
-    model: Annotated[
-        str,
-        typer.Argument(
-            metavar="MODEL", help="A model such as RC-EDA, or the name of its root element."
-        ),
-    ],
-    field: Annotated[
-        str,
-        typer.Argument(metavar="FIELD", help="A field such as qualification.locationKind.code."),
-    ] = "",
-    pack: PackName = "v3",
-    xml: Annotated[bool, typer.Option("--xml", help="Show the XML types and namespace.")] = False,
-    lang: Language = "fr",
-    config: ConfigFile = None,
-) -> None:
-    """Show a model's fields as a tree, or one field with its path, format and codes."""
-    models = models_of(pack, config)
-    root = next(
-        (root for root, entry in models.entries.items() if model in (root, entry.model)), None
-    )
-    if root is None:
-        fail(
-            unknown(
-                f"pack {pack!r} has no model",
-                model,
-                [entry.model for entry in models.entries.values()],
-            )
-        )
-    name = models.entries[root].model
-    if field and field not in models.by_name[name]:
-        fail(unknown(f"{name} has no field", field, models.by_name[name]))
-    found = models.by_name[name][field]
-    lines = details(models, root, found, lang) if field else tree(models, root, lang, as_xml=xml)
-    for line in lines:
-        say(line)
 
 
 def diff(

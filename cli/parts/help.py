@@ -29,7 +29,6 @@ PLACEHOLDERS: Final = {
     "--folder": "DIR",
     "--for": "NAME",
     "--forwarders": "NAMES",
-    "--into": "DIR",
     "--log": "FILE",
     "--only": "NAMES",
     "--out": "DIR",

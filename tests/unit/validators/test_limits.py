@@ -8,10 +8,10 @@ import orjson
 import pytest
 from jsonschema import Draft7Validator, FormatChecker
 
+from admin.models import words
 from admin.models.compare import compare
 from admin.models.examples import example
 from admin.models.fields import Models
-from admin.models.text import tree
 from tests.support import xsd as derived
 from tests.unit.validators.published_form import (
     add_model,
@@ -224,12 +224,10 @@ def test_the_generated_schema_documentation_shows_the_limits_of_fields_and_a_val
     models = Models(folder)
     body = example(models, "beds")
     assert body.keys() == FIELDS.keys() and pack.check_case("beds", body, "$") == ()
-    lines = {" ".join(line.split()) for line in tree(models, "beds", "en", as_xml=False)}
-    assert lines >= {
-        "ward 0..1 text (length ≥ 2, ≤ 4) ward",
-        "day 0..1 date day",
-        "share 0..1 number (> 0, < 1) share",
-    }
+    fields = models.by_name[models.entries["beds"].model]
+    assert words.limits(fields["ward"], "en") == "length ≥ 2, ≤ 4"
+    assert words.limits(fields["share"], "en") == "> 0, < 1"
+    assert words.shape(words.shape_of(fields["day"]), "en") == "date"
 
 
 def test_the_schema_diff_says_whether_a_changed_limit_breaks_senders_or_recipients(
