@@ -81,8 +81,8 @@ class Connections:
     ) -> None:
         """Prepare the connections without opening them.
 
-        `tls` is called for each connection, so that it gets the newest certificates. With `isolate`,
-        each queue is consumed on a separate connection.
+        `tls` is called for each connection, so that it gets the newest certificates. With
+        `isolate`, each queue is consumed on a separate connection.
         """
         self._settings = settings
         self.scope = scope

@@ -192,7 +192,7 @@ def test_the_broker_session_executes_resubscribe_pause_alarm_and_reconnect_reque
         made._carry_out(Broken(Failure.SILENT, "why"))
         assert await scope.ended == "why"
         await asyncio.sleep(0)
-        assert made.asked == [True, (True, 0.0), (False, 2.0), pipeline]
+        assert made.asked == [True, (True,), (False,), pipeline]
 
     assert run(play) == dict.fromkeys(Failure, 0) | {Failure.BLOCKED: 1, Failure.SILENT: 1}
 
