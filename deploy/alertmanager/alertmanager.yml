@@ -103,10 +103,7 @@ inhibit_rules:
   # Health says why the watch does not work.
   - source_matchers: [alertname = HubUnhealthy, kind = watch]
     target_matchers: [alertname = HubClientsUnwatched]
-  # Who it is says more than how much it is.
-  - source_matchers: [alertname = HubSenderRefused]
-    target_matchers: [alertname = HubRefusals]
-    equal: [vhost]
+  # The page about many parked messages makes the warning about them needless.
   - source_matchers: [alertname = HubParkedGrows]
     target_matchers: [alertname = HubMessageParked]
     equal: [vhost]

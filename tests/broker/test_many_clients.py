@@ -188,7 +188,7 @@ def test_each_critical_alert_about_a_client_reaches_the_on_call_after_its_defaul
         ("HubShardWithoutConsumer", {}),
         ("HubParkedGrows", {}),
         ("HubClientWaiting", {"client": ABSENT.id}),
-        ("HubCertificateDay", {"name": expiring.id}),
+        ("HubCertificateEnds", {"name": expiring.id}),
     ]
     ports = hub.http_port, hub.cluster.ports.prometheus
     with (

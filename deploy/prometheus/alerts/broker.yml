@@ -9,21 +9,22 @@ groups:
         annotations:
           summary: 'No node of the broker answers: nothing passes the hub'
           runbook_url: '{{ $externalLabels.runbooks }}#brokerdown'
+      # The forecast of an hour ago must agree, so that a single burst is no trend.
       - alert: BrokerDiskLow
-        expr: rabbitmq_disk_space_available_bytes < 2 * rabbitmq_disk_space_available_limit_bytes
+        expr: |
+          rabbitmq_disk_space_available_bytes < 2 * rabbitmq_disk_space_available_limit_bytes
+          or rabbitmq_disk_space_available_bytes
+            and predict_linear(rabbitmq_disk_space_available_bytes[6h], 86400)
+              < rabbitmq_disk_space_available_limit_bytes
+            and predict_linear(rabbitmq_disk_space_available_bytes[6h] offset 1h, 86400)
+              < rabbitmq_disk_space_available_limit_bytes
         for: 5m
         labels: {severity: warning, team: broker}
         annotations:
-          summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left, not twice its limit'
+          summary: >-
+            {{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left: less than twice its limit, or too
+            little for another day at this pace
           runbook_url: '{{ $externalLabels.runbooks }}#brokerdisklow'
-      - alert: BrokerDiskFills
-        expr: |
-          predict_linear(rabbitmq_disk_space_available_bytes[6h], 86400) < rabbitmq_disk_space_available_limit_bytes
-        for: 1h
-        labels: {severity: warning, team: broker}
-        annotations:
-          summary: 'The disk of {{ $labels.instance }} will reach its limit within a day'
-          runbook_url: '{{ $externalLabels.runbooks }}#brokerdiskfills'
       - alert: BrokerFileDescriptors
         expr: rabbitmq_process_open_fds / rabbitmq_process_max_fds > 0.8
         for: 10m

@@ -1,9 +1,9 @@
-# Certificates that end (docs/how-to/renew-a-certificate.md). A month, a week, a day before; each alert takes over from the
-# one before it.
+# Certificates that end (docs/how-to/renew-a-certificate.md). The partners team is told a month before, the hub team a
+# week before, and the pager a day before; each rule takes over from the one before it.
 groups:
   - name: hub-certificates
     rules:
-      - alert: HubCertificateMonth
+      - alert: HubCertificateEnds
         expr: |
           hubex_certificate_expires_seconds - time() < 30 * 86400
           and hubex_certificate_expires_seconds - time() >= 7 * 86400
@@ -11,8 +11,8 @@ groups:
         labels: {severity: warning, team: partners}
         annotations:
           summary: 'The {{ $labels.use }} certificate of {{ $labels.name }} ends in {{ $value | humanizeDuration }}'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubcertificatemonth'
-      - alert: HubCertificateWeek
+          runbook_url: '{{ $externalLabels.runbooks }}#hubcertificateends'
+      - alert: HubCertificateEnds
         expr: |
           hubex_certificate_expires_seconds - time() < 7 * 86400
           and hubex_certificate_expires_seconds - time() >= 86400
@@ -20,8 +20,8 @@ groups:
         labels: {severity: warning, team: hub}
         annotations:
           summary: 'The {{ $labels.use }} certificate of {{ $labels.name }} ends in {{ $value | humanizeDuration }}'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubcertificateweek'
-      - alert: HubCertificateDay
+          runbook_url: '{{ $externalLabels.runbooks }}#hubcertificateends'
+      - alert: HubCertificateEnds
         expr: |
           hubex_certificate_expires_seconds - time() < 86400
           unless (hubex_certificate_expires_seconds{use="client"} and on (name) hubex_muted > 0)
@@ -29,16 +29,16 @@ groups:
         labels: {severity: critical, team: hub}
         annotations:
           summary: 'The {{ $labels.use }} certificate of {{ $labels.name }} ends within a day, or has ended'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubcertificateday'
+          runbook_url: '{{ $externalLabels.runbooks }}#hubcertificateends'
       # An authority's list lasts about a week, and it publishes a new one each day. Lower these times for shorter lists.
       # One that has ended is HubUnhealthy's.
-      - alert: HubRevocationListDays
+      - alert: HubRevocationListDay
         expr: min by (name) (hubex_revocation_list_ends_seconds) - time() < 3 * 86400 >= 86400
         for: 5m
         labels: {severity: warning, team: hub}
         annotations:
           summary: 'The revocation list of {{ $labels.name }} ends in {{ $value | humanizeDuration }}'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubrevocationlistdays'
+          runbook_url: '{{ $externalLabels.runbooks }}#hubrevocationlistday'
       - alert: HubRevocationListDay
         expr: min by (name) (hubex_revocation_list_ends_seconds) - time() < 86400
         for: 5m

@@ -117,29 +117,23 @@ groups:
             {{ or $labels.party $labels.sender }} floods {{ $labels.vhost }}: it sends far more than a control
             room does
           runbook_url: '{{ $externalLabels.runbooks }}#hubclientfloods'
+      # The alert names each sender whose messages are mostly refused, and the vhost alone only if there is no such sender.
+      # A sender's refusals for quota say nothing against what it sends, and have their own alert.
       - alert: HubRefusals
         expr: |
-          vhost:hubex_refused:ratio15m > 0.2
-          and sum by (vhost) (increase(hubex_messages_refused_total{code!="500"}[15m])) >= 10
-        for: 5m
-        labels: {severity: warning, team: partners}
-        annotations:
-          summary: '{{ $value | humanizePercentage }} of the messages on {{ $labels.vhost }} are refused'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubrefusals'
-      # A refusal for quota says nothing against what is sent, and has its own alert.
-      - alert: HubSenderRefused
-        expr: |
-          sum by (vhost, sender, party, editor) (increase(hubex_sender_messages_total{outcome="refused"}[15m]))
+          (sum by (vhost, sender, party, editor) (increase(hubex_sender_messages_total{outcome="refused"}[15m]))
             / sum by (vhost, sender, party, editor) (increase(hubex_sender_messages_total{outcome!="dead_letter"}[15m])) > 0.5
-          and sum by (vhost, sender, party, editor)
-            (increase(hubex_sender_messages_total{outcome="refused"}[15m])) >= 5
+            and sum by (vhost, sender, party, editor) (increase(hubex_sender_messages_total{outcome="refused"}[15m])) >= 5)
+          or on (vhost) (
+            vhost:hubex_refused:ratio15m > 0.2
+            and sum by (vhost) (increase(hubex_messages_refused_total{code!="500"}[15m])) >= 10)
         for: 5m
         labels: {severity: warning, team: partners}
         annotations:
           summary: >-
-            {{ $value | humanizePercentage }} of what {{ or $labels.party $labels.sender }} sends on
-            {{ $labels.vhost }} is refused
-          runbook_url: '{{ $externalLabels.runbooks }}#hubsenderrefused'
+            {{ $value | humanizePercentage }} of the messages
+            {{ with or $labels.party $labels.sender }}of {{ . }} {{ end }}on {{ $labels.vhost }} are refused
+          runbook_url: '{{ $externalLabels.runbooks }}#hubrefusals'
       - alert: HubDeliverySlow
         expr: vhost:hubex_delivery_seconds:p99_5m > 1
         for: 10m

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 class Case(NamedTuple):
     """`series`: series -> values. The moments are minutes since the story's start; None where there
     is no such one. promtool evaluates groups in any order, so a moment keeps an evaluation's
-    distance from the change before it.
+    distance from the change before it. `labels` selects one of several rules of the same name.
     """
 
     alert: str
@@ -17,6 +17,7 @@ class Case(NamedTuple):
     quiet: int | None
     fires: int
     resolved: int | None
+    labels: str = ""
 
 
 HUB: Final = 'job="hubex",instance="hub-1:9419"'
@@ -156,7 +157,7 @@ MESSAGES: Final = (
     ),
     # Beside it one that is refused now and then, and one to whose recipient nobody listens.
     Case(
-        "HubSenderRefused",
+        "HubRefusals",
         {
             f'{SENT}{{{VHOST},sender="a",editor="x",outcome="forwarded"}}': "0+10x20 200x60",
             f'{SENT}{{{VHOST},sender="a",editor="x",outcome="refused"}}': "0x20 0+5x20 100x40",
@@ -169,6 +170,22 @@ MESSAGES: Final = (
         19,
         42,
         62,
+    ),
+    # One sender causes the refusals of the whole vhost: there is one alert, which names it.
+    *(
+        Case(
+            "HubRefusals",
+            {
+                f"hubex_messages_received_total{{{VHOST}}}": "0+10x80",
+                f'hubex_messages_refused_total{{{VHOST},code="300"}}': "0x20 0+5x20 100x40",
+                f'{SENT}{{{VHOST},sender="a",outcome="refused"}}': "0x20 0+5x20 100x40",
+            },
+            19,
+            39,
+            62,
+            labels,
+        )
+        for labels in ("", 'sender="a"')
     ),
     latency("HubDeliverySlow", "hubex_delivery_seconds"),
     # The story begins at midnight of a Thursday (the epoch): nothing at night is nothing to tell.
@@ -201,7 +218,7 @@ BROKER: Final = (
         26,
     ),
     Case(
-        "BrokerDiskFills",
+        "BrokerDiskLow",
         {
             f"rabbitmq_disk_space_available_bytes{{{NODE}}}": (
                 f"{90 * GIB}x30 {90 * GIB}-{GIB // 10}x150 {90 * GIB}x400"
@@ -244,20 +261,26 @@ LIST: Final = f'hubex_revocation_list_ends_seconds{{{HUB},name="CA 1"}}'
 NODES: Final = f'hubex_certificate_expires_seconds{{{HUB},use="server",name="mq1"}}'
 
 
-def ending(alert: str, days: int, series: str = OWN) -> Case:
+def ending(alert: str, labels: str, days: int, series: str = OWN) -> Case:
     """The story begins in 1970: a certificate or list that comes within so many days of its end at
     the tenth minute, and is renewed half an hour later. Beside it one of a year.
     """
     soon, renewed = days * DAY_SECONDS + 600, 365 * DAY_SECONDS
-    return Case(alert, {series: f"{soon}x39 {renewed}x30", NODES: f"{renewed}x70"}, 9, 30, 50)
+    return Case(
+        alert, {series: f"{soon}x39 {renewed}x30", NODES: f"{renewed}x70"}, 9, 30, 50, labels
+    )
 
+
+FOR_PARTNERS: Final = 'severity="warning",team="partners"'
+FOR_THE_HUB: Final = 'severity="warning",team="hub"'
+FOR_THE_PAGER: Final = 'severity="critical"'
 
 CERTIFICATES: Final = (
-    ending("HubCertificateMonth", 30),
-    ending("HubCertificateWeek", 7),
-    ending("HubCertificateDay", 1),
-    ending("HubRevocationListDays", 3, LIST),
-    ending("HubRevocationListDay", 1, LIST),
+    ending("HubCertificateEnds", FOR_PARTNERS, 30),
+    ending("HubCertificateEnds", FOR_THE_HUB, 7),
+    ending("HubCertificateEnds", FOR_THE_PAGER, 1),
+    ending("HubRevocationListDay", FOR_THE_HUB, 3, LIST),
+    ending("HubRevocationListDay", FOR_THE_PAGER, 1, LIST),
     level(
         "HubRevocationFetchFails",
         f'hubex_revocation_fetch_failed{{{HUB},node="a"}}',
@@ -266,10 +289,15 @@ CERTIFICATES: Final = (
         minutes=120,
     ),
     # Taken over by the next: one that has a week left is no month's any more.
-    Case("HubCertificateMonth", {OWN: f"{7 * DAY_SECONDS + 1800}x90"}, 2, 20, 40),
+    Case("HubCertificateEnds", {OWN: f"{7 * DAY_SECONDS + 1800}x90"}, 2, 20, 40, FOR_PARTNERS),
     # One that has ended long ago.
     Case(
-        "HubCertificateDay", {OWN: f"{365 * DAY_SECONDS}x9 1x20 {365 * DAY_SECONDS}x30"}, 9, 20, 40
+        "HubCertificateEnds",
+        {OWN: f"{365 * DAY_SECONDS}x9 1x20 {365 * DAY_SECONDS}x30"},
+        9,
+        20,
+        40,
+        FOR_THE_PAGER,
     ),
 )
 

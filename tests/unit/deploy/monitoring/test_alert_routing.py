@@ -46,14 +46,12 @@ ASKED = {
     "`messages_dlx` > 0": "BrokerDeadLettersStuck",
     "events dropped": "HubWatchForgets",
     "a client that was connected all week is gone": "HubClientNotListening",
-    "error ratio of one sender": "HubSenderRefused",
+    "error ratio of one sender": "HubRefusals",
     "a client that floods, or whose recipient does not read": "HubClientFloods HubClientOverQuota",
     "p99": "HubDeliverySlow",
     "publish confirms slow": "HubConfirmsSlow",
-    "disk": "BrokerDiskLow BrokerDiskFills",
-    "certificate expiring (30/7/1 days)": (
-        "HubCertificateMonth HubCertificateWeek HubCertificateDay"
-    ),
+    "disk": "BrokerDiskLow",
+    "certificate expiring (30/7/1 days)": "HubCertificateEnds",
     "clock skew": "HubUnhealthy",
     "no traffic at all in office hours": "HubNoTraffic",
     "scrape down": "ScrapeDown",
@@ -82,8 +80,8 @@ def test_every_alert_has_a_severity_a_team_a_summary_and_a_runbook(rule: dict[st
 
 def test_runbook_entries_and_alerts_match_one_to_one() -> None:
     assert list(ENTRIES) and set(ENTRIES) == ALERTS
-    distinct = {(rule["alert"], rule["labels"]["severity"]) for rule in alerts()}
-    assert len(distinct) == len(alerts()), "two alerts of one name and severity"
+    distinct = {(rule["alert"], *sorted(rule["labels"].items())) for rule in alerts()}
+    assert len(distinct) == len(alerts()), "two alerts of one name, severity and team"
 
 
 def test_each_kind_of_health_component_has_a_runbook_entry() -> None:

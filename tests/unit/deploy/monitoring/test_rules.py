@@ -74,7 +74,7 @@ def _written(file: Path, stem: str, cases: Iterable[Case], evaluated_every: str)
 
 
 def _story(case: Case) -> dict[str, Any]:
-    firing = f'count(ALERTS{{alertname="{case.alert}",alertstate="firing"}})'
+    firing = f'count(ALERTS{{alertname="{case.alert}",alertstate="firing",{case.labels}}})'
     moments: list[dict[str, Any]] = [
         {
             "expr": firing,

@@ -34,9 +34,6 @@ LINES: dict[str, events.Event] = {
     "HubRefusals": events.message_event(
         "refused", **COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name
     ),
-    "HubSenderRefused": events.message_event(
-        "refused", **COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name
-    ),
 }
 """Alert -> a line that its first look must find."""
 ALL_LOOKS = dict(

@@ -167,7 +167,7 @@ ITS_DOING: Final[list[tuple[str, Series]]] = [
         },
     ),
     (
-        "HubCertificateDay",
+        "HubCertificateEnds",
         {f'hubex_certificate_expires_seconds{{{HUB},use="client",name="its-login"}}': "9000x200"},
     ),
     ("HubUnhealthy", {f'hubex_health{{{HUB},kind="link",name="{CLIENT} (15-18)"}}': "1x200"}),
