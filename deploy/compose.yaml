@@ -10,7 +10,7 @@
 name: hubex
 
 x-hubex: &hubex
-  image: hubex:3.0.0
+  image: hubex:4.0.0
   build: ..
   read_only: true
   cap_drop: [ALL]
