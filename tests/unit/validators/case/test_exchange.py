@@ -29,7 +29,7 @@ from tests.unit.validators.case.contents import (
     update,
 )
 from tests.unit.validators.support import REFERENCE
-from validators.case import Case, Part
+from validators.case import Case, CasePart
 from validators.case.exchange import CaseMessage, state_between
 from validators.case.timeline import sentence_of
 from web.sandbox.recette.values import leaves
@@ -148,7 +148,7 @@ def test_no_delivered_note_disappears_from_a_known_state(story: list[CaseMessage
         if "medicalNote" in place and place[-1] == "freetext" and "interventionReport" not in place
     }
     shown = {each.text for owner in (case, *case.victims) for each in getattr(owner, "notes", ())}
-    assert notes <= shown or Part.SITUATION in case.unknown_parts
+    assert notes <= shown or CasePart.SITUATION in case.unknown_parts
 
 
 def test_an_update_that_arrives_after_a_newer_one_does_not_lower_the_priority() -> None:
@@ -230,23 +230,23 @@ def test_a_cancelled_status_is_withdrawn_unless_a_later_one_has_superseded_it(
 @pytest.mark.parametrize(
     ("last", "unknown"),
     [
-        (CaseMessage(PARTIES, "RS-RR", []), {Part.REQUESTS}),
-        (CaseMessage(PARTIES, "RS-EDA-MAJ", []), {Part.SITUATION}),
-        (CaseMessage(PARTIES, "RC-RI", []), {Part.VEHICLES}),
-        (CaseMessage(PARTIES, "", []), set(Part)),
+        (CaseMessage(PARTIES, "RS-RR", []), {CasePart.REQUESTS}),
+        (CaseMessage(PARTIES, "RS-EDA-MAJ", []), {CasePart.SITUATION}),
+        (CaseMessage(PARTIES, "RC-RI", []), {CasePart.VEHICLES}),
+        (CaseMessage(PARTIES, "", []), set(CasePart)),
         (CaseMessage(PARTIES, "RS-URL", []), set()),
-        (delivered(priority("P0"), 9, "Cancel"), {Part.SITUATION}),
-        (delivered(answer("ACCEPTEE"), 9, "Cancel"), {Part.REQUESTS}),
+        (delivered(priority("P0"), 9, "Cancel"), {CasePart.SITUATION}),
+        (delivered(answer("ACCEPTEE"), 9, "Cancel"), {CasePart.REQUESTS}),
     ],
 )
 def test_an_unread_or_undefined_message_empties_only_its_own_part_of_the_state(
-    last: CaseMessage, unknown: set[Part]
+    last: CaseMessage, unknown: set[CasePart]
 ) -> None:
     contents = priority("P0"), REQUEST, status("DEPART", -7200)
     case = state_of(*(delivered(each, second) for second, each in enumerate(contents)), last)
     shown = case.priority, case.requests, case.vehicles
     assert case.unknown_parts == unknown
-    assert {part for part, value in zip(Part, shown, strict=True) if not value} == unknown
+    assert {part for part, value in zip(CasePart, shown, strict=True) if not value} == unknown
 
 
 @pytest.mark.parametrize(
