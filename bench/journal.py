@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from bench.ledger import REFUSED, Ledger
 
-_RECORD: Final = Packer("<BBHHBBHIQQQq")
+_RECORD: Final = Packer("<BBHHBBHIQQQq?")
 FLUSH_BYTES: Final = 256 * 1024
 NOWHERE: Final = 0xFFFF
 """The `place` of a publish that must be refused, and the `client` of an unknown sender."""
@@ -55,6 +55,7 @@ class Record(NamedTuple):
     first_seen: int
     number: int
     nanoseconds: int
+    is_position: bool = False
 
 
 class JournalWriter:
@@ -78,6 +79,7 @@ class JournalWriter:
         connection: int = 0,
         publish: int = 0,
         first_seen: int = 0,
+        is_position: bool = False,
     ) -> None:
         """Append a record. Its time is now unless `nanoseconds` is given."""
         self._buffer += _RECORD.pack(
@@ -93,6 +95,7 @@ class JournalWriter:
             first_seen,
             number,
             nanoseconds or time.monotonic_ns(),
+            is_position,
         )
         if len(self._buffer) >= FLUSH_BYTES:
             self.flush()
@@ -136,7 +139,13 @@ def feed(
             marked = bool(record.marked)
             redelivered = bool(record.redelivered)
             ledger.received(
-                client, record.number, marked, inboxes[record.place], record.digest, redelivered
+                client,
+                record.number,
+                marked,
+                inboxes[record.place],
+                record.digest,
+                redelivered,
+                record.is_position,
             )
         elif kind == RecordKind.PUBLISHED or kind == RecordKind.RESENT:
             inbox = inboxes[record.place] if record.place != NOWHERE else REFUSED

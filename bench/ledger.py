@@ -4,7 +4,8 @@ The ledger gets its facts from senders and recipients, never from the router, an
 publish has a number in its body; a resend counts as a separate publish. A confirmed publish that
 neither arrived nor was reported to its sender is lost. All copies of a publish but one must carry
 the duplicate flag ("marked" in the field names). Order is judged by first arrivals, for each sender
-and inbox.
+and inbox. Only a later position can be said to have overtaken a position, because all other
+messages may (docs/delivery.md#priority).
 """
 
 from collections import Counter
@@ -170,6 +171,7 @@ class Ledger:
         recipient: str,
         digest: int = 0,
         redelivered: bool = False,
+        is_position: bool = False,
     ) -> None:
         """Record that a copy of a publish was read from the queue `recipient`.
 
@@ -180,8 +182,13 @@ class Ledger:
             self._fault("misdelivered", client, number)
         if publish.digest and digest and publish.digest != digest:
             self._fault("altered", client, number)
-        if not publish.deliveries and self._overtaken(client, recipient, number):
-            self._fault("marked_disorder" if marked or redelivered else "disorder", client, number)
+        if not publish.deliveries:
+            is_overtaken = self._overtaken(client, recipient, number)
+            if is_position:
+                is_overtaken = self._overtaken(client, f"positions in {recipient}", number)
+            if is_overtaken:
+                is_allowed = marked or redelivered
+                self._fault("marked_disorder" if is_allowed else "disorder", client, number)
         publish.deliveries += (marked,)
 
     def reported(self, client: str, number: int, status_code: int, marked: bool) -> None:

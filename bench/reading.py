@@ -17,6 +17,7 @@ _REFERENCE: Final = re.compile(
     rb'["<]referencedDistributionID(?:": ?"|>)([^"<]{1,300})_(\d{1,18})["<]'
 )
 _STATUS: Final = re.compile(rb'["<]statusCode(?:": ?|>)(\d{1,9})')
+_POSITION: Final = re.compile(rb'["<]geo(?:PositionsUpdate|ResourcesDetails)[" >]')
 _I64: Final = Packer(">q").unpack_from
 
 MARKED: Final = (
@@ -39,6 +40,8 @@ class Arrival(NamedTuple):
     """The time at which the hub first saw the message, in epoch milliseconds, or 0 if unknown."""
     delivery_count: int
     """How often the quorum queue had requeued the message."""
+    is_position: bool = False
+    """Whether the body is a GEO-POS or a GEO-RES, whatever priority the hub gave it."""
 
     @property
     def entry(self) -> tuple[int, int, int, bool]:
@@ -69,6 +72,7 @@ def read(raw_properties: bytes, body: bytes) -> Arrival | None:
         _integer(raw_properties, HEADER_PUBLISH),
         _integer(raw_properties, HEADER_FIRST_SEEN),
         _integer(raw_properties, "x-delivery-count"),
+        _POSITION.search(body) is not None,
     )
 
 

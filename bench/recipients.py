@@ -151,6 +151,7 @@ class Recipients:
             connection=self._breaks[queue],
             publish=arrival.publish,
             first_seen=arrival.first_seen,
+            is_position=arrival.is_position,
         )
 
     def _note(self, kind: RecordKind, client: int, number: int, place: int, **more: Any) -> None:

@@ -87,6 +87,17 @@ def test_a_fixed_rate_benchmark_measures_latency_for_json_xml_and_error_reports(
     assert told[0][1] == 0 and told[-1] == ("round 1 router: reading the inboxes", 1.0)
 
 
+def test_the_benchmark_finds_no_disorder_when_cases_overtake_a_backlog_of_positions(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
+    options = Options(
+        messages=200, run_up=16, rounds=1, clients=4, workers=1, prefetch=50, seed=1,
+        mix="rs-eda=1,geo-pos=1", forwarders=(ROUTER,), xml_share=0.5,
+    )  # fmt: skip
+    result = Bench(cluster, tmp_path, options, lambda *_: None).run(lambda _: None)
+    assert result.faults == () and result.rounds[0].verdict.delivered == 200
+
+
 def test_each_forwarder_in_the_comparison_benchmark_delivers_the_same_messages(
     cluster: LocalCluster, tmp_path: Path, scale: Scale
 ) -> None:

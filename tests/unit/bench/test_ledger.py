@@ -396,3 +396,17 @@ def test_the_loss_check_accepts_a_report_about_an_unconfirmed_publish() -> None:
     ledger.confirmed("a", 1)
     verdict = ledger.verdict()
     assert (verdict.reported, verdict.reported_unconfirmed, verdict.ok) == (2, 1, True)
+
+
+@pytest.mark.parametrize(
+    "positions, disorder",
+    [({1}, 0), ({1, 2}, 1), ({2}, 1)],
+    ids=["a case passes a position", "a position passes a position", "a position passes a case"],
+)
+def test_the_ledger_allows_only_other_messages_to_overtake_a_position(
+    positions: set[int], disorder: int
+) -> None:
+    ledger = run(2)
+    for number in (2, 1):
+        ledger.received(A, number, False, INBOX, is_position=number in positions)
+    assert ledger.verdict().disorder == disorder
