@@ -22,9 +22,11 @@ _KINDS = {"RC-REF": "Ack", "RS-ERROR": "Error"}
 
 
 class RouteVerdict(Struct, frozen=True):
-    """What would happen to a message in one vhost.
+    """What would happen in one vhost to a given message, or to messages for a given recipient.
 
-    `passes` is true if the message would be delivered. `facts` are (label, text) pairs to print.
+    For a message, `passes` is true if it would be delivered. For a recipient, `passes` is true if
+    the sender has a route to it, even if some types of message are refused on that route. `facts`
+    are (label, text) pairs to print.
     """
 
     passes: bool

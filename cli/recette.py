@@ -207,9 +207,10 @@ def run(
 
 
 def _write_reports(remote: "Remote", runs: str, folder: Path | None) -> dict[str, Any]:
-    """Write the report's files, and return the report.
+    """Fetch and return the report of `runs`. If `folder` is given, also write the report there.
 
-    Start again if a late answer changes a verdict in the meantime.
+    The files are in HTML, JSON and XML. They are written again if the report's steps have changed
+    in the meantime, as when a late answer changes a verdict.
     """
     while True:
         summary: dict[str, Any] = remote.ask(f"/report.json?run={runs}")

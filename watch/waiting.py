@@ -373,7 +373,11 @@ class WaitingTable:
             self._execute(query, (answer.status_code, answer.references, answer.client))
 
     def all(self) -> Iterator[WaitingMessage]:
-        """Yield the waiting messages, the newest first. A list of `ROWS_MAX` would take 200 MB."""
+        """Yield the waiting messages, the newest first.
+
+        They are read one at a time, because there may be `ROWS_MAX` of them, and a list of that
+        many would take 200 MB of memory.
+        """
         query = (
             f"SELECT {', '.join(WaitingMessage.__struct_fields__)} FROM waiting ORDER BY rowid DESC"  # noqa: S608
         )

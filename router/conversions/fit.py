@@ -156,7 +156,12 @@ class Fitting:
         self._holders.pop()
 
     def _fit_value(self, value: Any, node: Node, way: FieldPath, is_required: bool) -> Any:
-        """Return a replacement for a value that the target refuses, or None to drop the value."""
+        """Return a replacement for a value that the target refuses, or None to drop the value.
+
+        An object is fitted in place. A value that cannot be fitted may be returned unchanged, and
+        so still invalid, for example if it is required. Raises NotConvertible if a vital value
+        would be lost.
+        """
         if type(node) is Text and type(value) is str:
             return self._fit_code(value, node, way, is_required)
         if type(node) is Array and type(value) is list:

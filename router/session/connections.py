@@ -62,7 +62,11 @@ class Settings(Struct, frozen=True):
 
 
 class Connections:
-    """The consuming and the publishing connection of a session, until either fails.
+    """A session's connections to the broker: one that consumes and one that publishes.
+
+    If either of these two fails, this object is of no further use. A third connection publishes the
+    probes of the circuit breakers. With `isolate`, each queue also has a consuming connection of
+    its own, whose loss restarts only that queue's pipeline.
 
     `alarm(blocked)` is called when the broker starts or stops blocking publishers.
     """

@@ -94,7 +94,7 @@ def test_a_french_passage_and_its_source_have_not_changed_since_they_were_compar
 
 
 @each_passage
-def test_a_french_passage_has_the_same_numbers_code_and_list_items_as_its_english_source(
+def test_a_translation_keeps_numbers_code_and_list_items_and_a_summary_invents_no_number(
     passage: Passage,
 ) -> None:
     if passage.relation == "translates":

@@ -99,12 +99,16 @@ class RootCause(Struct, frozen=True):
 class SenderCall(Struct, frozen=True):
     """A sender that the operators should telephone.
 
-    Either its messages are refused because too many of them wait unread for one recipient (its
-    quota), or it does not read its answers or error reports.
+    `reason` is one of these:
 
-    `count` covers the last day: the refused messages or answers, or the reports that the client did
-    not get. The last such event was at `last_at`, in epoch seconds. For `OVER_QUOTA`, `recipient`
-    is the client whose unread messages caused the last refusal.
+    - `OVER_QUOTA`: the hub refuses the sender's messages, because the sender has used up its quota
+      of unread bytes at a recipient. `recipient` is the addressee of the last refused message.
+    - `UNREAD_ANSWERS`: the hub refuses other clients' acknowledgements or error reports for the
+      sender, because the sender has not read the earlier ones.
+    - `NOT_LISTENING`: the sender's `info` inbox is full, so it misses the hub's error reports.
+
+    `count` is the number of such refusals or missed reports in the last day. The last one was at
+    `last_at`, in epoch seconds.
     """
 
     client: str

@@ -193,9 +193,10 @@ def share_a_perimeter(vhosts: Iterable[str], perimeters: Mapping[str, str]) -> b
 
 
 def served_perimeters(receives: Iterable[str], perimeters: Mapping[str, str]) -> set[str]:
-    """Return the kinds of exchange whose messages can be routed to the vhosts in `receives`.
+    """Return the perimeters whose messages can be routed to the vhosts in `receives`.
 
-    `perimeters` maps each vhost to its perimeter.
+    These are the vhosts' own perimeters, and those from which messages may cross into them (see
+    `CROSSINGS`). `perimeters` maps each vhost to its perimeter.
     """
     direct = {perimeters[name] for name in receives if name in perimeters}
     return direct | {CROSSINGS[name] for name in direct if name in CROSSINGS}

@@ -172,7 +172,7 @@ def test_the_java_client_leaves_a_silent_address_before_the_default_timeout_of_i
 
 
 @with_each_client
-def test_an_example_client_prints_hub_errors_line_by_line_in_french_and_other_errors_whole(
+def test_an_example_client_prints_a_french_line_per_hub_error_and_a_peers_error_on_one_line(
     hub: Hub, kit: Kit
 ) -> None:
     sample = (kit.folder / "exemples" / "RC-EDA.xml").read_text()

@@ -96,7 +96,9 @@ async def _kit(request: Request) -> Response:
 
 
 def _identity(config: Config, party: Party, clients: Sequence[Client]) -> bytes:
-    """Return a test client's certificate and key in PEM, or b"" if they must not be given out.
+    """Return a test client's certificate and key in PEM.
+
+    Return b"" if they must not be given out, or if this machine has no file with them.
 
     A test client's guest may already act as that client, so the key grants nothing new. The key of
     a shared login is never returned, because it would open other clients' inboxes.

@@ -174,8 +174,10 @@ def _render_protocol(language: str) -> list[list[str]]:
 def _group(entry: ModelEntry | UseCase, models: Models) -> str:
     """Return the group in which the pages list a model.
 
-    The group is `shared` if all emergency services (health, fire, police) use the model, `health`
-    if only the health service does, and `around` if the model is not about a case.
+    The group `around` ("Around each message") has the models that are not use cases, such as the
+    envelope. It also has the use cases without a header, such as error reports, and the technical
+    test messages. Any other model is `shared` if the health services may send it to another force,
+    and `health` if they may not.
     """
     if not isinstance(entry, UseCase) or not entry.header or entry.model.startswith("TECHNICAL"):
         return "around"
