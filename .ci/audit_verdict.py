@@ -1,6 +1,7 @@
 """Summarizes pip-audit's findings.
 
-The script exits with 1 for a known vulnerability, or if the tool itself fails.
+The script exits with 1 for a known vulnerability, or if the tool itself fails. It exits with 0,
+although nothing was audited, if the advisory service cannot be reached.
 """
 
 import json

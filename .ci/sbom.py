@@ -61,7 +61,10 @@ def components() -> Bom:
 
 
 def _add_python(bom: Bom, direct: list[str]) -> list[Component]:
-    """Add the lock files' packages to the list, and return hubex's direct dependencies."""
+    """Add the lock files' packages to the list, and return hubex's direct dependencies.
+
+    The script exits if an installed package has another version than the locked one.
+    """
     found: dict[str, Component] = {}
     for lock, scope in LOCKS.items():
         for name, version, marker, hashes in _PIN.findall((ROOT / lock).read_text()):

@@ -34,14 +34,20 @@ class RouteVerdict(Struct, frozen=True):
 
 
 def publisher_of(rules: Rules, sender: str) -> Client | None:
-    """Return the client that publishes a sender's messages: the sender, or its partner hub."""
+    """Return the client that publishes a sender's messages: the sender, or its partner hub.
+
+    The result is None if the vhost has no such client.
+    """
     directory = rules.directory
     partner = directory.routes.partner_of(sender)
     return directory.by_id.get(sender if partner is None else partner.id)
 
 
 def describe_route(rules: Rules, client: Client, sender: str, recipient: str) -> RouteVerdict:
-    """Describe the route to a recipient, and which message types may not be sent on it."""
+    """Describe the route to a recipient, and which message types may not be sent on it.
+
+    If the hub would refuse every message to this recipient, the verdict gives the reason instead.
+    """
     directory = rules.directory
     route = directory.route(recipient)
     if not (directory.routes.is_own(sender) or directory.routes.is_own(recipient)):
@@ -115,7 +121,7 @@ def describe_message(
 def decision_about(
     rules: Rules, client: Client, message: bytes, now: datetime
 ) -> Forward | Relay | Refuse | Retry | Discard:
-    """Return the router's decision if the client now published this with its routing key."""
+    """Return what the router would decide if the client published `message` now."""
     read = summary(message)
     first, last = encode_halves(own(read.content_type), b"", None)
     key = publish_key(client, read.kind or names.MESSAGE)
@@ -130,7 +136,10 @@ def decision_about(
 
 
 def _addressed(rules: Rules, sender: str, recipient: str, body: bytes, now: datetime) -> bytes:
-    """Return a new message from the sender to the recipient. Bare content gets an envelope."""
+    """Return a new message from the sender to the recipient. Bare content gets an envelope.
+
+    Raises ClientError if `body` is neither a message nor the content of a known model.
+    """
     document = judge(rules.pack, body)
     if document.whole:
         return fresh_body(body, sender, recipient, now)

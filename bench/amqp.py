@@ -172,7 +172,11 @@ class Publisher(_Connection, Generic[Note]):
 
     @property
     def silent_seconds(self) -> float:
-        """The seconds since the broker's last confirm, or 0 if no publish is unconfirmed."""
+        """The seconds since the broker's last confirm, or 0 if no publish is unconfirmed.
+
+        If the oldest unconfirmed publish is later than that confirm, the time counts from the
+        publish.
+        """
         return time.monotonic() - self._heard_at if self._notes else 0.0
 
     def _events(self, events: list[Event]) -> None:

@@ -132,7 +132,11 @@ class RouterForwarder(Forwarder):
         return self._folder / f"router-{index}.log"
 
     def wait_until_settled(self) -> None:
-        """Wait until queues stop moving between workers, and workers rarely list consumers."""
+        """Wait until queues stop moving between workers, and workers rarely list consumers.
+
+        For a while after each move, workers ask the management API for the consumers more often.
+        Raises LoadError if queues still move after `SETTLE_MAX_SECONDS`.
+        """
         deadline = time.monotonic() + SETTLE_MAX_SECONDS
         assignment = self._assignment_metrics()
         changed_at = time.monotonic()

@@ -165,7 +165,7 @@ class BenchHub:
         """Return whether the hub's dispatch, retry and dead-letter queues are all empty.
 
         Unacknowledged messages count too. The answer is as old as the broker's statistics, so ask
-        twice, one interval apart (`load.wait_idle`).
+        twice, one interval apart (`load.wait_idle`). Return False if the management API fails.
         """
         try:
             queues = self.api.get("queues", self.vhost)

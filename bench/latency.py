@@ -40,9 +40,10 @@ def measure(
 ) -> dict[str, Latency]:
     """Return the latencies of the messages scheduled between `begin` and `end` (ns).
 
-    There is one entry for each format, and one for error reports. `formats` has the format of each
-    of the run's inboxes. Error reports about dead letters (status code 500) are left out: they are
-    sent when a message is dead-lettered, not when it is checked.
+    There is one entry for each format in which messages arrived, and one for error reports if any
+    arrived. `formats` has the format of each of the run's inboxes. Error reports about dead letters
+    (status code 500) are left out: they are sent when a message is dead-lettered, not when it is
+    checked.
     """
     due = {
         (record.client, record.number): record.nanoseconds

@@ -4,8 +4,8 @@ The ledger gets its facts from senders and recipients, never from the router, an
 publish has a number in its body; a resend counts as a separate publish. A confirmed publish that
 neither arrived nor was reported to its sender is lost. All copies of a publish but one must carry
 the duplicate flag ("marked" in the field names). Order is judged by first arrivals, for each sender
-and inbox. Only a later position can be said to have overtaken a position, because all other
-messages may (docs/delivery.md#priority).
+and inbox. A vehicle's position is out of order only if a later position arrived before it, because
+all other messages are allowed to overtake positions (docs/delivery.md#priority).
 """
 
 from collections import Counter
@@ -47,7 +47,7 @@ class LedgerResult(Struct, frozen=True, kw_only=True):
     disorder: int
     """Messages without the duplicate flag that arrived after a later message of the same sender.
 
-    Only first arrivals in the same inbox are compared.
+    Only first arrivals in the same inbox are compared. Redeliveries count in `marked_disorder`.
     """
     marked_disorder: int
     """Out-of-order messages that had the duplicate flag or were redelivered, which is allowed."""

@@ -167,7 +167,10 @@ class LoadRun:
     # ---- while it runs ---------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Start sending, and wait until every connection has been up once."""
+        """Start the load, and wait until all senders are connected or a publish is confirmed.
+
+        With `read_live`, the recipients are started and connected first.
+        """
         if self._read_live:
             self._start_reading()
         self._sending = ChildProcess(
@@ -183,7 +186,7 @@ class LoadRun:
         )
 
     def publish_burst(self) -> None:
-        """Make the senders publish `burst` extra messages at once."""
+        """Make the senders publish `burst` extra messages at once. This needs a fixed `rate`."""
         self._sender.send(BURST)
 
     @property
@@ -237,7 +240,10 @@ class LoadRun:
     # ---- the end ---------------------------------------------------------------------------------
 
     def stop_sending(self, seconds: float = 60.0) -> bool:
-        """Stop sending new messages; return whether those in flight were confirmed in time."""
+        """Stop sending new messages; return whether those in flight were confirmed in time.
+
+        If they were not, the senders' process is ended.
+        """
         self._sender.send(STOP)
         if self._sender.wait_done(seconds):
             return True
@@ -258,8 +264,9 @@ class LoadRun:
         """End the load and return the ledger's result. The hub must still be running.
 
         Stop sending, wait until every confirmed message has arrived and the hub is idle, and read
-        every inbox to its end. A wait ends after `settle_seconds` without progress; the retry
-        delays add up to 71 s. Raises LoadError if an inbox could not be read to its end.
+        every inbox to its end. A wait ends after `settle_seconds` without progress, which should
+        exceed the 71 s that the hub's retries of a message take. Raises LoadError if an inbox could
+        not be read to its end.
         """
         self.stop_sending(settle_seconds)
         if self._reading is None:
@@ -279,7 +286,10 @@ class LoadRun:
         return self._ledger.missing()
 
     def read_to_the_end(self) -> LedgerResult:
-        """Read every inbox to its end and return the ledger's result."""
+        """Read every inbox to its end and return the ledger's result.
+
+        Raises LoadError if that takes longer than `FENCE_SECONDS`.
+        """
         reading = self._reading or self._start_reading()
         reading.send(FENCE)
         if not reading.wait_done(FENCE_SECONDS):

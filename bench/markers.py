@@ -160,8 +160,10 @@ class Markers:
     ) -> Drain:
         """Read the markers' inbox, call `begin` (it may block), and wait for the last back marker.
 
-        `now` is called at both ends, `check` every second. Raises LoadError after `seconds`,
-        BrokerError when the inbox cannot be read, and what `begin` and `check` raise.
+        `now` is called when the measured time starts and ends, and `check` every second. Raises
+        BrokerError if the inbox cannot be opened. Raises LoadError after `seconds`, if the
+        connection is lost, or if run-up messages are missing. Errors of `begin` and `check`
+        propagate.
         """
         self._now = now
         reader = Reader(self._url(self._routes[0].recipient), self._take, self._reader_lost)

@@ -5,9 +5,9 @@ of JSON, so that no secret is on a command line) and then one-word commands from
 writes its state as JSON lines to standard output. When the parent dies, the input ends and the
 child exits.
 
-Each child has its own session, because Linux shares CPU time among sessions (`sched_autogroup`), as
-systemd does among services. In the harness's session, a router was measured to get a tenth of a
-core beside three broker nodes.
+Each child has its own process session (setsid), because Linux shares CPU time among sessions
+(`sched_autogroup`), as systemd does among services. A router that shared the bench's own session
+was measured to get only a tenth of a core beside three broker nodes.
 """
 
 import asyncio

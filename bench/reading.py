@@ -50,7 +50,11 @@ class Arrival(NamedTuple):
 
 
 def read(raw_properties: bytes, body: bytes) -> Arrival | None:
-    """Identify a delivery from its AMQP properties and body; return None if it has no bench id."""
+    """Identify a delivery from its AMQP properties and body.
+
+    Return None if the message, or the one that an error report refers to, has no id of the form
+    `<client>_<number>`. Also return None for a report without a status code.
+    """
     found = _ID.search(body)
     status_code = 0
     # The id of a report is a UUID, whose last digits could look like a number; its sender is the

@@ -25,9 +25,8 @@ OLDER_VERSION_SHARE: Final = 0.1
 def with_realistic_mix(options: Options) -> Options:
     """Return the options with the realistic mix of messages, and the router as only forwarder.
 
-    The mix needs conversions, which only the router makes.
-
-    The caller must run them on a cluster with TLS.
+    The mix needs conversions, which only the router makes. The options also turn TLS on, so the
+    caller must provide a cluster with TLS.
     """
     return replace(
         options,

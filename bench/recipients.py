@@ -1,7 +1,8 @@
 """The recipients of a load, in a process of their own: `python -m bench.recipients`.
 
 Every inbox is read to its end: a fence message is published into it and confirmed, and when it
-arrives, everything before it has been read. A returned fence means that the inbox is gone.
+arrives, everything before it has been read. If the broker returns a fence as unroutable, the inbox
+no longer exists, and counts as read.
 """
 
 import asyncio
@@ -206,7 +207,10 @@ class Recipients:
         self._why = reason
 
     async def _look_at_parked(self) -> None:
-        """Write this run's parked messages to the journal. Raises BrokerError."""
+        """Write this run's parked messages to the journal. Raises BrokerError.
+
+        At most `parked_max` messages are looked at, and only on the target's vhost.
+        """
         target = self.job.target
         url = target.address.url(target.router_user, target.router_password)
         for body in await peek(url, PARKED, self.job.parked_max):

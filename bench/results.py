@@ -82,7 +82,8 @@ class Round(Struct, frozen=True, kw_only=True):
     """The measurements of one drain or one live load.
 
     A drain is timed from its first front marker to its last back marker. A load is timed from the
-    end of its run-up to the end of its sending. `messages` is the number that arrived in that time.
+    end of its run-up until its time is over or, if it has a fixed size, until its messages have
+    arrived or stop arriving. `messages` is the number that arrived in that time.
     """
 
     number: int

@@ -249,7 +249,10 @@ class Bench:
         ) as load:
 
             def until(doing: str, seconds: float, arrivals: int) -> Moment:
-                """Wait for `seconds`, or in a fixed-size load for `arrivals` messages."""
+                """Wait for `seconds`, or in a fixed-size load for `arrivals` messages.
+
+                The wait for messages also ends if none arrives for `STALL_SECONDS`.
+                """
                 begun = changed_at = time.monotonic()
                 arrived = 0
                 while True:

@@ -125,7 +125,10 @@ class Sender:
             asyncio.get_running_loop().call_soon(self.pump)
 
     def pump(self) -> None:
-        """Publish waiting messages while the confirm window and the socket have capacity."""
+        """Publish waiting messages while the confirm window and the socket have capacity.
+
+        Nothing is published without a connection, or during the pause after a nack.
+        """
         self._pump_planned = False
         publisher = self._publisher
         if publisher is None or time.monotonic() < self._paused_until:
@@ -259,8 +262,8 @@ class Load:
     async def _burst(self, due: int) -> None:
         """Make `burst` messages due now, a few of each sender at a time.
 
-        If each sender published its share at once, the last recipient's wait would look like a gap
-        caused by the fault.
+        If each sender published its share at once, the last recipient's wait would look like an
+        outage caused by the failure that a chaos run injects.
         """
         for at in range(BURST_ROUNDS):
             for index in range(

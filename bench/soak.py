@@ -120,7 +120,11 @@ class Sampler:
 
 
 def find_growth(samples: Iterable[ResourceSample]) -> Iterable[str]:
-    """Yield a line for each process that grew (by linear regression) or did not run throughout."""
+    """Yield a line for each process that grew (by linear regression) or did not run throughout.
+
+    Growth is that of memory or of open descriptors, after the first `RUN_UP_SHARE` of the time. If
+    there are too few samples to judge, the only line is "no samples".
+    """
     found = list(samples)
     last = max((sample.seconds for sample in found), default=0.0)
     late = [sample for sample in found if sample.seconds >= last * RUN_UP_SHARE]

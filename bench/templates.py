@@ -198,7 +198,10 @@ def fill(value: Any, chance: Random) -> Any:
 
 
 def grow(message: Any, missing_bytes: int, chance: Random) -> None:
-    """Lengthen the first free text in a message by about `missing_bytes`."""
+    """Lengthen the first free text in a message by about `missing_bytes`, in place.
+
+    A message without a `freetext` field of several words stays as it is.
+    """
     place = _with_free_text(message)
     if place is not None and missing_bytes > 0:
         text = " ".join(

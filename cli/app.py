@@ -51,9 +51,9 @@ class _TopLevel(Group):
 
 
 def assemble(arguments: list[str]) -> typer.Typer:
-    """Build the command line with only the command that the arguments name.
+    """Build the command line with only the command that the first argument names.
 
-    If the arguments name no command, all commands are loaded.
+    If that argument names no command, all commands are loaded.
     """
     app = typer.Typer(
         cls=_TopLevel,

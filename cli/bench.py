@@ -465,7 +465,10 @@ class Console:
 def _broker(
     command: str, shape: Shape | None = None
 ) -> Iterator[tuple[LocalCluster, Path, Console]]:
-    """Yield a new local cluster of this shape, a folder for the bench's files, and the console."""
+    """Yield a new local cluster of this shape, a folder for the bench's files, and the console.
+
+    The cluster is temporary. An expected error in the block ends the command with one line.
+    """
     # SIGTERM must end the router and the broker too.
     when_terminated(lambda number, _: sys.exit(128 + number))
     errors = (

@@ -197,7 +197,8 @@ def _convert_models(
 ) -> Sequence[bytes]:
     """Convert a message to another model version or perimeter, and return the results as JSON.
 
-    There are no results if the conversion is refused.
+    Print the fields that were lost or filled in, and update `fleets`. If the conversion is refused,
+    print the cause and return no results.
     """
     assert document.json is not None  # it is valid
     text = document.json if document.whole else _add_envelope(document.json, conversion)

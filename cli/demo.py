@@ -166,7 +166,8 @@ def _stay_up(advice: list[str], *hubs: DemoHub) -> None:
 def _invitation(config: Config) -> str:
     """Return an invitation link to the web pages, which first show the demo's rescue scenario.
 
-    The link lets its holder act as the demo's clients and as an operator.
+    The link lets its holder act as the demo's clients and as an operator. The demo's earlier links
+    are revoked.
     """
     from web.shared.access import Access  # only a demo that stays up needs it
 

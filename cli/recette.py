@@ -245,7 +245,9 @@ def _has(case: dict[str, Any], text: str) -> bool:
 def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dict[str, Any]:
     """Return the hub's entry for an acceptance book, with the book's test cases.
 
-    Upload the book first, unless its files are elsewhere and it has been imported already.
+    Without `book`, or for hubex's own book, return the hub's first book, and end the command if the
+    hub has none. Any other book is uploaded first. The exception is a book that the hub already
+    has, if `files` is not given and the book's message files are not beside it.
     """
     from web.sandbox.recette.book import OWN_BOOK, find_files
 
@@ -264,7 +266,10 @@ def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dic
 def _play_cases(
     remote: "Remote", cases: list[dict[str, Any]], asked: dict[str, Any]
 ) -> Iterator[dict[str, Any]]:
-    """Run each test case, and yield the final state of its run."""
+    """Run each test case, and yield the final state of its run.
+
+    A case is recorded as skipped if the vendor's software does not connect to its vhost in time.
+    """
     vhosts = Counter(case["vhost"] for case in cases)
     is_there = {
         vhost: remote.wait_for_software(vhost, asked["timeout_seconds"]) for vhost in vhosts

@@ -66,8 +66,8 @@ def check(settings: Config) -> None:
 def serve(settings: Config, path: Path | None) -> int:
     """Run the hub with checked settings, read from `path` if given, and return its exit code.
 
-    Raises typer.Exit if the workers cannot use the settings, or SettingsError if a file has
-    disappeared since.
+    Raises typer.Exit if the log cannot be written, the HTTP port cannot be opened, or the workers
+    cannot use the settings. Raises SettingsError if a file has disappeared since the check.
     """
     host = settings.http.host
     port = settings.http.port

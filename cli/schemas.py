@@ -265,7 +265,7 @@ def _read_maps(path: Path) -> tuple[CodeMaps, list[str]]:
 
     A code map translates a vhost's own codes to or from the national ones.
 
-    Raises PackError or OSError.
+    End the command if `path` does not exist or has no CSV file. Raises PackError or OSError.
     """
     if not path.exists():
         fail(f"{path}: is neither a file nor a folder")

@@ -20,8 +20,8 @@ _STATUSES: Final = ("Actual", "Exercise")
 def answer_to(received: Summary, own_id: str, pack: Pack, *, refused: bool = False) -> bytes:
     """Build the acknowledgement of a message, with the step "RECU" (received), or its refusal.
 
-    The step is left out if the pack's schema for acknowledgements (RC-REF) has no such field.
-    Raises ValueError if the message names no sender.
+    The step is left out if the pack refuses the acknowledgement with it, as packs before version 3
+    do. Raises ValueError if the message has no sender or no id.
     """
     unique = str(uuid4())
     now = datetime.now().astimezone()

@@ -115,7 +115,7 @@ class Login(Struct, frozen=True):
 
 
 async def directory_in_force(config: Config) -> Version:
-    """Fetch the current version of the hub's directory. Raises BrokerRefusal or SettingsError."""
+    """Fetch the current version of the hub's directory. Raises ClientError or SettingsError."""
     login = router_login(config, config.hub.vhost, "hubex directory")
     try:
         async with connected(login) as connection, refusals(login):
@@ -159,7 +159,8 @@ def _listed(names: Iterable[str]) -> str:
 def client_login(config: Config, client: Client, vhost: str, connection_name: str = "") -> Login:
     """Return a client's login, by its certificate or by the clients' shared password.
 
-    Raises SettingsError, or ClientError if this machine has neither.
+    The password is used only if the broker has no TLS. Raises SettingsError, or ClientError if
+    neither can be used.
     """
     name = connection_name or f"hubex client {client.id}"
     if (found := client_tls(config, client.users)) is not None:

@@ -197,7 +197,8 @@ def short_name(client_id: str) -> str:
     For example, fr.health.samu010 is "SAMU 01", and fr.fire.sdis-50 is "SDIS 50". The code of a
     SAMU (an ambulance service's call centre) is the number of its département (a French district)
     and a third character, which is 0 if the département has only one SAMU. Only that 0 is dropped
-    (docs/reference/national.md#names). For an id of another form, the name is the id's last part.
+    (docs/reference/national.md#names). A robot's name begins with "Robot". For an id of another
+    form, the name is the id's last part.
     """
     last_part = client_id.rpartition(".")[2]
     robot = re.fullmatch(r"robot[-_]?(.*)", last_part, re.IGNORECASE)
@@ -265,7 +266,8 @@ def readdress(body: bytes, fresh: MessageIdentity | None, recipient: str) -> byt
 
     `fresh=None` keeps the identity, and `recipient=""` keeps the recipient. In JSON the header
     inside the message changes too; in XML only the envelope does. Raises ValueError if the body is
-    neither a JSON object nor XML.
+    neither a JSON object nor XML, or if it has no place for the recipient or, in XML, for a field
+    of the identity.
     """
     body = strip_bom(body)
     if body.lstrip()[:1] == b"<":

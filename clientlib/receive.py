@@ -55,7 +55,8 @@ async def receive(
 
     Returns the number of messages read. `show` is called with the text of each message, and `say`
     with a line for each lost connection. After a cancel, messages that were not acknowledged are
-    back in their queues.
+    back in their queues. With `ack`, each message of the `message` inbox is answered with a
+    functional acknowledgement. With `body`, the text for `show` includes the payload.
 
     Raises SettingsError, and ClientError if the broker refuses or no connection was ever made.
     """
@@ -113,7 +114,7 @@ async def _answer(
 
 
 def format_received(received: Received, now: datetime, body: bool) -> str:
-    """Format a message for the terminal: ids only, and the payload too if `body` is set."""
+    """Format a message as one line of its type, ids and flags; add the payload if `body` is set."""
     read = received.read
     facts = (
         now.strftime("%H:%M:%S"),

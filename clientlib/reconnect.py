@@ -20,9 +20,10 @@ T = TypeVar("T")
 PAUSE_MAX_SECONDS: Final = 30.0
 """The longest pause. It is longer than a worker's, because a hub has many clients."""
 AGAIN_SECONDS: Final = 60.0
-"""How long to keep retrying, which equals two confirm timeouts.
+"""How long to keep retrying, counted from the creation of `Retries`.
 
-By then a dead broker node has been replaced, or a person must step in.
+This is twice the timeout of a publisher confirm. By then a dead broker node has been replaced, or a
+person must step in.
 """
 
 

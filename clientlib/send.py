@@ -80,7 +80,10 @@ def _readdressed(body: bytes, fresh: MessageIdentity | None, recipient: str) -> 
 
 
 def kind_of(read: Summary, asked: str = "") -> str:
-    """Return the kind of routing key to use: `asked`, or else the body's. Raises ClientError."""
+    """Return the kind of routing key to use: `asked`, or else the body's.
+
+    Raises ClientError if `asked` is empty and the body has no known `distributionKind`.
+    """
     kind = asked or read.kind
     if kind is None:
         known = ", ".join(names.KIND_OF_DISTRIBUTION)

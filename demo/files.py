@@ -101,7 +101,7 @@ def write_message(folder: Path, recipient: str = SAMPLE_SAMU) -> Path:
 def furnish(cluster: LocalCluster) -> None:
     """Write a configuration, two clients, their certificates and a message into a cluster's folder.
 
-    Existing files are kept.
+    Existing files are kept. A cluster without TLS gets no certificates.
     """
     config = cluster.folder / "hubex.toml"
     if not config.exists():

@@ -242,7 +242,10 @@ class DemoHub:
         write_message(self.folder, SAMU)
 
     def link_for(self, hub_id: str) -> PartnerLink:
-        """Return the link with which the hub `hub_id` connects to this hub."""
+        """Return the link with which the hub `hub_id` connects to this hub, which must use TLS.
+
+        A client certificate is issued for `hub_id` if it has none.
+        """
         certificates = self.cluster.certificates
         assert certificates is not None
         files = str(certificates.authority.bundle), str(certificates.client(hub_id))
@@ -257,7 +260,8 @@ class DemoHub:
     def _kept_clients(self) -> tuple[Client, ...] | None:
         """Return the clients in the directory file, including any that the user has added.
 
-        Returns None if the file is unreadable, or lacks a client or vhost that the demo needs.
+        Returns None if the file is unreadable, lacks a client or vhost that the demo needs, or has
+        changed a setting of such a client on which the demo depends.
         """
         try:
             content = read_directory_file(self.config.directory.file, self.config.ids).content

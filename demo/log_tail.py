@@ -18,7 +18,7 @@ class LogTail:
         self._lines: list[MessageEvent] = []
 
     async def find(self, distribution_id: str, actions: frozenset[str]) -> MessageEvent:
-        """Wait for the first line about this message that has one of these actions."""
+        """Return the first event of this message with one of these actions; wait without limit."""
         while True:
             self._read()
             for line in self._lines:

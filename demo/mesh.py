@@ -39,7 +39,8 @@ HEALTH_HUB = "fr.health.hub"
 def _site(name: str, hub_id: str, client_id: str, partner: str, behind: str) -> Site:
     """Describe a demo hub with one client and a partner hub.
 
-    It has only one worker, because two hubs share the machine.
+    `behind` is the prefix of the ids for which the partner hub speaks. The demo hub has only one
+    worker, because two hubs share the machine.
     """
     clients = (
         Client(client_id, format=Format.JSON, test=True, real_peers=(partner,)),

@@ -36,7 +36,8 @@ class ControlRoom(Enum):
 class Scene(Struct, frozen=True):
     """One message of the demo's rescue.
 
-    `arrives_as` names the message types that the recipient must receive after conversion.
+    `use_case` is the message's content, and `kind` its `distributionKind`. `arrives_as` names the
+    message types that the recipient must receive after conversion.
     """
 
     title: str

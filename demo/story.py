@@ -77,9 +77,9 @@ class Actor(Struct, frozen=True):
         self.handled.append(Handled(self.id, party.login.vhost, self.pack, self.id, body))
 
     async def receive(self, is_expected: Callable[[Summary], bool]) -> bytes:
-        """Return the next expected message as JSON, skipping those left by earlier runs.
+        """Return the next expected message as JSON; acknowledge and drop all others before it.
 
-        Raises ClientError.
+        Raises ClientError, also if the expected message is not valid in the actor's models.
         """
         while True:
             received = await self.party.inboxes.next()
@@ -132,7 +132,7 @@ async def play_story(
 ) -> list[bytes]:
     """Play the rescue as a new emergency case; return the JSON of each message that was received.
 
-    Raises ClientError.
+    Functional acknowledgements are not in the result. Raises ClientError.
     """
     samu = cast[ControlRoom.SAMU]
     opened_at = datetime.now().astimezone() - _STORY_LASTS

@@ -1,4 +1,5 @@
 """The router's exceptions, grouped by who is to blame.
+
 - `BrokerError`: the broker, the network or the configuration failed. The session pauses, then
   connects again.
 - `HubError`: the hub has a bug. The message is parked with the reason `internal_error`, and the log

@@ -142,7 +142,7 @@ their distribution's. The address cannot identify such a broker: production may 
 # ---- kinds of inbox ------------------------------------------------------------------------------
 
 MESSAGE: Final = "message"
-"""The kind of inbox for reports, updates and cancellations."""
+"""The kind of inbox for ordinary messages: the distributionKinds Report, Update and Cancel."""
 
 ACK: Final = "ack"
 """The kind of inbox for acknowledgements from other clients."""
@@ -164,7 +164,7 @@ KIND_OF_DISTRIBUTION: Final[dict[str, str]] = {
 ABOUT_ANOTHER: Final = frozenset(
     kind for kind, inbox in KIND_OF_DISTRIBUTION.items() if inbox in (ACK, INFO)
 )
-"""The distributionKinds of messages about another message."""
+"""The distributionKinds of messages that answer another message: Ack and Error."""
 
 # ---- the hub's own headers -----------------------------------------------------------------------
 
@@ -252,7 +252,7 @@ REASON_UNKNOWN_KEY: Final = "unknown_key"
 """The message's routing key belongs to no client in the directory."""
 
 REASON_POISON: Final = "poison"
-"""The message was redelivered so often that it is suspected of crashing workers."""
+"""The message is suspected of crashing workers, from its crash marker or its delivery count."""
 
 REASON_BUG: Final = "internal_error"
 """The hub's own code raised an exception while handling the message."""

@@ -345,7 +345,7 @@ class Acceptor:
         """Build one decoder for all types of content.
 
         `use_cases` maps each root element to its model name, whether it has a header, and its
-        class.
+        class. With `listed`, a string that uses a nomenclature accepts only its codes.
         """
         maker = StructMaker(listed)
         header_types = {name: maker.type_of(node) for name, node in header.fields.items()}

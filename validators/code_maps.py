@@ -47,7 +47,10 @@ class ParsedCodeMap(Struct):
 
 
 def read_csv(name: str, content: bytes) -> ParsedCodeMap:
-    """Parse a CSV file that holds either the single map `name` or all national maps."""
+    """Parse a CSV file that holds either the single map `name` or all national maps.
+
+    An unreadable file or a wrong line raises nothing, and is listed in the result's `faults`.
+    """
     try:
         (_, header), *rest = parse_csv(decode(content)) or [(1, [])]
     except Unreadable as error:
@@ -122,7 +125,10 @@ def _read_national(lines: _Lines) -> ParsedCodeMap:
 
 
 def find_faults(maps: CodeMaps, use_cases: Mapping[str, Object]) -> list[str]:
-    """Return an error line for each translation table that is unknown or gives invalid codes."""
+    """Return an error line for each code map that cannot be used.
+
+    Such a map has an unknown name, is for a field that the pack lacks, or gives invalid codes.
+    """
     faults = []
     for name, rows in maps.items():
         if name not in _FIELD_OF:

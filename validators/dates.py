@@ -90,8 +90,9 @@ FORMATS: Final[Mapping[str, Callable[[str], bool]]] = {"date-time": is_date_time
 def to_the_second(text: str) -> str:
     """Format a date-time as the national models require: no fraction, and a `+HH:MM` offset.
 
-    Offsets beyond 14 hours, which XML forbids, are converted to UTC. Raises ValueError for an
-    invalid date-time or a result outside the years 1 to 9999.
+    Offsets beyond 14 hours, which XML forbids, are converted to UTC. Raises ValueError if the text
+    lacks the shape of a date-time, or if that conversion fails. Whether the day exists is checked
+    only in that conversion.
     """
     if _SHAPE(text) is None:
         raise ValueError("not an RFC 3339 date-time with its offset")

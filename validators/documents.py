@@ -28,7 +28,8 @@ class Document(msgspec.Struct, frozen=True):
     """A validated file.
 
     `models` has the model of each content element, guessed if the file is invalid. `json` is its
-    JSON text including the root, or None if it could not be parsed.
+    JSON text including the root, or None if it could not be parsed. `whole` says that the file was
+    read as a message with its envelope.
     """
 
     format: Format
@@ -44,7 +45,7 @@ class _Content(msgspec.Struct):
 
 
 def format_of(body: bytes) -> Format:
-    """Detect the format from the first non-blank character."""
+    """Return "xml" if the first non-blank character is `<`, and "json" otherwise."""
     return "xml" if body.removeprefix(BYTE_ORDER_MARK).lstrip(_BLANKS)[:1] == b"<" else "json"
 
 

@@ -14,7 +14,10 @@ from validators.patterns import matcher
 
 
 def collect(value: Any, node: Node, path: str, findings: Findings) -> None:
-    """Add to `findings` every fault of `value`, which lies at the JSON path `path`."""
+    """Add to `findings` every fault of `value`, which lies at the JSON path `path`.
+
+    Raises EnoughFaults once `findings` has counted its maximum.
+    """
     _COLLECTORS[type(node)](value, node, path, findings)
 
 

@@ -108,7 +108,7 @@ class Findings:
         return len(self._faults) >= MAX_FAULTS
 
     def faults(self) -> tuple[Fault, ...]:
-        """Return the faults in message order, then a "more" fault if some were only counted."""
+        """Return the faults as they were added, then a "more" fault if some were only counted."""
         more = (Fault("$", "more", str(self._more), ""),) if self._more else ()
         return (*self._faults, *more)
 

@@ -169,7 +169,7 @@ class _Import:
         return ""
 
     def _made_envelope(self, published: Schema, header: str, cases: list[_Branch]) -> Schema:
-        """Rewrite the envelope's schema to require exactly one content, valid for its type."""
+        """Rewrite the envelope's schema so that each `message` must hold one valid use case."""
         envelope = self._codes.model(ENVELOPE_MODEL, {**published, "type": "object"})
         definitions = envelope["definitions"]
         for place in (envelope, *definitions.values()):
@@ -355,7 +355,10 @@ class _CodeLists:
         self._same: dict[bytes, str] = {}
 
     def model(self, model: str, published: Mapping[str, Any]) -> Schema:
-        """Return a model's schema without the publisher's annotations and inline code lists."""
+        """Return a model's schema with its inline code lists replaced by references to `files`.
+
+        Examples, defaults and `x-` keywords are dropped, and `description` is renamed to `NOTE`.
+        """
         schema: Schema = {"$schema": DRAFT, "$id": file_of(model), **self._kept(published)}
         self._convert_fields(schema, f"{model}.root", file_of(model))
         definitions = schema.pop("definitions", None)

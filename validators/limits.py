@@ -65,9 +65,10 @@ class Limit(NamedTuple):
 
 
 def limits_of(schema: Mapping[str, Any]) -> tuple[Limit, ...]:
-    """Return the strictest lower and upper limits of a field, whose keywords must hold numbers.
+    """Return a field's strictest lower limit and strictest upper limit, where it has them.
 
-    The limits of an integer field are converted to equivalent inclusive integer limits.
+    The limit keywords of `schema` must hold numbers. The limits of an integer field are converted
+    to equivalent inclusive integer limits.
     """
     limits = [Limit(keyword, schema[keyword]) for keyword in KINDS if keyword in schema]
     if schema.get("type") == "integer":

@@ -134,9 +134,10 @@ class _Loader:
         return Model(entry.model, node, ModelValidator(schema, self._codes, opaque))
 
     def _check_way(self, envelope: Object, file: str) -> None:
-        """Check that the envelope requires every field on the path to `message`.
+        """Add a fault unless the envelope requires every field on the path to `message`.
 
-        Otherwise a message could escape validation.
+        Otherwise a message could escape validation. `message` must also be a definition of
+        `OPAQUE`.
         """
         node: Node | None = envelope
         for name in WAY_TO_MESSAGE:

@@ -51,7 +51,10 @@ class ModelValidator:
         return validate
 
     def _translated(self, schema: Schema) -> dict[str, Any]:
-        """Return the schema with code lists inlined and patterns replaced by custom formats."""
+        """Return the schema with code lists inlined and patterns replaced by custom formats.
+
+        Each opaque definition is replaced by one that accepts any object.
+        """
         reference = schema.get("$ref")
         if reference is not None:
             return (

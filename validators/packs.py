@@ -92,13 +92,16 @@ class Pack:
     def check(self, content: bytes | msgspec.Raw) -> tuple[str, ...]:
         """Validate the content, and return each element's type, such as "RC-EDA" (a case).
 
-        `content` is the raw JSON of the envelope's `content` field. Raises ContentFaults with every
-        fault otherwise.
+        `content` is the raw JSON of the envelope's `content` field. Raises ContentFaults, with the
+        faults, if the content is invalid.
         """
         return self._accept(content) or self._check_slowly(content)
 
     def judge(self, content: bytes | msgspec.Raw) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
-        """Return the results of `check` and `warnings`, decoding most messages only once."""
+        """Return the content's models and its warnings about codes, or raise ContentFaults.
+
+        The results are those of `check` and `warnings`, but most messages are decoded only once.
+        """
         models = self._accept_listed(content)
         return (models, ()) if models is not None else (self.check(content), self.warnings(content))
 

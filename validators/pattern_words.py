@@ -101,7 +101,7 @@ The first item matches a pattern abbreviated with `9` for a digit, `W` for a wor
 
 
 def rule_of(pattern: str, lang: str) -> str:
-    """Describe in words what a pattern requires."""
+    """Describe in words what a pattern requires. An unknown kind gets a generic phrase."""
     plain = pattern.removeprefix("^").removesuffix("$")
     for part, short in ((_WORD, "W"), (r"\d", "9"), ("[0-9]", "9"), ("{", "<"), ("}", ">")):
         plain = plain.replace(part, short)
@@ -112,7 +112,7 @@ def rule_of(pattern: str, lang: str) -> str:
 
 
 def example_of(pattern: str) -> str:
-    """Return an example that matches the pattern, preferably a realistic value."""
+    """Return a text that matches the pattern, preferably a realistic one. Raises PatternError."""
     return next(filter(matcher(pattern, whole=True), EXAMPLES), "") or shortest_match(pattern)
 
 

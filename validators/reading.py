@@ -103,11 +103,17 @@ def refuse_other_encodings(body: bytes | msgspec.Raw) -> None:
 
 
 def refuse_wide(body: bytes) -> None:
-    """Raise ContentFaults for UTF-16 that is also valid UTF-8: a syntax error would mislead."""
+    """Raise ContentFaults if the body looks like UTF-16.
+
+    UTF-16 may also be valid UTF-8, and would then be reported as a misleading syntax error.
+    """
     if _is_wide(body):
         raise ContentFaults([Fault("$", "utf8", "UTF-8", WIDE)])
 
 
 def _is_wide(body: bytes) -> bool:
-    """Return whether the body is UTF-16: it starts with a byte-order mark or a NUL byte."""
+    """Return whether the body looks like UTF-16.
+
+    Its first two bytes are then a byte-order mark, or one of them is NUL.
+    """
     return body[:2] in _WIDE_MARKS or b"\0" in body[:2]

@@ -76,7 +76,7 @@ class Release:
         """Return the namespace of a root element and the XSD that declares it, or None.
 
         The XSD named after the model takes precedence, because releases also keep the XSDs of the
-        model's earlier names.
+        model's earlier names. A fault is added if the XSDs disagree or give no namespace.
         """
         by_file = self._declared.get(root, {})
         own = {
@@ -95,7 +95,10 @@ class Release:
         return next(((namespace, file) for file, namespace in by_file.items()), None)
 
     def base(self, root: str, model: str) -> str:
-        """Return the base namespace (that of the header's root element), or "" if it is unknown."""
+        """Return the base namespace (that of the header's root element), or "" if it is unknown.
+
+        A fault is added if the namespace is unknown, or if `--namespace` contradicts the XSD.
+        """
         given = self._options.base
         named = next(
             (pack for pack in self._shipped if pack.generation == self._options.generation), None
@@ -123,7 +126,8 @@ class Release:
     def generation(self, base: str, fields: Sequence[str]) -> Manifest | None:
         """Return the manifest of the hub's own schemas of the release's generation (v1, v2…).
 
-        Return None if the generation is unknown.
+        Add a fault and return None if the generation is unknown, or if `--generation` contradicts
+        the files.
 
         `fields` are the fields of `RENAMED` that the release has.
         """
@@ -167,7 +171,9 @@ class Release:
         """Return the namespace of each root element in `models`, which maps roots to model names.
 
         The root `header` has the base namespace. For a root without an XSD, the namespace of the
-        shipped pack `like` is used, but only if the operator gave a generation or a base namespace.
+        shipped pack `like` is used, but only if the operator gave a generation or a base namespace,
+        and `like` has the same base namespace. The operator's option for that root takes precedence
+        over `like`. A root whose namespace stays unknown is left out, and adds a fault.
         """
         options = self._options
         is_named = options.generation is not None or options.base is not None

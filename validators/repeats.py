@@ -47,7 +47,8 @@ def mark_duplicates(text: bytes, value: Any) -> Any:
 def repeats(value: Any, use_cases: frozenset[str]) -> Iterator[Fault]:
     """Yield a fault for each duplicate field in a message, or in its `content` alone.
 
-    `value` must come from `mark_duplicates`.
+    Only the fields on which the hub bases a decision are checked. `value` must come from
+    `mark_duplicates`, and `use_cases` are the root elements of the pack's use cases.
     """
     yield from _on_the_way(value, "$", _PATH_TO_ADDRESS, None)
     content = value.get("content") if isinstance(value, dict) else None

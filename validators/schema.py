@@ -248,7 +248,11 @@ class SchemaReader:
     def _nomenclature(
         self, name: Any, listed: tuple[str, ...] | None, where: str
     ) -> tuple[str | None, frozenset[str] | None]:
-        """Return a code list's name, and its codes if the enum `listed` also allows other codes."""
+        """Return a nomenclature's name, and the codes that cause no warning.
+
+        The codes are None if the enum `listed` allows no other code. Both results are None if the
+        field names no nomenclature, or an unknown one, which is a fault.
+        """
         if name is None:
             return None, None
         known = self._nomenclatures.get(name) if isinstance(name, str) else None

@@ -261,7 +261,10 @@ SENTENCES: Final = {"fr": _FRENCH, "en": _ENGLISH}
 
 
 def sentence(fault: Fault, lang: Lang) -> str:
-    """Describe a fault in plain words, beginning with its path, without a full stop."""
+    """Describe a fault in plain words, beginning with its path, without a full stop.
+
+    The fault "more", which only counts further faults, gets no path.
+    """
     what = explanation(fault, lang)
     if fault.rule == "more":
         return what

@@ -40,7 +40,7 @@ def decode(content: bytes) -> str:
 
 
 def parse_csv(text: str) -> list[Row]:
-    """Return the lines that are not empty. Raises Unreadable."""
+    """Return the number and the cells of each line that is not empty. Raises Unreadable."""
     if declaration := _DECLARATION.match(text):
         separator = declaration[1]
         text = text[declaration.end() :]

@@ -44,7 +44,8 @@ class Query(
 ):
     """The parameters of `/events`. There are four kinds of query.
 
-    - `id` returns every event that has or references one of these ids, oldest first.
+    - `id` returns the events that have or reference one of these ids, oldest first. Only the newest
+      `MOST_EVENTS` are returned.
     - `after` returns the events after this number, oldest first. The request waits up to `wait`
       seconds for the first event.
     - `state` returns every event of the newest 500 messages in this state. The filters by party,
@@ -133,7 +134,7 @@ class Minute(Struct, frozen=True, array_like=True):
 
 
 class ClientStatus(Struct, frozen=True):
-    """Whether a client is served on `vhosts` or why not, and how many messages wait for it.
+    """Whether a client is served (gets its messages) on `vhosts` or why not, and what waits for it.
 
     `messages` is the length of the client's `message` inboxes, or None if it is unknown. `cases`
     counts the cases that the client has not acknowledged, and `overdue` the late messages.

@@ -186,7 +186,7 @@ def _is_wanted(message: WaitingMessage, clients: Mapping[str, Client]) -> bool:
     If the recipient is blocked, or if the hub refused its acknowledgement, the recipient's status
     raises no alert. In these two cases the report is requested even for a sender that has opted out
     of such reports. The worker then logs the report as undeliverable, which does alert the on-call
-    operator (docs/delivery.md#overdue).
+    operator (docs/delivery.md#overdue). The opt-out does not apply to a lost message either.
     """
     sender = clients.get(message.client)
     reader = clients.get(message.reader)
@@ -236,7 +236,10 @@ class _Inbox:
         self._late_seconds = 0.0
 
     def add(self, message: WaitingMessage, deadline_seconds: int, judgement: Judgement) -> bool:
-        """Return whether the next older message is late. List it in `judgement` if late or gone."""
+        """Count a message, and return whether it is late. List it in `judgement` if late or gone.
+
+        `deadline_seconds` is 0 for a message without a deadline. A position is never late.
+        """
         age_seconds = self._now - message.stamp
         # The broker reports how many messages an inbox holds, but not which. Messages of one
         # priority keep their order, so those that are still in it are the newest.
@@ -338,7 +341,8 @@ class _Inbox:
     def _positions(self) -> int:
         """Return how many of the inbox's messages are taken for positions.
 
-        These are all messages that neither the broker nor the watch knows to be something else.
+        These are all messages that neither the broker nor the watch knows to be something else. The
+        result is 0 if the broker has not counted the inbox by priority.
         """
         seen = self._seen
         if seen is None or seen.messages is None or seen.ready_others is None:

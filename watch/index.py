@@ -134,7 +134,7 @@ class Index:
     # ---- reading ---------------------------------------------------------------------------------
 
     def find(self, ids: set[str]) -> Events:
-        """Return the last `MOST_EVENTS` events that have or reference an id, oldest first."""
+        """Return the last `MOST_EVENTS` events that have or reference any of `ids`, in order."""
         oldest = self.oldest
         last = self.last
         hashes = str(sorted(_hashes(ids)))
@@ -155,7 +155,7 @@ class Index:
         return Events(oldest, last, found[::-1])
 
     def newest(self, query: Query, now: float, listings: Sequence[Listing] = ()) -> Events:
-        """Return the events that match the query's filters, newest first.
+        """Return up to `query.most` events that match the query's filters, newest first.
 
         `listings` lets a query name a party by its name in the directory.
         """
@@ -201,7 +201,7 @@ class Index:
         return Events(oldest, found[-1].number if found else last, found)
 
     def _first_since(self, when: float) -> int:
-        """Return the number of the first event that arrived at or after `when`."""
+        """Return the number of the first event that arrived from `when` on, or else `last` + 1."""
         numbers = range(self.oldest, self.last + 1)
         return numbers.start + bisect_left(numbers, when, key=self._heard_at)
 
@@ -240,7 +240,7 @@ def is_named(name: str, party: str) -> bool:
     """Return whether a search term names the party with this id.
 
     The term may be the id itself, or the first words of the id's last part or of its short name,
-    such as "SAMU 01" or "samu".
+    such as "SAMU 01" or "samu". A term that has a dot must be the whole id.
     """
     if name == party:
         return True

@@ -197,7 +197,8 @@ class Listener:
     ) -> None:
         """Pass the entries after an offset to `take`, until cancelled.
 
-        If the offset is -1, pass the entries that may be newer than the epoch time `stored_at`.
+        `take` may also get the entry at the offset itself. If the offset is -1, pass the entries
+        that may be newer than the epoch time `stored_at`, or all entries if `stored_at` is 0.
         """
         since = (
             datetime.fromtimestamp(stored_at - CLOCK_MARGIN_SECONDS, UTC) if stored_at else "first"
@@ -222,7 +223,10 @@ class Listener:
             await asyncio.sleep(PAUSE_SHARE * (time.monotonic() - self._heard_at))
 
     async def catch_up(self) -> None:
-        """Write a barrier, and wait until `read` has passed on every entry before it."""
+        """Write a barrier, and wait until `read` has passed on every entry before it.
+
+        Raises BrokerRefusal if the stream delivers nothing for `SILENT_SECONDS`.
+        """
         self._barrier_sent_at = time.monotonic()
         self._barrier_returned.clear()
         await self._write_barrier()
@@ -237,6 +241,8 @@ class Listener:
         """Take the lock if it is free, or check that this watch still holds it.
 
         The lock is an exclusive queue, so the broker releases it when the connection closes.
+        Nothing is tried within `TAKE_OVER_SECONDS` of a refusal or of the holder's last barrier.
+        After three refusals without such a barrier, this watch becomes active without the lock.
         """
         if time.monotonic() - self._other_active_at < TAKE_OVER_SECONDS:
             return

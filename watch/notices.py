@@ -17,7 +17,7 @@ from router.core.protocol.overdue import Overdue, Reason
 from watch.waiting import WaitingMessage, WaitingTable
 
 TURN_MAX_REQUESTS: Final = 100
-"""The most requests for one client in a turn. Clients take turns so that none waits for a flood."""
+"""The most requests for one sender in a turn. Senders take turns so that none waits for a flood."""
 PUBLISH_SECONDS: Final = 1.0
 """No new turn begins after this time; the remaining requests wait for the next round.
 
@@ -31,7 +31,10 @@ Request = tuple[WaitingMessage, Overdue]
 async def publish_requests(
     login: Login, requests: list[Request], table: WaitingTable, sent: Counter[Reason]
 ) -> None:
-    """Publish each request in the vhost of its message, and count it in `sent`.
+    """Publish requests for notices, each in the vhost of its message.
+
+    A confirmed request is noted in `table` and counted in `sent`. The requests whose turn has not
+    begun after `PUBLISH_SECONDS` are left for the next round.
 
     If the watch dies before the broker confirms, the next watch repeats the request, and the notice
     has the same id. Raises BrokerRefusal, sqlite3.Error.

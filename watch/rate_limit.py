@@ -1,4 +1,4 @@
-"""Limits the rate at which the watch keeps the events of one client. Pure.
+"""Limits the rate at which the watch keeps the events of one client. No I/O.
 
 The hub delivers a flood for as long as its recipient reads. If the watch kept all its events, they
 would evict those of other clients from the index, and the watch would fall behind. So each event
@@ -115,7 +115,10 @@ class RateLimiter:
     def _take_fair_share(
         self, event: MessageEvent, traffic: Traffic, left_tokens: float, now: float
     ) -> bool:
-        """Count a token against a sender behind a partner hub, unless it has had its share."""
+        """Count a token against a sender behind a partner hub, and return True.
+
+        Return False and count nothing if the sender has already had its share.
+        """
         usage = self._usages.setdefault((traffic, event.client, event.sender), _Usage(0.0, now))
         usage.fade(now)
         if usage.tokens >= 2 * left_tokens:

@@ -164,7 +164,10 @@ class Watch:
         self._trouble[part] = reason
 
     async def _announce_forever(self) -> None:
-        """Announce the watch's state on its own connection, which outlives other failures."""
+        """Announce the watch's state to the routers, and reconnect if the broker fails.
+
+        The connection is separate, so that the watch can announce a failure of its other parts.
+        """
         while True:
             with suppress(BrokerRefusal):  # the directory's link reports the same
                 async with connected(self._login) as connection, refusals(self._login):
@@ -234,7 +237,10 @@ class Watch:
         )
 
     def take(self, entries: list[StreamEntry]) -> None:
-        """Store entries of the stream, and update the metrics. Raises the errors of `Store`."""
+        """Store entries of the stream, update the metrics, export spans and trim the file when due.
+
+        Raises the errors of `Store`, and Unusable if an HTTP request has found the file damaged.
+        """
         taken = self._store.take(entries, self._client_of, self._directory_origin)
         self._report_trouble("file", "")
         if taken.has_gap:
@@ -287,7 +293,7 @@ class Watch:
             await asyncio.sleep(max(rest_seconds, _least_rest_seconds(content)))
 
     async def _read_broker(self, content: Content) -> dict[ClientKey, ClientObservation] | None:
-        """Return the broker's observation of each client.
+        """Return the broker's observation of each client, and count its connected time.
 
         The result is empty if the broker cannot be asked, and None if the round is to be skipped.
         """
@@ -311,7 +317,8 @@ class Watch:
     ) -> None:
         """Judge whether each client is served, and request reports to the senders of late messages.
 
-        `now` is the time up to which the workers' events are complete.
+        `now` is the event time up to which the workers' events are complete. A standby requests
+        only the reports of lost messages, and only after `STAND_IN_SECONDS`.
         """
         findings = self.findings
         table = self._store.waiting

@@ -62,7 +62,10 @@ class Spans:
         return self._surplus_spans + self._exporter.failed_spans
 
     def add(self, events: Iterable[MessageEvent]) -> None:
-        """Queue a span for each outcome, unless its sender's trace is not sampled. Never blocks."""
+        """Queue a span for each outcome, unless its sender's trace is not sampled. Never blocks.
+
+        While `MOST_SPANS` are waiting, further spans are dropped and counted in `lost_spans`.
+        """
         for event in events:
             if event.action == Action.RECEIVED:
                 continue

@@ -166,7 +166,7 @@ def ending_after(
     """Return how a delivered message has ended after one more event, or None if it still waits.
 
     `before` is the ending so far. The event is an answer (`is_answering`), the delivery of another
-    copy, or the dead-lettering of the message.
+    copy, or the dead-lettering or loss of the message.
     """
     if is_answering:
         return State.FAILED if before == State.FAILED or _is_refusal(event) else State.ACKNOWLEDGED
@@ -184,8 +184,9 @@ def ending_after(
 def _decides(answer: MessageEvent, last: MessageEvent, *, has_arrived: bool) -> bool:
     """Return whether the answer, rather than the message's last step, determines its state.
 
-    An acknowledgement proves reception, whatever happened to another copy. After a refusal by the
-    recipient, the outcome of a later copy counts instead.
+    An acknowledgement proves reception, whatever happened to another copy, unless the hub refused
+    or discarded the message and no copy `has_arrived`. After a refusal by the recipient, the
+    outcome of a later copy counts instead.
     """
     if last.dead_in or STATE_AFTER.get(last.action) in (
         None,

@@ -195,7 +195,8 @@ class Store:
     def trim(self, now: float) -> int:
         """Apply the limits of age and size to all tables, at the epoch time `now`.
 
-        Return how many waiting messages were dropped early to free space.
+        Return how many waiting messages were dropped early to free space. Also delete a file that
+        `open_store` set aside over an hour ago. Raises Unusable if the watch's file is missing.
         """
         if not self._file.exists():
             raise Unusable("it is missing")
@@ -210,7 +211,7 @@ class Store:
 
 
 def open_store(file: Path, report: Callable[[str], None], damage: str = "") -> Store:
-    """Open the watch's file, or replace it by a new file if it is damaged.
+    """Open or create the watch's file, and replace it if it is damaged or of another version.
 
     `damage` is the text of an error that has already shown the file to be damaged. The old file is
     kept for an hour under another name, in case the setting named some other program's file. Raises

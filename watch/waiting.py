@@ -332,7 +332,9 @@ class WaitingTable:
     def _answer(self, answer: MessageEvent, now: float, waits: list[AcknowledgementWait]) -> bool:
         """End the messages that an answer references, and return whether any was waiting.
 
-        Their waiting times are appended to `waits`. A partner hub may act for either party.
+        The waiting times of acknowledged messages are appended to `waits`. A partner hub may act
+        for either party. If the answer was logged as undeliverable, the messages go on waiting,
+        because their sender knows nothing yet, and the result is False.
         """
         key = answer.references
         at = answer.at.timestamp()
@@ -416,7 +418,10 @@ class WaitingTable:
         return self._execute(query, (now,)).rowcount
 
     def trim(self, now: float) -> int:
-        """Apply the limits. Return how many waiting messages were dropped early to free space."""
+        """Drop the rows beyond the limits of age and number, at the event time `now`.
+
+        Return how many waiting messages were dropped early to free space.
+        """
         self._execute(_DROP_OLD_ENDED, (now,))
         for pool in _ENDED_POOLS:
             last_dropped = (

@@ -104,7 +104,8 @@ class SecurityMiddleware:
 def _is_foreign(request: Request, own_origin: str) -> bool:
     """Return whether a page of another site made the request, going by its Origin header.
 
-    A request without that header is allowed, because browsers omit the header only for reads.
+    A request without that header is allowed, because browsers omit the header only for reads. The
+    login callback and the public API are allowed from any site.
     """
     # The login callback comes from the identity provider's site. Its `state` protects it.
     if request.scope["path"] == CALLBACK:

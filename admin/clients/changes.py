@@ -89,7 +89,8 @@ def without_clients(
 ) -> tuple[Client, ...]:
     """Return the clients without those named in `ids`.
 
-    Raises NotPossible for an unknown id, unless it is in `gone`, the clients removed earlier.
+    Those ids are also removed from the other clients' `real_peers`. Raises NotPossible for an
+    unknown id, unless it is in `gone`, the clients removed earlier.
     """
     if unknown := sorted({*ids} - {client.id for client in clients} - {*gone}):
         raise NotPossible(f"not in the directory: {', '.join(unknown)}")

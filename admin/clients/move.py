@@ -19,7 +19,8 @@ def with_receiving_vhost(content: Content, client_id: str, to: str, away_from: s
     """Return the client, changed to receive in the vhost `to`.
 
     The client stops receiving in its other vhosts of the same perimeter, and in `away_from`. Raises
-    NotPossible.
+    NotPossible if the client or `to` is unknown, if the client may not connect to `to`, or if `to`
+    does not serve the perimeter of `away_from`.
     """
     client = next((each for each in content.clients if each.id == client_id), None)
     if client is None:

@@ -88,7 +88,8 @@ def sheet_with_sample(
     """Format a client's connection sheet, with a sample message that the hub will forward.
 
     The sample is addressed to the client itself. For a partner hub, it is addressed to a client of
-    the kind of emergency service (health, fire, police) that this hub serves.
+    the kind of emergency service (health, fire, police) that this hub serves. The sheet has no
+    sample if there is no such client, or if the pack accepts no sample.
     """
     client = directory.by_id[client_id]
     own = [other.id for other in directory.clients if other.is_of(directory.force)]

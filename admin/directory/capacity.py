@@ -53,7 +53,10 @@ def capacity_warnings(
 def capacity_faults(
     version: Version, before: Version | None, max_message_bytes: int
 ) -> Iterator[SettingsFault]:
-    """Yield an error for each limit of the broker that the version would exceed."""
+    """Yield an error for each limit of the broker that the version would exceed.
+
+    A vhost that already has too many clients is an error only if it gains more.
+    """
     clients_before = content_of(before).clients_by_vhost()
     clients_after = version.content.clients_by_vhost()
     for vhost, clients in clients_after.items():

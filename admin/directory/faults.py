@@ -143,7 +143,7 @@ def _all_route_faults(content: Content) -> Iterable[SettingsFault]:
 
 
 def _route_faults(client: Client, perimeters: dict[str, str]) -> Iterable[SettingsFault]:
-    """Yield the errors that leave unclear in which vhost a client receives a kind of exchange."""
+    """Yield the errors in a client's vhosts, and in where it receives each perimeter."""
     place = f"client {client.id}"
     vhosts = ", ".join(perimeters)
     if not client.vhosts:

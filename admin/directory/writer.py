@@ -66,7 +66,7 @@ class DirectoryWriter:
         self._secret = config.management.secret()
         self._alone = alone
         self.is_locked = False
-        """Whether `lock` has been called and has succeeded."""
+        """Whether `lock` has succeeded. With `alone` False, no lock is held even then."""
         self.lacks_last_version = False
         """Whether `read` found that the stream and the copy differ. `write` repairs that."""
         self._links: dict[str, Link] = {}
@@ -84,7 +84,11 @@ class DirectoryWriter:
         self._end()
 
     def lock(self) -> None:
-        """Connect to the hub's own vhost, and wait for the lock of its directory."""
+        """Connect to the hub's own vhost, and wait for the lock of its directory.
+
+        With `alone` False, the method only connects. It raises ManagementError if another command
+        holds the lock for more than `LOCK_SECONDS`.
+        """
         self._do(self._join(self._config.hub.vhost, lock=self._alone))
         self.is_locked = True
 

@@ -215,7 +215,7 @@ def _is_stricter(field: Field, other: Field) -> bool:
 
 
 def _texts(before: Field, after: Field, old: Models, new: Models) -> Iterator[FieldChange]:
-    """Yield the changes in a text field's list of allowed codes, or in its pattern."""
+    """Yield the changes in a text field's allowed or recommended codes, or in its pattern."""
     if before.codes is None and after.codes is None:
         if before.pattern != after.pattern:
             fewer = _takes_more(before.pattern, after.pattern, before.is_date)
@@ -259,6 +259,8 @@ def _listed(codes: list[str]) -> str:
 def _takes_more(pattern: str, other: str, is_date: bool) -> bool:
     """Return whether `pattern` accepts a text that `other` refuses; "" accepts every text.
 
+    With `is_date`, only date-times are compared.
+
     The function walks both automata together and stops at the first such text, because building
     their difference would take seconds.
     """
@@ -284,7 +286,8 @@ def _takes_more(pattern: str, other: str, is_date: bool) -> bool:
 def _automaton(pattern: str, is_date: bool) -> interegular.FSM:
     """Build the automaton that accepts the whole texts that a pattern matches.
 
-    JSON Schema patterns are unanchored by default.
+    JSON Schema patterns are unanchored by default. With `is_date`, the automaton accepts only those
+    of the texts that are date-times.
     """
     inner = pattern.removeprefix("^").removesuffix("$")
     before = "" if pattern.startswith("^") else "(.|\\n)*"

@@ -42,7 +42,7 @@ def whole(models: Models, case: UseCase, sender: str, recipient: str) -> bytes:
 
 
 def text_for(field: Field) -> str:
-    """Return a text that is valid for the field."""
+    """Return a text that is valid for the field, or "" if no candidate text is valid."""
     if field.is_date:
         return DATE_TIME
     if field.codes:
@@ -115,7 +115,10 @@ def value_for(field: Field, models: Models) -> Any:
 
 
 def _within(wanted: float, field: Field) -> float:
-    """Return `wanted` if the field's limits allow it, or else a number at or near those limits."""
+    """Return `wanted` if the field's limits allow it, or else a number at or near those limits.
+
+    If the limits allow none of the numbers tried, `wanted` is returned all the same.
+    """
     ends = [limit.number for limit in field.limits]
     near = (wanted, *ends, *(end + step for end in ends for step in (1, -1)), sum(ends) / 2)
     return next((number for number in near if admit(field.limits, number)), wanted)

@@ -1,4 +1,4 @@
-"""Advice on filling the unclear fields of the models RC-EDA, RS-EDA, RS-RI, RS-DR and RS-RR.
+"""Advice on filling the unclear fields of cases, lists of vehicles, requests and their answers.
 
 These sentences are this project's interpretation of the models and of their published samples. They
 are not a national rule.

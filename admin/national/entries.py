@@ -108,7 +108,7 @@ def _perimeters(value: object) -> Iterator[tuple[str, tuple[str, ...]]]:
 def _annuaire(value: object) -> tuple[str, ...] | None:
     """Return the perimeters for which the public list (annuaire) shows a client, or None.
 
-    None means that the client is not listed at all.
+    None means that the client is not listed at all. Raises WrongValue.
     """
     if not isinstance(value, dict):
         if flag(value):
@@ -121,7 +121,10 @@ def _annuaire(value: object) -> tuple[str, ...] | None:
 
 
 def full_id(client_id: str) -> str:
-    """Return a client id with the prefix that the national hub's older Helm values leave out."""
+    """Return a client id with the prefix that the national hub's older Helm values leave out.
+
+    An id that contains a dot is returned unchanged.
+    """
     return client_id if "." in client_id else HEALTH_PREFIX + client_id
 
 

@@ -35,8 +35,8 @@ def import_files(
 ) -> None:
     """Merge national files into the directory file, which is created if it is missing.
 
-    Raises NotPossible (with one line for each error), DirectoryFileError or OSError. Nothing is
-    written in those cases.
+    The file is written only if the import changes something. Raises NotPossible (with one line for
+    each error), DirectoryFileError, AuditError or OSError. The file is not written in those cases.
     """
     findings = Findings()
     path = config.directory.file
@@ -101,7 +101,10 @@ def _faults(config: Config, before: Content, after: Content, findings: Findings)
 
 
 def _note_disk(config: Config, content: Content, findings: Findings) -> None:
-    """Warn the operator how much disk space the hub's queues need with the added vhosts."""
+    """Warn the operator how much disk space the hub's queues need with the added vhosts.
+
+    There is no warning if a disk budget is configured and is large enough.
+    """
     needed = needed_bytes(config, content)
     budget = config.topology.disk_budget_bytes
     if not budget or needed > budget:

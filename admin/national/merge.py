@@ -211,7 +211,11 @@ class _Clients:
         )
 
     def _listed(self, client_id: str, versions: Mapping[str, tuple[str, ...]]) -> list[str]:
-        """Return the vhosts for the model versions that a client uses, ordered by perimeter."""
+        """Return the vhosts for the model versions that a client uses, ordered by perimeter.
+
+        A new vhost is added to the directory. One that cannot be added is reported as an error and
+        left out.
+        """
         names = (
             f"{perimeter}_v{version}"
             for perimeter, listed in versions.items()
@@ -246,7 +250,8 @@ class _Clients:
         """Return a new client with access to the vhosts that `--vhost` names.
 
         If its entry has the national setting `directCISU` (`is_direct`), the client also gets the
-        vhosts for exchanges with fire services (the perimeter 15-18).
+        vhosts for exchanges with fire services (the perimeter 15-18). That does not happen if
+        `--vhost` already names one of them.
         """
         fire = [name for name in self._vhosts.by_name if self._perimeter(name) == FIRE]
         if is_direct and fire and FIRE not in map(self._perimeter, given):
@@ -265,7 +270,7 @@ class _Clients:
     def _with_receives_written(self, client: Client) -> Client:
         """Return the client with an explicit `receives`, where one is needed.
 
-        Without it, `topology apply` would keep the client's earlier routes.
+        Without `receives`, `topology apply` would keep the client's earlier routes.
         """
         known = self._before.get(client.id)
         perimeters = {name: self._perimeter(name) for name in client.vhosts}
@@ -285,7 +290,8 @@ class _Clients:
     def _leave_to_nexsis(self, client_id: str, facts: Facts, has_nexsis: bool) -> None:
         """Report that a fire service behind NexSIS, the fire services' hub, is not made a client.
 
-        As a client, the fire service would get an inbox that nobody reads.
+        As a client, the fire service would get an inbox that nobody reads. If the directory already
+        has it as a client, an error is added.
         """
         findings = self._findings
         findings.rules.add(
@@ -309,7 +315,8 @@ class _Clients:
         """Set up `fr.health.fire` (NexSIS) as the partner hub of the fire services.
 
         `facts` is NexSIS' own entry, and `sender` is the entry named after its routing key. Either
-        is None if the files lack it.
+        is None if the files lack it. Nothing is set up if NexSIS has an entry that made no client,
+        and no file names the vhost of NexSIS.
         """
         rules = self._findings.rules
         if NEXSIS.id not in self.by_id:
@@ -399,7 +406,9 @@ class _Clients:
     def _share_logins(self, entries: Mapping[str, Facts]) -> None:
         """Apply `additional_permissions`, which lets one client's login act for other clients.
 
-        A client's first login is its own; its further logins belong to other clients.
+        A client's first login is its own; its further logins belong to other clients. A further
+        login is removed if the files list that login's permissions and these no longer name the
+        client.
         """
         spoken_of: set[str] = set()
         for client_id, facts in entries.items():
@@ -544,7 +553,8 @@ def _listings(
 ) -> tuple[Listing, ...]:
     """Return the entries of the public list of recipients (the "annuaire").
 
-    As on the national hub, a client is listed only if its entry has a table `annuaire`.
+    As on the national hub, a client is listed only if its entry has a table `annuaire`. An earlier
+    listing stays if the files lack its client, or have no key `annuaire`.
     """
     listings = {listing.id: listing for listing in before}
     for client_id, facts in entries.items():

@@ -72,5 +72,5 @@ NEXSIS: Final = Client(
 
 
 def national_perimeter(vhost: str) -> str:
-    """Return the perimeter in a national vhost's name, in lower case; "" for another name."""
+    """Return the perimeter in a vhost's name: the part before `_v`, in lower case, or ""."""
     return vhost.rpartition("_v")[0].lower()

@@ -102,7 +102,8 @@ class Vhosts:
     def restrict_use_cases(self, adds_vehicles: bool) -> None:
         """Limit each vhost to the message types that `supported.messages.csv` lists for it.
 
-        `adds_vehicles` also allows the vehicle message (RC-RI) in the fire services' vhosts.
+        `adds_vehicles` also allows the vehicle message (RC-RI) in the fire services' vhosts. A
+        vhost for which the file has no line stays as it is.
         """
         lines = dict(self._files.use_cases)
         findings = self._findings

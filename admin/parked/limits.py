@@ -71,7 +71,9 @@ def explain_danger(
 
 
 def _find_ruling(queue: Mapping[str, Any], field: str, policies: Sequence[Policy]) -> list[Policy]:
-    """Return the policy that the broker has applied to the parking queue.
+    """Return a list with the policy that applies to the parking queue; empty if none does.
+
+    `field` is the key under which the API's answer `queue` names that policy.
 
     An older broker does not name that policy without statistics. Then return the matching policies
     with the highest priority.

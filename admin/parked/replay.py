@@ -1,5 +1,8 @@
 """Replays parked messages: publishes each to its dispatch queue again, to be routed anew.
 
+A message that was dead-lettered from an inbox goes to `hub.dead.inbox` instead, because only its
+error report is still due.
+
 Invariant: a parked message is deleted only after the broker has confirmed its replay
 (docs/delivery.md#parking). A crash between the two steps leaves two copies, and the replayed copy
 carries the duplicate flag.

@@ -97,9 +97,9 @@ Its argument is None if the directory has no version yet. It may raise to refuse
 
 
 class TopologyRefused(SettingsError):
-    """The configuration cannot be applied to the broker, and nothing was changed.
+    """The configuration cannot be applied to the broker. Usually nothing was changed.
 
-    `faults` lists every reason.
+    `faults` lists every reason. A refusal can also come after some steps have run: see `change`.
     """
 
 
@@ -147,8 +147,9 @@ class Planned(Struct, frozen=True):
     notes: tuple[str, ...]
     """Remarks for the operator, one on a line.
 
-    They say where `wanted` differs from the file or from the edit, that the directory was lost, or
-    that a limit is nearly reached.
+    They say where `wanted` differs from the file or from the edit, that the directory was lost,
+    that a vhost carries models which may not leave the health services, or that a limit is nearly
+    reached.
     """
 
     @property
@@ -224,9 +225,13 @@ def change(
 
     `say` is called with one line for each step.
 
-    Raises TopologyRefused, ConfigError, AuditError or an error of `edit` if nothing was changed.
-    Raises ManagementError or NotKept if the work was interrupted; the command may then be run
-    again.
+    No version is written if the directory does not change. A second version is written if a client
+    that stays on the hub leaves a vhost on which it receives.
+
+    Raises TopologyRefused, ConfigError, AuditError or an error of `edit` if the change is refused.
+    Nothing was changed then, unless the refusal concerns the second version, or comes from the last
+    check of a client whose `test` flag changes. Missing members may have been created too. Raises
+    ManagementError or NotKept if the work was interrupted; the command may then be run again.
     """
     if not options.urgent:
         for warning in _check_broker_version(api):
@@ -261,8 +266,9 @@ def change(
 def _note_certificate(config: Config, api: Management) -> None:
     """Store the expiry date of the administrator's certificate where the routers can read it.
 
-    The date goes into the description of the hub's own vhost. The routers cannot read the
-    certificate's file, and the administrator is rarely connected.
+    Nothing is stored without a certificate. The date goes into the description of the hub's own
+    vhost. The routers cannot read the certificate's file, and the administrator is rarely
+    connected.
     """
     ends = file_ends(config.management.certificate_file, config.broker.ca_file)
     if ends and ends != Monitor(api).administrator_ends(config.hub.vhost):
@@ -277,7 +283,12 @@ def _carry_out(
     options: Options,
     say: Say,
 ) -> None:
-    """Audit a plan, run its operations in order, write its version, and read the result back."""
+    """Audit a plan, run its operations in order, write its version, and read the result back.
+
+    Raises TopologyRefused first if the plan has faults, except that an urgent command ignores
+    foreign policies. At the end, the messages in the inboxes of removed clients are rejected, so
+    that their senders get error reports.
+    """
     todo = planned.plan
     version = planned.version
     may_ignore_faults = options.urgent and set(todo.faults) <= set(todo.overruled)
@@ -471,7 +482,8 @@ def _says_the_same(version: Version, before: Version) -> bool:
 def _lock_and_read(config: Config, api: Management, writer: DirectoryWriter) -> Version | None:
     """Take the directory's lock, and return the version in force, or None if there is none.
 
-    On a new broker the lock cannot be taken yet, because it lives in the hub's own vhost.
+    On a new broker the lock cannot be taken yet, because it lives in the hub's own vhost. Raises
+    ManagementError if there is a directory, but the administrator has no permission in that vhost.
     """
     own = config.hub.vhost
     user = config.management.user
@@ -497,8 +509,9 @@ def _read_packs(
 ) -> tuple[Mapping[str, str], Mapping[str, Manifest], list[object]]:
     """Return the digest and the manifest of each model pack, and the errors in the packs.
 
-    If the packs load, the errors are message types that the directory names and no pack defines.
-    Unless `read` is set, the previous version's digests are returned unchecked, and no manifest.
+    If the packs load, the errors are message types that the directory names and no pack defines. If
+    there is a previous version and `read` is not set, that version's digests are returned
+    unchecked, and no manifest.
     """
     if before is not None and not read:
         return before.pack_digests, {}, []
@@ -574,7 +587,10 @@ def _side_faults(
 
 
 def _guest_key_faults(config: Config, before: Version | None, wanted: Content) -> list[object]:
-    """Return the errors of `guest_key_faults`. A file that cannot be read is an error too."""
+    """Return an error for each login that would be real although a guest may have its key.
+
+    A file that cannot be read is an error too.
+    """
     try:
         return list(guest_key_faults(config, before, wanted))
     except (AuditError, PkiError, OSError) as error:
@@ -659,7 +675,7 @@ def _is_postponed(operation: Operation) -> bool:
 
 
 def _is_idle(writer: DirectoryWriter, operation: DeleteQueue) -> bool:
-    """Return whether a queue is empty and has no consumer right now.
+    """Return whether a queue has no ready message and no consumer right now, or is gone.
 
     The figures on which the plan was based are several seconds old.
     """

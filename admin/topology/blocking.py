@@ -66,7 +66,10 @@ def block(config: Config, api: Management, client_id: str, say: Callable[[str], 
 
 
 def unblock(config: Config, api: Management, client_id: str, say: Callable[[str], None]) -> None:
-    """Restore a blocked client's permissions. Raises the same errors as `block`."""
+    """Clear a client's flag `blocked`, and restore its permissions.
+
+    Raises NotPossible if the client is not in the directory, and the errors of `change`.
+    """
     follow(config, _set_blocked_flag(config, api, client_id, say, blocked=False), [client_id], say)
 
 
@@ -134,7 +137,8 @@ def _client_permissions(api: Management) -> list[tuple[str, Rights, TopicRights]
 def _inboxes(rights: Rights, topic: TopicRights) -> set[str]:
     """Return the inboxes that a login may read, or that its open connections may still be reading.
 
-    `lockout.narrow` explains why the topic permission names the latter.
+    The topic permission's `read` pattern names the latter until those connections are closed (see
+    `lockout.narrow`).
     """
     return {*named_in(rights.read), *named_in(topic.read)}
 

@@ -22,7 +22,7 @@ def version_faults(version: str) -> list[SettingsFault]:
 
 
 def version_warnings(version: str, cluster_name: str) -> list[str]:
-    """Return a warning if a hub that is not local runs on a RabbitMQ that only the demo may use."""
+    """Return a warning for RabbitMQ 4.0 to 4.2, unless the cluster is a local one."""
     if (
         cluster_name == LOCAL_CLUSTER_NAME
         or not OLDEST <= series_of(version) < OLDEST_FOR_PRODUCTION

@@ -95,8 +95,9 @@ def kept_clients(
 def count_messages(api: Management, writer: DirectoryWriter, vhost: str, queue: str) -> int:
     """Count a queue's messages, including unacknowledged ones.
 
-    Only the management API counts unacknowledged messages, and it is a few seconds late. So the API
-    is asked until it says 0, up to `DEPTH_READINGS` times. An unknown count is returned as 1.
+    If the queue has ready messages, only their number is returned. Only the management API counts
+    unacknowledged messages, and it is a few seconds late. So the API is asked until it says 0, up
+    to `DEPTH_READINGS` times. An unknown count is returned as 1.
     """
     for _ in range(DEPTH_READINGS):
         now = writer.depth(vhost, queue)

@@ -244,6 +244,8 @@ def _set_limits(
 ) -> Iterable[Operation]:
     """Yield the operations that give each login the sum of its clients' connection limits.
 
+    `limits` is None, and nothing is yielded, if the broker does not support limits for users.
+
     A platform that serves several clients may open separate connections for each of them.
     """
     if limits is None:
@@ -283,7 +285,10 @@ def _unique_users(making: Iterable[Operation]) -> Iterable[Operation]:
 
 
 def _uses_disk(operation: Operation) -> bool:
-    """Return whether an operation reserves disk space. A client's queues do not (see `faults`)."""
+    """Return whether an operation may reserve disk space: any policy, or a queue of the hub.
+
+    A client's inboxes and dispatch queue do not count (see the disk budget in `faults`).
+    """
     if isinstance(operation, operations.CreateQueue):
         name = operation.queue.name
         return name.startswith(names.HUB_PREFIXES) and names.client_of_dispatch_queue(name) is None
@@ -351,7 +356,10 @@ def _after(
 
 
 def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
-    """Yield the deletions of the hub's shovels, policies, bindings and queues that are obsolete."""
+    """Yield the deletions of the hub's shovels, policies, bindings and queues that are obsolete.
+
+    A queue is deleted only if it is an inbox or a dispatch queue, is empty, and has no consumer.
+    """
     links = {shovel.name for shovel in desired.shovels}
     for shovel in actual.shovels:
         if shovel.name.startswith(names.LINK_PREFIX) and shovel.name not in links:
@@ -373,7 +381,7 @@ def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
 
 
 def _is_hub_binding(binding: Binding) -> bool:
-    """Return whether the ordinary plan manages a binding.
+    """Return whether a binding is the hub's own, which a plan may therefore delete.
 
     A binding from `hubsante` to a foreign queue is not the hub's, and is left alone.
     """

@@ -100,7 +100,10 @@ def _unknown_entries(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Set
 
 
 def dropped_vhost_faults(before: Content, actual: ActualVhost) -> Iterable[SettingsFault]:
-    """Refuse to drop a vhost that has clients or messages: no worker would read it any more."""
+    """Refuse to drop a vhost that has clients or messages: no worker would read it any more.
+
+    A queue whose messages the broker has not counted yet is a reason to refuse too.
+    """
     place = f"vhost {actual.name}"
     clients = [client.id for client in before.clients if client.is_on(actual.name)]
     queues = [queue for queue in actual.queues if queue.name not in _OWN_RECORDS]
@@ -193,7 +196,10 @@ def needed_bytes(config: Config, content: Content) -> int:
 
 
 def budget_faults(config: Config, content: Content, actual: Actual) -> Iterable[SettingsFault]:
-    """Yield an error if the hub's own queues, or one full inbox, exceed the disk budget."""
+    """Yield an error if the hub's own queues, or one full inbox, exceed the disk budget.
+
+    It is an error too if no budget is configured and no node reports its free disk space.
+    """
     budget = config.topology.disk_budget_bytes
     if not budget:
         if actual.disk_free_bytes is None:

@@ -60,7 +60,9 @@ def edit_of(config: Config, file: DirectoryFile, others: Others) -> Edit:
 def _caught_up(config: Config, file: DirectoryFile, now: Version, others: Others) -> Content:
     """Merge an outdated file with the changes made since its version, and return the content.
 
-    Raises Outdated or ManagementError.
+    Raises Outdated if the merge has conflicts, would unblock a client, or brings in other
+    operators' changes although `others` is REFUSE. Raises ManagementError if the broker cannot be
+    read.
     """
     source = f"{config.directory.file} is older than the hub's directory"
     base = _earlier(config, file.version, now) if file.version else None
@@ -166,8 +168,10 @@ def first_content(config: Config, before: Version | None) -> Content:
 def follow(config: Config, done: Applied, ids: Collection[str], say: Callable[[str], None]) -> None:
     """Update the directory file after a command has changed the entries `ids` on the broker.
 
-    Edits in the file that are not applied yet are kept. If the file cannot be merged or written,
-    `say` is called with the reason; the change is in force all the same.
+    Edits in the file that are not applied yet are kept. If the file is missing, or the command
+    wrote the directory's first version, the file is written anew from that version. If the file
+    cannot be merged or written, `say` is called with the reason; the change is in force all the
+    same.
     """
     path = config.directory.file
     version = done.version

@@ -9,7 +9,10 @@ from validators.manifest import MANIFEST, Manifest
 
 
 def crossing_warnings(content: Content, manifests: Mapping[str, Manifest]) -> Iterator[str]:
-    """Yield a warning for each such vhost. `manifests` has those of the packs, by name."""
+    """Yield a warning for each vhost between forces that carries health-only models.
+
+    `manifests` maps each pack's name to its manifest.
+    """
     perimeters = perimeters_by_name(content.perimeters)
     for vhost in content.vhosts:
         if not _is_shared(vhost, content):

@@ -25,7 +25,9 @@ def guest_key_faults(
 ) -> Iterator[SettingsFault]:
     """Yield an error for each login of a test client that `wanted` would let read real messages.
 
-    Raises AuditError, PkiError or OSError if it cannot tell.
+    A login is reported only if a guest may still have a valid key for it, and never on a hub
+    without a sandbox. Raises AuditError, PkiError or OSError if the audit log or the certificates
+    cannot be read.
     """
     if before is None or not config.ihm.vhosts:
         return

@@ -9,7 +9,11 @@ from validators.manifest import Manifest
 
 
 def new_format(before: Version | None, version: Version, manifests: Mapping[str, Manifest]) -> int:
-    """Return the format that `version` needs for what it adds to `before`; 0 if any will do."""
+    """Return the directory format that routers must be able to read for `version`, or 0.
+
+    The result is 0, which every router reads, unless `version` follows `before` and has a new or
+    changed pack that sets `may_leave_health`.
+    """
     if before is None:
         return 0
     changed_packs = (

@@ -288,7 +288,7 @@ class DeleteShovel(Operation, frozen=True):
 
 
 class LockOut(Operation, frozen=True):
-    """Revokes all permissions of a login that has no client left, and closes its connections.
+    """Revokes all of a login's permissions in a vhost, and closes its connections there.
 
     An empty `vhost` means every vhost.
     """

@@ -16,7 +16,9 @@ from watch.state import State
 def remarks(config: Config, messages: Sequence[TracedMessage]) -> list[str]:
     """Return why a message may not have been found, or why those that were found still wait.
 
-    The result is empty if the broker cannot be asked as its administrator.
+    Without `messages`, the lines name the vhosts where messages wait for a router, or where none
+    runs. Otherwise they name the blocked recipients of delivered, unanswered messages. The result
+    is empty if the broker cannot be asked as its administrator.
     """
     unanswered = [message for message in messages if message.outcome == State.DELIVERED]
     if messages and not unanswered:
@@ -41,7 +43,10 @@ def _blocked_recipients(content: Content, messages: Sequence[TracedMessage]) -> 
 
 
 def _unrouted_messages(config: Config, content: Content) -> Iterator[str]:
-    """Yield a line for each vhost where confirmed messages wait, since they have no event yet."""
+    """Yield a line for each vhost that no router reads, or where messages wait for a router.
+
+    A message that still waits in its dispatch queue has no event, so a trace cannot find it.
+    """
     with DirectoryWriter(config, print, alone=False) as writer:
         for vhost in (each.name for each in content.vhosts):
             queues = (client.dispatch_queue for client in content.clients if client.is_on(vhost))

@@ -71,9 +71,10 @@ def find_events(
 ) -> list[MessageEvent]:
     """Return the events related to an id, from the best available source.
 
-    The source is `log` if it is given, else the watch, else this machine's log. `tell` is called
-    with a warning whenever the answer may be incomplete. Raises EventsError if no source can be
-    read.
+    The source is `log` if it is given, else the watch, else this machine's log. The log is also
+    searched if the watch has no event of the id, or no outcome for one of its messages. `tell` is
+    called with a warning whenever the answer may be incomplete. Raises EventsError if no source can
+    be read.
     """
     if log is not None:
         return find_related_events(LocalLogs(log.absolute(), tell).find, identifier)

@@ -81,7 +81,10 @@ class PowerCuts:
                 os.kill(pid, signal.SIGKILL)
 
     def restore(self) -> None:
-        """Truncate the streams and start everything again. Raises LocalClusterError."""
+        """Cut the streams back to the sizes that `prepare` recorded, and start everything again.
+
+        Raises LocalClusterError.
+        """
         for node in self._cluster.nodes:
             node.kill9()
             node.cut_streams_back(self._stream_sizes)
@@ -91,7 +94,10 @@ class PowerCuts:
         self._watch = self._start_watch()
 
     def check_directory(self) -> None:
-        """Check that the router, which must be ready, uses the last confirmed directory version."""
+        """Check that the router, which must be ready, uses the last confirmed directory version.
+
+        A failed check adds a line to `untrue`, and raises nothing.
+        """
         if not wait_until(lambda: self._router.directory_number() > 0, CHECK_SECONDS, LOOK_SECONDS):
             self.untrue.append("after a power cut, health names no version of the directory")
         elif (number := self._router.directory_number()) != self._confirmed_number:
@@ -102,6 +108,8 @@ class PowerCuts:
 
     def check_reports(self) -> None:
         """Check that `hubex watch` has not reported any message as overdue or lost.
+
+        A failed check, or a watch that does not become active, adds a line to `untrue`.
 
         Such a report would be false: no message of the load has a deadline, and none is lost.
         """
@@ -114,7 +122,10 @@ class PowerCuts:
 
 
 def _with_new_rule(before: Version | None) -> Content:
-    """Return the directory with a rule of a new name, which forbids nothing that the load sends."""
+    """Return the directory with one newly named sharing rule in place of all earlier rules.
+
+    The rule forbids nothing that the load sends.
+    """
     name = f"before-the-cut-{before.number if before else 0}"
     return replace(
         content_of(before),

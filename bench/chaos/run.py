@@ -70,7 +70,7 @@ A node boots in ten seconds, and HAProxy uses it two seconds later.
 
 
 class ChaosOptions(Struct, frozen=True, kw_only=True):
-    """The options of a chaos run, which lasts `seconds` or until all `kinds` have been injected."""
+    """The options of a chaos run, which goes on after `seconds` until all `kinds` are injected."""
 
     seed: int
     seconds: float
@@ -184,6 +184,7 @@ class ChaosRun:
         """Inject faults and yield their records.
 
         Stop when the time is up and every kind has been injected, or when the hub fails to recover.
+        A fault that hits too few messages is repeated, with at most `TRIES_MAX` attempts in all.
         """
         options = self._options
         begun = time.monotonic()
@@ -217,7 +218,10 @@ class Striker:
         self._begun = time.monotonic_ns()
 
     def strike(self, fault: ScheduledFault) -> Strike:
-        """Inject a fault, undo it even on an error, and wait for the hub to recover."""
+        """Inject a fault, undo it even on an error, and wait for the hub to recover.
+
+        If the cluster does not become whole again by itself, the failing nodes are restarted.
+        """
         tail = self._tail
         wait_until(self._has_caught_up, CATCH_UP_SECONDS, LOOK_SECONDS)
         time.sleep(CALM_SECONDS)
@@ -258,8 +262,8 @@ class Striker:
     def _fill(self) -> tuple[int, int]:
         """Publish bursts until the router has enough messages in flight.
 
-        Return its last counts of inputs and outputs, which are too low if all bursts failed to fill
-        it.
+        Return the router's last counts of unacknowledged inputs and unconfirmed outputs. The method
+        gives up after `BURSTS_MAX` bursts, and a count is then below `IN_HAND_MIN`.
         """
         in_hand = (0, 0)
         for _ in range(BURSTS_MAX):

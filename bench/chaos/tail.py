@@ -130,7 +130,10 @@ _TAKEN: Final = (RecordKind.CONFIRMED, RecordKind.RECEIVED, RecordKind.REPORTED)
 
 
 def longest_gap(times: Iterable[int], begin: int, end: int) -> float:
-    """Return the longest gap in seconds between sorted `times` (ns); see `Tail.gaps`."""
+    """Return the longest gap in seconds between sorted `times` (ns), from `begin` to `end`.
+
+    A gap that began before `begin` counts from its own start, and the last gap counts up to `end`.
+    """
     longest = 0
     last = begin
     for at in times:

@@ -1,7 +1,7 @@
 """Finds the victim of a fault, and the actions that inject and undo it.
 
-The victim is found first and then struck by one system call, so that the time of the fault is
-exact. Signals go through a pidfd, so they never reach another process that got the same pid.
+The victim is found first and struck later, so that the time of the fault is exact. A signal to a
+single victim goes through a pidfd, so it never reaches another process that got the same pid.
 """
 
 import contextlib
@@ -78,7 +78,8 @@ class Victims:
     def aim(self, fault: ScheduledFault) -> Aim:
         """Find a fault's victim and prepare the fault.
 
-        Raises LocalClusterError, or ProcessLookupError if the victim is not running.
+        Preparing a power cut already changes the directory. Raises ManagementError if that fails,
+        LocalClusterError, or ProcessLookupError if the victim is not running.
         """
         act = fault.kind.act
         router = self._router

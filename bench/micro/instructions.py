@@ -64,7 +64,10 @@ def _read_total(dump: Path) -> int:
 
 
 def compare_with_last_release(scenarios: Sequence[str], counts: Sequence[float]) -> list[list[str]]:
-    """Return the rows of a table in thousands of instructions. The first row is the heading."""
+    """Return a table that compares each scenario's count with that of the last release.
+
+    The table is in thousands of instructions, and its first row is the heading.
+    """
     heading, *rows = csv.reader(LAST_RELEASE.read_text().splitlines())
     released = {row[0]: row for row in rows}
     table = [[*heading, "now", "change"]]

@@ -15,9 +15,9 @@ PKI: Final = Path("pki")
 def authority_of(option: Path | None, config: Config) -> Authority:
     """Return the private authority to use, which may not have been created yet.
 
-    Its folder is `option` if given, else that of the authority which the broker trusts if this
-    machine keeps it, else `PKI`. The authority writes each change to the audit log before making
-    it.
+    Its folder is `option` if given. Otherwise it is the folder of `broker.ca_file`, unless that
+    setting is empty or only `PKI` holds an authority: then it is `PKI`. The authority writes each
+    change to the audit log before making it.
     """
     note = Audit.of(config).note
     if option is not None:
@@ -32,8 +32,8 @@ def authority_of(option: Path | None, config: Config) -> Authority:
 def local_authority(option: Path | None, config: Config) -> Authority:
     """Return the authority as `authority_of` does, for a command that cannot work without it.
 
-    Raises PkiError if the hub trusts an authority that this machine does not keep, because
-    certificates from a second authority would be useless.
+    Without `option`, raises PkiError if `broker.ca_file` is set and this machine keeps no
+    authority, because the hub would not trust the certificates of a new one.
     """
     authority = authority_of(option, config)
     if option is None and config.broker.ca_file and not authority.exists():

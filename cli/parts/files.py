@@ -60,7 +60,8 @@ def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, Use
 def contents(files: list[str]) -> Iterator[tuple[str, bytes | None]]:
     """Yield the name and the bytes of each file.
 
-    For an unreadable file, print an error and yield None as its bytes.
+    For an unreadable file, print an error and yield None as its bytes. End the command if standard
+    input is named twice.
     """
     if files.count(STANDARD_INPUT) > 1:
         fail("standard input (-) can be read once only")

@@ -24,8 +24,10 @@ _PUBLIC: Final = 0o644
 def write_kit(config: Config, version: Version, client_id: str, target: Path) -> None:
     """Write a client's starter kit into `target`, with a folder for each vhost if it has several.
 
-    From then on the vendor's software acts as the client, and the web pages no longer do. Raises
-    PkiError, OSError or SettingsError.
+    The kit has no certificate and key if this machine keeps no authority, or if the client is a
+    test client whose login also acts for a real client. If the web pages act as this test client,
+    they are told to leave its inboxes to the vendor's software. Raises PkiError, OSError or
+    SettingsError.
     """
     clients = version.content.clients
     packs = Packs(config.packs.folder)
@@ -84,7 +86,7 @@ def _let_software_play(config: Config, client_id: str) -> None:
 def _identity(config: Config, login: str) -> bytes:
     """Return a login's certificate and key, and issue them first if needed.
 
-    Return b"" if the hub has no private authority.
+    Return b"" if this machine keeps no private authority.
     """
     authority = authority_of(None, config)
     if not authority.exists():

@@ -27,7 +27,7 @@ def named_folder(given: str, imported: Path) -> Path:
 def models_of(given: str, config: Path | None) -> Models:
     """Return the models of a pack, given by name or folder.
 
-    End the command if the pack is broken.
+    End the command if the pack does not exist or is broken.
     """
     with failing():
         folder = named_folder(given, settings_of(config).packs.folder)

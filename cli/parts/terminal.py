@@ -32,7 +32,10 @@ def say(text: object = "", *, err: bool = False) -> None:
 
 
 def fit(text: str, *, err: bool = False) -> str:
-    """Wrap the text if the stream is a terminal, and indent the continuation lines."""
+    """Wrap the text if the stream is a terminal, and indent the continuation lines.
+
+    Lines that look like a message body or a hubex command stay whole, so that they can be copied.
+    """
     if not is_terminal(err):
         return text
     console = _console(err=err)

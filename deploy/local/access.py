@@ -65,7 +65,7 @@ class Access:
 
     @property
     def clients_password(self) -> str:
-        """The one password of all client users (`directory.clients_password_file`)."""
+        """The password that all clients share without TLS (`directory.clients_password_file`)."""
         return self._secrets.password(CLIENTS)
 
     def write_config(self, path: Path, **overrides: Any) -> Path:

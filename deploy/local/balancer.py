@@ -83,7 +83,8 @@ class Balancer(Service):
     def ensure_up(self) -> None:
         """Start HAProxy, and wait until it uses every node for AMQP and management.
 
-        If that does not happen in time, restart HAProxy once.
+        If that does not happen in time, restart HAProxy once. After a second failure, leave it
+        stopped and raise LocalClusterError.
         """
         # A node's check listens a moment after the node serves. HAProxy would take that node out,
         # and cut its clients.

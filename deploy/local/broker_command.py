@@ -131,9 +131,10 @@ def find_broker() -> Broker:
 
 
 def named_broker() -> Broker | None:
-    """Return the RabbitMQ that HUBEX_RABBITMQ names, if it names one.
+    """Return the RabbitMQ that HUBEX_RABBITMQ names, or None.
 
-    A command prefix that stays in this file system, such as `env TZ=UTC`, names none.
+    The variable names no RabbitMQ if it is unset, or if it is only a command prefix that keeps the
+    root directory, such as `env TZ=UTC`.
     """
     words = _words()
     if not words:

@@ -33,7 +33,7 @@ Others could be the RABBITMQ_* and ERL_* variables of another broker.
 
 
 def install(path: Path, text: str) -> bool:
-    """Write a file that only its owner can read, and return whether its text had changed."""
+    """Write a file for its owner only, unless it has this text already; return whether written."""
     if path.is_file() and path.read_text(encoding="utf-8") == text:
         return False
     write_atomically(path, text.encode(), 0o600)
@@ -89,8 +89,8 @@ def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: b
 def peers_conf(names: Sequence[str]) -> str:
     """Return the peer discovery settings for a node without data.
 
-    List only one serving node and the node itself: RabbitMQ 4.0 waits ten seconds for each one that
-    is silent.
+    `names` should be only one serving node and the node itself, because RabbitMQ 4.0 waits ten
+    seconds for each listed node that is silent.
     """
     lines = {
         f"cluster_formation.classic_config.nodes.{at}": name for at, name in enumerate(names, 1)
@@ -117,9 +117,10 @@ cd "$(dirname "$RABBITMQ_CONF_ENV_FILE")"
 
 
 def common_files(tls: Tls | None) -> dict[str, str]:
-    """Return the text of each file of deploy/rabbitmq, by its path in that folder.
+    """Return the text of each file that all nodes share (`COMMON`), by its path in deploy/rabbitmq.
 
-    The paths of the local certificates are filled in.
+    The paths of the local certificates are filled in, and the default user is removed. If `tls` is
+    None, the TLS settings of the management API are removed too.
     """
     paths = (path for pattern in COMMON for path in DEPLOYED.glob(pattern))
     texts = {str(path.relative_to(DEPLOYED)): path.read_text(encoding="utf-8") for path in paths}
@@ -179,9 +180,9 @@ def erlang_environment(home: Path, addresses: Sequence[str], ports: Ports) -> di
 
 
 NO_BUSY_WAITING: Final = "+sbwt none +sbwtdcpu none +sbwtdio none"
-"""Erlang's flags that RabbitMQ sets for its node, but not for its tools.
+"""Erlang's flags against busy waiting, which RabbitMQ sets for its node but not for its tools.
 
-An idle Erlang thread otherwise spins and yields the processor, and Linux then serves it last.
+Without them an idle Erlang thread spins and yields the processor, and Linux then serves it last.
 Beside three busy loops on two cores, `rabbitmqctl eval` took 31 s without the flags, and 8 s with.
 """
 

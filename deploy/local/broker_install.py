@@ -32,7 +32,7 @@ from router.settings.files import locked
 
 RATTLER_LOCK: Final = Path(__file__).parents[2] / "requirements/broker.lock"
 ANSWER_SECONDS: Final = 15
-"""The timeout for a registry's first answer, which is lost once if a firewall drops packets."""
+"""The timeout for a registry's first answer, and so the delay if a firewall drops all packets."""
 DOWNLOAD_SECONDS: Final = 900
 SLOW_SECONDS: Final = 3.0
 RETRY_SECONDS: Final = 3600.0
@@ -46,7 +46,8 @@ class InstallError(Exception):
 def main() -> int:
     """Make sure that a RabbitMQ is installed, and return the exit code.
 
-    Print a warning if that RabbitMQ is not the pinned version.
+    Nothing is installed if HUBEX_RABBITMQ names a RabbitMQ. If the pinned version cannot be
+    installed, print a warning and accept the machine's own, or return 1 if there is none.
     """
     try:
         if not named_broker() and not os.path.exists(pinned_folder() / COMPLETE):

@@ -54,8 +54,8 @@ class DataOfAnotherVersion(LocalClusterError):
 class ClusterStatus:
     """The state of a cluster.
 
-    `pids` has the pid of each node, of "epmd" and of "haproxy". `behind` has the state of each node
-    as the balancer sees it.
+    `pids` has the pid of each running node, epmd and HAProxy, by name. `behind` has the state of
+    each node as the balancer sees it, and is empty if no balancer answers.
     """
 
     name: str
@@ -211,7 +211,8 @@ class LocalCluster(Access):
     def up(self) -> None:
         """Start or repair every part that is down, frozen, drained or cut off.
 
-        Return when all parts serve. Raises DataOfAnotherVersion.
+        If a configuration file has changed, the whole cluster is restarted. Return when all parts
+        serve. Raises DataOfAnotherVersion.
         """
         with self._locked():
             self._check_data()
@@ -238,7 +239,7 @@ class LocalCluster(Access):
                 self.balancer.ensure_up()
 
     def down(self) -> None:
-        """Stop the cluster's processes and keep its data."""
+        """Stop the cluster's processes and remove its network namespaces, but keep its data."""
         if self.folder.is_dir():
             with self._locked():
                 self._stop_all()
@@ -305,8 +306,8 @@ class LocalCluster(Access):
     def leaders(self, vhost: str) -> dict[str, str]:
         """Return the leader node of each quorum queue, from the first node's own table.
 
-        The management API's list of queues timed out on three busy nodes, even without statistics
-        (measured on 3.10.8).
+        This uses rabbitmqctl, because the management API's list of queues timed out on three busy
+        nodes, even without statistics (measured on RabbitMQ 3.10.8).
         """
         listed = self.ctl(
             "eval",
@@ -342,7 +343,7 @@ class LocalCluster(Access):
         )
 
     def drain(self, node: Node) -> None:
-        """Put a node into maintenance (see `maintenance`)."""
+        """Take a node out of service, unless a queue would then lose its majority."""
         with self._locked():
             maintenance.drain(node, self.nodes)
 

@@ -81,7 +81,9 @@ class Certificates:
     def make(self, servers: Mapping[str, tuple[str, ...]]) -> None:
         """Create the authority if it is missing, and a valid certificate for each server.
 
-        A server's certificate covers its host names.
+        `servers` maps each server's name to its host names. A certificate is replaced if it is
+        revoked, has other host names, or expires within `SPARE`. With several servers, the file
+        `cluster` is created too.
         """
         self.authority.init()
         if len(servers) > 1 and not self.cluster.exists():
@@ -104,6 +106,6 @@ class Certificates:
         return self.authority.file(name, CertificateUse.SERVER)
 
     def client(self, user: str) -> Path:
-        """Return the file with a user's certificate and key, issuing one if needed."""
+        """Return the file with a user's certificate and key; issue one if the file is missing."""
         file = self.authority.file(user)
         return file if file.exists() else self.authority.issue(user)

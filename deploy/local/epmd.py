@@ -57,7 +57,7 @@ class Epmd(Service):
         ]
 
     def ensure_up(self) -> None:
-        """Start epmd unless it already answers."""
+        """Start epmd unless it answers. A frozen epmd is resumed, and a silent one is replaced."""
         self.sigcont()
         if self.processes() and self._answers():
             return

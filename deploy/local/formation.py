@@ -47,7 +47,8 @@ def stop(nodes: Sequence[Node]) -> None:
 def _all_serve(nodes: Sequence[Node], join: Node | None = None) -> None:
     """Start the nodes that are down and wait until all serve.
 
-    A node that does not come to serve is restarted once.
+    Nodes without data join the node `join`. A node that does not come to serve is restarted once;
+    after a second failure, LocalClusterError is raised.
     """
     for _ in range(2):
         for node in nodes:

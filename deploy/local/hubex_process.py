@@ -1,4 +1,4 @@
-"""Runs `hubex run` as a child process of the demo, of a benchmark or of a test."""
+"""Runs a hubex command, by default `hubex run`, as a child of the demo, a benchmark or a test."""
 
 import os
 import signal
@@ -78,7 +78,7 @@ class HubexProcess:
             )
 
     def wait_ready(self, seconds: float = 60.0) -> None:
-        """Wait until `ready_page` answers 200."""
+        """Wait until `ready_page` answers 200. Raises LocalClusterError on an exit or a timeout."""
         deadline = time.monotonic() + seconds
         while not self.ready():
             self.check()
@@ -117,7 +117,10 @@ class HubexProcess:
         self._process.send_signal(number)
 
     def stop(self) -> int:
-        """Send SIGTERM, wait until the process has drained, and return its exit code."""
+        """Send SIGTERM, wait until the process has drained, and return its exit code.
+
+        After `STOP_SECONDS`, kill the process and raise LocalClusterError.
+        """
         self._process.send_signal(signal.SIGTERM)
         try:
             return self._process.wait(STOP_SECONDS)

@@ -16,7 +16,7 @@ NODES: Final = 3
 BRIDGES: Final = ipaddress.IPv4Network("198.18.0.0/15")
 """The addresses for the clusters' bridges. RFC 2544 reserves this range for benchmarks."""
 BRIDGE_BITS: Final = 28
-"""The prefix length of a cluster's network (14 addresses), which is derived from its ports."""
+"""The prefix length of a cluster's network, which so has 14 usable addresses."""
 
 
 @dataclass(frozen=True)

@@ -26,7 +26,8 @@ Another call finishes the job.
 def drain(node: Node, nodes: Sequence[Node]) -> None:
     """Take a node of the cluster `nodes` out of service, and wait until it has no clients.
 
-    Raises LocalClusterError, leaving it in service, if a queue would lose its majority.
+    Raises LocalClusterError if the node is out of service already, or if draining fails. If a queue
+    would lose its majority, the error is raised and the node stays in service.
     """
     away = [each for each in nodes if not each.wait_serving(REFUSING_SECONDS)]
     if node in away:

@@ -66,7 +66,7 @@ class Network:
         return ["nsenter", f"--net={NAMESPACES / self._where(address)}", "--"]
 
     def whole(self) -> bool:
-        """Return whether the bridge and all namespaces exist."""
+        """Return whether all namespaces exist, and the bridge exists with this cluster's tag."""
         return self._alias() == self._tag and all(
             (NAMESPACES / name).exists() for name in self._parts
         )

@@ -239,8 +239,8 @@ class Node(Service):
     def cut_streams_back(self, sizes: Mapping[Path, int]) -> None:
         """Simulate a power cut by truncating a killed node's streams to earlier `sizes`.
 
-        RabbitMQ syncs all its other files before it confirms, so for those a kill is already the
-        same as a power cut.
+        Stream files that are not in `sizes` are deleted. RabbitMQ syncs all its other files before
+        it confirms, so for those a kill is already the same as a power cut.
         """
         for file, size_bytes in self.stream_sizes().items():
             if file not in sizes:

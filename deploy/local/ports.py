@@ -103,7 +103,8 @@ def _answers(address: str, port: int) -> bool:
 def free_base_port(*addresses: str, preferred: int | None = None) -> int:
     """Return the first port of a block that is free on every address.
 
-    This is `preferred` if that block is free, or else a random one.
+    This is `preferred` if that block is free, or else a random one. Raises OSError if none of 100
+    random blocks is free.
     """
     candidates = random.sample(range(LOWEST, HIGHEST, BLOCK), 100)
     for base in [preferred, *candidates] if preferred else candidates:

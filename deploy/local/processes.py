@@ -75,7 +75,8 @@ def output_of(
 ) -> str:
     """Run a command, and return its output.
 
-    Raises LocalClusterError with a text that begins with `name`.
+    Raises LocalClusterError if the command cannot start, fails, or takes longer than `seconds`. The
+    error's text begins with `name`.
     """
     try:
         done = subprocess.run(

@@ -106,7 +106,8 @@ class Authority:
     def renew(self, name: str) -> Path:
         """Issue a new key and certificate from the newest authority; return the file.
 
-        The old certificate stays valid until it expires.
+        The old certificate stays valid until it expires. Raises PkiError if the name has no
+        certificate, or if its latest certificate is revoked.
         """
         with self._locked():
             books = read_books(self._books)
@@ -118,10 +119,8 @@ class Authority:
     def renew_authority(self) -> str:
         """Create a new authority, which signs from now on, and return its name.
 
-        Older authorities stay trusted.
-
-        Then give everybody the new `ca.pem`, renew every certificate, and call
-        `retire_authorities`.
+        Older authorities stay trusted. To finish the change, give everybody the new `ca.pem`, renew
+        every certificate, and call `retire_authorities`.
         """
         with self._locked():
             books = self._with_new_signer("pki renew", read_books(self._books))
@@ -192,7 +191,7 @@ class Authority:
             return len(learned)
 
     def retire_authorities(self) -> list[str]:
-        """Stop trusting all authorities but the newest; return their names.
+        """Stop trusting all authorities but the newest; return the names of those retired.
 
         Raises PkiError while a certificate that one of them signed has not been renewed.
         """
@@ -216,7 +215,7 @@ class Authority:
     def revoke(self, name: str) -> int:
         """Revoke every valid certificate of this name, and return how many there were.
 
-        The revocation list is written anew.
+        The revocation lists are written anew. Raises PkiError if the name never had a certificate.
         """
         with self._locked():
             books = read_books(self._books)

@@ -45,7 +45,7 @@ def check(
     """Check a file's chain of certificates, leaf first, against the `trusted` ones.
 
     A client's CN must be among `logins`; None skips that. `crl_folder` has the broker's revocation
-    lists.
+    lists. Revocation is checked only if it is given, and only for a client's certificate.
     """
     leaf = certificates[0]
     names = common_names(leaf)
@@ -143,7 +143,7 @@ def _may_sign(certificate: x509.Certificate) -> bool:
 
 
 def _use(certificate: x509.Certificate) -> CertificateUse | None:
-    """Return whether a certificate is for a client or for a server.
+    """Return whether a certificate is for a client or for a server; None if it names neither use.
 
     A certificate that allows both, as those of linked hubs do, counts as a server's if it names
     hosts.

@@ -62,7 +62,8 @@ def fetch_lists(
 ) -> Changes:
     """Return how the broker's `files` must change. `FAILED` has content if a source failed.
 
-    Each of `given` is a URL, a file of certificates, a file of URLs, or a folder of such files.
+    Each of `given` is a URL, a file of certificates, a file of URLs, or a folder of such files. The
+    certificates in `ca_file` are sources too. If that file cannot be read, only `FAILED` changes.
     """
     try:
         trusted = RevocationFile(tuple(read_certificates(ca_file)))
@@ -167,7 +168,7 @@ def _places(given: str) -> list[str]:
 def _fetch(
     point: Point, known: Sequence[x509.Certificate], present: Sequence[Listed], proxy: str
 ) -> Listed:
-    """Return the list from the first URL that has it. Raises PkiError."""
+    """Return the list from the first URL whose download passes `check_latest`. Raises PkiError."""
     refusals = []
     for url in point.urls:
         try:

@@ -39,9 +39,10 @@ def update_folder(folder: Path, update: Update) -> Changes:
 
 
 def update_config_map(name: str, update: Update) -> Changes:
-    """Update a ConfigMap of this pod's namespace, unless another writer changes it meanwhile.
+    """Update a ConfigMap of this pod's namespace, and return the changes.
 
-    Raises PkiError or OSError.
+    Raises PkiError or OSError. If another writer changes the ConfigMap meanwhile, nothing is
+    written and PkiError is raised.
     """
     found = _ask(name)
     binary = found.get("binaryData", {})

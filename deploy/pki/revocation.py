@@ -60,7 +60,10 @@ class RevocationFile(Struct, frozen=True):
 
 
 class Listed(Struct, frozen=True):
-    """A revocation list, the known certificate whose key signed it, and its source URLs."""
+    """A revocation list, the known certificate whose key signed it, and its source URLs.
+
+    `signer` is None if no known certificate has signed the list.
+    """
 
     crl: x509.CertificateRevocationList
     signer: x509.Certificate | None
@@ -118,7 +121,10 @@ def parse_source(content: bytes) -> RevocationFile:
 
 
 def parse_list(content: bytes, known: Iterable[x509.Certificate]) -> Listed:
-    """Read a list in DER or PEM. Raises PkiError."""
+    """Read a revocation list in DER or PEM, and look for its signer among `known`.
+
+    Raises PkiError if the content is no revocation list. An unknown signer is not an error.
+    """
     try:
         crl = (
             x509.load_pem_x509_crl if b"-----BEGIN" in content[:1024] else x509.load_der_x509_crl
@@ -131,7 +137,10 @@ def parse_list(content: bytes, known: Iterable[x509.Certificate]) -> Listed:
 
 
 def check_latest(new: Listed, point: Point, present: Iterable[Listed], now: datetime) -> None:
-    """Raise PkiError unless a download is signed, valid now, and no older than the present list."""
+    """Raise PkiError unless a download is signed, valid now, and no older than the present list.
+
+    A delta list is refused too, as is a list of another authority than `point` expects.
+    """
     crl = new.crl
     if point.issuer not in ("", new.issuer):
         raise PkiError(f"it is the list of another authority, {crl.issuer.rfc4514_string()}")

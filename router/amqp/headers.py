@@ -109,7 +109,8 @@ def entries(raw: bytes) -> Iterator[bytes]:
 def split_table(raw: bytes) -> Table:
     """Split a field table, given without its length, into client texts and reserved headers.
 
-    Raises MalformedProperties, IndexError or struct.error.
+    A client's headers that are not short texts are dropped. Raises MalformedProperties (also if the
+    headers exceed `MAX_HEADER_BYTES`), IndexError or struct.error.
     """
     table = Table({}, {})
     client_bytes = 0
@@ -142,7 +143,7 @@ def is_short_text(raw: bytes) -> bool:
 
 
 def decode_value(raw: bytes) -> Any:
-    """Decode the value of a header; return None if it is unreadable."""
+    """Decode a header's value; return None if it is unreadable or exceeds `MAX_VALUE_BYTES`."""
     if len(raw) > MAX_VALUE_BYTES:
         return None
     try:

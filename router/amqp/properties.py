@@ -1,8 +1,8 @@
 """Parses the AMQP basic properties of a delivery, and encodes those of the hub's publishes.
 
 Invariant (docs/delivery.md#hub-headers): a message that the hub publishes has its content type, the
-client's `message_id` and `correlation_id` if they are text, and the headers that the caller gives.
-No other property of a client is ever published again.
+client's `message_id` and `correlation_id` if they are text, and the headers, expiration and
+priority that the caller gives. No other property of a client is ever published again.
 
 The publish number (`x-hub-publish`) is the last header of the table. So the properties are encoded
 once, and the number is inserted when the message is written.

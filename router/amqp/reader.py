@@ -5,7 +5,8 @@ Invariants:
   `basic.ack` and `basic.nack` become events, complete and in order.
 - `Inbound.feed` returns every other frame, unchanged and in order, for aiormq. The one exception is
   the properties of a message that aiormq reads: `wrap_properties` hides them from its decoder.
-- `channel.close` and `connection.blocked` become events and also go to aiormq.
+- `channel.close` on such a channel, `connection.blocked` and `connection.unblocked` become events
+  and also go to aiormq.
 - The events are the same however the stream is split into reads.
 - An invalid frame raises FrameError, which ends the connection.
 """

@@ -1,4 +1,4 @@
-"""Encodes the frames that the hub writes itself: `basic.publish`, `basic.ack` and `basic.nack`."""
+"""Encodes the frames that the hub writes itself: `basic.publish`, its content, and `basic.ack`."""
 
 from struct import Struct as Packer
 from typing import Final
@@ -20,6 +20,7 @@ def publish_method(channel: int, exchange: str, routing_key: str, mandatory: boo
     """Encode the method frame of a `basic.publish`.
 
     The frame is the same for every publish to one queue on one channel, so callers cache it.
+    Raises HubError if the routing key is longer than 255 bytes.
     """
     name = exchange.encode("utf-8")
     key = routing_key.encode("utf-8", "surrogateescape")

@@ -18,10 +18,11 @@ SHORT_PAUSES: Final = 5
 MOST_SECONDS: Final = 2.0
 """The default upper bound of any pause.
 
-The hub's few processes cannot overload a broker, and messages wait until they are back.
+It is short, because the hub's few processes cannot overload a broker, and messages wait for as long
+as those processes are disconnected.
 """
 HEALTHY_SECONDS: Final = 10.0
-"""A connection that lasts this long resets the back-off."""
+"""A connection, or an attempt to connect, that lasts longer than this resets the back-off."""
 
 
 class Backoff:

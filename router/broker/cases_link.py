@@ -116,7 +116,10 @@ class CasesLink(PersistentLink):
     async def _read_copy(
         self, copy_channel: AbstractChannel, stream_channel: AbstractChannel
     ) -> list[bytes]:
-        """Read the stream and its copy up to one marker message, and return the copy's messages."""
+        """Read the stream and its copy up to one barrier, and return the copy's messages.
+
+        Return [] at once if the copy's queue does not exist or may not be read.
+        """
         bodies = list[bytes]()
         barrier = _new_barrier()
         has_barrier = asyncio.Event()
@@ -147,7 +150,7 @@ class CasesLink(PersistentLink):
         return bodies
 
     def _take(self, body: bytes) -> bool:
-        """Store the vehicle state in a stream message. Return False if the message is a barrier."""
+        """Pass a stream entry to `fleets`. Return False if it cannot be decoded, like a barrier."""
         try:
             self._fleets.take(body)
         except msgspec.DecodeError:

@@ -242,7 +242,8 @@ class Link:
         """Return whether nothing has arrived for two heartbeat intervals.
 
         Call this periodically, with `now` in monotonic seconds. Time during which reading is paused
-        does not count, because nothing can arrive then.
+        does not count, because nothing can arrive then. During such a pause, this call also feeds
+        aiormq artificial heartbeats, so that aiormq keeps the connection.
         """
         protocol = self._transport.protocol
         if protocol is None:

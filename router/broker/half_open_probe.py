@@ -57,7 +57,8 @@ class ProbeLink:
     async def attempt(self, output: Output) -> Outcome:
         """Publish the output and return its outcome, which is SILENT if no confirm comes in time.
 
-        Cancelling this coroutine aborts the connection.
+        The outcome is FAILED if the connection cannot be opened or is lost. A timeout or a cancel
+        aborts the connection.
         """
         self._answer = asyncio.get_running_loop().create_future()
         self._returned = False

@@ -28,7 +28,7 @@ LIST_TIMEOUT_SECONDS: Final = 120.0
 With 1 000 clients, a busy broker needs over 10 s for such a list.
 """
 SHORT_TIMEOUT_SECONDS: Final = 5.0
-"""The timeout for the hub's own processes, which can work without an answer."""
+"""The timeout for the hub's running processes. It is short, as they can do without an answer."""
 
 
 class ManagementError(Exception):

@@ -190,7 +190,10 @@ class QueueFlow(Struct, frozen=True):
 
     @property
     def ready_others(self) -> int | None:
-        """How many of the ready messages are known not to be positions, or None if none can be."""
+        """How many of the ready messages are known not to be positions.
+
+        It is None if the broker does not count by priority.
+        """
         if self.messages_active_priorities is None:
             return None
         return sum(self.messages_by_priority.values()) - self.ready_positions
@@ -298,13 +301,19 @@ class Monitor:
         return int(seconds) if seconds.isdecimal() else 0
 
     def hub_queues(self, vhost: str) -> list[QueueFlow]:
-        """Return the hub's own queues. The broker need not gather statistics of the inboxes."""
+        """Return the message counts of the hub's own queues.
+
+        The request filters by name, so that the broker need not gather statistics of the inboxes.
+        """
         return self._flows(
             vhost, HUB_QUEUES, "name,messages_ready,messages_unacknowledged,message_stats.ack"
         )
 
     def ready_messages(self, vhost: str, queue: str) -> ReadyMessages:
-        """Return the size and the number of a queue's ready messages."""
+        """Return the size and the number of a queue's ready messages.
+
+        Only the size is filled in if the broker does not count by priority.
+        """
         columns = f"name,message_bytes_ready,messages_ready,{PRIORITY_COLUMNS}"
         (flow,) = _rows(QueueFlow, [self._api.get("queues", vhost, queue, columns=columns)])
         if flow.ready_others is None:
@@ -313,7 +322,10 @@ class Monitor:
         return ReadyMessages(flow.message_bytes_ready, normal_messages, flow.ready_positions)
 
     def inboxes(self, vhost: str) -> list[QueueFlow]:
-        """Return every `message` inbox, with `message_stats` and the counts `messages…` only."""
+        """Return every `message` inbox, with its total, its acks and its counts by priority.
+
+        The other fields, such as `messages_ready`, are not requested and stay 0.
+        """
         columns = f"name,messages,message_stats.ack,{PRIORITY_COLUMNS}"
         return self._flows(vhost, MESSAGE_INBOXES, columns)
 
@@ -360,7 +372,10 @@ class Monitor:
             return []
 
     def clock_ahead_seconds(self) -> int:
-        """Return how far this machine's clock is ahead of the broker's, or 0 if they agree."""
+        """Return how far this machine's clock is ahead of the broker's; negative if it is behind.
+
+        A difference within `CLOCK_TOLERANCE_SECONDS` plus the request's duration counts as 0.
+        """
         started = time.monotonic()
         theirs = self._api.clock()
         ahead = time.time() - theirs
@@ -371,7 +386,7 @@ class Monitor:
         """Return the queues whose names match `pattern`, from all pages of the API's list.
 
         Deleting a queue between two pages would hide another queue, so this starts again at the
-        first page if the total changes.
+        first page if the total changes. Raises Unreachable after `LIST_ATTEMPTS` such attempts.
         """
         query = {
             "columns": columns,

@@ -119,7 +119,7 @@ def hub_exchanges() -> Iterable[Exchange]:
 
 
 def hub_queues(dispatch_queues: Iterable[str]) -> Iterable[Queue]:
-    """Yield all queues of a vhost except the inboxes."""
+    """Yield the queues that the hub needs in each vhost, except the inboxes."""
     yield Queue(names.UNKNOWN_QUEUE)
     for name in (*names.DEAD_QUEUES, names.OVERDUE):
         yield Queue(name, single_active=True)
@@ -140,7 +140,10 @@ def own_max_bytes(dispatch_bytes: int, vhosts: int) -> int:
 
 
 def dispatch_max_bytes(config: Config, vhosts: int) -> int:
-    """Return the size limit of a dispatch queue: the largest that fits the disk budget."""
+    """Return the size limit of a dispatch queue: the largest that fits the disk budget.
+
+    Without a budget or without vhosts, the limit is `DEFAULT_DISPATCH_MAX_BYTES`.
+    """
     if not config.topology.disk_budget_bytes or not vhosts:
         return DEFAULT_DISPATCH_MAX_BYTES
     shared_bytes = max(0, config.topology.disk_budget_bytes - own_max_bytes(0, vhosts))
@@ -269,9 +272,10 @@ def _dispatch_policy(name: str, pattern: str, max_bytes: int) -> Policy:
 def _dead_letter_policy(
     name: str, queues: Iterable[str], max_bytes: int, old_delivery_limit: int
 ) -> Policy:
-    """Return the policy of dead-letter queues whose messages come from queues with this limit.
+    """Return the policy of dead-letter queues, whose own dead letters go to the unreadable queue.
 
-    On RabbitMQ 4.3 a dead letter keeps its delivery count, so the limit here is twice the old one.
+    `old_delivery_limit` is the limit of the queues from which the messages come. On RabbitMQ 4.3 a
+    dead letter keeps its delivery count, so the limit here is twice that.
     """
     more = _dead_letters(names.UNREADABLE) | {"delivery-limit": 2 * old_delivery_limit}
     return _queue_policy(name, names.exactly(*queues), max_bytes, **more)

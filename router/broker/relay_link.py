@@ -61,7 +61,11 @@ class RelayLink(PersistentLink):
         self._blocked_since: float | None = None
 
     def publish(self, outputs: Iterable[Output]) -> None:
-        """Publish the outputs in one write, after all earlier ones."""
+        """Publish the outputs in one write, after all earlier ones, once the connection is open.
+
+        An output for a queue whose circuit breaker is open is sent as a probe on a separate
+        connection if the breaker allows that, and otherwise gets the outcome FAILED.
+        """
         if not self._tasks:
             self._spawn(self.run())
         now = time.monotonic()

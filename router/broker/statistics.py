@@ -34,7 +34,7 @@ class Statistics:
         return None if self._consumers is None else await self._consumers.read()
 
     async def ready_messages(self, vhost: str, queue: str) -> ReadyMessages:
-        """Return what a queue had ready a few seconds ago."""
+        """Return what a queue had ready a few seconds ago, or the defaults if that is unknown."""
         if self._monitor is None:
             return ReadyMessages()
         try:

@@ -99,7 +99,8 @@ class _Step(Struct, frozen=True):
 class Conversion:
     """Converts messages from one `Side` to another, with rules that are compiled once.
 
-    If no sequence of steps connects the two sides, `convert` refuses every message.
+    Between equal sides, a message is only adapted to the target's pack. If the sides differ and no
+    sequence of steps connects them, `convert` refuses every message.
     """
 
     def __init__(
@@ -376,7 +377,8 @@ def _plan_versions(source: str, target: str) -> list[str]:
 def _compile_steps(rules: ConversionRules, names: list[str], target_models: Models) -> list[_Step]:
     """Compile the named steps.
 
-    The last step's result is fitted later, after the target's code maps have been applied.
+    The last step's result is fitted later, after the target's code maps have been applied. On the
+    way to the fire service, the results of the steps before the whitelist are not fitted either.
     """
     steps = []
     for at, name in enumerate(names, 1):

@@ -190,7 +190,8 @@ _KEEP_ERROR: Final = keep(BY_ROOT["error"].fields or {})
 def limit_fields(root: str) -> tuple[Rule, ...]:
     """Return the rules that keep only the fields which may leave the health services.
 
-    Raises KeyError if content with this root element may not leave at all.
+    A model that may be sent whole has no rules. Raises KeyError if content with this root element
+    may not leave at all.
     """
     if root == "error":
         return (reduce_report,)
@@ -202,7 +203,8 @@ def may_become_text(root: str, way: FieldPath, value: Any) -> bool:
     """Return whether the value at the path `way` may be copied into a free-text field.
 
     In a model that can leave the health force, only whitelisted fields may be copied: no later
-    check would detect forbidden data inside free text.
+    check would detect forbidden data inside free text. If such a model has no whitelist, only the
+    fields that are named like patient data are excluded.
     """
     for name in reversed(way):
         value = {name: value}
@@ -229,8 +231,9 @@ def reduce_message(
 ) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
     """Strip a valid message of the unstructured content that may not leave health services.
 
-    That content is the texts of error reports, each case's `customMap`, and unknown fields around
-    each use case. Return the message, the lost fields and the filled fields. Raises NotConvertible.
+    That content is the texts of error reports, a case's `additionalInformation` if it has a
+    `customMap`, and unknown fields around each use case. Return the message, the lost fields and
+    the filled fields. Raises NotConvertible.
     """
     envelope = orjson.loads(text)
     context = Context({}, "", "", "", "", SizeBudget(0))

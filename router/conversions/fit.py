@@ -121,7 +121,11 @@ class Fitting:
         """A cache for `_find_other`: a list may hold thousands of codes that the target lacks."""
 
     def fit(self, model: Object) -> None:
-        """Change `context.root` in place so that it matches `model`. Raises NotConvertible."""
+        """Change `context.root` in place so that it matches `model`, as far as that is possible.
+
+        Raises NotConvertible if a vital value would be lost, or if the content is too deep or grows
+        too large.
+        """
         try:
             self._fit_object(self._context.root, model, ())
         except RecursionError:
@@ -227,7 +231,10 @@ class Fitting:
         )
 
     def _find_other(self, node: Text, way: FieldPath) -> str | None:
-        """Return the field's code for "unknown" or "other", or None if its enum has neither."""
+        """Return the field's code for "unknown" or "other", or else its default from `fit.toml`.
+
+        Return None if the field's enum has none of these.
+        """
         if way not in self._others:
             fill = self._meanings.find_fill((self._root, *way))
             choices = (*self._meanings.unknown, *((fill.value,) if fill else ()))
@@ -364,7 +371,7 @@ def _compile_field_checks(model: Object) -> Mapping[str, _Check]:
 
 
 def _compile_object_check(model: Object) -> _Check:
-    """Build the check that an object has each required field, and only acceptable fields."""
+    """Build the check that an object has each required field, and only known, valid fields."""
     checks: dict[str, _Check] = {}  # filled at first use: a class may contain itself
     required = tuple(model.required)
     # Most fields take any text. Testing their type here saves a call for each.

@@ -31,7 +31,7 @@ KINDS: Final[Mapping[str, str]] = {
     "medicalNoteId": "medicalNote.",
     "idObs": "medicalNote.",
 }
-"""The fields that hold an id, each with the word that its pattern requires."""
+"""The fields that hold an id, each with the word that its pattern requires ("" for none)."""
 _SAFE: Final = frozenset(f"{ascii_letters}{digits}-")
 _ESCAPED: Final = re.compile(r"_([0-9a-f]{1,5}|10[0-9a-f]{4})_")
 
@@ -95,7 +95,10 @@ def _wrap(identifier: str, field: str) -> str:
 
 
 def unfold_all(body: Element, context: Context, narrow: bool, ways: Iterable[FieldPath]) -> None:
-    """Restore the original form of the rewritten ids at these paths of a message's content."""
+    """Restore the original form of the rewritten ids at these paths of a message's content.
+
+    Each field that changes is reported as lost.
+    """
     for way in ways:
         holders: Any = body.get(way[0]) if len(way) > 1 else body
         for holder in (holders or ()) if type(holders) is not dict else [holders]:
@@ -114,7 +117,10 @@ def list_ids(model: Object) -> tuple[FieldPath, ...]:
 
 
 def compile_folding(model: Object, narrow: bool) -> tuple[Rule, ...]:
-    """Return the rules that rewrite a model's id fields into the form that the model accepts."""
+    """Return the rules that rewrite a model's id fields into the form that the model accepts.
+
+    `narrow` says whether the model is of v2. The rules report each rewritten field as lost.
+    """
     found = (
         (way, matcher(node.pattern) if node.pattern else None) for way, node in _find_ids(model, ())
     )

@@ -182,7 +182,10 @@ def name_code(names: Names, field: str, value: Any) -> Any:
 
 
 def render(label: str, value: Any) -> str:
-    """Return "label : value". An object that holds other objects gets one line for each field."""
+    """Return "label : value". An object that holds other objects gets one line for each field.
+
+    An empty label is left out, and so are the fields in `UNREADABLE`.
+    """
     if type(value) is dict and dict in map(type, value.values()):
         return "\n- ".join((f"{label} :", *_render_fields(value, " : ")))
     text = value if type(value) is str else _render_value(value)

@@ -102,7 +102,7 @@ SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "RS-EDA, with distributionKind Update.",
     ),
 }
-"""The French and the English template of each refusal, by the refusal's name."""
+"""The French and English templates of the refusals and of the notices about vehicles, by name."""
 
 
 def refusal(name: str, **facts: str | int) -> NotConvertible:

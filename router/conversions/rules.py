@@ -81,7 +81,7 @@ def load_rules(schemas: Path) -> ConversionRules:
 
 
 def walk(lines: Sequence[Line], before: str = "") -> Iterator[tuple[str, Line]]:
-    """Yield each rule, also those inside `each`, with the path of the element that it changes."""
+    """Yield each rule after the path of its element. An `each` is replaced by the rules in it."""
     for line in lines:
         if "each" in line:
             yield from walk(line["rules"], f"{before}{line['each']}.")

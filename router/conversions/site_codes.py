@@ -3,7 +3,8 @@
 See docs/how-to/map-a-sites-codes.md.
 
 Invariant: a changed code is reported as lost, and its new label quotes what the sender wrote. A
-code that comes back with that label is restored. A code that a map drops is kept as free text.
+code that comes back with that label is restored. A code that a map drops is kept as free text,
+except in an intervention report (RS-RPIS).
 """
 
 from collections.abc import Iterator, Mapping
@@ -28,7 +29,8 @@ class _CodeLocation(Struct, frozen=True):
     """A place in a message's content where codes are translated.
 
     `path` leads to the objects that hold the codes. `into` is the field that receives a dropped
-    code as text, and `where` is the French phrase that says where the code stood.
+    code as text: "" means a medical note, and None that no text is kept. `where` is the French
+    phrase that says where the code stood.
     """
 
     path: str
@@ -78,7 +80,11 @@ def _find_maps(pack: Pack, field: str) -> tuple[Rows, Rows]:
 
 
 def _find_leaving_maps(source: Pack, target: Pack, field: str) -> tuple[Rows, Rows]:
-    """Return the source's translation tables, without rows whose result the target refuses."""
+    """Return the source's translation tables, without rows whose result the target refuses.
+
+    Rows are removed only from the table for leaving messages, and only if the target has no table
+    of its own for the field.
+    """
     rows, back = _find_maps(source, field)
     node = find_node(target.classes()[2].get("createCase"), f"qualification.{field}.code")
     if isinstance(node, Text) and node.codes and not any(_find_maps(target, field)):

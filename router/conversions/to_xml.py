@@ -30,7 +30,8 @@ def write_xml(
 
     A vertical tab or a form feed becomes a line break, and any other forbidden character becomes
     U+FFFD. An empty list is left out. The envelope never changes, because it holds the ids by which
-    the sender knows the message. Raises Unwritable.
+    the sender knows the message. Raises Unwritable if these repairs are not enough, and its
+    subclass TooLong if the XML exceeds `max_bytes`.
     """
     write = pack.xml.write_message if is_whole else pack.xml.write_case
     try:

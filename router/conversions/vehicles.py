@@ -131,10 +131,12 @@ def gather(
     """Build the fire service's complete vehicle list from a health message and stored state.
 
     The message is a vehicle list (RS-RI) or one vehicle's status (RS-SR). `known` is the stored
-    state, and the result is an RC-RI.
+    state, and the result is an RC-RI. If `cancels` is set, the message is a cancellation, and the
+    result lists only the vehicles that it cancels.
 
     The fields of `body` have already been converted to those of RC-RI. `now` is the hub's clock in
-    epoch seconds; without it, the sender's clock is trusted. Raises NotConvertible.
+    epoch seconds; without it, the sender's clock is trusted. Raises NotConvertible if a status is
+    for a vehicle without a current engagement, or if the state grows too large.
     """
     case = _Case(
         known, context, _Clock(parse_date_time(context.sent), now + CLOCK_TOLERANCE_SECONDS)
@@ -253,7 +255,11 @@ class _Case:
         )
 
     def cancel_list(self, elements: list[Element]) -> list[Element]:
-        """End the assignments that a cancelled vehicle list names, unless a newer list has them."""
+        """End the engagements that a cancelled vehicle list names, and return those vehicles.
+
+        If a newer list is stored, the engagements go on, and only their statuses are forgotten,
+        unless these are newer than the cancellation too.
+        """
         clock = self._clock
         known = dict(self.vehicles)
         outgoing = []
@@ -281,7 +287,10 @@ class _Case:
         return outgoing
 
     def take_status(self, vehicle: StoredVehicle, state: Element) -> list[Element]:
-        """Apply a status update (RS-SR), and return all vehicles that are still engaged."""
+        """Apply a status update (RS-SR), and return all vehicles that are still engaged.
+
+        An outdated status is not stored, and its vehicle is added to `passed_over`.
+        """
         if not self._is_outdated(vehicle, state):
             self.vehicles[vehicle.id] = vehicle = self._give(vehicle, state)
         self._note_if_ignored(vehicle, state)
@@ -291,6 +300,7 @@ class _Case:
         """Apply the cancellation of a status update (RS-SR).
 
         Return this vehicle alone, because a cancelled RC-RI cancels every vehicle that it lists.
+        Return no vehicle if the cancellation is outdated and does not match the stored status.
         """
         stored_state = vehicle.state or {}
         is_outdated = self._is_outdated(vehicle, state)
@@ -325,7 +335,7 @@ class _Case:
             self.passed_over[vehicle.id] = None
 
     def _is_outdated(self, vehicle: StoredVehicle, state: Element) -> bool:
-        """Return whether a status update predates the vehicle's last change or its assignment."""
+        """Return whether a status update predates the vehicle's last change or its engagement."""
         clock = self._clock
         return clock.is_late(vehicle.changed_at) or clock.is_before(
             _parse_date(state), vehicle.began_at
@@ -338,9 +348,10 @@ class _Case:
         return structs.replace(vehicle, state=None, changed_at=changed_at, is_date_credible=False)
 
     def _begin_anew(self, vehicle: StoredVehicle, states: Sequence[Element]) -> StoredVehicle:
-        """Return the vehicle with the start time of a new assignment to the same case.
+        """Return the vehicle with the start time of a new engagement in the same case.
 
-        `engaged_at` is ignored if both engagements have the same value.
+        The start is the earliest of the send time, `engaged_at` and the dates of `states`.
+        `engaged_at` is ignored if the previous engagement has the same value.
         """
         engaged_at = _parse_time(vehicle.engaged_at)
         sent_at = self._clock.sent_at

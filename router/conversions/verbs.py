@@ -61,7 +61,11 @@ class CodeMap(Struct, frozen=True):
 
 
 def map_code(field: Field, codes: CodeMap, note: Note | None, beside: str | None) -> Rule:
-    """Build a rule that translates a code. `beside` is a sibling field that refines the lookup."""
+    """Build a rule that translates a code.
+
+    `beside` names a sibling field: a row for "<code> <sibling's value>" wins over the code's own
+    row. A code that is removed or loses precision is kept as text if `note` is set.
+    """
     parents = field.way[:-1]
     leaf = field.way[-1]
     rows = codes.rows
@@ -286,7 +290,7 @@ def add_entry(way: FieldPath, key: str, label: str) -> Rule:
 def join(field: Field) -> Rule:
     """Build a rule that joins several notes into one, because some recipients show only the first.
 
-    Each note becomes one line, which begins with the note's time.
+    Each note that has a text becomes one line, which begins with the note's time if it has one.
     """
 
     def rule(element: Element, context: Context) -> None:

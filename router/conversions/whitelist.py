@@ -20,7 +20,11 @@ def safe_name(field: str) -> str:
 
 
 def keep(shape: Shape) -> Rule:
-    """Build the rule that removes each field that the shape does not name."""
+    """Build the rule that removes each field that the shape does not name.
+
+    The rule also removes a field whose value has another structure than the shape allows, and an
+    object that is left empty.
+    """
 
     def rule(element: Element, context: Context) -> None:
         _project(element, shape, "", context)

@@ -28,7 +28,10 @@ TAG_PREFIX: Final = "hubex"
 
 
 def consumer_tag(worker: str, queue: str) -> str:
-    """Return a worker's consumer tag for a queue. A worker's id contains no dot."""
+    """Return a worker's consumer tag for a queue. `worker` must not contain a dot.
+
+    The tag is truncated to the length that AMQP allows.
+    """
     tag = f"{TAG_PREFIX}.{worker}.{queue}"
     return tag.encode()[:NAME_MAX_BYTES].decode(errors="ignore")
 
@@ -369,7 +372,8 @@ def _with_owner_active(
 ) -> Mapping[str, QueueConsumers]:
     """Return the consumer list, with the owner of `dispatch.unknown` shown as active on it.
 
-    That queue has no single active consumer: the broker delivers to all of its consumers.
+    That queue has no single active consumer: the broker delivers to all of its consumers. The list
+    is returned unchanged if the owner is not subscribed.
     """
     now = seen.get(UNKNOWN_QUEUE)
     readers = wanted.get(UNKNOWN_QUEUE)

@@ -1,8 +1,8 @@
 """Applies each new version of the directory in a worker: loads its packs and builds its rules.
 
 A new version takes effect at once, with the packs that are already loaded. A vhost whose pack is
-missing is left out and reported by `faults`; messages for its clients are retried
-(docs/delivery.md#the-directory).
+missing is reported by `faults`. It keeps its previous pack if it had one. Otherwise it is left out,
+and messages for its clients are retried (docs/delivery.md#the-directory).
 """
 
 import asyncio
@@ -105,7 +105,11 @@ class DirectoryFollower:
                 self._changed()
 
     async def _load(self, name: str, applied_digest: str) -> None:
-        """Load a set of schemas in a thread (0.3 s). If it is unusable, keep the old set."""
+        """Load a pack in a thread, because that takes about 0.3 s.
+
+        If the pack is unusable, log that and keep any earlier copy. If its digest is not
+        `applied_digest`, the one in the directory, use the pack but log a warning.
+        """
         self._digests[name] = applied_digest
         try:
             digest, self._packs[name] = await asyncio.to_thread(self._files.load, name)

@@ -46,7 +46,7 @@ A leader election takes less than a second.
 """
 COPY_POLL_SECONDS: Final = 0.05
 COPY_POLLS: Final = 60
-"""How often to try the copy's queue, which looks empty while another reader has its message."""
+"""The number of tries of the copy's queue, which looks empty while another reader holds it."""
 
 
 class VersionTooOld(msgspec.DecodeError):
@@ -96,7 +96,11 @@ def newer_of(streamed: Version | None, copied: Version | None) -> Version | None
 
 
 async def version_in_force(new_channel: Callable[[], Awaitable[AbstractChannel]]) -> Version:
-    """Read the stream and the copy, and return the newer version. Raises like `last_version`."""
+    """Read the stream and the copy, and return the newer version.
+
+    If the stream does not answer in time, return the copy, or raise TimeoutError if there is none.
+    Also raises aiormq's errors, and BrokerError if a version cannot be read.
+    """
     copied = await copied_version(await new_channel())
     try:
         streamed = await last_version(await new_channel())
@@ -187,8 +191,6 @@ class DirectoryLink(PersistentLink):
     It calls `take` with the version in force and with each later one, and `failed` with the reason
     when newer versions cannot be read.
     """
-
-    """The longest pause before reconnecting: short, as routing uses an old version meanwhile."""
 
     def __init__(
         self,

@@ -1,7 +1,7 @@
-"""What a router says of its release, so that health and commands can tell an unfinished upgrade.
+"""Identifies each router's release, so that health checks and commands see an unfinished upgrade.
 
-A router writes that into the tag of its consumer of `hub.directory`, where the management API shows
-it. See docs/how-to/upgrade.md#the-order-of-an-upgrade.
+A router writes its `RouterRelease` into the tag of its consumer of `hub.directory`, where the
+management API shows it. See docs/how-to/upgrade.md#the-order-of-an-upgrade.
 """
 
 from collections.abc import Iterable
@@ -23,7 +23,7 @@ _MODULES: Final = Path(__file__).parents[2] / "deploy" / "rabbitmq" / "hubex"
 
 
 class RouterRelease(NamedTuple):
-    """The digest of a release's Erlang modules, and the newest format that it reads.
+    """The digest of a release's Erlang modules, and the newest directory format that it reads.
 
     The defaults stand for a router of 3.0.0 or older, which says neither.
     """

@@ -36,7 +36,10 @@ _KEYS: Final = {
 
 
 def edit_text(text: str, before: Content, after: Content, version: int) -> str:
-    """Return `text`, whose content is `before`, edited to hold `after` and this version number."""
+    """Return `text`, whose content is `before`, edited to hold `after` and this version number.
+
+    Lines with the obsolete keys `shards` and `budget_bytes` are removed.
+    """
     text = _with_version(_REMOVED_KEYS.sub("", text), version)
     if before == after:
         return text

@@ -1,8 +1,8 @@
 """The audit log: who changed what, and who read a payload. It is append-only JSON lines.
 
 A line is synced to disk before its action is done; if it cannot be written, the action is not done.
-A line holds ids, names and changes, never a payload value or a secret. A copy of each line goes to
-`log.audit_target`, from where a log shipper can send it on.
+A line holds ids, names and changes, never a payload value or a secret. If `log.audit_target` is
+set, a copy of each line goes there, so that a log shipper can send it on.
 """
 
 import os
@@ -73,7 +73,7 @@ class Audit:
     def read(self, action: str, shape: type[_Entry]) -> list[_Entry]:
         """Return the entries of one action, decoded as `shape`, the oldest first.
 
-        Raises AuditError if the file cannot be read or one of these entries is damaged.
+        Raises AuditError if the file is missing or unreadable, or one of these entries is damaged.
         """
         # Inside a value the quotes would be escaped, so only the field itself matches.
         wanted = b'"action":' + msgspec.json.encode(action)

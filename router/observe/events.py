@@ -99,7 +99,8 @@ class Action:
     """The values of `MessageEvent.action`.
 
     Each delivery has a `RECEIVED` event and then one outcome. A message that is forwarded at its
-    first attempt has only `FORWARDED`, which stands for both (see `MessageEvent.steps`).
+    first attempt has only `FORWARDED`, which stands for both, unless its confirm is late (see
+    `MessageEvent.steps`).
     """
 
     RECEIVED: Final = "received"
@@ -292,7 +293,10 @@ decode_events: Final = _DECODER.decode_lines
 
 
 def read_line(text: bytes) -> MessageEvent | None:
-    """Decode a line of a log file. Return None if another program wrote it."""
+    """Decode a line of a log file. Return None if it is not a well-formed event.
+
+    The hub's lines that are not about a message decode too; their `dataset` tells them apart.
+    """
     try:
         return decode_event(text)
     except msgspec.MsgspecError:

@@ -262,7 +262,10 @@ class EventLog:
 
 
 class _Losses:
-    """Reports lost lines on standard error, once when a loss begins and once when it is over."""
+    """Reports lost lines on standard error, once when a loss begins and once when it is over.
+
+    A loss that begins within `COMPLAIN_EVERY_SECONDS` of the last reported one is not reported.
+    """
 
     def __init__(self, subject: str, complain: Callable[[str], None]) -> None:
         self.losing = False

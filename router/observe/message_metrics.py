@@ -127,7 +127,7 @@ class MessageMetrics:
             cell.n = 1
 
     def received(self, delivery: Delivery) -> None:
-        """Count a delivery's bytes for its sender."""
+        """Count a delivery's bytes for its sender, if it came from the sender's dispatch queue."""
         sent_bytes = self._bytes.get(delivery.queue)
         decision = delivery.decision
         if sent_bytes is not None:
@@ -165,7 +165,7 @@ class MessageMetrics:
         self._use_case(decision.facts.use_case, outcome).n += 1
 
     def unreported(self, delivery: Delivery, client_id: str) -> Cell | None:
-        """Count a report that a client did not get, and return the counter, which pages.
+        """Count a report that a client did not get, and return the counter for the alert.
 
         Count nothing and return None if the message is no reason to wake anybody
         (docs/alerts.md#who-is-paged). The client may be on another vhost.

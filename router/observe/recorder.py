@@ -133,7 +133,8 @@ class Recorder:
     def received(self, delivery: Delivery, wall: float) -> None:
         """Count a delivery that was just decided, and write or defer its `received` event.
 
-        `wall` is the current time in epoch seconds.
+        A message that a test client has published is also passed to `offer_copy`. A request of the
+        watch for a report is ignored. `wall` is the current time in epoch seconds.
         """
         if delivery.role is _OVERDUE:
             return
@@ -309,7 +310,7 @@ class Recorder:
     def _count_warning(self, warning: Fault) -> None:
         """Count a message's code that its published code list lacks, by field and list.
 
-        Both labels come from the pack, not from the message.
+        Other warnings are not counted. Both labels come from the pack, not from the message.
         """
         if warning.rule == NOMENCLATURE_RULE:
             labels = self._vhost, field_of(warning), warning.expected
@@ -402,7 +403,7 @@ class Recorder:
         return event
 
     def _add_refusal(self, event: MessageEvent, refusal: Refuse) -> None:
-        """Add a refusal's code and cause to an event, and count its sharing rule if it has one."""
+        """Add a refusal's code, cause and sharing rule to an event, and its `over_quota` flag."""
         event.status_code = int(refusal.code)
         event.cause = _loggable_cause(refusal)
         event.rule = refusal.rule
@@ -527,7 +528,7 @@ def _traceparent(delivery: Delivery) -> str:
 
 
 def _loggable_cause(report: Refuse) -> str:
-    """Return a report's cause without anything that the sender wrote."""
+    """Return a report's cause without anything that the sender wrote, or "" if it is no `Cause`."""
     return report.cause.logged if isinstance(report.cause, Cause) else ""
 
 

@@ -122,9 +122,10 @@ class Sink:
         return True
 
     def _take_back(self, chunk: bytes, done: int, locked: bool) -> int:
-        """Remove the incomplete last line of a failed write, if the file is locked.
+        """Remove the incomplete last line of a failed write, if that is safe.
 
-        Return how many bytes of `chunk` were written as whole lines.
+        Only a locked regular file in append mode is truncated. Return how many bytes of `chunk`
+        were written as whole lines.
         """
         whole = chunk.rfind(b"\n", 0, done) + 1
         if locked and self._can_take_back and whole < done:

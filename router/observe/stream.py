@@ -56,6 +56,7 @@ class Progress:
     def advance(self, now: float, are_ready: Collection[bool]) -> None:
         """Move `complete_until` to `now`, unless the worker was recently stalled or disconnected.
 
+        While at least one session is ready, the time stands still for at most `HELD_MAX_SECONDS`.
         Call this just before offering all events so far to the stream. `are_ready` says for each
         session whether it is ready.
         """
@@ -122,7 +123,10 @@ class EventStream:
         self._is_in_flight = False
 
     def offer(self, lines: Sequence[bytes]) -> None:
-        """Queue log lines. Never blocks."""
+        """Queue log lines, and publish them now if no batch is outstanding. Never blocks.
+
+        The oldest lines are dropped if more than `BUFFER_MAX_BYTES` wait.
+        """
         self._lines += lines
         self._buffered_bytes += sum(map(len, lines))
         if lines:

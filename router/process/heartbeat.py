@@ -246,6 +246,6 @@ def replica_name(environ: Mapping[str, str]) -> str:
 
 
 def new_replica_name() -> str:
-    """Make a replica name from the sanitized host name and eight random hexadecimal digits."""
+    """Make a supervisor's name from the sanitized host name and eight random hexadecimal digits."""
     machine = re.sub(r"[^A-Za-z0-9_-]", "_", socket.gethostname())[:MACHINE_MAX_CHARACTERS]
     return f"{machine}-{secrets.token_hex(4)}"

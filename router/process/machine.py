@@ -166,7 +166,11 @@ create 300 000 objects, and collecting those would double its cost.
 
 
 def exclude_from_collections() -> None:
-    """Exclude all objects that exist now from garbage collections, which saves 20 ms each time."""
+    """Exclude all objects that exist now from future garbage collections.
+
+    Each collection is then 20 ms shorter. This also turns the collector on, with the threshold
+    `YOUNG_OBJECTS`.
+    """
     gc.freeze()
     gc.set_threshold(YOUNG_OBJECTS)
     gc.enable()

@@ -64,7 +64,8 @@ class Supervisor:
         """Run the hub until a signal stops it, and return the exit code.
 
         The code is 0 after a clean drain. It is 1 if, while stopping, a worker was killed, failed,
-        or was closed by a second signal.
+        or was closed by a second signal. The hub also stops if a worker cannot use the
+        configuration at its first start; `refused` then says why.
         """
         with SignalQueue(WATCHED) as signals, self._selector:
             self._selector.register(signals.reader, selectors.EVENT_READ)
@@ -137,7 +138,10 @@ class Supervisor:
         self._log_event("info", "worker_started", "started", child)
 
     def _handle_exit(self, child: Child, now: float) -> None:
-        """Log the exit of a worker, and schedule its restart unless the hub is stopping."""
+        """Log the exit of a worker, and schedule its restart unless the hub is stopping.
+
+        If the worker could not use the configuration at its first start, stop the hub instead.
+        """
         assert child.process is not None
         if child.link is not None:
             child.read(now)

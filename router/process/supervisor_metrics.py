@@ -44,7 +44,7 @@ class WorkerMetrics(Collector):
         """The latest gauge values of each worker, by the worker's index."""
 
     def take(self, worker: int, changes: Iterable[MetricUpdate]) -> None:
-        """Add the changes that a worker has sent."""
+        """Add the changes that a worker has sent, except any that do not fit the catalogue."""
         gauges = self._gauges[worker]
         counted = self._counted
         with self._lock:

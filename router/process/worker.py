@@ -107,7 +107,11 @@ class Worker:
         )
 
     async def run(self) -> int:
-        """Route messages until asked to stop, then drain. Return the exit code."""
+        """Route messages until asked to stop, then drain. Return the exit code.
+
+        The worker also stops if a session, or the task that follows the directory, crashes. The
+        code is then 1, and otherwise 0.
+        """
         loop = asyncio.get_running_loop()
         report_unawaited(loop, self._callback_failed)
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -170,7 +174,11 @@ class Worker:
     # ---- the directory ---------------------------------------------------------------------------
 
     def _replace_rules(self, rules: dict[str, Rules]) -> None:
-        """Give each session its new rules, and start one for each new vhost."""
+        """Give each session its new rules, and start one for each new vhost.
+
+        If a vhost in use was removed, stop the worker instead, so that the supervisor restarts it.
+        Do nothing if the worker is already stopping.
+        """
         if self._stop.is_set():
             return
         content = content_of(self._directory.version)

@@ -236,7 +236,11 @@ class Channels:
             )
 
     def restart(self, pipeline: Pipeline, failure: Failure) -> None:
-        """Replace both channels of a failed pipeline. Its unsettled inputs are redelivered."""
+        """Replace both channels of a failed pipeline. Its unsettled inputs are redelivered.
+
+        The failure is counted, and the channels are replaced in the background. Nothing is done if
+        the connections have already ended.
+        """
         if self._scope.broke(failure):
             pipeline.restarting = True
             self._scope.spawn(self._restart(pipeline, failure))
@@ -322,7 +326,8 @@ class Channels:
     async def waiting_in(self, queues: Collection[str]) -> set[str]:
         """Return those of the queues that have ready messages. Raises only CancelledError.
 
-        A queue that has no leader or does not answer counts as empty.
+        A queue that has no leader or does not answer counts as empty. After an error of the broker,
+        so do the queues that were not asked yet.
         """
         waiting: set[str] = set()
         if not queues:

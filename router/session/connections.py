@@ -168,7 +168,7 @@ class Connections:
         self.proceed()
 
     def published(self, events: list[Event]) -> None:
-        """Handle events of the publishing connection."""
+        """Handle events of the publishing connection. End the scope if one matches no publish."""
         try:
             self.flow.published(events)
         except (FrameError, MalformedProperties) as error:

@@ -189,7 +189,10 @@ class Flow:
             self._woken.append(pipeline)
 
     def turn(self) -> Iterator[None]:
-        """Let the pipelines decide on their messages, for at most `TURN_SECONDS`.
+        """Let the pipelines decide on their messages, until `TURN_SECONDS` have passed.
+
+        No decision is made while the publishing connection is full or blocked, the session is
+        stopping, or the unsettled messages have reached their byte limit.
 
         Pipelines that were idle go first. The generator then yields once, so that the caller can
         write their publishes before the busy pipelines start. When it ends, `must_read` says

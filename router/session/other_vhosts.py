@@ -77,7 +77,8 @@ class OtherVhosts:
     async def is_full(self, vhost: str, inbox: str) -> bool:
         """Return whether an inbox that has just nacked a publish is full.
 
-        The inbox counts as full if the broker answers and reports ready messages in it.
+        The inbox counts as full if the broker answers and reports ready messages in it. For a full
+        inbox in another vhost, the circuit breaker is closed, because that inbox does respond.
         """
         depth = await self.depth(vhost, inbox)
         is_full = depth is not None and depth.messages > 0

@@ -117,7 +117,10 @@ class Outbox:
         self.requests: list[Request] = []
 
     def write(self, publishing: Link, consuming: Link) -> None:
-        """Write the waiting publishes and acknowledgements, and relay outputs to other vhosts."""
+        """Write the waiting publishes and acknowledgements, and relay outputs to other vhosts.
+
+        While `gathering` is set, only the acknowledgements are written.
+        """
         if not self.gathering:
             if self.frames:
                 publishing.write(b"".join(self.frames))

@@ -147,7 +147,9 @@ class Pipeline:
         """Decide on the next delivery, and carry out the decision.
 
         A waiting message that is ready again goes before the pending deliveries. The caller must
-        check that there is at least one of either.
+        check that there is at least one of either. No decision is made if the next delivery must
+        wait, or if it may be a poison message: the pipeline then subscribes again with a prefetch
+        of 1.
         """
         shared = self._shared
         inputs = self.inputs
@@ -172,7 +174,11 @@ class Pipeline:
         shared.marks.survived()
 
     def _decide(self, delivery: Delivery) -> None:
-        """Ask the core for a decision, or apply the fallback of a message held for too long."""
+        """Ask the core for a decision, or apply the fallback of a message held for too long.
+
+        A message that was held because its notice could not be published is not decided on again:
+        only the notice is published.
+        """
         shared = self._shared
         fallback = delivery.fallback
         rules = shared.rules
@@ -305,7 +311,11 @@ class Pipeline:
         )
 
     def _convert(self, delivery: Delivery, decision: Convert, wall: float) -> None:
-        """Convert a message and publish it in the recipient's vhost, unless it must wait first."""
+        """Convert a message and publish it in the recipient's vhost, unless it must wait first.
+
+        The message may wait for earlier ones, for the vehicle state or for a measurement of the
+        inbox. It is refused if it exceeds its quota or cannot be converted.
+        """
         if not self.waiting.admit_converted(delivery, decision, self._shared.clock()):
             if self.waiting.for_vehicles == [delivery]:
                 self._shared.outbox.requests.append(CatchUp(self.source.queue))
@@ -459,7 +469,7 @@ class Pipeline:
         """Handle the outcome of a publish: take the next step from the table of outcomes.
 
         If the output belongs to a unit of several, the step is taken once all of them have an
-        outcome.
+        outcome. No step is taken if the input's consuming channel has closed meanwhile.
         """
         delivery = output.delivery
         self._shared.observer.outcome(output.kind, outcome, now - output.published_at)
@@ -546,7 +556,10 @@ class Pipeline:
         self._settle(delivery)
 
     def _settle(self, delivery: Delivery) -> None:
-        """Log the final result of an input, and schedule its acknowledgement."""
+        """Log the final result of an input, and schedule its acknowledgement.
+
+        If the prefetch was lowered to 1, the first input that is not a redelivery restores it.
+        """
         shared = self._shared
         shared.observer.settled(delivery, shared.clock() - delivery.received_at)
         self.inputs.move(delivery, _SETTLED)

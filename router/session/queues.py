@@ -168,7 +168,8 @@ class Queues:
     def _is_starved(self, flow: Flow, queue: str) -> bool:
         """Return whether this worker may be the active consumer, but has had no work for too long.
 
-        The limit is `STOPPED_SECONDS`.
+        The limit is `STOPPED_SECONDS`. The answer is no during a resource alarm, and before the
+        channel's first delivery.
         """
         pipeline = flow.pipelines.get(queue)
         if (

@@ -73,9 +73,10 @@ class ConnectionScope:
     async def answer(self, work: Coroutine[Any, Any, T], timeout_seconds: float, silent: str) -> T:
         """Await a call on the publishing connection, with a timeout that allows for alarms.
 
-        On timeout, raise BrokerError with the text `silent`. While the broker blocks publishers
-        there is no timeout, because reconnecting would not end the alarm. The broker reads the
-        request only after the alarm, and then has at least `timeout_seconds` to answer.
+        On timeout, end the scope and raise BrokerError with the text `silent`. While the broker
+        blocks publishers there is no timeout, because reconnecting would not end the alarm. The
+        broker reads the request only after the alarm, and then has at least `timeout_seconds` to
+        answer.
         """
         answer = asyncio.get_running_loop().create_task(work)
         try:

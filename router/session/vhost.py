@@ -2,7 +2,7 @@
 
 Invariant: a session subscribes only after the broker has confirmed a probe message. If a connection
 fails, both are aborted and the broker redelivers the unsettled messages. The session is ready once
-each queue is consumed by the worker that it is assigned to.
+each queue is consumed by the worker that it is assigned to, or after `SETTLING_MAX_SECONDS`.
 """
 
 import asyncio
@@ -151,7 +151,10 @@ class VhostSession:
         return dict.fromkeys(before, 0.0) | self._shown_quotas
 
     def connection_states(self) -> dict[str, str]:
-        """Return "open", "blocked" or "down" for each connection, by role."""
+        """Return "open", "blocked" or "down" for each connection, by role.
+
+        A connection counts as "down" until the session is ready.
+        """
         opened = "open" if self._ready else "down"
         blocked = self._connections is not None and self._connections.scope.blocked
         return {"consume": opened, "publish": "blocked" if blocked else opened}
@@ -192,7 +195,7 @@ class VhostSession:
     # ---- one pair of connections ----------------------------------------------------------------
 
     async def _live(self) -> str:
-        """Connect and work until something fails; return the reason."""
+        """Connect and work until something fails or the session is stopped; return the reason."""
         settings = self._settings
         scope = ConnectionScope(self.broken)
         shared = SessionState(
@@ -245,7 +248,8 @@ class VhostSession:
         """Apply changes of the queue assignment every second, until cancelled.
 
         Report ready only when no queue is about to move to another worker, because its messages
-        would be redelivered and get the duplicate flag.
+        would be redelivered and get the duplicate flag. After `SETTLING_MAX_SECONDS`, report ready
+        anyway.
         """
         began_at = time.monotonic()
         cleaned_at = began_at

@@ -35,7 +35,10 @@ T = TypeVar("T", bound=Struct)
 
 
 def find_config(option: Path | None, environ: Mapping[str, str]) -> Path | None:
-    """Return the file to read: the option, else HUBEX_CONFIG, else ./hubex.toml if it exists."""
+    """Return the file to read: the option, else HUBEX_CONFIG, else ./hubex.toml if it exists.
+
+    Return None if there is none of these.
+    """
     if option is not None:
         return option
     if named := environ.get("HUBEX_CONFIG"):

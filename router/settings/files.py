@@ -16,7 +16,7 @@ def write_atomically(path: Path, content: bytes, new_mode: int = 0o666) -> None:
 
     If the path is a symbolic link, the file that it points to is replaced. An existing file keeps
     its mode. A new file is created with `new_mode`, less the umask. Raises OSError, in which case
-    the file is unchanged.
+    the file is unchanged, unless only the final sync of its folder failed.
     """
     target = path.resolve()
     temporary = target.with_name(f".{target.name}.{os.getpid()}.new")

@@ -42,7 +42,7 @@ def pack_of(config: Config, directory: Directory) -> Pack:
 
 
 def pack_digest(folder: Path) -> str:
-    """Return the SHA-256 of the names and contents of a pack's files, in hexadecimal.
+    """Return the SHA-256 of the names and contents of a pack's JSON files, in hexadecimal.
 
     Unreadable files are skipped; `load` reports them.
     """

@@ -149,7 +149,7 @@ class BrokerConfig(_Section, frozen=True):
     heartbeat_seconds: Annotated[int, Meta(ge=5, le=600, description="AMQP heartbeat.")] = 10
 
     def secret(self) -> str:
-        """Read the password. Raises ConfigError."""
+        """Read the password, or return "" if no file is set. Raises ConfigError."""
         return read_secret("broker.password_file", self.password_file)
 
     @property
@@ -198,7 +198,7 @@ class ManagementConfig(_Section, frozen=True):
     ] = ""
 
     def secret(self) -> str:
-        """Read the password. Raises ConfigError."""
+        """Read the password, or return "" if no file is set. Raises ConfigError."""
         return read_secret("management.password_file", self.password_file)
 
 
@@ -223,7 +223,7 @@ class MonitorConfig(_Section, frozen=True):
         return bool(self.password_file)
 
     def secret(self) -> str:
-        """Read the password. Raises ConfigError."""
+        """Read the password, or return "" if no file is set. Raises ConfigError."""
         return read_secret("monitor.password_file", self.password_file)
 
 
@@ -464,7 +464,7 @@ class WatchConfig(_Section, frozen=True):
         return token
 
     def secret(self) -> str:
-        """Read the password. Raises ConfigError."""
+        """Read the password, or return "" if no file is set. Raises ConfigError."""
         return read_secret("watch.password_file", self.password_file)
 
 
@@ -504,7 +504,7 @@ class IhmConfig(_Section, frozen=True):
 
     @property
     def address(self) -> str:
-        """The base URL for links to the test interface."""
+        """The base URL for links to the web pages."""
         return self.url or f"http://{host_and_port(self.host, self.port)}"
 
 

@@ -108,7 +108,8 @@ def client_tls(config: Config, logins: Sequence[str]) -> tuple[str, TlsFiles] | 
     """Return a login and TLS files with which a local tool can connect as a client.
 
     The login is the first of `logins` that has a file in `directory.clients_certificates`. Return
-    None without TLS or without that setting. Raises ConfigError.
+    None without TLS or without that setting. Raises ConfigError if no login has a file, or if the
+    file is unusable.
     """
     folder = config.directory.clients_certificates
     if not folder or not config.broker.has_tls:
@@ -198,7 +199,10 @@ def read_certificates(file: Path) -> "list[x509.Certificate]":
 
 
 def file_ends(file: str, ca_file: str) -> int:
-    """Return when a certificate or its chain expires (epoch seconds), or 0 if it is unreadable."""
+    """Return when the certificate in `file` or its chain expires, in epoch seconds.
+
+    Return 0 if `file` is "", or if either file is unreadable.
+    """
     if not file:
         return 0
     from router.settings.chains import chain_ends

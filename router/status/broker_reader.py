@@ -127,7 +127,11 @@ class BrokerReader:
                 source.error = str(error)
 
     def parts(self) -> list[Part]:
-        """Return the parts of the health report that are about the broker."""
+        """Return the parts of the health report that are about the broker.
+
+        A query without a recent result gives one DEGRADED part that says "not known". Without a
+        monitoring user, one such part is the whole result.
+        """
         if not self._sources:
             return [
                 Part(

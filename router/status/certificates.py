@@ -33,8 +33,8 @@ Reports = Iterable[tuple[str, Ends]]
 class CertificateExpiry:
     """Keeps the latest expiry times that each user and node has reported. Thread-safe.
 
-    The times outlast a silence of their source, so that an alert continues. Without TLS there are
-    none. If `monitor` is None, only the router's own files are read.
+    The times outlast a silence of their source by `FORGET_SECONDS`, so that an alert continues.
+    Without TLS there are none. If `monitor` is None, only the router's own files are read.
     """
 
     def __init__(

@@ -163,7 +163,8 @@ def file_parts(
 ) -> Iterable[Part]:
     """Check that the files on disk would be accepted if they were read now.
 
-    A restart reads the configuration and the packs, and `topology apply` the directory's file.
+    A restart reads the configuration and the packs, and `topology apply` the directory's file. Of a
+    pack, only the manifest is checked. A missing directory file gives no part.
     """
     if config_file is not None:
         yield _file(

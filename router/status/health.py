@@ -90,7 +90,7 @@ class HubStatus(Struct, frozen=True):
 
     @property
     def layout(self) -> DirectorySummary:
-        """The newest layout that any worker has reported."""
+        """The summary of the newest directory version that any worker has reported."""
         return max(
             (worker.layout for worker in self.workers),
             key=lambda layout: layout.number,
@@ -98,7 +98,7 @@ class HubStatus(Struct, frozen=True):
         )
 
     def reasons(self) -> list[str]:
-        """Return why the hub is not ready, one reason for each worker; none when it is ready."""
+        """Return why the router as a whole, or each of its workers, is not ready; [] if all are."""
         if self.phase is not Phase.RUNNING:
             return ["the hub is stopping"]
         if not self.workers:
@@ -179,7 +179,7 @@ def _whole(parts: tuple[Part, ...], bad: list[Part]) -> Health:
 
 
 def hub_parts(status: HubStatus, now: float) -> list[Part]:
-    """Return the parts for the supervisor and its workers. `now` is monotonic seconds."""
+    """Return the parts for the supervisor, its workers and the directory, at monotonic `now`."""
     replicas = [_worker_part(worker) for worker in status.workers]
     up = sum(part.health is Health.UP for part in replicas)
     if now - status.at >= STALE_SECONDS:

@@ -21,7 +21,11 @@ DRAINED: Final = "it is in maintenance: restart it when the work is done"
 
 
 def member_parts(nodes: Sequence[ListedNode], vhosts: Collection[str]) -> Iterable[Part]:
-    """Yield a part for each running node of a cluster, about the queues of `vhosts`."""
+    """Yield a part for each running node of a cluster, about the queues of `vhosts`.
+
+    A single node gets no part. A cluster of two nodes gets an extra DEGRADED part, because it
+    cannot survive the loss of either.
+    """
     if len(nodes) == 2:
         yield Part(PartKind.MEMBERS, "all", Health.DEGRADED, TWO_NODES)
     for node in nodes if len(nodes) > 1 else ():

@@ -50,9 +50,7 @@ class Nodes:
         self._earlier: set[tuple[str, str, int]] | None = None
 
     def disconnected(self, nodes: Sequence[ListedNode]) -> list[tuple[str, str, int]]:
-        """Return the node, user and time of each client that a node has recently disconnected.
-
-        It is the hub's Erlang module on the node (the guard) that disconnects clients.
+        """Return the node, user and time of each client that a guard has recently disconnected.
 
         Disconnections that the first reading shows are left out: they happened before this router
         ran, perhaps to another hub on the same broker.

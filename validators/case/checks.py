@@ -63,7 +63,10 @@ def check_envelope(
 def check_header(
     message_id: str, envelope: JsonField, header: JsonField
 ) -> Iterator[Contradiction]:
-    """Yield a contradiction for each field of the header (RC-DE) that differs from the envelope."""
+    """Yield a contradiction for each field of the header (RC-DE) that differs from the envelope.
+
+    A field that either side lacks is skipped. Times may differ by `CLOCK_TOLERANCE_SECONDS`.
+    """
 
     def differs(in_header: str, in_envelope: str) -> bool:
         return bool(in_header and in_envelope) and in_header != in_envelope
@@ -161,8 +164,9 @@ def _is_possible(position: Position) -> bool:
 def _nomenclature_against(coded: JsonField, root: str, dotted: str, packs: Sequence[Pack]) -> str:
     """Return the name of a code list in which this label belongs to a different code, or "".
 
-    The result is "" if any pack gives the label to this code. A label that is in no code list is
-    the sender's own wording, and contradicts nothing.
+    The result is "" if any pack gives the label to this code. The label of a parent code is
+    accepted too. A label that is in no code list is the sender's own wording, and contradicts
+    nothing.
     """
     code = coded.text("code")
     label = _plain(coded.text("label"))
@@ -210,7 +214,7 @@ def is_age_possible(
     """Return whether a person born on this day had this age at some time since the case opened.
 
     `age` is a duration such as "P67Y". It may be rounded, so it may be off by one of its units
-    and 2 %. Values that cannot be read are possible.
+    and 2 %. The result is True if a value cannot be read, or if the birth date is in the future.
     """
     written = re.fullmatch(r"P(\d{1,4})([YMWD])", age)
     born_seconds = JsonField(f"{birth_date}T00:00:00+00:00").seconds()

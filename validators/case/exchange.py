@@ -42,7 +42,10 @@ class CaseMessage(Struct, frozen=True):
 def state_between(
     parties: Pair, messages: Iterable[CaseMessage], now_seconds: float, packs: Sequence[Pack]
 ) -> Case:
-    """Return the state of the exchange between two parties. The order of `messages` is free."""
+    """Return the state of the exchange between two parties. `messages` may be in any order.
+
+    Messages that were not delivered, or that are between other parties, are ignored.
+    """
     delivered = [
         each for each in messages if each.parties == parties and each.envelopes is not None
     ]

@@ -16,7 +16,7 @@ class JsonField:
     path: str = "$"
 
     def get(self, *spellings: str) -> "JsonField":
-        """Return the field at the first of these dotted paths that is present.
+        """Return the first field that is present at these dotted paths, or else an absent field.
 
         Callers give several paths when the packs spell a field differently.
         """

@@ -150,7 +150,7 @@ class _Fold:
         self._is_granted: dict[tuple[str, str], bool] = {}
         """Whether the last answer granted a request, by request id and answering client."""
         self._last_answers: dict[str, tuple[_Rank, str]] = {}
-        """The rank and the word of each request's last answer."""
+        """The rank and the code (such as ACCEPTEE) of each request's last answer."""
         self._has_patient_list = False
         self._patients_of_updates: list[tuple[str, Contradiction]] = []
         """The patient ids that updates mention, each with the warning for an unknown patient."""
@@ -210,7 +210,7 @@ class _Fold:
         self._case.contradictions.append(contradiction(self._message_id, field.path, rule))
 
     def _write(self, part: object, name: str, field: JsonField, value: object = None) -> None:
-        """Give a field of the state the `value` that a message has at `field`; by default its text.
+        """Set the attribute `name` of `part` to `value`, or else to the text of `field`.
 
         An empty value changes nothing. If two messages of one rank disagree, the state's field is
         emptied and the second message gets a warning.
@@ -373,7 +373,10 @@ class _Fold:
         self._write(victim, "diagnosis", diagnosis, _coded(diagnosis))
 
     def _patient_meant(self, root: str, item: JsonField) -> str:
-        """Return the patient id in a note, decision or vehicle; warn if the case lacks it."""
+        """Return the patient id in a note, decision or vehicle; warn if the case lacks the patient.
+
+        Unless the message opens the case, `finish` decides on the warning.
+        """
         reference = item.get("patientId", "idPat")
         patient_id = reference.text()
         if patient_id and patient_id not in self._victims:
@@ -453,7 +456,10 @@ class _Fold:
         return (vehicle.id, state.text("status"), seconds) in self._seen_statuses
 
     def _keep_newest_status(self, vehicle: Vehicle, seconds: float, state: JsonField) -> None:
-        """Keep the status with the latest time, then of the latest message, then the furthest."""
+        """Give the vehicle this status, unless it is older than the known one or a repetition.
+
+        Statuses are compared by their time, then by their message's rank, then by `_STAGES`.
+        """
         known_seconds = JsonField(vehicle.status_at).seconds()
         if known_seconds is not None:
             known = known_seconds, self._status_ranks[vehicle.id], _stage_of(vehicle.status)
@@ -535,7 +541,10 @@ def _newest(dated: _History) -> tuple[float, JsonField]:
 
 
 def _stale_in_history(dated: _History) -> list[JsonField]:
-    """Return a vehicle's statuses that are a later stage than the one before, but dated earlier."""
+    """Return a vehicle's statuses that are a later stage than the one before, but dated earlier.
+
+    The result is empty for a history that is listed newest first.
+    """
     times = [seconds for seconds, _ in dated]
     goes_backwards = any(
         _stage(state) < _stage(previous) for (_, previous), (_, state) in pairwise(dated)

@@ -1,4 +1,4 @@
-"""Tells one message of a case in a short sentence, such as "VSAV 1 part"."""
+"""Summarises one message of a case in a short sentence, such as "VSAV 1 leaves"."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final

@@ -17,8 +17,9 @@ def contradictions_in(
 ) -> list[dict[str, str]]:
     """Return the `path`, `rule` and `message` of each contradiction in a valid document.
 
-    An invalid document gets no warnings. The paths match the file: they are XPath for XML, and lack
-    the content's root element if the JSON file `is_rootless`.
+    An invalid document gets no warnings, and a valid one at most `MAX_WARNINGS`. The paths match
+    the file: they are XPath for XML, and lack the content's root element if the JSON file
+    `is_rootless`.
     """
     if document.faults or document.json is None:
         return []

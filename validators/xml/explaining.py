@@ -64,12 +64,15 @@ class _Walk:
         self.findings.add("$" if self.findings.full() else _path(way), rule, expected, found)
 
     def warn(self, way: Location, rule: str, expected: str, found: str) -> None:
-        """Record a warning."""
+        """Record a warning, unless `MAX_FAULTS` warnings are already recorded."""
         if len(self.warnings) < MAX_FAULTS:
             self.warnings.append(Fault(_path(way), rule, expected, found))
 
     def namespace_of(self, element: etree._Element, slot: Slot, way: Location) -> str | None:
-        """Return None if an element's namespace is as expected; else report and return it."""
+        """Return None if an element's namespace is as expected, or else the namespace found.
+
+        An alias of the expected namespace causes a warning, and any other namespace a fault.
+        """
         found = etree.QName(element).namespace or ""
         if found == slot.namespace:
             return None

@@ -49,7 +49,10 @@ class XmlForm:
         self._writer = Writer(slots)
 
     def read_message(self, body: bytes) -> XmlReading:
-        """Read a whole message. Raises ContentFaults for bad XML, a DOCTYPE or a wrong root."""
+        """Read a whole message. Raises ContentFaults for bad XML, a DOCTYPE or a wrong root.
+
+        Faults within the root element raise nothing, and are returned in the result.
+        """
         parsed = parse(body, self._root.namespace)
         self._known(parsed.root, {self._root.element: self._root})
         return self._read(parsed, self._root, "$")

@@ -152,7 +152,7 @@ def _tree(body: bytes, parser: etree.XMLParser) -> etree._Element:
 
 
 def _split(body: bytes, envelope: str) -> Parsed:
-    """Parse a body that has comments or CDATA, and find the texts that they split.
+    """Parse a body with comments, CDATA or processing instructions, and find the split texts.
 
     The body is parsed twice, with and without these nodes. The returned tree does not have them.
     """

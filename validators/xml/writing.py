@@ -1,11 +1,11 @@
-"""Writes a valid JSON message as XML, without dropping anything.
+"""Writes a valid JSON message as XML, or says why XML cannot carry the message.
 
 The order, namespaces and attributes come from `tables.py`. Content that XML cannot carry, or that
 would be read back differently, raises Unwritable: characters outside XML 1.0, invalid element
 names, empty lists, and extra fields of open classes.
 
-Free content (`customContent`, `sourceMessage`) is written whole, but has no types in XML: a number
-is read back as a string, and a list of one item as that item.
+Free content (`customContent`, `sourceMessage`) has no types in XML: a number is read back as a
+string, and a list of one item as that item. An empty list in free content is left out.
 """
 
 from collections.abc import Callable, Iterable
@@ -272,7 +272,10 @@ def _object_only(value: Any) -> Any:
 
 
 def _free(value: Any, out: list[str], may_be_empty: bool) -> None:
-    """Write free content: any object whose names and characters XML allows."""
+    """Write free content: any object whose names and characters XML allows.
+
+    Unless `may_be_empty`, an object that gives no element raises Unwritable.
+    """
     before = len(out)
     _open(_object_only(value), out, 1)
     if len(out) == before and not may_be_empty:

@@ -109,7 +109,10 @@ class Overview:
         self._router_down_at: float | None = None
 
     def figures(self, content: Content) -> Figures:
-        """Return figures that are at most two seconds old. Blocks while it collects new figures."""
+        """Return the figures, and collect new ones if they are two seconds old. Blocks meanwhile.
+
+        The broker's figures may be older, because a slow broker is queried less often.
+        """
         with self._lock:
             if self._kept is None or time.monotonic() - self._asked_at >= KEPT_SECONDS:
                 self._kept = self._collect(content)
@@ -214,7 +217,10 @@ class Overview:
 
 
 def waiting(queues: Iterable[QueueDepth]) -> tuple[WaitingQueue, ...]:
-    """Return the queues that have the most waiting messages, longest first."""
+    """Return up to `MOST_QUEUES` queues in which messages wait, longest first.
+
+    The hub's own probes, streams and copies are left out.
+    """
     non_empty = [
         WaitingQueue(queue.name, queue.vhost, queue.messages, queue.consumers)
         for queue in queues

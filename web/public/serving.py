@@ -156,6 +156,9 @@ def ask_broker(
 ) -> tuple[BrokerView, frozenset[tuple[str, str]]]:
     """Query the broker for its part of a `HealthSnapshot`. Blocks.
 
+    Return the broker's figures, and the vhost and name of each shovel that moves messages. If the
+    broker cannot be asked, nothing is raised, and the `error` of the figures gives the reason.
+
     The function lists consumers, which costs the broker far less than listing all queues.
     """
     if monitor is None:

@@ -10,8 +10,9 @@ session. Only digests of tokens and cookies are stored.
 A session refers to its invitation by the token and not by the row number, because SQLite may reuse
 a row number for a later invitation.
 
-An operator's invitation is signed, so the hub's other machines accept it too. Its token also serves
-as the cookie, so the browser stays logged in when one machine is lost.
+An operator's invitation that names no client is signed if the hub has a key, so the hub's other
+machines accept it too. Its token also serves as the cookie, so the browser stays logged in when one
+machine is lost.
 """
 
 import secrets
@@ -172,7 +173,7 @@ class Access:
     def enter(self, token: str) -> str | None:
         """Exchange an invitation's token for a session cookie.
 
-        Return None if the token is unknown, revoked or expired.
+        Return None if the token is unknown, revoked or expired. A signed token is its own cookie.
         """
         if verify(token, self._key) is not None:
             return token if self.bearer(token) else None
@@ -184,7 +185,7 @@ class Access:
         return cookie if added.rowcount else None
 
     def guest(self, cookie: str) -> Guest | None:
-        """Return the guest that a cookie belongs to, or None if the guest's access has ended."""
+        """Return the guest that a cookie belongs to, or None if it is unknown or has expired."""
         if verify(cookie, self._key) is not None:
             return self.bearer(cookie)
         if login := self._database.execute(
@@ -198,7 +199,10 @@ class Access:
         return None if row is None else _guest(row)
 
     def bearer(self, token: str) -> Guest | None:
-        """Return the guest for a token that a script sends, or None if the invitation has ended."""
+        """Return the guest for an invitation's token, or None if it is unknown, revoked or expired.
+
+        An invitation that another machine has signed is stored at its first use.
+        """
         row = self._database.execute(
             f"{_GUEST} WHERE token = ? AND ends_at > ?", (_digest(token), time.time())
         ).fetchone()
@@ -207,7 +211,10 @@ class Access:
         return None if row is None else _guest(row)
 
     def leave(self, cookie: str) -> None:
-        """End a session. The invitation's link still works."""
+        """End a session. The invitation's link still works.
+
+        Nothing is deleted for a signed invitation, whose token is the cookie and so stays valid.
+        """
         self._database.execute("DELETE FROM session WHERE cookie = ?", (_digest(cookie),))
         self._database.execute("DELETE FROM login WHERE cookie = ?", (_digest(cookie),))
 

@@ -57,7 +57,8 @@ OVER_QUOTA_SECONDS: Final = 60.0
 NOT_LISTENING_SECONDS: Final = 900.0
 """How long `OVER_QUOTA` and `NOT_LISTENING` stay listed after their last event.
 
-The alerts for these two problems last equally long.
+The alerts for these two problems last equally long. `UNREAD_ANSWERS` stays listed for as long as
+`OVER_QUOTA`.
 """
 
 

@@ -1,7 +1,7 @@
 """Shares the CPU time of the web server fairly among its guests.
 
 Invariant: only one costly task of a guest runs at a time, and the guest's next task then waits for
-as long as the last one took (docs/reference/acceptance-book.md#limits).
+about as long as the last one took, but at most a second (docs/reference/acceptance-book.md#limits).
 
 Threads alone would not be fair. A thread holds the interpreter's lock, so twenty threads of one
 guest would leave the event loop a twentieth of the time.
@@ -50,7 +50,11 @@ async def turn(guest: Hashable) -> AsyncIterator[None]:
 
 @asynccontextmanager
 async def resting() -> AsyncIterator[None]:
-    """Pause after the block for about as long as it used the event loop, so that pages can run."""
+    """Pause after the block, so that the event loop can serve other requests.
+
+    The pause is about as long as the CPU time that the loop's thread used during the block, and at
+    most `MOST_REST_SECONDS`.
+    """
     began_at = time.thread_time()
     yield
     await asyncio.sleep(_rest_seconds(time.thread_time() - began_at))

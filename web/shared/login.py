@@ -228,7 +228,10 @@ class LoginRoutes:
         return response
 
     async def _finish(self, request: Request) -> Response:
-        """Handle the browser's return from the provider, and start the operator's session."""
+        """Handle the browser's return from the provider, and start the operator's session.
+
+        If the login is refused, return the page that explains why.
+        """
         try:
             attempt = self._attempt_of(request)
             cookie = self._admit(request, await self._identify(request, attempt))
@@ -282,7 +285,11 @@ class LoginRoutes:
             raise
 
     def _admit(self, request: Request, identity: Identity) -> str:
-        """Begin an operator's session, and return its cookie. Raises LoginError."""
+        """Begin an operator's session, and return its cookie.
+
+        Raises LoginError if the person is in none of the operators' groups, or if the login cannot
+        be recorded.
+        """
         person = Person(identity.name, NameOrigin.PROVIDER)
         access = hub_of(request).access
         settings = self._config.login

@@ -31,8 +31,9 @@ PATIENCE_SECONDS: Final = 3.0
 class Party(Struct, frozen=True):
     """One client in one vhost, as the pages show it.
 
-    A party is `playable` if it is a test client of the sandbox: the pages may then read its inboxes
-    and send messages in its name. For any other party, the pages show only the states of messages.
+    A party is `playable` if it is a test client of the sandbox and not a robot: the pages may then
+    read its inboxes and send messages in its name. For any other party, the pages show only the
+    states of messages.
     """
 
     client: Client
@@ -80,8 +81,9 @@ class Parties:
     async def directories(self) -> dict[str, Directory]:
         """Return the directory of each vhost, by the vhost's name.
 
-        The result is at most five seconds old; while the broker is unreachable, it is the last one
-        read. Raises ClientError or SettingsError if no directory was ever read.
+        A result older than five seconds is read again. If the broker is unreachable or takes longer
+        than `PATIENCE_SECONDS`, the result is the last one read. Raises ClientError or
+        SettingsError if no directory was ever read.
         """
         is_due = self._version is None or time.monotonic() - self._read_at > KEPT_SECONDS
         if self._reading is None or (self._reading.done() and is_due):
@@ -145,7 +147,10 @@ class Parties:
         return (await self.directories()).get(vhost) or Directory((), vhost)
 
     async def rules(self, vhost: str) -> Rules | None:
-        """Return the router's rules for a vhost. Raises the same errors as `directories`."""
+        """Return the router's rules for a vhost, or None if the hub has no such vhost.
+
+        Raises the same errors as `directories`.
+        """
         await self.directories()
         return self._rules.get(vhost)
 
@@ -176,7 +181,8 @@ class Parties:
     async def named(self, name: str) -> Party | None:
         """Find a party by its name in a URL. Raises the same errors as `directories`.
 
-        The name is `CLIENT@VHOST`, or just `CLIENT` for the first party that `of` returns.
+        The name is `CLIENT@VHOST`, or just `CLIENT` for the first party that `of` returns. Return
+        None if there is no such party.
         """
         await self.directories()
         client_id, _, vhost = name.partition("@")

@@ -279,7 +279,7 @@ class Provider:
         )
 
     def _signed(self, what: str, token: str | bytes, keys_url: str) -> jwt.Token:
-        """Decode a token that one of the provider's keys has signed."""
+        """Decode a token. Raises LoginError unless one of the provider's keys has signed it."""
         # Fetch the keys only now, because Keycloak creates a key when it first needs one.
         keys = self._ask(keys_url, _Keys).keys
         # Providers put fields of their own into the header.

@@ -58,8 +58,8 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     receives: tuple[str, ...] = ()
     """The vhosts, among `vhosts`, in which the client receives. Empty means all of them.
 
-    If several serve the same kind of exchange, a message sent in one of them is delivered there. A
-    message sent in any other vhost is delivered in the last one.
+    If several serve the same perimeter, a message sent in one of them is delivered there. A message
+    that is routed to that perimeter from any other vhost is delivered in the last of them.
     """
     groups: tuple[str, ...] = ()
     """The groups by which the sharing policy may refer to the client (`group:<name>`)."""
@@ -131,7 +131,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
         return self.is_of(names.HEALTH_PREFIX)
 
     def is_of(self, force: str) -> bool:
-        """Return whether the client is of the kind of service with this prefix (`fr.health.`)."""
+        """Return whether the client belongs to the force with this id prefix (`fr.health.`)."""
         return f"{self.force}." == force if self.force else self.id.startswith(force)
 
     @property
@@ -180,7 +180,7 @@ def clients_of_login(login: str, clients: Iterable[Client]) -> list[str]:
 
 
 def force_of(party: str) -> str:
-    """Return the prefix of an id that names its kind of service, such as `fr.health.`.
+    """Return the prefix of an id that names its force, such as `fr.health.`.
 
     The prefix is the id's first two words and a dot.
     """
@@ -395,7 +395,7 @@ def _faults_of_real_peers(clients: tuple[Client, ...]) -> Iterable[DirectoryFaul
 
 
 def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
-    """Yield an error for each id prefix that two partner hubs both claim to serve.
+    """Yield an error for each id prefix that two partner hubs both list in `speaks_for`.
 
     A recipient with such an id would have two routes.
     """

@@ -108,7 +108,7 @@ class Routes:
         return places if reader.id == party else f"{places} by {reader.id}"
 
     def is_own(self, party: str) -> bool:
-        """Return whether a sender or recipient is of the hub's own kind of service (health…).
+        """Return whether a sender or recipient belongs to the hub's own force.
 
         For a client the directory decides; for any other party, the prefix of its id.
         """
@@ -132,7 +132,11 @@ class Routes:
         return self._partners.get(party, found)
 
     def speaks_for(self, client: Client, party: str) -> bool:
-        """Return whether a client may publish for a sender: only that sender's partner hub may."""
+        """Return whether a client may publish for a sender: only that sender's partner hub may.
+
+        The result is False if `party` is the client itself. A partner hub that has been removed is
+        judged by the `speaks_for` of its former entry.
+        """
         if client.id in self.clients:
             partner = self.partner_of(party)
             return partner is not None and partner.id == client.id
@@ -152,7 +156,8 @@ def with_routes_kept(client: Client, before: Client | None, vhosts: Iterable[Vho
       only one.
     - Without `receives`, the client keeps receiving where it did. It also receives in a vhost that
       replaces one of those in the same perimeter, and in any of its vhosts whose perimeter had no
-      route to it.
+      route to it. If two of these additions share a perimeter, `receives` stays empty, and the
+      operator must choose.
     """
     perimeters = {vhost.name: vhost.perimeter for vhost in vhosts}
     allowed = client.vhosts
@@ -187,7 +192,7 @@ def with_routes_kept(client: Client, before: Client | None, vhosts: Iterable[Vho
 
 
 def share_a_perimeter(vhosts: Iterable[str], perimeters: Mapping[str, str]) -> bool:
-    """Return whether any two of these vhosts serve the same kind of exchange (perimeter)."""
+    """Return whether any two of these vhosts serve the same perimeter."""
     listed = set(vhosts)
     return len({perimeters.get(name, name) for name in listed}) < len(listed)
 

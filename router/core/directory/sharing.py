@@ -66,7 +66,10 @@ class SharingFault(Struct, frozen=True):
 def policy_faults(
     policy: SharingPolicy, clients: Iterable[Client], hub_id: str = DEFAULT_HUB_ID
 ) -> tuple[SharingFault, ...]:
-    """Validate a policy against the directory's clients, and return all errors."""
+    """Validate a policy against the directory's clients, and return all errors.
+
+    The names of use cases are not checked here, but by `use_case_faults`.
+    """
     all_clients = tuple(clients)
     ids = {client.id for client in all_clients}
     groups = {group for client in all_clients for group in client.groups}
@@ -137,7 +140,7 @@ class SharingRefusal(Struct, frozen=True):
 
 
 class Sharing:
-    """A policy compiled into bit masks: a check takes three look-ups for any number of rules."""
+    """A policy compiled into bit masks: a check takes a few look-ups for any number of rules."""
 
     __slots__ = (
         "_cases",

@@ -61,10 +61,10 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
     sharing: SharingPolicy = SharingPolicy()
     vhosts: tuple[Vhost, ...] = field(default=(), name="vhost")
     perimeters: tuple[Perimeter, ...] = field(default=(), name="perimeter")
-    """The kinds of exchange that the operator defines, in addition to the built-in ones."""
+    """The perimeters that the operator defines. They add to or replace the built-in ones."""
     links: tuple[PartnerLink, ...] = field(default=(), name="link")
     deadlines: tuple[Deadline, ...] = field(default=(), name="deadline")
-    """The operator's own acknowledgement deadlines, in addition to the default ones."""
+    """The operator's own acknowledgement deadlines, which take precedence over the defaults."""
     listings: tuple[Listing, ...] = field(default=(), name="listing")
 
     @classmethod
@@ -81,7 +81,7 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
 
     @property
     def tables(self) -> tuple[Vhost | Perimeter | PartnerLink | Deadline | Listing, ...]:
-        """The entries that are neither clients nor the policy."""
+        """The entries that are neither clients nor the sharing policy."""
         return (*self.vhosts, *self.perimeters, *self.links, *self.deadlines, *self.listings)
 
     @property
@@ -276,7 +276,7 @@ def next_version(
     """Return the version that follows `before` and has the content `wanted`.
 
     `gone` lists the old entries of removed or changed clients that can be forgotten, because their
-    queues are empty.
+    queues are empty. `first_number` is the new version's number if `before` is None.
     """
     number = before.number + 1 if before else first_number
     old_entries = content_of(before).entries()

@@ -95,7 +95,7 @@ class Directory:
         self.strict_ids = frozenset(
             name for name, client in named.items() if client.ordering is Ordering.STRICT
         )
-        """The ids and the keys of the clients in strict order."""
+        """The ids and the key names of the clients whose `ordering` is strict."""
 
     def __len__(self) -> int:
         return len(self.clients)

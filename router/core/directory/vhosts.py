@@ -24,7 +24,10 @@ class Perimeter(Struct, frozen=True, forbid_unknown_fields=True):
     use_cases: tuple[str, ...]
 
     def carries(self, use_case: str) -> bool:
-        """Return whether a message type may be sent in this kind of exchange."""
+        """Return whether a message type may be sent in this perimeter.
+
+        Acknowledgements and error reports may be sent in every perimeter.
+        """
         return use_case in IN_ALL_PERIMETERS or any(
             fnmatchcase(use_case, each) for each in self.use_cases
         )
@@ -44,7 +47,7 @@ SHIPPED_PERIMETERS: Final = (
 
 
 def perimeters_by_name(own: Iterable[Perimeter]) -> dict[str, Perimeter]:
-    """Return all kinds of exchange by name. The operator's `own` override the built-in ones."""
+    """Return all perimeters by name. The operator's `own` override the built-in ones."""
     return {perimeter.name: perimeter for perimeter in (*SHIPPED_PERIMETERS, *own)}
 
 
@@ -62,7 +65,7 @@ class Vhost(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True)
     """If not empty, the message types that this vhost allows instead of its perimeter's."""
 
     def carrying(self, perimeters: Mapping[str, Perimeter]) -> Perimeter:
-        """Return the vhost's kind of exchange, with the vhost's own message types if any."""
+        """Return the vhost's perimeter. Any `use_cases` of the vhost replace the perimeter's."""
         return (
             Perimeter(self.perimeter, self.use_cases)
             if self.use_cases

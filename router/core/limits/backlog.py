@@ -22,7 +22,7 @@ So the memory grows only with the logarithm of the backlog.
 
 
 class _Group(NamedTuple):
-    """Consecutive messages: those after the first `start`, up to the number `end`."""
+    """The consecutive messages with the numbers `start` + 1 to `end`, counted from 1."""
 
     start: int
     end: int
@@ -58,7 +58,7 @@ class Backlog:
             self._groups.popleft()
 
     def unread_bytes(self, read_messages: int) -> Counter[Source]:
-        """Return the size of the messages after the oldest `read_messages`.
+        """Return the bytes of the messages after the oldest `read_messages`, by party and traffic.
 
         In a group that has been read in part, all messages are taken to have the same size.
         """

@@ -40,7 +40,8 @@ def is_ahead(account: InboxAccount, returned_messages: int) -> bool:
     """Return whether the client is so far ahead of its recipient that its pause must go on.
 
     `returned_messages` is the backlog of messages that come back from the inbox: its dead letters,
-    or the recipient's answers.
+    or the recipient's answers. Unless that backlog is large, the result is False for an inbox
+    without a consumer, and for an `ack` or `info` inbox.
     """
     mean_bytes = account.batch.normal_bytes // max(1, account.batch.normal_messages)
     if _is_backlog(returned_messages, returned_messages * mean_bytes):

@@ -38,7 +38,10 @@ class FloodDetector:
     def count(
         self, party: str, recipient: str, traffic: Traffic, size_bytes: int, now: float
     ) -> None:
-        """Count a message, whether the hub delivers it or refuses it for quota."""
+        """Count a message, whether the hub delivers it or refuses it for quota.
+
+        Positions and answers are ignored.
+        """
         messages_per_second = MESSAGES_PER_SECOND.get(traffic)
         if messages_per_second is None:
             return

@@ -196,7 +196,7 @@ class InboxAccount:
         was_measured: bool,
         recipient: str = "",
     ) -> Admission:
-        """Return what to do with the client's next message.
+        """Return what to do with the client's next message, and count it unless that is MEASURE.
 
         `was_measured` means that the inbox was just measured for this message. The result is then
         never MEASURE. `recipient` tells apart the services that share a partner hub's inbox.
@@ -264,15 +264,19 @@ class InboxAccount:
             self.used_ratios = {}
 
     def counted_without_positions(self, earlier: Totals, normal_messages: int) -> None:
-        """Note that the inbox held only so many messages besides positions, after `earlier`.
+        """Note that the inbox held `normal_messages` besides positions, after `earlier`.
 
-        Cases overtake positions, so behind a backlog of positions the inbox's depth says little
-        about them. The next measurement takes the new knowledge into account.
+        `earlier` is a `snapshot`. Other messages overtake positions, so with a backlog of positions
+        the inbox's depth says little about them. Refusals change only at the next measurement.
         """
         self._normal.forget(earlier.normal_messages - normal_messages)
 
     def _is_trusted(self, depth: QueueMeasurement, now: float) -> bool:
-        """Return whether a measurement is certainly not the answer of a queue that timed out."""
+        """Return whether a measurement can be taken for the inbox's real state.
+
+        A queue that times out reports no messages and no consumers, so that answer is trusted only
+        once it has lasted for `DOUBT_SECONDS`.
+        """
         if depth.messages or depth.consumers:
             self._doubted_since = None
             return True
@@ -384,7 +388,8 @@ class Quotas:
     ) -> bool:
         """Count a message against its quota in a retry queue or in the parking queue.
 
-        Return False, and count nothing, if that quota is used up.
+        Return False, and count nothing, if that quota is used up or, for a status or a position,
+        if the limit for all senders together (`ALL_UPDATES_SHARE`) is reached.
         """
         queue_bytes = limits.parked_bytes if use.queue == names.PARKED else limits.retry_bytes
         shares = {(use, recipient, traffic): _SHARES[traffic].shared}
@@ -419,7 +424,10 @@ class Quotas:
                 stored.forget(now, most_messages)
 
     def forget_idle(self, now: float) -> None:
-        """Close the accounts that hold nothing any more. Call it periodically."""
+        """Close the accounts that hold nothing any more. Call it periodically.
+
+        An inbox account is closed only after it has also been unused for two days.
+        """
         for stored in self._stored.values():
             stored.forget(now)
         self._stored = {key: stored for key, stored in self._stored.items() if stored.size_bytes}
@@ -450,7 +458,10 @@ class Quotas:
         }
 
     def used_ratios(self) -> dict[Use, float]:
-        """Return the used fraction of the fullest quota, for each pair of sender and queue."""
+        """Return the used fraction of the fullest quota, for each pair of sender and queue.
+
+        Pairs below `SHOWN_RATIO` are left out.
+        """
         ratios: dict[Use, float] = {}
         for use, ratio in self._all_ratios():
             if ratio >= ratios.get(use, SHOWN_RATIO):

@@ -42,7 +42,8 @@ def passes_only_as_answer(
 ) -> bool:
     """Return whether a message may pass the sharing policy only without its free text.
 
-    That is so if the policy forbids the answer, but allows messages in the opposite direction.
+    That is so if the message holds only answers and the policy forbids it, but allows other
+    messages in the opposite direction. Neither client may be blocked.
     """
     envelope = reading.envelope
     if envelope.distributionKind not in ABOUT_ANOTHER:

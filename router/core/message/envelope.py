@@ -249,8 +249,9 @@ def scan_sender(body: bytes) -> str:
 def scan_traffic(body: bytes, pack: Pack) -> Traffic:
     """Tell the kind of traffic from the raw bytes, for a message whose content is not validated.
 
-    In doubt the message counts as a case. It is a position only if the root element of a position
-    occurs in it, and no root element of another use case.
+    An answer is recognised by its distributionKind. A message is a position only if it is small
+    enough to scan, and has the root element of a position and of no other use case. Any other
+    message, even a status, counts as a case.
     """
     traffic = traffic_of(scan_kind(body), "")
     if traffic is Traffic.ANSWER or len(body) > _SCANNED_POSITION_MAX_BYTES:
@@ -353,7 +354,7 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMess
     """Parse and validate a JSON body.
 
     A body that fails gives `Unread`, with the error code for an invalid message (300) if it breaks
-    the schemas, or with the error code 102 if it cannot be parsed at all.
+    the schemas, or for an unrecognised format (102) if it or its envelope cannot be parsed.
     """
     if is_crowded_json(text):
         quick = fast_read(text)

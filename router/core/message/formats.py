@@ -41,9 +41,10 @@ def _plain(content_type: str | None) -> str:
 def convert_format(
     text: bytes, wanted: Format, pack: Pack, max_bytes: int
 ) -> tuple[bytes, tuple[str, ...]]:
-    """Write the JSON of a valid message in the wanted format. Raises NotConvertible.
+    """Write the JSON of a valid message in the wanted format.
 
-    Return the new body, and the fields whose values had to change.
+    Return the new body, and the fields whose values had to change. Raises NotConvertible if the
+    body would exceed `max_bytes`, or cannot be written as XML.
     """
     try:
         body, lost = (

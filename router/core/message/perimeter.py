@@ -1,4 +1,4 @@
-"""Keeps patient data out of messages that go from health services to fire or police services.
+"""Keeps patient data out of messages that go from health services to any other force.
 
 Invariant: only the models for which `may_leave` is true leave the health force. Their unconstrained
 parts (free content, a quoted message) leave only if they contain no patient field. `leaves_health`
@@ -93,7 +93,11 @@ def count_strings(text: bytes) -> int:
 
 
 def kept_inside(message: ValidMessage, body: bytes, pack: Pack) -> str | None:
-    """Return why a valid message may not leave the health services, or None if it may."""
+    """Return why a valid message may not leave the health services, or None if it may.
+
+    The reason is a model that may not leave, or a patient field in the message. `body` is the
+    message as it came, which is searched too if it is not `message.text`.
+    """
     use_cases = message.use_cases
     if not MAY_LEAVE.issuperset(use_cases):
         # Nobody has checked the fields of a model that a pack lets out, so it is always searched.

@@ -48,7 +48,7 @@ Clients of those versions cannot parse a report whose error code is above 501.
 def conversion_code(pack: Pack) -> Code:
     """Return the error code for a failed conversion that clients of these schemas can read.
 
-    Versions 1.0 and 2.0 of the libraries with which clients parse messages cannot parse a report
+    That is 600, or 501 for the schemas v1 and v2: their clients' libraries cannot parse a report
     whose error code is above 501.
     """
     if pack.manifest.base_namespace.startswith(_CODES_UP_TO_501):
@@ -282,7 +282,8 @@ def cause(name: str, **facts: str | int) -> Cause:
 def cause_of(faults: Sequence[Fault], french: str = "", english: str = "") -> Cause:
     """Return the cause that lists a body's validation errors.
 
-    `french` and `english` are put before the list in each language.
+    `french` and `english` are put before the list in each language. The cause's version for the
+    log is shortened, and masks the field names that the sender chose.
     """
     masked = [*map(_without_free_names, faults[:_LOGGED_FAULTS]), *faults[_LOGGED_FAULTS:]]
     limits = _LOGGED_FAULTS, _LOGGED_CHARACTERS

@@ -32,8 +32,8 @@ DIGEST: Final = "sha256:"
 def redact(identifier: str) -> str:
     """Return an id as it may be logged: unchanged, or as a digest if it may be free text.
 
-    The suffix that a conversion adds to an id (`MARK`) stays outside the digest, because answers
-    refer to the id without that suffix.
+    The suffix that a conversion adds to an id (`PART_SUFFIX`) stays outside the digest, because
+    answers refer to the id without that suffix.
     """
     if look_like_ids(identifier):
         return identifier
@@ -44,7 +44,7 @@ def redact(identifier: str) -> str:
 
 
 def redact_own(identifier: str) -> str:
-    """Redact an id that has no conversion suffix (`MARK`).
+    """Redact an id that has no conversion suffix (`PART_SUFFIX`).
 
     The result is the truncated id or, if that does not look like an id, `sha256:` and 16
     hexadecimal digits.
@@ -76,7 +76,10 @@ CASE_ID: Final = _field("caseId")
 
 
 def first_id(content: bytes, field: IdField) -> str:
-    """Return the first value of a field in a content's JSON text, or ""."""
+    """Return the first value of a field in a content's JSON text, or "".
+
+    Values that do not look like an id, or are too long for one, are skipped.
+    """
     at = content.find(field.name)
     if at < 0:
         return ""
@@ -136,8 +139,11 @@ _REFERENCE_OVERHEAD_BYTES: Final = 32
 
 
 def read_references(content: Raw) -> list[Reference]:
-    """Return a reference to each message that an envelope acknowledges or reports an error
-    about."""
+    """Return a reference to each message that the acknowledgements and error reports answer.
+
+    Repeated references and those beyond `REFERENCES_MAX_BYTES` are left out. The list is empty if
+    the content cannot be decoded.
+    """
     try:
         elements = _decode(content)
     except msgspec.DecodeError:

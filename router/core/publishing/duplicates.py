@@ -45,7 +45,7 @@ class DuplicateWindow:
         self._reading_since: float | None = None
 
     def note_new_channel(self) -> None:
-        """Note that the channel was reopened: another worker may consume the queue meanwhile."""
+        """Note that the channel was reopened, so another worker may have consumed the queue."""
         self._reading_since = None
 
     def add_and_check(self, client: str, facts: Facts, now: float, wall: float) -> bool:

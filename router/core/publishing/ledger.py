@@ -58,7 +58,7 @@ class Inputs:
         """How many of the deliveries in `_taken` were left for the broker to redeliver."""
 
     def __len__(self) -> int:
-        """Count the inputs that are being processed, which excludes pending and held inputs."""
+        """Count the inputs in progress: taken, and not acknowledged, held or left to the broker."""
         return len(self._taken) - self.held - self._left
 
     def move(self, delivery: Delivery, state: DeliveryState, more_bytes: int = 0) -> None:
@@ -111,9 +111,9 @@ class Inputs:
     def take_acks(self) -> list[tuple[int, bool]]:
         """Remove the settled inputs, and return the acks to send as `(tag, multiple)`.
 
-        Normally one cumulative ack covers all settled inputs at the front. While any input is held
-        or left to the broker, each settled input gets its own ack, because a cumulative ack would
-        cover that input too.
+        Normally one cumulative ack covers all settled inputs at the front, and those behind an
+        unsettled input wait. While any input is held or left to the broker, each settled input gets
+        its own ack, because a cumulative ack would cover that input too.
         """
         taken = self._taken
         tag = 0

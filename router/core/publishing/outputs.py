@@ -165,7 +165,7 @@ def _conversion_header(conversion: str, lost: tuple[str, ...], filled: tuple[str
 
 
 def _hub_headers(delivery: Delivery, client: Client, now: float) -> bytes:
-    """Encode the headers that every message in an inbox has."""
+    """Encode the hub's headers of a forwarded message: client, first-seen time and any flags."""
     first_seen = pack_number(delivery.first_seen_ms or int(now * 1000))
     flags = _POSSIBLE_DUPLICATE if delivery.possible_duplicate else b""
     if client.speaks_for:
@@ -235,7 +235,8 @@ def _return_queue(delivery: Delivery) -> str:
 
     Normally that is `dispatch.unknown`: a client can keep its own dispatch queue full, and a retry
     that cannot enter it would block the retries of all other clients. Only a message that must
-    stay in order with others returns to its own queue, whose worker has those others.
+    stay in order with others returns to its dispatch queue, whose worker has those others. A
+    delivery from one of the hub's own queues, such as a dead letter, returns to that queue.
     """
     if delivery.role is Role.DISPATCH and not delivery.sequence:
         return names.UNKNOWN_QUEUE
@@ -288,7 +289,8 @@ def _parked_ms(delivery: Delivery, decision: Park, pack: Pack, now: float) -> in
 
     The copy lives until `dateTimeExpires`, but at most until 24 hours after the hub first received
     the message. This cap also protects the channel, which the broker closes for a TTL of more than
-    a century. A refused error report is kept for an operator regardless of its own expiry.
+    a century. `dateTimeExpires` is ignored if it cannot or must not be decoded, and for a refused
+    error report, which is kept for an operator.
     """
     most_ms = max(1, delivery.left_ms(now))
     form = written_in(delivery.properties, decision.client)
@@ -306,7 +308,8 @@ def build_report(
 ) -> Output:
     """Build the publish of an error report to the client that published the message.
 
-    If that client is a partner hub, the report is addressed to the original sender behind it.
+    If that client is a partner hub, the report is addressed to the original sender behind it,
+    provided that the body names a sender for which that hub may publish.
     """
     is_lost = isinstance(delivery.decision, Discard) and delivery.decision.reason == Reason.LOST
     is_stored = isinstance(delivery.decision, Park | Relay) or (

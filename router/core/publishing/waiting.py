@@ -24,9 +24,12 @@ from router.core.routing.relay import is_about_vehicles, needs_fleet
 AGAIN_SECONDS: Final = 1.0
 """The pause between two attempts of a held message, equal to the first retry delay."""
 HELD_MAX_SECONDS: Final = 60.0
-"""A head that has failed for this long is parked, so that it stops blocking its sequence."""
+"""A head that has failed for this long is parked, so that it stops blocking its sequence.
+
+This does not apply to a notice, or to a message that is held alone.
+"""
 AWAY_SECONDS: Final = 10.0
-"""A message for another vhost is held at least this long, even at the hold limit.
+"""A message for another vhost is held this long even at the hold limit, unless its inbox is full.
 
 The broker node that serves the other vhost may be failing over.
 """
@@ -139,8 +142,9 @@ class HeldMessages:
     def keeps_order(self, delivery: Delivery, reason: str, directory: Directory) -> bool:
         """Return whether a failed message must be held instead of going to a retry queue.
 
-        In a retry queue, later messages would overtake it. A case's sequence is not held up when
-        only the error report about a refused message has failed.
+        That is so for a client in strict order and for a case's sequence, because later messages
+        would overtake a retried one. A case's message is not held once it has a fallback, or if
+        only the error report about its refusal has failed.
         """
         sequence = self.sequences.get(delivery.sequence)
         if sequence is None or not sequence.is_case:
@@ -150,7 +154,8 @@ class HeldMessages:
     def hold(self, delivery: Delivery, reason: str, now: float) -> bool:
         """Hold a failed message, and the rest of its sequence, until the next attempt.
 
-        Return whether this is the message's first failure.
+        Return whether this is the message's first failure. Return False too if the message only
+        joins a sequence behind another message.
         """
         if reason == names.REASON_NOTICE_FAILED and delivery.sequence != _alone(delivery):
             self.leave(delivery)  # the message itself is stored, so its followers may go

@@ -1,7 +1,7 @@
-"""Remembers which messages crashed the workers of a replica (docs/delivery.md#poison-messages).
+"""Remembers which messages crashed the workers of a router (docs/delivery.md#poison-messages).
 
 A worker sets a crash marker before it processes a message, and clears the marker afterwards. The
-markers are in memory that all workers of the replica share and that outlives them. A marker that is
+markers are in memory that all workers of the router share and that outlives them. A marker that is
 still set therefore means that a worker died while it processed that message.
 """
 
@@ -44,11 +44,11 @@ class CrashMarkers:
 
     @property
     def has_seen_a_kill(self) -> bool:
-        """Whether a signal or a hang has ended a worker of this replica."""
+        """Whether a signal or a hang has ended a worker of this router."""
         return bool(self._slots[SLOTS])
 
     def note_kill(self) -> None:
-        """Set `has_seen_a_kill` for all workers of the replica."""
+        """Set `has_seen_a_kill` for all workers of the router."""
         self._slots[SLOTS] = 1
 
     def mark(self, seed: int, body: bytes) -> int:

@@ -1,7 +1,8 @@
 """Decides what to do with dead letters, and with the watch's requests for overdue notices.
 
 Invariant (docs/delivery.md#dead-letters): none of these inputs is forwarded to a recipient. Each
-becomes an error report to the sender of the original message.
+becomes an error report to the sender of the original message, except that a dead error report is
+never answered, and that a message which reached its delivery limit is parked.
 """
 
 from typing import Final
@@ -74,7 +75,8 @@ def from_dispatch_queue(delivery: Delivery, rules: Rules, now: float) -> Decisio
     """Decide on a message that a dispatch queue dead-lettered, without decoding the body.
 
     If the AMQP expiration that its client set has run out, refuse the message. Otherwise it has
-    reached the queue's delivery limit, and is parked as poison.
+    reached the queue's delivery limit, and is parked as poison. A message whose routing key is
+    invalid is always parked as poison.
     """
     if delivery.death()[0] != _EXPIRED or owner_of(delivery, rules) is None:
         return park(delivery, rules, names.REASON_POISON)
@@ -87,7 +89,8 @@ def from_dispatch_queue(delivery: Delivery, rules: Rules, now: float) -> Decisio
 def from_parking(delivery: Delivery, rules: Rules, now: float) -> Decision:
     """Report to the sender that its parked message has expired or was dropped.
 
-    The body is not decoded.
+    The body is not decoded. No report is sent if the message is itself an error report, or if its
+    routing key is invalid.
     """
     client, client_id = reported_to(delivery, rules)
     properties = delivery.properties
@@ -107,7 +110,8 @@ def from_parking(delivery: Delivery, rules: Rules, now: float) -> Decision:
 def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
     """Build the report about a late or lost message that `hubex watch` has requested.
 
-    It is an overdue notice or a final report (docs/delivery.md#overdue).
+    It is an overdue notice or, for a lost message, a final report (docs/delivery.md#overdue). A
+    notice for a client with `notices = false` is only logged.
 
     The watch took the ids in its request from an event, so they are already redacted. They go
     unchanged into the next event, from which every watch learns that the sender was notified.

@@ -13,8 +13,10 @@ in `protocol/error_codes.py`.
 In this package, the *client* publishes a message on behalf of its *sender*, and the *reader*
 consumes it on behalf of its *recipient*. The two of each pair differ only for a partner hub.
 
-Invariant: every delivery gets exactly one decision, whatever its bytes. A message is forwarded as
-it came, or converted between JSON and XML if its recipient reads the other format.
+Invariant: every delivery gets exactly one decision, whatever its bytes. Within a vhost, a message
+is forwarded as it came, or converted between JSON and XML if its recipient reads the other format.
+Only a message that leaves the health services, or an answer that the sharing policy restricts, may
+have parts removed.
 """
 
 from collections.abc import Callable, Sequence
@@ -153,7 +155,10 @@ def _with_answered(facts: Facts, body: bytes) -> Facts:
 
 
 def _from_dispatch_queue(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Decide on a message from a client's dispatch queue, which is the normal case."""
+    """Decide on a message from a client's dispatch queue, which is the normal case.
+
+    A poison message is parked, and a message whose routing key has no known owner waits.
+    """
     if delivery.redelivered and is_poison(delivery):
         return park(delivery, rules, names.REASON_POISON)
     owner = rules.directory.owners.get(delivery.publish_key)
@@ -289,6 +294,8 @@ def _route(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decis
 
     Normally that is `Forward`, with the body in the reader's format, or `Convert` if the reader is
     in another vhost. The message can still be refused here, if it cannot be written for the reader.
+    An error report for a client that reads none is discarded. If the worker lacks the other vhost's
+    pack, the message is retried.
     """
     delivery = message.delivery
     client = message.owner.client
@@ -398,7 +405,7 @@ def _write_for_reader(
 
 
 def _check_id_lengths(message: _Message, rules: Rules) -> Refusal | None:
-    """Refuse an id so long that it would make the recipient's answer large."""
+    """Refuse a message with an id so long that it would make the recipient's answer large."""
     long_id = find_long_id(message.reading)
     if long_id is None:
         return None

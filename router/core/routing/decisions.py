@@ -60,7 +60,10 @@ class Rules(Struct, frozen=True):
     limits: QueueLimits = QueueLimits()
 
     def home_directory(self, home: str) -> Directory:
-        """Return the directory of the vhost in which a message was published (`Delivery.home`)."""
+        """Return the directory of the vhost in which a message was published (`Delivery.home`).
+
+        If `home` is not in `other_vhosts`, return this vhost's directory.
+        """
         other = self.other_vhosts.get(home)
         return self.directory if other is None else other.directory
 
@@ -149,7 +152,7 @@ class Forward(Struct, frozen=True):
     """The decision to publish the message to the inbox `queue`, in the same vhost.
 
     If `expiration_ms` is None, the inbox's own TTL applies. `body` is the delivery's body, byte for
-    byte, unless the hub rewrote it in the format `converted_to`.
+    byte, unless the hub rewrote it in the format `converted_to`, or corrected its XML prolog.
     """
 
     queue: str
@@ -162,8 +165,7 @@ class Forward(Struct, frozen=True):
     client_id: str
     facts: Facts
     lost: tuple[str, ...] = ()
-    """The fields that were changed for XML, or removed because only health services may see them.
-    """
+    """The fields that were changed for XML, or removed because the reader may not see them."""
     filled: tuple[str, ...] = ()
     """The fields whose values the hub supplied."""
     drops_properties: bool = False

@@ -155,7 +155,7 @@ class Delivery(Struct, eq=False):
     # Written by `poison`.
     delivery_count: int = 0
     crashes: int = 0
-    """How many workers of this replica died while they processed the message."""
+    """How many workers of this router died while they processed the message."""
 
     # Written by `ledger.Inputs`.
     state: DeliveryState = DeliveryState.BROKER

@@ -68,7 +68,7 @@ class Fleets:
         """All states by client and key, in the order in which the stream would drop them."""
 
     def get(self, client_id: str, key: str, now: float) -> Fleet | None:
-        """Return the vehicles of a case, or None if the client has sent no update for a day."""
+        """Return the vehicles of a case, or None if no state is known or it is over a day old."""
         state = self._states.get(client_id, {}).get(key)
         if state is None or state.at < now - KEPT_SECONDS:
             return None

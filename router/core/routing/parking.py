@@ -53,7 +53,10 @@ def park_refused_report(refused: Refuse) -> Park:
 
 
 def not_stored(parked: Park) -> Refuse:
-    """Refuse a message that could not be parked, with a report that it will never be delivered."""
+    """Refuse a message that could not be parked, with a report that it will never be delivered.
+
+    For an error report that the hub had already refused, return that refusal.
+    """
     if parked.refused is not None:
         return parked.refused
     text = cause("unkept", reason=parked.reason)

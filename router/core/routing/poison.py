@@ -17,7 +17,7 @@ ALONE_COUNT: Final = 3
 POISON_COUNT: Final = 8
 """From this delivery count on, a message is poison.
 
-Once a worker of the replica has been killed, the message must also have a crash marker.
+Once a worker of this router has been killed, the message must also have a crash marker.
 """
 COUNTS_ACQUIRED_FROM: Final = (4, 3)
 """The first RabbitMQ series that counts all earlier deliveries in `x-acquired-count`.
@@ -56,9 +56,10 @@ class Suspects:
     def must_come_alone(
         self, delivery: Delivery, prefetch: int, broker_series: tuple[int, ...]
     ) -> bool:
-        """Correct the count of a redelivered message, and return whether it needs a prefetch of 1.
+        """Correct a redelivered message's count, and return whether the prefetch must drop to 1.
 
-        With that prefetch, a crash raises only one message's count.
+        With that prefetch, a crash raises only one message's delivery count. The result is False if
+        the prefetch is 1 already, or if a worker has been killed: the crash markers then decide.
         """
         if broker_series >= COUNTS_ACQUIRED_FROM and delivery.properties is not None:
             acquired = delivery.properties.number("x-acquired-count") or delivery.delivery_count

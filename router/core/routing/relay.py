@@ -41,7 +41,7 @@ _ABOUT_VEHICLES: Final = (*_FROM_HEALTH, "RC-RI")
 
 
 def is_about_vehicles(convert: Convert) -> bool:
-    """Return whether the message is about vehicles, and goes between health and fire services."""
+    """Return whether the message is a vehicle list or status that crosses to another perimeter."""
     return (
         convert.other.conversion.changes_perimeter
         and convert.reading.use_cases[0] in _ABOUT_VEHICLES
@@ -63,7 +63,8 @@ def build_fleet_key(convert: Convert) -> str:
 def hash_case(text: bytes) -> str:
     """Hash the sender, recipient and case id of a valid message.
 
-    An exercise never gets the same hash as a real case.
+    The case id is read only from a vehicle list (RS-RI) or a status (RS-SR). An exercise never gets
+    the same hash as a real case.
     """
     envelope = orjson.loads(text)
     message = envelope["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]

@@ -38,9 +38,9 @@ async def case(request: Request) -> Response:
     The exchange is that of the message which the parameter `message` names, or else of the first
     message. `parties` names its two parties, and `labels` has the labels of the state's codes.
 
-    `sentences` tells the readable messages, by id, and `contradictions` covers all exchanges.
-    `unread` counts the exchange's delivered messages that the page cannot read. `is_cut` says that
-    older messages are left out.
+    `sentences` has a one-line summary of each readable message, by id, and `contradictions` covers
+    all exchanges. `unread` counts the exchange's delivered messages that the page cannot read.
+    `is_cut` says that older messages may be left out.
     """
     party = await party_of(request)
     sandbox = sandbox_of(request)

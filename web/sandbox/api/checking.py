@@ -22,7 +22,8 @@ from web.shared.requests import ApiError, answer, find_guest, off_loop
 async def check(request: Request) -> Response:
     """Validate the body, answering like `hubex validate --format json`.
 
-    A guest is also warned if the hub would refuse the message, unless `only=models` is asked.
+    The warnings include the contradictions within the message. A guest is also warned if the hub
+    would refuse a valid whole message, unless `only=models` is asked.
     """
     judged, lang = await _judged(request)
     result = validation_result(judged, lang)
@@ -39,7 +40,8 @@ async def check(request: Request) -> Response:
 async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
     """Return a warning if the hub would refuse this message from one of the guest's clients.
 
-    The client tried is the message's sender if the guest has it, and otherwise the guest's first.
+    Only clients that use the requested pack, and for which the pages may act, are considered. The
+    client tried is the message's sender if it is among them, and otherwise the first of them.
     """
     guest = find_guest(request)
     parties = sandbox_of(request).parties
@@ -64,7 +66,10 @@ async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
 
 
 async def convert(request: Request) -> Response:
-    """Convert a valid body from JSON to XML, or from XML to JSON."""
+    """Convert a valid body from JSON to XML, or from XML to JSON.
+
+    The answer is 422 if the body is invalid, or if XML cannot carry it.
+    """
     judged, lang = await _judged(request)
     if judged.faults:
         return answer(validation_result(judged, lang), 422)

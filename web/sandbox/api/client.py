@@ -130,7 +130,11 @@ async def messages(request: Request) -> Response:
 
 
 async def message(request: Request) -> Response:
-    """Return one message with its stages, its answers and its content."""
+    """Return one message with its stages, its answers and its content.
+
+    The content is null unless the pages may act for the client. Only the message's publisher gets
+    the cause of a refusal.
+    """
     party = await party_of(request)
     sandbox = sandbox_of(request)
     row = _row_or_404(sandbox, party, request.path_params["id"])
@@ -259,7 +263,10 @@ async def _contents(request: Request, copies: list[Copy]) -> list[dict[str, Any]
 
 
 def _content(body: bytes, pack: Pack) -> dict[str, Any]:
-    """Return a body in both formats, with its model's name and its validation result."""
+    """Return a body in both formats, with its model's name and its validation result.
+
+    The second format is left out if the body is invalid, or if XML cannot carry it.
+    """
     judged = judge(pack, body)
     texts = {judged.format: body.decode("utf-8", "replace")}
     other: Format = "json" if judged.format == "xml" else "xml"
@@ -280,8 +287,9 @@ def _content(body: bytes, pack: Pack) -> dict[str, Any]:
 async def stream(request: Request) -> Response:
     """Stream a client's changes as server-sent events.
 
-    `messages` events have their change number as id. `state` events say who plays the client,
-    whether the page reads its inboxes, and whether the hub's events are arriving.
+    `messages` events have their change number as id. `state` events say whether the page or the
+    editor's software acts as the client, whether the page reads the client's inboxes, and whether
+    the hub's events are arriving.
     """
     party = await party_of(request)
     shown = request.headers.get("last-event-id") or request.query_params.get("after", "")
@@ -351,7 +359,10 @@ async def acknowledge(request: Request) -> Response:
 
 
 async def _send_as_client(request: Request, party: Party, written: bytes, kind: str) -> Response:
-    """Audit, store and publish a body as the client, and answer with the message's id."""
+    """Audit, store and publish a body as the client, and answer with the message's id.
+
+    Raises ApiError: 504 if the broker does not confirm in time, and 502 if sending fails.
+    """
     sandbox = sandbox_of(request)
     guest = guest_of(request)
     pack = sandbox.parties.packs[party.vhost]

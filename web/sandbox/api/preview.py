@@ -24,7 +24,8 @@ class Preview(Struct, frozen=True):
 
     `refused` is the reason for which the message would not be delivered, or "". `messages` are what
     the recipient would get, as JSON in the models of `pack`. `left_out` is the cause in the error
-    report about vehicles or statuses that a conversion would drop.
+    report about vehicles or statuses that a conversion would drop. `lost` and `filled` name the
+    fields that a conversion would lose or fill in.
     """
 
     refused: str = ""

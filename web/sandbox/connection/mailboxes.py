@@ -87,7 +87,10 @@ class Mailboxes:
 
     @contextmanager
     def looked_at(self, party: Party) -> Iterator[None]:
-        """Count one of a client's web pages as open for the duration of the block."""
+        """Count one of a client's web pages as open for the duration of the block.
+
+        For a test client that the pages may act as, also start the task that consumes its inboxes.
+        """
         name = party.name
         self._open[name] = self._open.get(name, 0) + 1
         if party.playable and (name not in self._attendants or self._attendants[name].done()):
@@ -104,7 +107,7 @@ class Mailboxes:
         """Start and stop the web page's consumer of a client's inboxes, as needed.
 
         The need changes when the client's pages open or close, and when the vendor's software takes
-        over the inboxes or hands them back.
+        over the inboxes or hands them back. Return once no page has been open for `LINGER_SECONDS`.
         """
         name = party.name
         seen_at = time.monotonic()

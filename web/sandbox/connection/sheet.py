@@ -52,9 +52,9 @@ def connected_and_reading(
 ) -> tuple[str, dict[str, int]]:
     """Ask the broker whether the client's own software is connected and consuming. Blocks.
 
-    Return the software's name ("" unless it is connected to the party's vhost), and the number of
-    inboxes that it consumes on each of `receiving_vhosts`. Without the management API, the name is
-    "" and each count is 0.
+    Return the software's name with a note on whether it uses TLS, and the number of inboxes that it
+    consumes on each of `receiving_vhosts`. If the software is not connected to the party's vhost,
+    or the management API is unavailable, the name is "" and each count is 0.
     """
     connections = software_connections(config, party.client) or ()
     own = [each for each in connections if each.vhost == party.vhost]

@@ -28,9 +28,9 @@ class SoftwareConnection(Struct, frozen=True):
 
 
 def software_connections(config: Config, client: Client) -> list[SoftwareConnection] | None:
-    """Return the connections of a client's software, or None if the management API fails.
+    """Return the connections of a client's software, as the management API lists them.
 
-    The call blocks.
+    Return None if that API is not configured or fails. The call blocks.
     """
     if (api := monitor_api(config)) is None:
         return None

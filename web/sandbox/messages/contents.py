@@ -84,8 +84,9 @@ def cause_in(body: bytes, pack: Pack) -> str:
 def title(text: bytes, pack: Pack) -> str:
     """Return a title for a JSON message from its case's reason and town, like "Malaise, Nantes".
 
-    Return "" if the message has neither. The town alone is a title only for a message that opens a
-    case, so that an update without a reason does not replace a better title in the list.
+    Return "" if the message has neither, or is not JSON. The town alone is a title only for a
+    message that opens a case, so that an update without a reason does not replace a better title in
+    the list.
     """
     try:
         case = fold_case([orjson.loads(text)], math.inf, [pack])

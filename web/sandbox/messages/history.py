@@ -187,7 +187,8 @@ class History:
     def take(self, events: Iterable[MessageEvent], source: str = "", number: int = 0) -> None:
         """Store events and update their messages, in one transaction. Raises sqlite3.Error.
 
-        The same transaction notes that `source` has been read up to the event `number`.
+        If `source` is given, the same transaction notes that it has been read up to the event
+        `number`.
         """
         events = list(events)
         own = [
@@ -358,7 +359,10 @@ class History:
         return found if len(found) < PAGE_ROWS else rows(found[-1].at, -1)
 
     def changed_since(self, number: int, vhost: str, client: str) -> list[MessageRow]:
-        """Return a client's messages that changed after change `number`, oldest change first."""
+        """Return a client's messages that changed after change `number`, oldest change first.
+
+        At most `CHANGED_ROWS` messages are returned.
+        """
         rows = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE changed > :number AND {_OF_CLIENT} "
             f"AND {_IS_LISTED}"
@@ -445,19 +449,29 @@ class History:
         return _by_key(found).get(message.key)
 
     def body(self, message: MessageRow, client: str) -> bytes | None:
-        """Return a message's body as this client wrote or read it."""
+        """Return a message's body as this client wrote or read it.
+
+        Return None unless the client's web page has stored that body.
+        """
         row = self._database.execute(
             f"SELECT content FROM body WHERE {_ONE} AND client = ?", (*message.key, client)
         ).fetchone()
         return None if row is None else bytes(row[0])
 
     def copy(self, message: MessageRow, client: str) -> Copy | None:
-        """Return the client's own copy of a body, or else a robot's copy for this client."""
+        """Return the client's own copy of a body, or else a robot's copy for this client.
+
+        Return None if neither is stored.
+        """
         own = self._sent_copy(message, client) or self._copy_in("body", message, client)
         return own or self._copy_in("robot_copy", message, client)
 
     def _sent_copy(self, message: MessageRow, client: str) -> Copy | None:
-        """Return the router's copy of the last body that the client sent under this id."""
+        """Return the router's copy of the last body that the client sent under this id.
+
+        Return None if that copy is not stored. If no event gives the body's digest, return any copy
+        that is stored under the id.
+        """
         status = self.status(message, client) if client == message.publisher else None
         digests = [
             step.body_sha256 for step in _receptions(status) if step.queue == dispatch_queue(client)
@@ -478,8 +492,9 @@ class History:
     def delivered_copies(self, message: MessageRow, client: str) -> list[Copy] | None:
         """Return the bodies that this client may see of what the message's recipient has got.
 
-        Return None if the recipient does not have the message. Return [] if it has or may have the
-        message, and the page does not know what the message says.
+        Return None if the recipient does not have the message. Return [] if the recipient has or
+        may have the message, but no body that this client may see is known to match what was
+        delivered.
         """
         status = self.status(message, client)
         is_publisher = client == message.publisher

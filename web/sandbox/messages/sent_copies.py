@@ -61,7 +61,10 @@ class SentCopies:
                 await channel.basic_ack(delivery.delivery_tag)
 
     async def _store(self, copy: SandboxCopy) -> None:
-        """Store a copy, unless its client is outside the sandbox or was removed since."""
+        """Store a copy, if the web pages may act as its client.
+
+        A copy from before the client's removal is dropped, because the id may have a new holder.
+        """
         party = await self._parties.named(f"{copy.client_id}@{copy.vhost}")
         is_of_former_holder = copy.at <= self._parties.removed_at.get(copy.client_id, 0.0)
         if party is None or not party.playable or is_of_former_holder:

@@ -4,8 +4,8 @@ Every path begins with a client, and gives access only to that client's runs. Th
 confirmation of a report, which is open to anybody who has the report's id
 (docs/reference/acceptance-book.md#the-api).
 
-Books and runs may be large. They are therefore read only in the guest's turn, and rendered in a
-thread (`web.shared.fairness`).
+Books and runs may be large. One guest's requests therefore read them one request at a time, and
+render them in a thread (`web.shared.fairness`).
 """
 
 import asyncio
@@ -193,7 +193,11 @@ async def upload(request: Request, sandbox: Sandbox, party: Party) -> Response:
 
 
 async def start(request: Request, sandbox: Sandbox, party: Party) -> Response:
-    """Start a run of a test case, and leave the client's inboxes to its software from now on."""
+    """Start a run of a test case, and leave the client's inboxes to its software from now on.
+
+    With `is_skipped`, the run is stored as closed, and no step is played. Raises ApiError (409) if
+    no vhost and robot can play the case.
+    """
     asked = await body_of(request, _Start)
     guest = guest_of(request)
     stages = await stages_of(party, sandbox.parties, sandbox.robots)
@@ -243,7 +247,8 @@ async def follow(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """Return a run, optionally waiting for its next change (long polling).
 
     The id `current` means the open run that changed last; the answer is null if no run is open.
-    With the parameter `after`, wait up to 10 s for the run's `changed_at` to exceed that value.
+    With the parameter `after`, wait up to 10 s for the run's `changed_at` to exceed that value. The
+    wait also ends when the hub is found to be down, or up again.
     """
     identifier = request.path_params["run"]
     after = number_of(request, "after", -1.0)
@@ -315,7 +320,9 @@ def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
 def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
     """Store a tester's judgement ("mark") of one value that the software must display.
 
-    With "rest", mark as correct all displayed values that have no mark yet.
+    A tester may also mark a failed value of the kinds in `_ACCEPTABLE`, but never as correct. The
+    action "rest" marks as correct all displayed values that have no mark yet. Raises ApiError (409)
+    if the value cannot be marked so, or the step has been redone or resent meanwhile.
     """
     if asked.action == "rest":
         chosen = [value for value in attempt.values if value.kind is Kind.SHOWN and not value.mark]
@@ -335,7 +342,11 @@ def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
 
 
 async def write_report(request: Request, sandbox: Sandbox, party: Party) -> Response:
-    """Return the report of the runs in the parameter `run`, as `html`, `json` or JUnit `xml`."""
+    """Return the report of the runs in the parameter `run`, as `html`, `json` or JUnit `xml`.
+
+    The report's facts are stored, so that anybody can confirm it later. Raises ApiError (400) if
+    the runs are too many or too large, are not of exactly one book, or repeat a test case.
+    """
     names = dict.fromkeys(
         name for each in request.query_params.getlist("run") for name in each.split(",")
     )

@@ -77,7 +77,10 @@ class Step(
     """Whether the content was valid in each pack when the book was read, by pack and version."""
 
     def is_valid_in(self, pack: Pack) -> bool:
-        """Return whether the step's content is valid in a pack, using `validity` if possible."""
+        """Return whether the step's content is valid in a pack.
+
+        The content is validated only if `validity` has no answer for this version of the pack.
+        """
         known = self.validity.get(_name_of(pack))
         return not judge(pack, orjson.dumps(self.content)).faults if known is None else known
 
@@ -97,7 +100,8 @@ class Step(
     def right_kinds(self) -> tuple[str, ...]:
         """The values of `distributionKind` that the vendor may use for this step.
 
-        See docs/reference/acceptance-book.md#what-is-compared.
+        `Report` and `Update` may replace each other, and `Cancel` may replace either if the content
+        says that something is cancelled (docs/reference/acceptance-book.md#what-is-compared).
         """
         if self.distribution_kind not in ("Report", "Update"):
             return (self.distribution_kind,)
@@ -319,7 +323,8 @@ def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
     """Read the files that a book's steps name. Raises OSError.
 
     A file is looked up by its path in `folder`, and then by its name anywhere below `folder`. Files
-    that are missing or lie outside the folder are left out.
+    that are missing or lie outside the folder are left out. The result is empty if `text` is not a
+    book.
     """
     try:
         categories = msgspec.json.decode(strip_bom(text), type=_Raw)

@@ -168,7 +168,12 @@ class Comparison:
         return not all(is_within(inner, ignored) for inner in places)
 
     def _is_judged(self, due: Any, received: Any, place: FieldPath) -> bool:
-        """Return whether a field is compared: it is not ignored, or `is_binding` says so."""
+        """Return whether a field is compared.
+
+        A field that the book ignores is compared only if it holds an id that must stay the same
+        (`is_binding`). Such an id may be absent if the run does not know it yet, or if the book
+        ignores the whole object around it.
+        """
         if not is_within(place, self._ignored):
             return True
         is_known = place in self._fixed or id_key(place, due, "send") in self._ids
@@ -176,7 +181,11 @@ class Comparison:
         return is_binding(place, self._fixed) and (received is not None or is_owed)
 
     def _leaf(self, due: Any, received: Any, place: FieldPath) -> Value | None:
-        """Compare one scalar value, and learn any new id; None for an accepted date-time."""
+        """Compare one scalar value, and learn any new id.
+
+        Return None for a date-time that is present, because its order is checked later. Also return
+        None for an omitted full name, unless the comparison is strict.
+        """
         path = path_of(place)
         if place in self._fixed:
             due = self._fixed[place]
@@ -226,7 +235,7 @@ class Comparison:
     # ---- lists -----------------------------------------------------------------------------------
 
     def _affords(self, work: int) -> bool:
-        """Take `work` from the budget for aligning lists, and return whether enough was left."""
+        """Take `work` from the budget for aligning lists; return False if too little is left."""
         if work > self._work_left:
             return False
         self._work_left -= work

@@ -64,7 +64,8 @@ def offer(case: Case, stages: Sequence[OfferedVhost]) -> Offer:
     """Choose the vhost and the robot for a test case.
 
     Among the vhosts that can carry the case, prefer the perimeter that the case's category names.
-    Next, prefer the fire service's perimeter (15-18) only if the category is about that service.
+    Next, prefer the fire service's perimeter (15-18) only if the category is about that service. If
+    no vhost can carry the case, the offer has no `partner`, and its `why` gives the reason.
     """
     is_about_fire = bool(_ABOUT_FIRE.search(case.category))
 

@@ -110,7 +110,7 @@ class Editor:
     async def play(self, client_id: str) -> None:
         """Act as the client on each sandbox vhost where it receives, until cancelled.
 
-        Raises ClientError, SettingsError, Refused or HubAway.
+        Raises ClientError, SettingsError, ServerRefused or HubAway.
         """
         directories = (await directory_in_force(self._config)).directories(self._config.hub.id)
         packs = Packs(self._config.packs.folder)
@@ -218,8 +218,8 @@ class Editor:
     async def _current(self, after: float = -1.0) -> View | None:
         """Fetch the client's current run from the API, or None if no run is open.
 
-        The call runs in a daemon thread, because it may block for minutes and must not delay
-        Ctrl-C.
+        The API waits up to 10 s for a change later than `after`. The call runs in a daemon thread,
+        because it may block for minutes and must not delay Ctrl-C.
         """
         future: Future[View | None] = Future()
         future.set_running_or_notify_cancel()

@@ -25,7 +25,7 @@ class ServerRefused(Exception):
 
 
 class HubAway(Exception):
-    """The hub answered earlier, but has now been unavailable for `AWAY_SECONDS`."""
+    """The web server or the hub behind it has been unavailable for `AWAY_SECONDS`."""
 
 
 class Remote:
@@ -49,7 +49,10 @@ class Remote:
         self._has_answered = False
 
     def ask(self, path: str, body: object = None) -> Any:
-        """GET a path, or POST `body` to it, and decode the answer. Raises Refused, HubAway."""
+        """GET a path, or POST `body` to it, and decode the answer.
+
+        Raises ServerRefused or HubAway.
+        """
         try:
             return orjson.loads(self.fetch(f"{path}{'&' if '?' in path else '?'}lang=en", body))
         except orjson.JSONDecodeError:
@@ -112,7 +115,7 @@ class Remote:
         return True
 
     def follow(self, run: View, show: Callable[[View], None]) -> View:
-        """Poll a run until it ends, and return its final state. Raises Refused or HubAway.
+        """Poll a run until it ends, and return its final state. Raises ServerRefused or HubAway.
 
         `show` is called for each step once the step is judged, and again if its verdict changes.
         """

@@ -35,7 +35,7 @@ _TEMPLATES: Final = Environment(
 
 
 def title_of(report: View) -> str:
-    """Return the report's title (day, client and case), which browsers use to name the PDF."""
+    """Return the report's title (day, client, and case or book), by which browsers name the PDF."""
     runs = report["runs"]
     what = runs[0]["label"] if len(runs) == 1 else f"recette {report['book']['name']}"
     what = f"(cahier de l'éditeur) {what}" if report["book"]["supplier"] == "guest" else what
@@ -99,7 +99,7 @@ def _checks_not_made(run: View) -> list[str]:
 def as_junit(report: View) -> bytes:
     """Render JUnit XML, with a suite for each case and a test for each step.
 
-    A step that was not done is reported as an error.
+    A wrong step is reported as a failure, and an incomplete step as an error.
     """
     suites = JUnitXml(f"{title_of(report)}: {report['verdict']}")
     for run in report["runs"]:

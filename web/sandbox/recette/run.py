@@ -146,7 +146,10 @@ class Attempt(Struct):
         due: Any = None,
         got: Any = None,
     ) -> None:
-        """End the step with a failure that a tester cannot accept. Only the first is kept."""
+        """End the step with a failure that a tester cannot accept.
+
+        If the step already has such a failure, the new one is not recorded.
+        """
         if all(value.kind is not Kind.FAULT for value in self.values):
             self.values.insert(0, Value(path, Kind.FAULT, due, got, (french, english)))
         self.ended_at = self.ended_at or now
@@ -156,8 +159,8 @@ class Run(Struct):
     """One execution of a test case between `client` and the robot `partner`.
 
     `at` is the index of the current step. If the run `is_attended`, a tester marks values and moves
-    to the next step; otherwise the run advances by itself. Once it `is_closed`, the run accepts no
-    more messages.
+    to the next step; otherwise the run advances by itself. Once it `is_closed`, the run starts no
+    more steps, but a late message can still change the verdict of an unattended run.
     """
 
     id: str
@@ -242,15 +245,15 @@ def verdict_of_value(value: Value, is_attended: bool) -> Verdict:
 def verdict_of_step(attempt: Attempt, is_attended: bool) -> Verdict:
     """Return a step's verdict.
 
-    The step is incomplete if the web page sent its message or answer in place of the vendor's
-    software.
+    The verdict is the worst of its values' verdicts. It is at best incomplete if the step has not
+    ended, or if the web page sent its message or answer in place of the vendor's software.
     """
     ended = Verdict.RIGHT if attempt.ended_at and attempt.supplier != "page" else Verdict.INCOMPLETE
     return worst((ended, *(verdict_of_value(value, is_attended) for value in attempt.values)))
 
 
 def verdict_of(run: Run) -> Verdict:
-    """Return the verdict of a whole run."""
+    """Return the worst verdict of a run's steps. An unattended run gets UNSEEN at best."""
     steps = worst(verdict_of_step(attempt, run.is_attended) for attempt in run.attempts)
     # A script that echoes the examples passes every step, so only a person can call a run
     # "conforme".
@@ -328,7 +331,7 @@ def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
     The owner is the control room in charge of the emergency case.
 
     The book's owner stands for the client or for the robot, whichever owned the case when it was
-    opened. The result is empty for any other step.
+    opened. The result is empty for any other step, and if the first owner is neither of the two.
     """
     first = next((each for each in run.case.steps if case_of(each.content)), step)
     owner = first.content.get("createCaseHealth", {}).get("owner")
@@ -422,7 +425,8 @@ def confirm(run: Run, at: int, now: float) -> None:
 def expire(run: Run, now: float, hub_back_at: float) -> bool:
     """Fail the steps whose timeout has passed, and return whether any step ended.
 
-    A timeout starts again at `hub_back_at`, the time when the hub last recovered from an outage.
+    A timeout starts again at `hub_back_at`, the time when the hub last recovered from an outage. A
+    step does not time out while the broker has not confirmed the robot's message.
     """
     seconds = f"{run.timeout_seconds:g} s"
     timed = run.timed
@@ -466,14 +470,18 @@ def reference_in(content: dict[str, Any]) -> str:
 
 
 def step_that_sent(run: Run, distribution_id: str) -> int | None:
-    """Return the index of the step whose message has this id, whoever sent it."""
+    """Return the index of the step whose message has this id, whoever sent it, or None."""
     return next(
         (at for at, each in enumerate(run.attempts) if distribution_id in each.message_ids), None
     )
 
 
 def wants(run: Run, content: dict[str, Any]) -> bool:
-    """Return whether the vendor's content has the model and the case that the run expects next."""
+    """Return whether the vendor's content has the model and the case that the run expects next.
+
+    An answer must not refer to any step but the one before the awaited step. A plain
+    acknowledgement fits only a step that asks for one.
+    """
     at = run.awaited
     if at is None:
         return False
@@ -529,7 +537,11 @@ def take(
 
 
 def take_report(run: Run, error: dict[str, Any], now: float) -> None:
-    """Apply the hub's error report about one of the robot's messages to that message's step."""
+    """Apply the hub's error report about one of the robot's messages to that message's step.
+
+    A report with the code 500 only adds a remark, because the message may still arrive. Any other
+    report fails the step.
+    """
     if (at := step_that_sent(run, error["referencedDistributionID"])) is None:
         return
     french, _, english = error["errorCause"].partition(" / ")
@@ -578,7 +590,11 @@ def _take_answer(
     supplier: Supplier,
     is_awaited: bool,
 ) -> None:
-    """Apply the vendor's acknowledgement or error report to the step that it refers to."""
+    """Apply the vendor's acknowledgement or error report to the step that it refers to.
+
+    The answer ends that step. A refusal also fails it, unless the next step asks for an answer and
+    judges this one. `is_awaited` says that the answer is itself the message of a step.
+    """
     answer_id = read.distribution_id
     about = reference_in(content)
     at = step_that_sent(run, about)

@@ -71,10 +71,11 @@ class Runner:
             tasks.create_task(self._keep_time())
 
     def start(self, run: Run) -> None:
-        """Start a new run.
+        """Store a new run, and begin its first step unless the run is already closed.
 
         This closes the client's earlier run of the same case. An unattended run also closes the
-        client's other unattended runs.
+        client's other unattended runs. The client's oldest runs beyond the store's limits are
+        deleted.
         """
         for other in self.store.open_runs(run.client):
             is_same = (other.edition.key, other.number) == (run.edition.key, run.number)
@@ -87,7 +88,10 @@ class Runner:
         self.store.trim(run.client)
 
     def go_to(self, run: Run, at: int) -> None:
-        """Move a run to step `at`, and queue the robot's message. The caller saves the run."""
+        """Move a run to step `at`. The caller saves the run.
+
+        If the robot sends in this step and the step has not begun yet, queue the robot's message.
+        """
         if (content := rules.begin(run, at, time.time())) is not None:
             self._enqueue(run, at, content)
 

@@ -65,7 +65,10 @@ class RunStore:
         self._database.close()
 
     def add_book(self, book: Book, client: str = EVERYBODY) -> None:
-        """Offer a book to one client or to all, replacing an older book of the same name."""
+        """Offer a book to one client or to all, replacing an older book of the same name.
+
+        A client keeps only its `CLIENT_MAX_BOOKS` newest books.
+        """
         with transaction(self._database) as database:
             old = [
                 each.edition
@@ -204,7 +207,8 @@ class RunStore:
     def ended_in_case(self, client: str, since: float, case_id: str) -> list[Run]:
         """Return the client's newest run of an emergency case, in a list of at most one.
 
-        The run must be unattended, have completed all its steps, and have changed after `since`.
+        The list is empty unless the run is closed and unattended, has ended all its steps, and has
+        changed after `since`.
         """
         if not case_id:
             return []

@@ -69,7 +69,10 @@ class Story(Struct, frozen=True):
     now_seconds: float
 
     def believed_after(self, content: Content) -> Case:
-        """Return the state of the case after the earlier steps and this content."""
+        """Return the state of the case after the earlier steps and this content.
+
+        The robot's messages about vehicles and their statuses are left out.
+        """
         # The robot's statuses may be dated a little ahead, so `times` compares those with a
         # tolerance.
         earlier = [
@@ -96,7 +99,10 @@ def abridged(content: Content) -> Content:
 def envelope_faults(
     envelope: dict[str, Any], run_started_at: float, now_seconds: float
 ) -> list[Value]:
-    """Return a failed value for each contradiction within an envelope, its header or the run."""
+    """Return a failed value for each contradiction within an envelope and its header.
+
+    A message also fails if it is dated before the run began, or has more than one content.
+    """
     # Without a pack, no use case is read.
     found = fold_case([envelope], now_seconds, packs=()).contradictions
     faults = _differences(found, envelope)

@@ -167,7 +167,8 @@ def is_searchable(paths: Iterable[str | None] | None, content: dict[str, Any]) -
 def select(paths: Sequence[str | None] | None, content: dict[str, Any]) -> set[FieldPath]:
     """Return the paths of the values that these JSONPaths match in a content.
 
-    Paths with wildcards are skipped unless `is_searchable` allows them.
+    Paths with wildcards are skipped unless `is_searchable` allows them. Paths that are malformed or
+    not supported are always skipped.
     """
     found: set[FieldPath] = set()
     if not is_searchable(paths, content):

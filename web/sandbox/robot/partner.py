@@ -132,7 +132,8 @@ class Robots:
     async def run(self) -> None:
         """Run each robot on each vhost where it receives, until cancelled.
 
-        Robots are started and stopped as the directory changes.
+        Robots are started and stopped as the directory changes. Return at once if `ihm.robots` is
+        empty.
         """
         playing: dict[Party, asyncio.Task[None]] = {}
         try:
@@ -177,7 +178,7 @@ class Robots:
         )
 
     async def send(self, robot: Party, body: bytes, copies: int = 1) -> None:
-        """Publish a JSON message as a robot, and wait for the broker's confirm.
+        """Publish a JSON message `copies` times as a robot, and wait for each confirm.
 
         Raises ClientError or MessageTooLarge.
         """
@@ -248,7 +249,8 @@ class Robots:
     async def _serve(self, robot: Party, inboxes: Inboxes) -> None:
         """Handle the guests' messages in round-robin order, until an error is raised.
 
-        The broker then redelivers the messages that were still waiting.
+        After the error, the broker redelivers the messages that were still waiting. If too many
+        messages wait, those that `Turns` drops are removed from the inbox without an answer.
         """
         turns = Turns()
         while True:
@@ -273,7 +275,12 @@ class Robots:
         )
 
     async def _react(self, robot: Party, received: Received) -> None:
-        """Acknowledge one received message, and start sending vehicle updates if it needs them."""
+        """Answer one received message as the script, or else the sender's chosen behaviour, says.
+
+        By default, the robot acknowledges the message, accepts a request for resources, and starts
+        sending vehicles for a case or a request. It never answers an acknowledgement or an error
+        report.
+        """
         pack = self._parties.packs[robot.vhost]
         guest = received.publisher
         if received.first_seen_at < self._parties.removed_at.get(guest, 0):
@@ -334,7 +341,9 @@ class Robots:
     ) -> None:
         """Send one message every few seconds.
 
-        Each message is retried for a minute, which is enough for a broker to restart.
+        Each message is retried for a minute, which is enough for a broker to restart. After that
+        minute, the message is skipped. A message that is too large is replaced by an error report,
+        and ends the series.
         """
         await asyncio.sleep(VEHICLE_SECONDS)
         for body in bodies:

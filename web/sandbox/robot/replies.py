@@ -40,7 +40,9 @@ def vehicles_for(
 ) -> Iterator[bytes]:
     """Yield the messages that say that vehicles have left for a case, and have arrived.
 
-    Each message is dated at the moment when the caller takes it from the iterator.
+    Each message is dated at the moment when the caller takes it from the iterator. A message that
+    is not valid in the pack is skipped, and there is none if neither the robot nor the sender
+    belongs to the health service.
     """
     request_id = case.get("request", {}).get("requestId")
     to_health = directory.routes.clients.get(read.sender, Client(read.sender)).is_health

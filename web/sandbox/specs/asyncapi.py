@@ -50,7 +50,7 @@ _HEADERS: Final = {
 
 
 def kind_of(case: UseCase) -> str:
-    """Return the kind of routing key that a message type is published with."""
+    """Return the kind of routing key (`message`, `ack` or `info`) for a message type."""
     return {ACK_MODEL: names.ACK, ERROR_MODEL: names.INFO}.get(case.model, names.MESSAGE)
 
 

@@ -100,8 +100,8 @@ def kit(
     """Return the files of a client's starter kit by name.
 
     The example programs send on `vhost`, and also read each other vhost of `all_rules` on which the
-    client receives. `identity` is the client's certificate and key in PEM, or b"" if another
-    authority issues them.
+    client receives. `identity` is the client's certificate and key in PEM, or b"" to build a kit
+    without them.
 
     Raises PkiError, or OSError if the file of certificate authorities cannot be read.
     """

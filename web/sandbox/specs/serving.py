@@ -56,10 +56,11 @@ def _read(request: Request) -> Response:
 
 
 async def _kit(request: Request) -> Response:
-    """Serve the starter kit of `hubex clients add --kit` as a ZIP file.
+    """Serve a client's starter kit as a ZIP file, and note the download in the audit log.
 
-    If the kit is for a test client, the web pages then stop reading that client's inboxes, so that
-    the vendor's own software receives the messages.
+    The kit is the one that `hubex clients add --kit` writes. If it is for a test client, the web
+    pages then stop reading that client's inboxes, so that the vendor's own software receives the
+    messages.
     """
     party = await party_of(request)
     sandbox = sandbox_of(request)

@@ -35,7 +35,7 @@ value=".*(Z|[+\\-]..:..)"/>
 
 
 class _File:
-    """Builds one XSD document. Each class becomes a named type, numbered if its name is taken."""
+    """Builds one XSD document. Each object becomes a named type, numbered if its name is taken."""
 
     def __init__(self, namespace: str, token: bool = False) -> None:
         """Start a schema document. With `token`, its texts are `xs:token`, as in the envelope."""

@@ -40,7 +40,8 @@ milliseconds.
 def listen(address: str, peers: int, parity: int, ranges: list[str]) -> None:
     """Print the ports to probe, and answer on the free ones until each peer has connected.
 
-    The answers come from a background process.
+    The answers come from a background process, which ends after `LISTEN_SECONDS` at the latest.
+    The script exits with an error if `address` does not belong to this machine.
     """
     selector = selectors.DefaultSelector()
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
@@ -104,7 +105,8 @@ def probe(name: str, address: str, ports: dict[str, list[int]]) -> list[str]:
     def visit(port: int) -> float | None:
         """Return the least number of seconds by which the other machine's clock differs.
 
-        Return None if the port cannot be reached.
+        Return None if the port cannot be reached. A port that another program serves does not tell
+        the time, and gives 0.
         """
         before = time.time()
         try:

@@ -1,6 +1,9 @@
-"""merge.py RELEASE SITE RESULT: write the release's YAML file with the site's keys in their places.
+"""Merges a site's YAML settings into a YAML file that is shipped with the release.
 
-So a site's folder has only its addresses and keys, and a new release brings its routes and jobs.
+Usage: `merge.py RELEASE SITE RESULT`, with the paths of the three files.
+
+A site thus keeps only its own settings, such as addresses, and gets new alert routes and scrape
+jobs with each release.
 """
 
 import sys
@@ -11,7 +14,7 @@ import yaml  # type: ignore[import-untyped]
 
 
 def merged(release: Any, site: Any) -> Any:
-    """Return the site's value. Only tables are merged, key by key."""
+    """Merge two mappings recursively. For any other values, even lists, return the site's."""
     if not (isinstance(release, dict) and isinstance(site, dict)):
         return site
     return release | {key: merged(release.get(key), value) for key, value in site.items()}
