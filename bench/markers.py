@@ -115,8 +115,11 @@ class Markers:
 
     async def _publish(self, route: SenderRoute, numbers: range) -> None:
         answered = asyncio.Event()
+        is_nacked = False
 
         def on_confirm(_: None, stored: bool) -> None:
+            nonlocal is_nacked
+            is_nacked |= not stored
             if not stored or not publisher.in_flight:
                 answered.set()
 
@@ -136,7 +139,7 @@ class Markers:
                     publisher.publish(exchange, route.keys[message.kind], raw, message.body, None)
                 publisher.flush()
                 await asyncio.wait_for(answered.wait(), STORE_SECONDS)
-                if publisher.in_flight:
+                if is_nacked or publisher.in_flight:
                     raise BrokerError("a marker was not stored")
         finally:
             await publisher.close()

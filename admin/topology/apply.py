@@ -2,7 +2,7 @@
 
 Every command that changes the directory goes through `change`.
 
-Invariants: nothing is changed if a check fails, and running a command twice is harmless. Every
+Invariants: nothing is changed if the plan is refused. Running a command twice is harmless. Every
 change is read back, and the command fails if the broker did not keep it. A command may die after
 any step: the hub goes on working, and the next command finishes the work. `diff` explains the order
 of the steps.

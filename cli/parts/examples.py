@@ -59,7 +59,7 @@ EXAMPLES: Final = {
     "hubex parked list": "hubex parked list --vhost 15-15_v2.1",
     "hubex parked show": "hubex parked show fr.health.samu50_42",
     "hubex parked replay": "hubex parked replay --all",
-    "hubex parked drop": "hubex parked drop fr.health.samu50_42",
+    "hubex parked drop": "hubex parked drop 3f9a1c07d2be",
     "hubex test": "hubex test tests/unit/cli",
     "hubex bench": "hubex bench run --prefill",
     "hubex bench run": "hubex bench run --rate 300 --seconds 60",

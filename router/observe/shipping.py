@@ -4,6 +4,7 @@ import json
 import urllib.error
 import urllib.request
 from datetime import datetime
+from http.client import HTTPException
 from typing import Final
 
 from router.settings.http_client import opener
@@ -36,7 +37,7 @@ def newest_shipped(
     except urllib.error.HTTPError as error:
         with error:
             raise ElasticsearchError(f"elasticsearch answers {error.code}") from None
-    except (OSError, ValueError, KeyError, TypeError) as error:
+    except (OSError, HTTPException, ValueError, KeyError, TypeError) as error:
         raise ElasticsearchError(
             f"elasticsearch: no answer ({getattr(error, 'reason', error)})"
         ) from None

@@ -165,6 +165,7 @@ def _refuse(convert: Convert, refusal: Refusal) -> Refuse:
         client,
         convert.client_id,
         facts,
+        refusal.rule,
         is_declined=refusal.is_declined,
     )
 

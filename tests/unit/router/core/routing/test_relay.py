@@ -99,6 +99,7 @@ def test_a_message_is_checked_again_as_its_recipient_would_read_it(
     sharing = Sharing(SharingPolicy(rule=(SharingRule("no", False, use_cases=(forbidden,)),)), ())
     _, refused = converted(sample("RS-EDA", reader), reader, FIRE, sharing=sharing)
     assert (refused.code, refused.is_declined) == (Code.UNROUTABLE_MESSAGE, bool(reader.declines))
+    assert refused.rule == ("no" if forbidden == "RC-EDA" else "")
 
 
 def test_an_error_report_that_is_refused_after_its_conversion_gets_no_error_report() -> None:
