@@ -296,7 +296,10 @@ class WaitingTable:
         return []
 
     def _follow_later_copy(self, key: tuple[str, str, str], dead_letter: MessageEvent) -> bool:
-        """If a copy was delivered after this dead-lettering, let it wait instead and return True.
+        """Return whether a copy of the message was delivered after this dead-lettering.
+
+        If so, the watch now waits for the acknowledgement of that copy: the deadline counts from
+        the copy's delivery, and the sender can get a new overdue notice.
 
         The sender may send the message again as soon as it gets the error report, and the events of
         two workers can arrive in any order.

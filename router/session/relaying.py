@@ -24,7 +24,10 @@ class Relayer:
     def build_outputs(self, delivery: Delivery, convert: Convert, wall: float) -> list[Output]:
         """Convert a message, set its decision, and return the outputs to publish first.
 
-        The list is empty if only an error report is due.
+        Also update the case's vehicle state in memory if the conversion changes it, and set the
+        duplicate flag if a later message has overtaken this one. The new vehicle state is
+        published after the converted messages, or alone if the conversion gives no message. The
+        list is empty if the conversion is refused, or gives neither a message nor a vehicle state.
         """
         shared = self._shared
         key = build_fleet_key(convert)

@@ -31,10 +31,11 @@ Reports = Iterable[tuple[str, Ends]]
 
 
 class CertificateExpiry:
-    """Keeps the latest expiry times that each user and node has reported. Thread-safe.
+    """Keeps the certificates' expiry times, as last seen for each user and node. Thread-safe.
 
-    The times outlast a silence of their source by `FORGET_SECONDS`, so that an alert continues.
-    Without TLS there are none. If `monitor` is None, only the router's own files are read.
+    When a user or node is no longer seen, its times are kept for `FORGET_SECONDS`, so that an
+    alert continues. Without TLS there are no times. If `monitor` is None, `check` reads only the
+    router's own files.
     """
 
     def __init__(

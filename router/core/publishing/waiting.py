@@ -154,6 +154,9 @@ class HeldMessages:
     def hold(self, delivery: Delivery, reason: str, now: float) -> bool:
         """Hold a failed message, and the rest of its sequence, until the next attempt.
 
+        If only the notice about a stored message failed, the message leaves its sequence and is
+        held alone. If the sequence's fallback is due, it starts now, unless it has just failed too.
+
         Return whether this is the message's first failure. Return False too if the message only
         joins a sequence behind another message.
         """

@@ -193,7 +193,7 @@ def test_the_fast_validator_returns_the_message_types_of_valid_content_and_none_
         assert accept(left) is None
 
 
-def test_the_fast_validator_skips_message_types_whose_header_it_cannot_check() -> None:
+def test_the_fast_validator_does_not_accept_a_message_type_whose_header_it_cannot_check() -> None:
     leaf = Object("leaf", {"x": Number()})
     header = Object("header", {"id": Object("any", closed=False)}, frozenset(("id",)), closed=False)
     accept = Acceptor(header, {"a": ("A", True, leaf), "b": ("B", False, leaf)}).accept

@@ -122,7 +122,9 @@ def test_a_flood_is_counted_in_full_but_indexed_and_tracked_only_up_to_the_limit
 
 
 @pytest.mark.usefixtures("small_limits")
-def test_a_recipient_that_acknowledges_a_flood_is_never_shown_as_overdue(store: Store) -> None:
+def test_acknowledgements_still_count_after_a_flood_of_acknowledgements_of_unknown_messages(
+    store: Store,
+) -> None:
     take(store, *(answer(f"nothing-{number}") for number in range(100)))
     take(store, answer("early"), event("early"), event("in order"), answer("in order"))
     assert waiting_ids(store) == []

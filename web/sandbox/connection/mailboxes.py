@@ -47,8 +47,9 @@ class ReaderState(Struct, frozen=True):
 
 
 class Mailboxes:
-    """Runs a consumer for each test client whose page is open.
+    """Runs a consumer for each test client whose page is open, unless its software reads instead.
 
+    It also stores which of the two, the page or the software, reads each client's inboxes.
     Use it only on the event loop's thread, and call `close` at the end.
     """
 

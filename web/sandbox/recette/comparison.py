@@ -158,8 +158,9 @@ class Comparison:
     def _counts(self, value: Any, place: FieldPath, ignored: set[FieldPath]) -> bool:
         """Return whether it is an error for this value to be missing or extra.
 
-        It is no error if everything in it is ignored. Ignoring only a patient's id does not make
-        the patient ignored.
+        It is no error if every field in the value is ignored. An id that is always compared
+        (`is_binding`), such as a patient's id, counts as ignored only if the whole object that
+        holds it is ignored.
         """
         places = (
             inner[:-1] if is_binding(inner, self._fixed) else inner

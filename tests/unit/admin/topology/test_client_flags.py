@@ -108,7 +108,7 @@ def test_a_change_between_real_and_test_is_found_against_the_last_known_state(
     assert [(each.id, each.test) for each in changing] == [(A.id, test) for test in was_test]
 
 
-def test_no_client_changes_between_real_and_test_in_the_first_version() -> None:
+def test_no_client_counts_as_changing_its_test_flag_when_there_is_no_earlier_directory() -> None:
     assert changing_sides(None, content(TEST)) == ()
 
 

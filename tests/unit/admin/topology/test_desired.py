@@ -52,7 +52,9 @@ def test_every_queue_falls_under_exactly_one_policy(desired: DesiredVhost) -> No
 
 
 @pytest.mark.parametrize(("name", "bound"), ((names.DIRECTORY, False), (names.CASES, True)))
-def test_each_hub_stream_has_a_size_limit_argument_and_no_policy(name: str, bound: bool) -> None:
+def test_the_directory_and_case_streams_have_a_size_limit_argument_and_no_policy(
+    name: str, bound: bool
+) -> None:
     vhosts = desired_vhosts(config_in(), version(A))
     ((desired, stream),) = (
         (vhost, queue) for vhost in vhosts for queue in vhost.queues if queue.name == name
@@ -259,7 +261,7 @@ def test_router_permissions_cover_only_the_internal_queues_and_exchanges(
     assert rights.configure == "^$"
 
 
-def test_the_internal_vhost_has_the_directory_and_event_streams_with_minimal_permissions() -> None:
+def test_the_internal_vhost_has_its_four_queues_with_their_limits_and_minimal_permissions() -> None:
     own, other = desired_vhosts(config_in(), version(A, B))
     assert own.name == names.HUB_VHOST
     assert [queue.name for queue in own.queues] == [

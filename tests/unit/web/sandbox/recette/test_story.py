@@ -314,7 +314,7 @@ def test_a_second_message_content_in_one_envelope_fails_its_acceptance_step() ->
         ("age", "P65M", True),
     ],
 )
-def test_the_shipped_book_fails_a_patient_with_another_name_or_an_impossible_age(
+def test_the_shipped_book_fails_a_patients_name_or_age_only_if_it_contradicts_the_scenario(
     field: str, value: str | None, is_wrong: bool
 ) -> None:
     book, _ = read_book(
