@@ -10,6 +10,8 @@ from typing import Final
 
 from msgspec import Struct
 
+from router.patterns import any_of
+
 # ---- the hub itself ------------------------------------------------------------------------------
 
 DEFAULT_HUB_ID: Final = "fr.health.hub"
@@ -380,10 +382,5 @@ def escape(text: str) -> str:
 
 
 def exactly(*texts: str) -> str:
-    """Return a broker pattern that matches exactly these texts.
-
-    Each text is written out in full, so that an operator can read the pattern.
-    """
-    if len(texts) == 1:
-        return f"^{escape(texts[0])}$"
-    return f"^({'|'.join(escape(text) for text in texts)})$" if texts else "^$"
+    """Return a broker pattern that matches exactly these texts."""
+    return any_of([escape(text) for text in texts])

@@ -10,7 +10,7 @@ from typing import Final
 from admin.topology.broker_state import Actual, ActualVhost
 from admin.topology.desired import MONITORING, DesiredVhost
 from admin.topology.rights import is_client_permission, named_in
-from router import names
+from router import names, patterns
 from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES, own_max_bytes
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
@@ -38,6 +38,7 @@ def vhost_faults(
     if is_first:
         yield from _unknown_entries(desired, actual)
     yield from _immutable_faults(desired, actual)
+    yield from _too_long_patterns(desired, actual)
 
 
 def client_faults(
@@ -166,6 +167,31 @@ def _immutable_faults(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Se
                 f"exists as {existing_exchange.type} or with arguments",
                 f"durable {exchange.type}, no arguments",
             )
+
+
+def _too_long_patterns(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
+    """Yield an error for each new permission or policy that is too long for the broker."""
+    problem = f"their names do not fit into the broker's {patterns.MAX_BYTES} bytes for a pattern"
+    new_patterns = [
+        *((each.user, each.read) for each in desired.rights if each not in actual.rights),
+        *(
+            (each.user, each.write)
+            for each in desired.topic_rights
+            if each not in actual.topic_rights
+        ),
+    ]
+    for login in sorted({user for user, pattern in new_patterns if not patterns.fits(pattern)}):
+        yield SettingsFault(
+            f"[{desired.name}] login {login}",
+            f"acts for too many clients: {problem}",
+            "several logins for these clients, or one partner hub that speaks for them",
+        )
+    new_policies = {each.pattern for each in desired.policies}
+    new_policies -= {each.pattern for each in actual.policies}
+    if not all(map(patterns.fits, new_policies)):
+        yield SettingsFault(
+            f"vhost {desired.name}", f"has too many partner hubs: {problem}", "fewer partner hubs"
+        )
 
 
 def _shown(values: Mapping[str, object]) -> str:

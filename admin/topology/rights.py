@@ -1,8 +1,8 @@
 """Builds and parses the broker permissions of a login (docs/protocol.md#connecting).
 
 A login's permissions are the union of those of the clients that it acts for. The patterns name each
-inbox and routing key in full, so that one client can be removed from them without reading the
-directory. This module does no I/O.
+inbox and routing key, with no wildcard, so that one client can be removed from them without reading
+the directory. This module does no I/O.
 """
 
 import re
@@ -15,10 +15,10 @@ from msgspec.structs import replace
 from router import names
 from router.broker.objects import Rights, TopicRights
 from router.core.directory.clients import Client
+from router.patterns import alternatives_of, any_of, spelled_out
 
 NOTHING: Final = "^$"
 CLIENT_WRITE: Final = names.exactly(names.ENTRANCE)
-_ALTERNATIVE: Final = re.compile(r"(?:\\.|[^|\\])+")
 _OWNER: Final = "(?#"
 """The start of a comment in a regular expression.
 
@@ -46,7 +46,7 @@ def login_topic_rights(login: str, namings: Sequence[Client]) -> TopicRights:
         for client in namings
         for key in client.publish_keys
     )
-    return TopicRights(login, names.ENTRANCE, _any_of(list(keys)), NOTHING)
+    return TopicRights(login, names.ENTRANCE, any_of(list(keys)), NOTHING)
 
 
 def is_client_permission(rights: Rights) -> bool:
@@ -61,16 +61,18 @@ def without_client(
     inboxes = (
         inbox for inbox in named_in(rights.read) if inbox not in names.all_inboxes(client_id)
     )
-    keys = [key for key in _alternatives(topic.write) if not _is_key_of(key, client_id)]
+    keys = [key for key in alternatives_of(topic.write) if not _is_key_of(key, client_id)]
     return replace(rights, read=names.exactly(*inboxes)), replace(
-        topic, write=_any_of(keys), read=NOTHING
+        topic, write=any_of(keys), read=NOTHING
     )
 
 
 def named_in(pattern: str) -> tuple[str, ...]:
     """Return the names from which `names.exactly` built a pattern; () for any other pattern."""
-    found = tuple(map(_unescaped, _alternatives(pattern)))
-    return found if names.exactly(*found) == pattern else ()
+    found = tuple(map(_unescaped, alternatives_of(pattern)))
+    # Release 3.0.0 spelled out a pattern of any length.
+    forms = (names.exactly(*found), spelled_out([names.escape(name) for name in found]))
+    return found if pattern in forms else ()
 
 
 def permitted(pattern: str, candidates: Iterable[str]) -> set[str]:
@@ -92,16 +94,6 @@ def _is_key_of(alternative: str, client_id: str) -> bool:
 
 def _owner_comment(client_id: str) -> str:
     return f"{_OWNER}{quote(client_id, safe='')})"
-
-
-def _any_of(alternatives: Sequence[str]) -> str:
-    return (
-        f"^({'|'.join(alternatives)})$" if len(alternatives) > 1 else f"^{''.join(alternatives)}$"
-    )
-
-
-def _alternatives(pattern: str) -> list[str]:
-    return _ALTERNATIVE.findall(pattern[2:-2] if pattern.startswith("^(") else pattern[1:-1])
 
 
 def _unescaped(alternative: str) -> str:

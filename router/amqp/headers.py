@@ -112,6 +112,8 @@ def split_table(raw: bytes) -> Table:
     A client's headers that are not short texts are dropped. Raises MalformedProperties (also if the
     headers exceed `MAX_HEADER_BYTES`), IndexError or struct.error.
     """
+    if len(raw) > 2 * MAX_HEADER_BYTES:  # Reading thousands of tiny headers would take long.
+        raise MalformedProperties
     table = Table({}, {})
     client_bytes = 0
     for header in entries(raw):

@@ -4,6 +4,7 @@ router runs."""
 import io
 import zipfile
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -223,3 +224,18 @@ def test_revoking_a_login_blocks_all_its_clients(hub: Hub) -> None:
     with pytest.raises((Closed, Lost)):
         _connect(hub, PLATFORM)
     assert _rights(hub, OWN) == _of(ALONE)
+
+
+def test_a_login_acts_for_more_clients_than_a_spelled_out_pattern_could_name(hub: Hub) -> None:
+    """RabbitMQ 4.3 refuses a pattern of more than 1 024 bytes."""
+    many = [Client(f"fr.fire.many.sdis-{number}", logins=(PLATFORM,)) for number in range(12)]
+    _apply(hub, *CLIENTS, *many)
+    blocked, kept = many[1], many[11]
+    _run(hub, "clients", "block", blocked.id)
+    with closing(_connect(hub, PLATFORM)) as amqp:
+        assert amqp.get(kept.inbox("message")) is None
+        amqp.publish(names.ENTRANCE, kept.publish_keys[0], b"a case", Properties(delivery_mode=2))
+        assert amqp.confirm()
+        with pytest.raises(Closed) as refusal:
+            amqp.get(blocked.inbox("message"))
+    assert refusal.value.code == ACCESS_REFUSED

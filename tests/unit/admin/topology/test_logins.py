@@ -1,6 +1,7 @@
 """Tests the permissions and plans for logins that are shared, or differ from the client's id."""
 
 import re
+from hashlib import sha256
 
 import pytest
 from msgspec.structs import replace
@@ -250,3 +251,24 @@ def test_the_queue_names_in_a_permission_pattern_of_the_hub_are_read_back(
     queues: tuple[str, ...],
 ) -> None:
     assert named_in(names.exactly(*queues)) == queues
+
+
+def test_a_long_pattern_that_release_3_0_0_spelled_out_is_read_back() -> None:
+    queues = tuple(f"sdis-{number}-message" for number in range(100))
+    assert named_in(f"^({'|'.join(queues)})$") == queues
+
+
+def test_one_client_of_a_hundred_is_removed_from_a_login_with_its_own_routing_key() -> None:
+    others = [Client(f"fr.fire.sdis-{number}", logins=(LOGIN,)) for number in range(99)]
+    both = login_rights(LOGIN, [B, *others]), login_topic_rights(LOGIN, [B, *others])
+    assert without_client(*both, B.id) == (
+        login_rights(LOGIN, others),
+        login_topic_rights(LOGIN, others),
+    )
+
+
+def test_a_login_whose_clients_do_not_fit_into_a_pattern_is_refused_in_the_plan() -> None:
+    ids = (sha256(bytes(number)).hexdigest()[:20] for number in range(60))
+    clients = [Client(f"fr.health.{each}", logins=(LOGIN,)) for each in ids]
+    (fault,) = planned(version(C), C, *clients).faults
+    assert f"login {LOGIN}: acts for too many clients" in str(fault)
