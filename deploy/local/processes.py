@@ -6,6 +6,7 @@ date. Signals go through a pidfd that is checked after it was opened, so they ne
 process with the same pid.
 """
 
+import atexit
 import contextlib
 import os
 import signal
@@ -47,6 +48,13 @@ class Process:
     pid: int
     program: str
     role: str
+
+
+@atexit.register
+def _disown_children() -> None:
+    """Keep `Popen` from warning, at our exit, of processes that are meant to outlive us."""
+    for child in _children:
+        child.returncode = 0
 
 
 def spawn(command: list[str], environment: Mapping[str, str], *, folder: Path, log: Path) -> None:
