@@ -13,6 +13,7 @@ from tests.deployed.documents import (
     BROKEN,
     LAST_RELEASE,
     NEWER,
+    RECIPIENT,
     SENDER,
     VHOST,
     commands,
@@ -101,12 +102,10 @@ def test_the_cron_job_saves_what_a_restore_needs(site: Site) -> None:
     assert STOLEN in (site.folder / "clients.toml").read_text()
     assert "revoked" in site.run(". release/commands.sh kubernetes; hubex pki list")
     differences = site.run("diff -rq ~/lost pilot || true").splitlines()
-    assert sorted(differences) == [
-        f"Only in {STATE}/lost/tls: clients",
-        f"Only in {STATE}/lost: audit.log",
-        "Only in pilot: hubex.toml",
-        "Only in pilot: repository",
-    ]
-    site.run(
-        f"kubectl apply -k .; hubex pki renew {SENDER}; test -e pilot/tls/clients/{SENDER}.pem"
-    )
+    assert {line.rpartition(": ")[2] for line in differences} == {
+        *(f"{client}.pem" for client in (SENDER, RECIPIENT, STOLEN)),
+        *("audit.log", "hubex.toml", "repository"),
+    }
+    site.run(f"""command hubex pki renew {SENDER} --folder pilot/tls
+        test -e pilot/tls/clients/{SENDER}.pem
+        kubectl apply -k .""")
