@@ -413,17 +413,13 @@ def test_a_client_whose_queue_names_change_keeps_its_old_inboxes_until_they_are_
     asyncio.run(refused())
 
 
-def test_an_unsupported_rabbitmq_version_allows_only_urgent_changes_except_on_a_local_broker(
+def test_an_unsupported_rabbitmq_version_allows_only_urgent_changes(
     hub: Planner, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(broker_version, "OLDEST", (99,))
     hub.apply(A)
-    hub.api.put("cluster-name", body={"name": "production"})
-    try:
-        for command in (hub.plan, hub.apply):
-            with pytest.raises(TopologyRefused, match=r"RabbitMQ \d+\.\d+\.\d+.*CC and BCC"):
-                command(A, FIRE)
-        assert not set(FIRE.inboxes) & hub.queues()
-        hub.apply(A, urgent=True)
-    finally:
-        hub.api.put("cluster-name", body={"name": broker_version.LOCAL_CLUSTER_NAME})
+    monkeypatch.setattr(broker_version, "OLDEST", (99,))
+    for command in (hub.plan, hub.apply):
+        with pytest.raises(TopologyRefused, match=r"RabbitMQ \d+\.\d+\.\d+.*CC and BCC"):
+            command(A, FIRE)
+    assert not set(FIRE.inboxes) & hub.queues()
+    hub.apply(A, urgent=True)
