@@ -429,7 +429,7 @@ def test_the_guest_navigation_has_four_sections_and_old_urls_lead_to_them(
 ) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S, A))
-        places = {"fiche": "Démarrer", "ecrire": "Échanges", "robot": "Échanges"}
+        places = {"demarrer": "Démarrer", "ecrire": "Échanges", "robot": "Échanges"}
         addresses = {f"c/{A}/{old}": place for old, place in places.items()}
         for address, place in (
             addresses | {"verifier": "Référence", "specs/": "Référence"}
