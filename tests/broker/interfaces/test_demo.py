@@ -23,7 +23,7 @@ from router.settings.config import load_config
 from tests.support.hub import CHECKOUT, FENCE, HUBEX, Hub, removed_afterwards, started
 from tests.support.needs import RABBITMQ
 from tests.support.pages import Guest, page
-from tests.support.waiting import PATIENCE_SECONDS
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.needs(RABBITMQ)
 
@@ -158,8 +158,9 @@ def test_the_demo_starts_again_after_being_killed_and_stops_cleanly_on_sigterm(r
         second = demo(root, "--once")
         assert second.returncode == 2 and "another demo is running" in second.stderr
         send, recv = map(shlex.split, re.findall(r"hubex'? ((?:send|recv) .*)", said))
-        sent, got = hubex(*send), hubex(*recv, "--count", "1")
-        assert sent.stdout.split()[1] in got.stdout, "the robot acknowledges"
+        sent_id = hubex(*send).stdout.split()[1]
+        # The robot also sends its vehicles, into another inbox, which may be read first.
+        wait_until("the robot acknowledges", lambda: sent_id in hubex(*recv, "--count", "1").stdout)
         hubex(*send, "--to", SAMU)
     # Killed, it could end nothing.
     assert {found.program for found in left_of(root)} >= {"beam.smp", "epmd"}
