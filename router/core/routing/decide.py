@@ -91,6 +91,19 @@ ERROR_KIND: Final = "Error"
 ERROR_REPORT: Final = "RS-ERROR"
 
 
+class Refusal(NamedTuple):
+    """The result of a failed check: the error code, and the text for the error report.
+
+    `rule` is the name of the sharing policy's rule, if the policy refused the message.
+    """
+
+    code: Code
+    cause: str
+    rule: str = ""
+    is_declined: bool = False
+    """Whether the recipient has opted out of every type of content in the message."""
+
+
 def decide(delivery: Delivery, rules: Rules, now: float) -> Decision:
     """Decide what to do with a delivery. `now` is epoch seconds."""
     return _BY_ROLE[delivery.role](delivery, rules, now)
@@ -98,7 +111,9 @@ def decide(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 def unroutable(forward: Forward | Relay) -> Refuse:
     """Refuse a message that the broker returned because the recipient's inbox does not exist."""
-    return _refuse_routed(forward, cause("no_inbox", queue=forward.queue), is_over_quota=False)
+    return refuse_routed(
+        forward, Refusal(Code.UNROUTABLE_MESSAGE, cause("no_inbox", queue=forward.queue))
+    )
 
 
 def over_quota(decision: Forward | Convert) -> Refuse:
@@ -107,11 +122,11 @@ def over_quota(decision: Forward | Convert) -> Refuse:
     The quota limits unread messages (docs/delivery.md#quota).
     """
     text = cause("over_quota", reader=names.reader_of(decision.queue), queue=decision.queue)
-    return _refuse_routed(decision, text, is_over_quota=True)
+    return refuse_routed(decision, Refusal(Code.UNROUTABLE_MESSAGE, text), is_over_quota=True)
 
 
-def _refuse_routed(
-    decision: Forward | Relay | Convert, text: str, *, is_over_quota: bool
+def refuse_routed(
+    decision: Forward | Relay | Convert, refusal: Refusal, *, is_over_quota: bool = False
 ) -> Refuse:
     """Refuse a valid message that cannot be put into the recipient's inbox.
 
@@ -120,9 +135,17 @@ def _refuse_routed(
     facts = decision.facts
     client = None if facts.kind == ERROR_KIND else decision.client
     reference = facts.reference or names.NO_REFERENCE
-    code = Code.UNROUTABLE_MESSAGE
+    code, text, rule, is_declined = refusal
     return Refuse(
-        code, text, reference, client, decision.client_id, facts, is_over_quota=is_over_quota
+        code,
+        text,
+        reference,
+        client,
+        decision.client_id,
+        facts,
+        rule,
+        is_over_quota=is_over_quota,
+        is_declined=is_declined,
     )
 
 
@@ -221,19 +244,6 @@ class _Message(Struct, gc=False):
     leaves_health: bool = False
     is_bare_answer: bool = False
     """Whether the sharing policy lets this answer pass only without free text (see `answers`)."""
-
-
-class Refusal(NamedTuple):
-    """The result of a failed check: the error code, and the text for the error report.
-
-    `rule` is the name of the sharing policy's rule, if the policy refused the message.
-    """
-
-    code: Code
-    cause: str
-    rule: str = ""
-    is_declined: bool = False
-    """Whether the recipient has opted out of every type of content in the message."""
 
 
 def _parse_and_check(

@@ -24,8 +24,8 @@ from router.core.message.perimeter import kept_inside, leaves_health, must_reduc
 from router.core.protocol.error_codes import Code, cause_of_converted
 from router.core.protocol.field_names import mask_unknown_names
 from router.core.routing.decide import (
-    ERROR_KIND,
     Refusal,
+    refuse_routed,
     refused_by_reader,
     refused_sharing,
     refused_size,
@@ -33,7 +33,6 @@ from router.core.routing.decide import (
 )
 from router.core.routing.decisions import Convert, Refuse, Relay, Rules
 from router.core.routing.fleets import fits
-from router.names import NO_REFERENCE
 
 _FROM_HEALTH: Final = {"RS-RI": "resourcesInfo", "RS-SR": "resourcesStatus"}
 """The models whose conversion needs earlier messages, and their root elements."""
@@ -117,7 +116,7 @@ def convert_for_reader(
                 raise NotConvertible(parsed.cause)
             forbidden = _kept(parsed, convert, rules, is_leaving)
             if forbidden is not None:
-                return _refuse(convert, forbidden)
+                return refuse_routed(convert, forbidden)
 
             body, changed = convert_format(text, wanted, other.pack, rules.max_message_bytes)
             budget.take(len(body))  # XML is longer than the JSON that the conversion has counted
@@ -125,14 +124,14 @@ def convert_for_reader(
             lost += changed
             too_large = refused_size(body, convert.reader)
             if too_large is not None:
-                return _refuse(convert, too_large)
+                return refuse_routed(convert, too_large)
     except NotConvertible as error:
-        return _refuse(convert, Refusal(rules.conversion_code(convert.client), error.cause))
+        return refuse_routed(convert, Refusal(rules.conversion_code(convert.client), error.cause))
 
     drops_properties = is_leaving or other.conversion.changes_perimeter or convert.is_bare_answer
     left_out = None
     if converted.left_out:
-        left_out = _refuse(
+        left_out = refuse_routed(
             convert, Refusal(rules.conversion_code(convert.client), converted.left_out)
         )
     return Relay(
@@ -151,22 +150,6 @@ def convert_for_reader(
         convert.reading.warnings,
         filled,
         left_out,
-    )
-
-
-def _refuse(convert: Convert, refusal: Refusal) -> Refuse:
-    facts = convert.facts
-    client = None if facts.kind == ERROR_KIND else convert.client
-    reference = facts.reference or NO_REFERENCE
-    return Refuse(
-        refusal.code,
-        refusal.cause,
-        reference,
-        client,
-        convert.client_id,
-        facts,
-        refusal.rule,
-        is_declined=refusal.is_declined,
     )
 
 
