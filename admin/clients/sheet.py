@@ -12,7 +12,7 @@ from router.core.directory.clients import Client, Format
 from router.core.directory.vhost_view import Directory
 from router.core.message.formats import JSON_TYPE, XML_TYPE
 from router.settings.config import Config
-from router.settings.sections import INBOX_TTL_SECONDS, host_and_port
+from router.settings.sections import host_and_port
 from validators import Pack
 
 _KINDS = {
@@ -70,7 +70,7 @@ def sheet(config: Config, vhost: str, client: Client, sample_of: Sample | None) 
         ("largest body", f"{delivery.max_message_bytes} bytes"),
         (
             "an inbox keeps",
-            f"{INBOX_TTL_SECONDS} s, and at most {topology.inbox_max_bytes} bytes",
+            f"{names.KEPT_MAX_MS // 1000} s, and at most {topology.inbox_max_bytes} bytes",
         ),
     ]
     lines = [f"{name:<16} {text}" for name, text in facts]

@@ -14,7 +14,7 @@ from router.broker.objects import Exchange, Policy, Queue
 from router.core.directory.clients import Client
 from router.core.limits.quota import PARTNER_SHARE, QueueLimits
 from router.settings.config import Config
-from router.settings.sections import INBOX_TTL_SECONDS, MIB
+from router.settings.sections import MIB
 
 POLICY_PREFIX: Final = "hub-"
 PRIORITY: Final = 100
@@ -190,8 +190,9 @@ def hub_policies(config: Config, vhosts: int) -> Iterable[Policy]:
     small_bytes = int(dispatch_bytes * SMALL_SHARE)
     yield entrance_policy()
     yield _dispatch_policy("shard", DISPATCH_PATTERN, dispatch_bytes)
-    ttl_ms = INBOX_TTL_SECONDS * 1000
-    yield _dead_lettering("inbox", INBOX_PATTERN, limits.inbox_bytes, names.DEAD_INBOX, ttl_ms)
+    yield _dead_lettering(
+        "inbox", INBOX_PATTERN, limits.inbox_bytes, names.DEAD_INBOX, names.KEPT_MAX_MS
+    )
     for delay in names.RETRY_QUEUES:
         name = delay.name.removeprefix("hub.retry.")
         pattern = names.exactly(delay.name)
@@ -249,9 +250,8 @@ def overriding_policies(config: Config, vhosts: int, clients: Iterable[Client]) 
     if not partners:
         return
     inboxes = names.exactly(*(inbox for partner in partners for inbox in partner.inboxes))
-    ttl_ms = INBOX_TTL_SECONDS * 1000
     max_bytes = config.topology.inbox_max_bytes
-    policy = _dead_lettering("partner", inboxes, max_bytes, names.DEAD_INBOX, ttl_ms)
+    policy = _dead_lettering("partner", inboxes, max_bytes, names.DEAD_INBOX, names.KEPT_MAX_MS)
     limits = {**policy.definition, "delivery-limit": NO_DELIVERY_LIMIT}
     yield replace(policy, priority=PRIORITY + 1, definition=limits)
 

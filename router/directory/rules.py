@@ -9,10 +9,9 @@ from router.conversions.rules import load_rules
 from router.core.directory.sharing import Sharing
 from router.core.directory.version import Version
 from router.core.routing.decisions import OtherVhost, Rules
-from router.names import TRACE_HEADERS
+from router.names import KEPT_MAX_MS, TRACE_HEADERS
 from router.settings.config import Config
 from router.settings.pack_folders import shipped_packs
-from router.settings.sections import INBOX_TTL_SECONDS
 from validators import Pack
 
 
@@ -54,7 +53,7 @@ def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dic
             directories[name],
             pack,
             config.delivery.max_message_bytes,
-            INBOX_TTL_SECONDS * 1000,
+            KEPT_MAX_MS,
             sharing,
             other_vhosts(name),
             tuple(dict.fromkeys((*TRACE_HEADERS, *config.delivery.forwarded_headers))),

@@ -21,8 +21,6 @@ KIB: Final = 1024
 MIB: Final = 1024 * KIB
 GIB: Final = 1024 * MIB
 
-INBOX_TTL_SECONDS: Final = 86_400
-"""How long an inbox keeps a message. None is delivered after a day (docs/delivery.md#promise)."""
 
 _PROXY: Final = Meta(
     pattern=r"^(http://[^/\s@]+/?)?$",

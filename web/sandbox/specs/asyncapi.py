@@ -20,7 +20,7 @@ from router.core.directory.vhosts import Vhost
 from router.core.message.formats import JSON_TYPE
 from router.core.message.perimeter import may_leave
 from router.settings.config import Config
-from router.settings.sections import INBOX_TTL_SECONDS, host_and_port
+from router.settings.sections import host_and_port
 from validators.loading import OPAQUE
 from validators.manifest import UseCase
 from validators.schema import DEFINITION
@@ -114,7 +114,7 @@ def document(
             },
         },
         "x-max-message-bytes": config.delivery.max_message_bytes,
-        "x-inbox-ttl-seconds": INBOX_TTL_SECONDS,
+        "x-inbox-ttl-seconds": names.KEPT_MAX_MS // 1000,
         "x-error-codes": [
             {
                 "code": each.code,
