@@ -172,7 +172,7 @@ def _immutable_faults(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Se
 def _too_long_patterns(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
     """Yield an error for each new permission or policy that is too long for the broker."""
     problem = f"their names do not fit into the broker's {patterns.MAX_BYTES} bytes for a pattern"
-    new_patterns = [
+    new_permissions = [
         *((each.user, each.read) for each in desired.rights if each not in actual.rights),
         *(
             (each.user, each.write)
@@ -180,15 +180,15 @@ def _too_long_patterns(desired: DesiredVhost, actual: ActualVhost) -> Iterable[S
             if each not in actual.topic_rights
         ),
     ]
-    for login in sorted({user for user, pattern in new_patterns if not patterns.fits(pattern)}):
+    for login in sorted({user for user, pattern in new_permissions if not patterns.fits(pattern)}):
         yield SettingsFault(
             f"[{desired.name}] login {login}",
             f"acts for too many clients: {problem}",
             "several logins for these clients, or one partner hub that speaks for them",
         )
-    new_policies = {each.pattern for each in desired.policies}
-    new_policies -= {each.pattern for each in actual.policies}
-    if not all(map(patterns.fits, new_policies)):
+    new_policy_patterns = {each.pattern for each in desired.policies}
+    new_policy_patterns -= {each.pattern for each in actual.policies}
+    if not all(map(patterns.fits, new_policy_patterns)):
         yield SettingsFault(
             f"vhost {desired.name}", f"has too many partner hubs: {problem}", "fewer partner hubs"
         )

@@ -63,7 +63,7 @@ def main() -> int:
 def _install() -> None:
     """Install the pinned RabbitMQ or find another. Raises BrokerNotFound."""
     try:
-        _fill(pinned_folder())
+        _install_pinned_once()
         return
     except InstallError as error:
         reason = error
@@ -76,8 +76,9 @@ def _install() -> None:
     _say(f"using RabbitMQ {find_broker().version()}, not {pinned_version()}: {reason}")
 
 
-def _fill(folder: Path) -> None:
-    """Install the pinned RabbitMQ into a folder, unless it is complete. Raises InstallError."""
+def _install_pinned_once() -> None:
+    """Install the pinned RabbitMQ, unless another process has just done so. Raises InstallError."""
+    folder = pinned_folder()
     if any(character.isspace() for character in str(folder)):
         # RabbitMQ's scripts split their own path.
         raise InstallError("XDG_CACHE_HOME must have no space")

@@ -136,8 +136,6 @@ close_reader(User, Connection, Writer) ->
 
 report_closed(User) -> ?MODULE ! {closed, User}.
 
-
-
 %% ---- unstored publishes and unfinished bodies ----------------------------------------------------
 
 %% The tables belong to hubex_publishes and to RabbitMQ. If one is gone, deliveries are still watched.
@@ -159,15 +157,15 @@ enforce_on_publishers() ->
 enforce_unstored(_, [_]) ->
     ok;
 enforce_unstored(User, Channels) ->
-    Sizes = sizes_bytes(Channels),
+    Sizes = held_bytes_of_each(Channels),
     lists:sum(Sizes) - lists:max(Sizes) > ?UNSTORED_MAX_BYTES andalso close_publisher(User, Channels).
 
 %% The first sum includes garbage, and only spares most users the slower measurement.
 enforce_unfinished(User, Connections) ->
     lists:sum(lists:map(fun size_bytes/1, Connections)) > ?UNSTORED_MAX_BYTES andalso
-        lists:sum(sizes_bytes(Connections)) > ?UNSTORED_MAX_BYTES andalso
+        lists:sum(held_bytes_of_each(Connections)) > ?UNSTORED_MAX_BYTES andalso
         close_publisher(User, [Channel || {Channel, Facts} <- ets:tab2list(channel_created),
-                                lists:member(proplists:get_value(connection, Facts), Connections)]).
+                                          lists:member(proplists:get_value(connection, Facts), Connections)]).
 
 connections_by_user() ->
     Rows = [Row || {Connection, _} = Row <- ets:tab2list(connection_created), node(Connection) =:= node()],
@@ -175,7 +173,7 @@ connections_by_user() ->
 
 %% Return the bytes that each channel or connection holds. They are measured in parallel: on a flooded
 %% node each answer is slow, and measuring them in turn would take seconds.
-sizes_bytes(Pids) ->
+held_bytes_of_each(Pids) ->
     Self = self(),
     Measurers = [spawn_urgent(fun() -> Self ! {self(), held_bytes(Pid)} end) || Pid <- Pids],
     [receive {Measurer, Bytes} -> Bytes end || Measurer <- Measurers].
