@@ -102,7 +102,7 @@ def test_a_message_expires_in_the_inbox_at_its_expiry_date_and_is_reported_as_a_
     hub.quiet(a, b)
 
 
-def test_an_expiry_date_beyond_the_inbox_ttl_sets_no_amqp_expiration_not_even_the_clients(
+def test_a_message_that_expires_after_the_inbox_ttl_is_delivered_without_an_amqp_expiration(
     hub: Hub,
 ) -> None:
     a, b = hub.party(A), hub.party(A2)
@@ -180,7 +180,7 @@ def unbound(hub: Hub) -> Iterator[Party]:
     hub.admin.call("queue_bind", **binding)
 
 
-def test_two_in_flight_messages_with_one_amqp_message_id_are_not_confused(
+def test_of_two_messages_with_the_same_amqp_message_id_only_the_unroutable_one_is_reported(
     hub: Hub, unbound: Party
 ) -> None:
     a, b = hub.party(A), hub.party(A2)
@@ -558,7 +558,9 @@ def test_a_partner_hub_message_without_a_content_type_is_read_as_xml(hub: Hub) -
     hub.quiet(partner, a)
 
 
-def test_a_refusal_lists_every_error_of_an_xml_message_with_its_path(hub: Hub) -> None:
+def test_the_refusal_of_an_xml_message_names_both_its_unknown_element_and_its_unknown_attribute(
+    hub: Hub,
+) -> None:
     b = hub.party(B)
     body = b.message(A)
     root = etree.fromstring(in_xml(hub, body))

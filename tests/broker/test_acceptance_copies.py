@@ -187,7 +187,7 @@ def test_arbitrary_bytes_with_an_unknown_routing_key_are_parked_unchanged(
     hub.nothing_waits()
 
 
-def test_a_message_expiring_in_a_thousand_years_is_parked_for_a_day_at_most(
+def test_a_message_expiring_in_7000_years_is_parked_with_no_amqp_expiration_above_a_day(
     hub: Hub,
 ) -> None:
     """An expiration that the broker would not take costs neither the message nor the channel."""

@@ -87,7 +87,7 @@ def test_a_fixed_rate_benchmark_measures_latency_for_json_xml_and_error_reports(
     assert told[0][1] == 0 and told[-1] == ("round 1 router: reading the inboxes", 1.0)
 
 
-def test_the_benchmark_finds_no_disorder_when_cases_overtake_a_backlog_of_positions(
+def test_the_benchmark_finds_no_fault_in_a_mixed_backlog_of_cases_and_vehicle_positions(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     options = Options(

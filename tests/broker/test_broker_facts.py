@@ -167,7 +167,7 @@ def test_a_single_active_consumer_handover_keeps_order_only_without_basic_cancel
 @pytest.mark.parametrize(
     ("key", "applies"), [("delivery-limit", False), ("consumer-timeout", True)]
 )
-def test_only_some_policy_keys_stop_rabbitmq_from_applying_a_policy_to_a_stream(
+def test_rabbitmq_applies_a_policy_to_a_stream_with_consumer_timeout_but_not_with_delivery_limit(
     cluster: LocalCluster, api: Management, connect: Connect, key: str, applies: bool
 ) -> None:
     """router/broker/foreign_policies.py lists them."""

@@ -195,7 +195,9 @@ def test_clients_add_with_invalid_arguments_changes_nothing(site: Site) -> None:
     assert (site.directory.read_bytes(), audited(site), site.version()) == (before, lines, version)
 
 
-def test_clients_remove_is_all_or_nothing_and_needs_force_for_non_empty_inboxes(site: Site) -> None:
+def test_clients_remove_does_nothing_if_an_id_is_unknown_and_needs_force_for_non_empty_inboxes(
+    site: Site,
+) -> None:
     site.done("topology", "apply")
     site.done(*ADD)
     assert "not in the directory: x, y" in site.refused("clients", "remove", A, "x", "y")

@@ -49,7 +49,7 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
         yield made
 
 
-def test_a_message_type_denied_by_a_sharing_rule_is_refused_as_unroutable_and_counted(
+def test_a_message_denied_by_a_sharing_rule_is_refused_as_unroutable_and_logged_with_the_rule(
     hub: Hub,
 ) -> None:
     a2, s, a = hub.party(A2), hub.party(S), hub.party(A)

@@ -253,7 +253,9 @@ def test_topology_apply_adopts_the_broker_of_an_older_release_with_all_its_clien
 
 
 @pytest.mark.long
-def test_a_client_command_also_adopts_the_broker_of_an_older_release(site: Site) -> None:
+def test_clients_block_adopts_the_broker_of_an_older_release_and_blocks_the_client(
+    site: Site,
+) -> None:
     older(site)
     site.done("clients", "block", A)
     assert read_directory_file(site.directory).version == site.version().number
@@ -343,7 +345,7 @@ def test_topology_apply_recreates_a_lost_directory_stream_from_the_file(
     assert site.done("topology", "plan") == ["nothing to change"]
 
 
-def test_a_command_still_finds_the_directory_while_another_reader_holds_its_backup_copy(
+def test_reading_the_directory_fails_until_another_reader_releases_its_backup_copy(
     site: Site, cluster: LocalCluster
 ) -> None:
     with admin(cluster, site.own_vhost) as amqp:

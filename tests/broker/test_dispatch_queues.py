@@ -77,7 +77,7 @@ def test_adding_and_removing_a_client_under_traffic_needs_no_restart_and_loses_n
     assert hub.stop() == 0 and hub.waiting() == {}
 
 
-def test_the_dispatch_queue_of_a_partner_hub_is_four_times_as_large(
+def test_a_partner_hubs_dispatch_queue_has_four_times_the_limits_of_an_ordinary_clients(
     make_hub: Callable[..., Hub],
 ) -> None:
     plain, partner = Client(A), Client(PARTNER, format=Format.JSON, speaks_for=("fr.fire",))
@@ -98,7 +98,9 @@ def test_the_dispatch_queue_of_a_partner_hub_is_four_times_as_large(
     assert policy_in_force(partner) == usual | larger
 
 
-def test_a_missing_dispatch_queue_delays_only_its_own_client(make_hub: Callable[..., Hub]) -> None:
+def test_a_missing_dispatch_queue_stops_no_other_client_and_is_consumed_once_it_is_recreated(
+    make_hub: Callable[..., Hub],
+) -> None:
     """The only worker starts without the queue, and subscribes to it when it is there again."""
     hub = make_hub([Client(A), Client(A2), Client(TWIN)], workers={"count": 1})
     unlucky, one, other = (hub.party(client.id) for client in hub.clients)

@@ -100,7 +100,7 @@ def test_a_worker_takes_its_clients_from_the_broker_and_ignores_a_wrong_director
         assert hub.stop() == 0
 
 
-def test_the_hub_keeps_retrying_with_a_wrong_password_and_never_shows_it(
+def test_with_a_wrong_password_the_hub_stays_alive_says_why_and_does_not_show_the_password(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     secret = "not-the-password-4711"

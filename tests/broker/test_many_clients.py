@@ -162,7 +162,7 @@ def cause_one_fault_for_each_alert(hub: Hub) -> None:
         flooder.send(encoded(case))
 
 
-def test_each_critical_alert_about_a_client_reaches_the_on_call_after_its_default_delay(
+def test_six_client_faults_each_page_the_operator_and_no_page_names_a_healthy_client(
     hub: Hub, crowd: Crowd, connected: list[Client], tmp_path: Path
 ) -> None:
     if hub.process is None:

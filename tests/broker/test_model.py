@@ -33,13 +33,13 @@ def test_a_fixed_simulation_that_uses_every_kind_of_action_keeps_the_delivery_in
     ), world.outcomes
 
 
-def test_the_random_story_of_a_fixed_seed_keeps_the_delivery_invariants(
+def test_a_random_simulation_with_a_fixed_seed_keeps_the_delivery_invariants(
     make_world: MakeWorld,
 ) -> None:
     explore(make_world(), STORY_SEED, tour=False)
 
 
-def test_one_way_rules_and_multi_message_acknowledgements_still_work_after_a_power_cut(
+def test_multi_message_acknowledgements_work_and_a_one_way_sharing_rule_survives_a_power_cut(
     make_world: MakeWorld,
 ) -> None:
     world = make_world()
@@ -70,7 +70,7 @@ def test_one_way_rules_and_multi_message_acknowledgements_still_work_after_a_pow
     assert world.outcomes["501"] == 1 and not world.outcomes["loss reported"]
 
 
-def test_messages_whose_link_breaks_again_and_again_are_delivered_or_reported(
+def test_messages_whose_recipient_keeps_losing_its_connection_are_delivered_or_reported(
     make_world: MakeWorld,
 ) -> None:
     world = make_world()
@@ -92,7 +92,7 @@ def draw_seeds() -> Iterator[int]:
 
 
 @pytest.mark.long
-def test_the_stories_of_other_seeds_keep_the_delivery_invariants(
+def test_simulations_with_other_seeds_keep_the_delivery_invariants(
     make_world: MakeWorld,
     pytestconfig: pytest.Config,
     capsys: pytest.CaptureFixture[str],
@@ -117,7 +117,9 @@ def test_the_stories_of_other_seeds_keep_the_delivery_invariants(
 
 
 @pytest.mark.long
-def test_the_fixed_tour_finds_a_wrong_route_and_names_its_seed(make_world: MakeWorld) -> None:
+def test_the_fixed_simulation_detects_an_injected_routing_bug_and_names_its_seed(
+    make_world: MakeWorld,
+) -> None:
     with pytest.raises(Violation, match=f"seed {TOUR_SEED}, ") as found:
         explore(make_world("newest_vhost"), TOUR_SEED, tour=True, shrinks=False)
     # A message may also be refused, because it may not go to the wrong vhost.

@@ -242,7 +242,7 @@ def test_a_case_of_the_national_regression_suite_arrives_under_its_id_and_is_ack
     sender.passes(case, recipient, root)
 
 
-def test_the_seven_vehicle_lists_of_the_national_regression_suite_give_22_messages_not_12(
+def test_each_vehicle_list_of_the_national_suite_is_followed_by_all_statuses_even_unchanged_ones(
     hub: Hub, connect: Connect
 ) -> None:
     """The national hub sends only what has changed, so a lost message is never made good."""
@@ -378,7 +378,7 @@ def test_an_imported_vhost_accepts_only_its_supported_message_types(connect: Con
     samu.party.reported(501, samu.send(SEVERAL, request), "GEO-REQ")
 
 
-def test_vehicle_lists_that_an_ambulance_service_declines_are_counted_but_raise_no_alert(
+def test_a_declined_vehicle_list_is_counted_as_declined_and_an_unroutable_case_as_unreported(
     hub: Hub, connect: Connect
 ) -> None:
     nexsis, before = connect(NEXSIS), hub.metric("hubex_unreported_total")

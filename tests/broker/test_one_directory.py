@@ -253,7 +253,9 @@ def test_moving_a_client_to_another_vhost_and_back_under_load_loses_no_message(
     print(f"{len(sent)} sent; read {len(seen[V2])} in v2 and {len(seen[V3])} in v3")
 
 
-def test_a_client_that_left_a_vhost_gets_its_reports_in_the_new_one(operator: Operator) -> None:
+def test_a_client_must_read_its_reports_before_leaving_a_vhost_and_gets_later_ones_in_the_new_one(
+    operator: Operator,
+) -> None:
     leaves, peer = operator.party(LEAVES, V2), operator.party(OLD_PEER, V2)
     identifier = send(leaves, case(leaves, peer))
     wait_until("it is delivered", lambda: peer.amqp.depth(peer.inbox("message")))
@@ -384,7 +386,7 @@ def test_a_client_cannot_connect_to_the_internal_vhost_of_the_hub(operator: Oper
         operator.party(PEER, operator.hub.bench.config.hub.vhost).amqp.look()
 
 
-def test_a_command_run_with_an_outdated_client_directory_file_keeps_the_hub_links(
+def test_an_outdated_directory_file_does_not_remove_a_partner_link_without_the_replace_option(
     operator: Operator,
 ) -> None:
     older = operator.file.read_text()

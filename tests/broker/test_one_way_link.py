@@ -137,7 +137,7 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
     api.delete("users", FAR_USER)
 
 
-def test_a_one_way_link_fetches_all_message_kinds_from_one_remote_queue_with_read_rights(
+def test_a_one_way_link_fetches_cases_and_acknowledgements_from_one_queue_with_only_read_rights(
     site: Site,
 ) -> None:
     samu = site.hub.party(SAMU.id)

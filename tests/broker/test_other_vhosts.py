@@ -130,6 +130,7 @@ def test_each_recipient_gets_an_emergency_case_converted_to_the_schema_of_its_vh
 def test_a_client_on_the_oldest_schemas_sends_to_other_vhosts_and_gets_acknowledgements(
     hub: Hub,
 ) -> None:
+    """Its vehicle status to the fire service, sent without a vehicle list, is refused."""
     old, new, sdis = (hub.party(client.id) for client in (SAMU_OLD, SAMU_NEW, SDIS))
     new.send(holding(new, old, SAMPLES["RS-EDA"]))
     in_its_words = taken(old)[1]
@@ -166,7 +167,7 @@ def test_codes_are_translated_both_ways_between_two_fire_service_vhosts_with_dif
         assert acknowledges(recipient, whole, sender) == whole["distributionID"]
 
 
-def test_a_vehicle_invalid_in_the_target_schema_is_reported_between_fire_service_vhosts_too(
+def test_a_vehicle_invalid_in_another_fire_service_vhost_is_left_out_and_reported_to_the_sender(
     hub: Hub,
 ) -> None:
     sdis, mapped = hub.party(SDIS.id), hub.party(SAMU_MAPPED.id)
@@ -183,7 +184,9 @@ def test_a_vehicle_invalid_in_the_target_schema_is_reported_between_fire_service
     assert taken(sdis)[1]["resourcesInfoCisu"]["resource"] == [engine]
 
 
-def test_each_vehicle_message_is_delivered_or_its_sender_gets_an_error_report(hub: Hub) -> None:
+def test_vehicle_messages_are_converted_both_ways_and_vehicles_left_out_are_reported_to_the_sender(
+    hub: Hub,
+) -> None:
     new, old, sdis = (hub.party(client.id) for client in (SAMU_NEW, SAMU_OLD, SDIS))
     state = {"datetime": AT.format(0), "status": "DEPART"}
     vehicle = {
@@ -225,6 +228,7 @@ def test_each_vehicle_message_is_delivered_or_its_sender_gets_an_error_report(hu
 
 
 def test_the_fire_service_gets_no_vehicle_status_from_a_past_or_cancelled_mission(hub: Hub) -> None:
+    """A status dated in the future, or one that arrives late, does not hide the current one."""
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
     one, two = (f"{SAMU_NEW.id}.resource.{name}" for name in ("S1", "S2"))
 

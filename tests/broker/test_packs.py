@@ -155,7 +155,7 @@ def counted(hub: Hub) -> list[str]:
 
 
 @pytest.mark.parametrize("may_leave_health", ([], ["RC-XY"]), ids=("kept", "let out"))
-def test_topology_apply_names_a_new_model_of_a_shared_perimeter_that_cannot_cross(
+def test_topology_apply_warns_of_a_new_model_on_a_shared_vhost_unless_it_may_leave_the_health_force(
     cluster: LocalCluster, tmp_path: Path, may_leave_health: list[str]
 ) -> None:
     with_new_model(tmp_path / "packs", may_leave_health)

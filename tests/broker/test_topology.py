@@ -309,7 +309,7 @@ def test_a_client_with_queued_messages_is_not_removed_and_keeps_working(hub: Pla
     asyncio.run(play())
 
 
-def test_an_unacked_delivery_also_prevents_the_removal_of_its_client(hub: Planner) -> None:
+def test_an_unacked_delivery_prevents_the_removal_of_its_client(hub: Planner) -> None:
     hub.apply(A, FIRE)
 
     async def play() -> Applied:
@@ -324,7 +324,9 @@ def test_an_unacked_delivery_also_prevents_the_removal_of_its_client(hub: Planne
     ]
 
 
-def test_a_forced_client_removal_dead_letters_its_queued_messages(hub: Planner) -> None:
+def test_a_forced_client_removal_dead_letters_its_queued_messages_but_leaves_its_error_reports(
+    hub: Planner,
+) -> None:
     """By the way of all dead letters, from where the router reports them."""
     hub.apply(A, FIRE)
     bodies = [b"%d" % n for n in range(250)]

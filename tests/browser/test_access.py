@@ -182,7 +182,7 @@ def test_reusing_the_message_id_of_another_client_gives_no_access_to_that_messag
 
 
 @pytest.mark.parametrize("path", ["robot", "facts"], ids=["on the loop", "asks the broker"])
-def test_one_web_ui_user_is_answered_before_the_many_earlier_requests_of_another_user(
+def test_a_web_ui_request_overtakes_some_of_the_hundred_earlier_requests_of_another_user(
     site: Site, path: str
 ) -> None:
     greedy, other = Guest(site.invite(S)), Guest(site.invite(A))

@@ -157,7 +157,7 @@ def state_when(site: Site, page: Page, message: Any, *states: tuple[str, int]) -
     return page.request.get(address).json()["state"]
 
 
-def test_a_refused_body_under_an_acknowledged_id_changes_no_state_and_is_not_green(
+def test_a_refused_resend_of_an_acknowledged_message_is_flagged_and_leaves_the_case_unchanged(
     site: Site, page: Page
 ) -> None:
     message = draft(site, page, "chest-case", to=ABSENT)
@@ -199,7 +199,7 @@ def test_a_case_cancelled_towards_one_partner_stays_open_towards_the_other(
 
 
 @pytest.mark.long
-def test_a_request_whose_answer_the_page_cannot_read_is_not_called_unanswered(
+def test_a_request_whose_answer_the_page_cannot_read_is_shown_as_unknown_and_not_as_unanswered(
     site: Site, page: Page
 ) -> None:
     guest = Guest(site.invite(OWN, PEER))
@@ -221,7 +221,7 @@ def test_a_request_whose_answer_the_page_cannot_read_is_not_called_unanswered(
 
 
 @pytest.mark.long
-def test_a_list_of_vehicles_that_was_delivered_in_part_is_not_green_and_gives_no_state(
+def test_a_partly_delivered_vehicle_list_is_shown_as_partial_and_leaves_the_vehicles_unknown(
     site: Site, page: Page
 ) -> None:
     message = draft(site, page, "chest-case", to=S)

@@ -283,7 +283,7 @@ def test_the_message_list_can_be_filtered_by_case_searched_and_switched_to_anoth
 
 
 @pytest.mark.long
-def test_downloading_the_starter_kit_stops_the_web_ui_from_reading_the_inbox_until_told_to(
+def test_downloading_the_kit_stops_the_web_ui_from_reading_the_inbox_until_the_user_switches_back(
     site: Site, browser: Browser
 ) -> None:
     software = site.hub.party(A)
@@ -364,7 +364,7 @@ def test_the_web_ui_keeps_updating_with_eight_tabs_open(site: Site, browser: Bro
 
 
 @pytest.mark.long
-def test_the_address_of_a_message_of_another_client_shows_a_page_that_does_not_exist(
+def test_the_url_of_a_message_of_another_client_shows_the_not_found_page(
     site: Site, browser: Browser
 ) -> None:
     with window(browser, "404") as context:

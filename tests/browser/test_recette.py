@@ -117,7 +117,7 @@ def results(site: Site, reports: Path) -> dict[str, tuple[int, str, dict[str, An
 
 
 @pytest.mark.long
-def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurrently(
+def test_three_clients_pass_the_shipped_or_an_imported_acceptance_book_concurrently(
     results: dict[str, tuple[int, str, dict[str, Any]]],
 ) -> None:
     own = own_book(PACK)
@@ -145,6 +145,7 @@ def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurren
 def test_an_acceptance_run_reports_that_the_client_software_is_not_connected(
     site: Site, tmp_path: Path
 ) -> None:
+    """A run with wrong options exits with status 2."""
     with recette(
         site, "run", BY_HAND, "--case", "Malaise", "--timeout", 0.1, "--report", tmp_path
     ) as running:
@@ -290,7 +291,7 @@ def test_an_acceptance_run_and_its_report_are_not_found_by_the_user_of_another_c
 
 
 @pytest.mark.long
-def test_a_user_who_lists_huge_acceptance_books_does_not_delay_another_user(
+def test_a_request_overtakes_most_earlier_requests_of_another_user_for_huge_acceptance_books(
     site: Site,
 ) -> None:
     greedy, other = Guest(site.invite(BY_PAGE)), Guest(site.invite(OWN))
@@ -426,7 +427,7 @@ def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(
     assert printed.count("≈ approché") == 2
 
 
-def test_contradictory_messages_fail_an_acceptance_run_and_the_hub_authenticates_the_report(
+def test_contradictory_messages_fail_an_acceptance_run_and_a_public_page_confirms_the_verdict(
     site: Site, browser: Browser
 ) -> None:
     software, guest = site.hub.party(BY_HAND), Guest(site.invite(BY_HAND))
@@ -500,7 +501,7 @@ def test_contradictory_messages_fail_an_acceptance_run_and_the_hub_authenticates
 
 
 @pytest.mark.long
-def test_the_printed_report_of_an_unattended_acceptance_run_is_short_and_has_its_own_verdict(
+def test_the_printed_report_of_an_unattended_run_fits_three_pages_and_says_no_screen_was_checked(
     browser: Browser, reports: Path, results: dict[str, tuple[int, str, dict[str, Any]]]
 ) -> None:
     need(PDF_READER)

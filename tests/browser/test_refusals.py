@@ -104,7 +104,7 @@ def test_a_web_ui_user_can_neither_select_nor_send_to_a_production_client(
 
 
 @pytest.mark.long
-def test_the_web_ui_never_shows_as_valid_a_message_that_the_hub_would_refuse(
+def test_the_compose_page_shows_why_the_hub_would_refuse_a_message_instead_of_calling_it_valid(
     site: Site, page: Page
 ) -> None:
     page.goto(f"{site.url}/c/{A}/ecrire?to={S}")

@@ -90,6 +90,7 @@ def test_the_robot_partner_acknowledges_a_request_accepts_it_and_sends_vehicle_s
 def test_the_robot_partner_misbehaves_only_towards_the_client_that_asked_for_it(
     site: Site,
 ) -> None:
+    """The robot's API also refuses invalid requests, and those for another guest's client."""
     guest, mine, other = Guest(site.invite(A)), site.hub.party(A), site.hub.party(S)
     address = f"/api/c/{A}/robot"
     guest.ask(address, b'{"behaviour": "silent"}')
@@ -190,7 +191,7 @@ def test_the_robot_partner_stores_no_message_of_a_production_client(site: Site) 
 
 
 @pytest.mark.long
-def test_the_compose_page_defaults_to_a_simulated_recipient_and_lists_those_by_name(
+def test_the_compose_page_defaults_to_the_health_robot_as_recipient_and_lists_the_robots_by_name(
     site: Site, browser: Browser
 ) -> None:
     with window(browser) as context:

@@ -110,7 +110,7 @@ def test_changing_the_town_in_the_form_removes_the_official_code_of_the_previous
 
 
 @pytest.mark.long
-def test_enter_picks_a_code_whose_label_negates_the_search_text_only_if_it_is_selected(
+def test_enter_picks_a_code_whose_label_negates_the_search_text_only_after_an_arrow_key_selects_it(
     page: Page,
 ) -> None:
     page.get_by_role("button", name="RS-EDA", exact=True).click()

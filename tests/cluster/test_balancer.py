@@ -199,7 +199,8 @@ def test_the_haproxy_log_maps_the_address_that_a_node_sees_to_the_real_client(
     assert told.groups() == (str(number), peer)
 
 
-def test_clients_cannot_take_the_connections_of_the_administrators() -> None:
+def test_the_global_haproxy_connection_limit_covers_clients_and_administrators_together() -> None:
+    """The clients' limit also allows four connections for each client of the tested hub size."""
     whole, clients, administrators = map(
         int, re.findall(r"(?m)^ +maxconn (\d+)", CONFIGURATION.read_text())
     )

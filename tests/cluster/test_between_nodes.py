@@ -67,7 +67,7 @@ def test_inter_node_tls_trusts_only_the_cluster_certificate_in_both_directions(
     )
 
 
-def test_each_node_reports_its_own_certificates_whichever_node_is_asked(
+def test_any_node_reports_the_certificate_expiry_dates_of_all_nodes(
     three: LocalCluster,
 ) -> None:
     three.up()
@@ -127,7 +127,7 @@ def test_an_unacked_message_on_a_frozen_node_is_redelivered_to_another_consumer(
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
-def test_a_dead_consumer_left_after_two_leader_changes_stalls_its_queue_until_removed(
+def test_a_dead_consumer_left_after_two_leader_changes_stalls_its_queue_until_failover_removes_it(
     hub: Hub,
 ) -> None:
     first, second, third = hub.cluster.nodes

@@ -179,7 +179,7 @@ def test_each_library_publishes_reads_and_acknowledges_through_the_loss_of_its_n
         assert party.amqp.depth(party.inbox("info")) == 0, "the hub has refused nothing"
 
 
-def test_spring_stays_connected_through_the_longest_pause_of_confirms(
+def test_spring_amqp_stays_connected_while_the_broker_withholds_confirms_for_45_seconds(
     hub: Hub, commands: Commands, tmp_path: Path
 ) -> None:
     def connections() -> list[tuple[str, int]]:
@@ -201,7 +201,7 @@ def test_spring_stays_connected_through_the_longest_pause_of_confirms(
         assert (connections(), program.said("error")) == (before, [])
 
 
-def test_a_burst_that_spring_sends_inside_invoke_arrives_in_order(
+def test_a_burst_that_spring_amqp_sends_inside_rabbit_template_invoke_arrives_in_order(
     hub: Hub, commands: Commands, tmp_path: Path
 ) -> None:
     numbers = [str(number) for number in range(2000)]
@@ -211,7 +211,9 @@ def test_a_burst_that_spring_sends_inside_invoke_arrives_in_order(
 
 
 @pytest.mark.parametrize("page", ("protocol.md", "fr/protocole.md"))
-def test_the_table_of_libraries_names_the_versions_that_ran(commands: Commands, page: str) -> None:
+def test_the_documentation_lists_the_versions_of_the_amqp_libraries_that_are_tested(
+    commands: Commands, page: str
+) -> None:
     ask_php = "require 'PhpAmqpLib/autoload.php'; echo PhpAmqpLib\\Package::VERSION;"
     versions = {
         "Spring AMQP": "3.2.5",

@@ -52,7 +52,7 @@ OPTIONS: dict[str, Any] = {
 }
 
 
-def test_a_disk_alarm_at_the_partner_hub_causes_overdue_notices_until_delivery_resumes(
+def test_a_disk_alarm_at_the_partner_hub_causes_overdue_notices_then_delivery_or_an_expiry_report(
     tmp_path: Path,
 ) -> None:
     with (

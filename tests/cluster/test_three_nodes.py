@@ -165,7 +165,7 @@ def _connections(hub: Hub, users: set[str]) -> list[dict[str, Any]] | None:
     return found if {each["user"] for each in found if "ssl_protocol" in each} == users else None
 
 
-def test_every_queue_has_a_replica_on_each_node_and_the_shipped_broker_settings_apply(
+def test_every_queue_has_a_replica_on_each_node_and_the_net_tick_time_is_ten_seconds(
     three: LocalCluster, hub: Hub
 ) -> None:
     names = {node.name for node in three.nodes}
@@ -259,6 +259,7 @@ def test_the_health_check_reports_a_killed_or_frozen_load_balancer_and_the_hub_r
 def test_a_drained_node_has_no_clients_and_no_leaders_until_it_is_revived(
     three: LocalCluster, hub: Hub, balancer: Balancer
 ) -> None:
+    """Meanwhile, draining a second node is refused: the queues would lose their majority."""
     node = three.node("2")
     three.drain(node)
     wait_out(balancer, 2)

@@ -83,7 +83,9 @@ def test_broker_nodes_on_kubernetes_refuse_rabbitmqctl_without_tls_and_have_no_g
     assert "TCP connection succeeded but Erlang distribution failed" in in_clear
 
 
-def test_the_web_ui_pod_works_without_the_administrator_or_router_secrets(site: Site) -> None:
+def test_the_web_ui_and_watch_pods_work_without_the_administrator_or_router_secrets(
+    site: Site,
+) -> None:
     for file in ("admin.password", "tls/hubex-admin.pem", "tls/hubex-router.pem"):
         secret = max(site.run(f"on administration cat /etc/hubex/{file}").split()[-5:], key=len)
         search = (
@@ -204,7 +206,9 @@ def test_the_revocation_list_cron_job_makes_the_broker_refuse_a_revoked_certific
     eventually("the broker refuses it", lambda: "revoked" in site.run(login))
 
 
-def test_routers_are_stopped_started_and_restarted_as_the_runbooks_say(site: Site) -> None:
+def test_health_is_down_while_the_routers_are_stopped_and_traffic_resumes_after_their_restart(
+    site: Site,
+) -> None:
     with site.traffic():
         site.run(
             "stop router; kubectl wait --for=delete pod --selector app.kubernetes.io/name=router "

@@ -42,7 +42,7 @@ def site(newer_image: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterato
         yield made
 
 
-def test_the_upgrade_from_3_0_0_brings_routers_modules_and_rules_and_loses_nothing(
+def test_the_upgrade_from_3_0_0_updates_pods_broker_modules_and_prometheus_rules_without_loss(
     site: Site,
 ) -> None:
     checkout = f"CHECKOUT={site.checkout_of(NEWER)}\n"
@@ -86,7 +86,9 @@ def test_the_guides_commands_issue_and_revoke_a_certificate_of_a_pilot(site: Sit
     eventually("the broker refuses it", lambda: is_refused_as_revoked(site))
 
 
-def test_the_cron_job_saves_what_a_restore_needs(site: Site) -> None:
+def test_the_backup_cron_job_saves_enough_to_restore_the_clients_and_the_certificate_authority(
+    site: Site,
+) -> None:
     site.edit(
         "kustomization.yaml",
         r"components: \[",

@@ -247,7 +247,9 @@ class TestPilot:
         )
         assert hub.on("mq1", "cat /etc/debian_version").startswith("13.")
 
-    def test_an_upgrade_of_all_packages_leaves_rabbitmq_in_its_series(self, hub: Machines) -> None:
+    def test_apt_dist_upgrade_does_not_move_rabbitmq_to_the_next_minor_version(
+        self, hub: Machines
+    ) -> None:
         assert "4.4.0" in hub.on("mq1", "apt-cache madison rabbitmq-server")
         assert "rabbitmq-server" not in hub.on("mq1", "apt-get --simulate dist-upgrade")
 
@@ -257,7 +259,7 @@ class TestPilot:
         assert len(pages(hub, "HubTestPage")) == 1
         assert "HubTestPage" in (hub.folder / "mail.log").read_text()
 
-    def test_certificate_commands_on_other_machines_change_nothing_and_name_the_one_to_use(
+    def test_certificate_commands_fail_on_other_machines_and_name_the_machine_of_the_authority(
         self, hub: Machines
     ) -> None:
         kit = f"clients add fr.health.hub.samu610 --vhost {VHOST} --kit /tmp/kit"
@@ -281,7 +283,7 @@ class TestPilot:
         hub.run(commands("hubex ihm revoke NAME").replace("NAME", "Bob"))
         assert [web_page(hub, name, "/api/me", token) for name in NAMES] == ["null"] * 3
 
-    def test_the_testing_web_ui_runs_as_its_own_process_and_other_machines_say_where_it_is(
+    def test_the_sandbox_has_its_own_port_on_one_machine_and_other_machines_name_that_machine(
         self, hub: Machines
     ) -> None:
         invite = f"hubex ihm invite {SENDER} --for Marie"
@@ -313,7 +315,7 @@ class TestPilot:
         assert len(pages(hub, "HubDown")) == 1
 
     @pytest.mark.parametrize("round_trip_ms", [0, 10, 30])
-    def test_messages_pass_between_distant_machines(
+    def test_the_hub_stays_healthy_and_loses_no_message_with_network_latency_between_machines(
         self, hub: Machines, round_trip_ms: int
     ) -> None:
         hub.set_round_trip(round_trip_ms)
@@ -611,7 +613,7 @@ class TestLifeOfASiteOfTheLastRelease:
             machines.run("cp -r ~/mq1/root/etc/hubex/tls ~")
             yield machines
 
-    def test_a_broken_release_leaves_the_old_routers_routing_and_the_next_one_upgrades_all(
+    def test_a_broken_release_leaves_old_routers_running_and_a_good_release_upgrades_every_machine(
         self, hub: Machines, wheels: dict[str, str]
     ) -> None:
         others = processes(hub, "hubex")[1:]
@@ -625,7 +627,9 @@ class TestLifeOfASiteOfTheLastRelease:
         for facts in hub.on_each("rabbitmqctl eval 'ets:lookup(hubex_node, {fact, modules}).'"):
             assert own_release().modules in facts
 
-    def test_the_guide_ends_with_a_case_that_is_acknowledged(self, hub: Machines) -> None:
+    def test_the_first_case_that_the_installation_guide_sends_is_acknowledged(
+        self, hub: Machines
+    ) -> None:
         assert "RC-REF" in hub.on("mq1", f"exec 2>&1; {commands('fr.health.first-case')}")
 
     def test_three_empty_machines_are_restored_from_the_automatic_backup(

@@ -70,7 +70,9 @@ def test_the_test_oracle_keeps_a_message_outstanding_until_it_is_read() -> None:
     assert ledger.open() == []
 
 
-def test_the_test_oracle_rejects_unmarked_duplicates_and_reordering() -> None:
+def test_the_test_oracle_rejects_a_duplicate_or_reordered_message_without_the_duplicate_flag() -> (
+    None
+):
     ledger = Ledger(FIRST)
     first, second = send(ledger), send(ledger)
     for is_marked in (False, True):
@@ -127,7 +129,7 @@ def test_the_test_oracle_expects_a_declined_message_type_to_be_refused_after_con
         assert FIRST.verdict(message, None) == (None, (), {501})
 
 
-def test_the_test_oracle_requires_a_log_line_for_a_client_with_reports_disabled() -> None:
+def test_the_test_oracle_expects_a_refusal_in_the_log_if_the_sender_disabled_reports() -> None:
     ledger = Ledger(FIRST)
     ledger.confirmed(Message(NEXSIS, "fire", A, "RC-EDA", flaw="cut_json"), "0", ())
     (refused,), other = ledger.due([LOG]), send(ledger, A, "fr.health.nobody")
@@ -245,7 +247,7 @@ def test_the_test_oracle_rejects_a_delivery_that_lacks_the_sent_vehicle_status()
         )
 
 
-def test_the_test_oracle_fails_when_a_full_inbox_delays_an_unrelated_message() -> None:
+def test_the_test_oracle_allows_parking_only_for_a_message_whose_own_inbox_is_full() -> None:
     ledger = Ledger(FIRST)
     ledger.filled(INBOX_OF_B)
     sent = [send(ledger, client, to) for client in (A, C) for to in (B, SDIS)]
@@ -386,7 +388,7 @@ def test_the_test_oracle_rejects_a_hub_statement_that_is_long_out_of_date(
         say(changed)
 
 
-def test_the_test_oracle_lets_a_slow_watch_repeat_a_verdict_but_not_for_ever() -> None:
+def test_the_test_oracle_tolerates_an_outdated_client_status_only_for_a_limited_time() -> None:
     scene = Scene()
     served, given_at = (B, ["v3"], "served", 0), scene.now
     assert scene.words.is_up_to_date(*served, at=scene.now)
@@ -399,7 +401,7 @@ def test_the_test_oracle_lets_a_slow_watch_repeat_a_verdict_but_not_for_ever() -
         scene.words.check_verdict(*served, new_after=given_at)
 
 
-def test_the_test_oracle_rejects_a_warning_to_a_sender_with_a_wrong_time_or_unknown_sentence() -> (
+def test_the_test_oracle_rejects_an_overdue_notice_with_a_wrong_time_or_an_unknown_sentence() -> (
     None
 ):
     scene = Scene()

@@ -128,7 +128,7 @@ def wait_acknowledged(party: Party, identifiers: Iterable[str]) -> None:
 
 
 @with_each_client
-def test_each_sample_message_that_an_example_client_sends_is_delivered_and_acknowledged(
+def test_an_example_client_that_sends_all_samples_to_itself_receives_them_and_awaits_no_more_acks(
     kit: Kit,
 ) -> None:
     samples = [str(path) for path in (kit.folder / "exemples").iterdir()]
@@ -172,7 +172,7 @@ def test_the_java_client_leaves_a_silent_address_before_the_default_timeout_of_i
 
 
 @with_each_client
-def test_an_example_client_prints_a_french_line_per_hub_error_and_a_peers_error_on_one_line(
+def test_an_example_client_prints_one_line_per_validation_fault_and_one_for_a_peers_error_report(
     hub: Hub, kit: Kit
 ) -> None:
     sample = (kit.folder / "exemples" / "RC-EDA.xml").read_text()
@@ -360,7 +360,7 @@ def test_each_example_client_processes_200_messages_once_across_a_broker_restart
             assert program.wait("sans acquittement")[0].startswith(f"{name}_")
 
 
-def test_the_client_starter_kit_has_only_valid_sample_messages_that_the_client_may_send(
+def test_the_starter_kit_has_valid_samples_that_its_client_may_send_a_private_key_and_a_readme(
     hub: Hub, folder: Path
 ) -> None:
     own = sorted((folder / "exemples").iterdir())

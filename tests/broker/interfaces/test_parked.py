@@ -373,7 +373,7 @@ def test_a_parking_queue_reader_holds_its_messages_until_a_new_delivery_limit_is
     assert len(told) == 1 and "operator policy 'poison'" in told[0]
 
 
-def test_the_parking_queue_is_not_read_without_the_hub_policy_or_with_a_limit_argument(
+def test_reading_the_parking_queue_is_refused_without_the_hub_policy_or_with_x_delivery_limit(
     hub: Hub,
 ) -> None:
     try:
@@ -447,7 +447,7 @@ def test_parked_replay_by_reason_replays_the_matching_messages_in_order(hub: Hub
 @pytest.mark.parametrize(
     "arguments", [(), ("--reason", "x"), ("012345", "--all"), ("012345", "--reason", "x")]
 )
-def test_parked_replay_fails_without_a_clear_choice_of_messages(
+def test_parked_replay_fails_unless_given_either_only_ids_or_the_all_option(
     hub: Hub, arguments: tuple[str, ...]
 ) -> None:
     park(hub, body_of())

@@ -113,7 +113,7 @@ def test_a_worker_resubscribes_without_loss_after_the_broker_cancels_its_consume
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
-def test_a_worker_keeps_its_deliveries_and_their_order_beyond_the_consumer_timeout(
+def test_a_worker_cut_off_for_longer_than_the_consumer_timeout_is_not_cancelled_and_loses_nothing(
     make_hub: Callable[[int], Hub],
 ) -> None:
     hub = make_hub(CLIENTS)

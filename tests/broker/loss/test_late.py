@@ -16,7 +16,7 @@ from tests.support.messages import Body
 from tests.support.waiting import wait_until
 
 
-def test_delayed_publishes_get_the_duplicate_flag_even_after_a_worker_takeover(
+def test_messages_arriving_after_newer_ones_get_the_duplicate_flag_even_after_a_worker_takeover(
     make_hub: Callable[..., Hub],
 ) -> None:
     hub = make_hub([Client(A), Client(A2)], workers={"count": 1})

@@ -93,7 +93,7 @@ def test_only_the_poison_messages_among_heavy_traffic_are_parked(
 
 @pytest.mark.long
 @pytest.mark.parametrize("killers", ("inputs", "dead letters"))
-def test_dead_letters_are_reported_after_a_long_run_of_crashes(
+def test_dead_letters_are_still_reported_after_poison_messages_crash_the_worker_many_times(
     make_hub: Callable[..., Hub], killers: str
 ) -> None:
     """Each start of the only worker finds harmless dead letters, and poison before them or in

@@ -57,7 +57,7 @@ def new_status(number: int, status: str, minute: int) -> Body:
     }
 
 
-def test_messages_routing_rules_and_vehicle_statuses_survive_a_power_cut_and_no_loss_is_reported(
+def test_confirmed_messages_sharing_rules_and_vehicle_state_survive_a_power_cut_that_loses_events(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     options = {

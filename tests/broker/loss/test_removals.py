@@ -72,7 +72,9 @@ def read_queues(hub: Hub) -> dict[str, Queue]:
     return wait_until("the broker lists all policies", read)
 
 
-def test_no_queue_of_messages_is_set_up_so_that_it_could_drop_one(hub: Hub) -> None:
+def test_every_queue_of_client_messages_is_configured_to_nack_or_dead_letter_instead_of_dropping(
+    hub: Hub,
+) -> None:
     queues = read_queues(hub)
     # Health names this queue for as long as it holds a message.
     last_resort = queues.pop(names.UNREADABLE)
@@ -118,7 +120,9 @@ def remove(hub: Hub, queue: Queue, way: str) -> str:
     return identifier
 
 
-def test_each_way_out_of_each_queue_ends_in_a_delivery_a_report_or_an_alert(hub: Hub) -> None:
+def test_a_message_dead_lettered_from_any_queue_is_delivered_reported_or_counted_by_health(
+    hub: Hub,
+) -> None:
     queues = read_queues(hub)
     del queues[names.UNREADABLE]
     assert hub.stop() == 0
@@ -140,9 +144,10 @@ def test_each_way_out_of_each_queue_ends_in_a_delivery_a_report_or_an_alert(hub:
     wait_until("health counts the unreadable messages", lambda: alert in hub.get("/health")[1])
 
 
-def test_a_dead_letter_from_a_flapping_link_is_reported_even_if_a_worker_then_dies_with_it(
+def test_a_message_that_a_partner_hub_requeues_45_times_and_then_rejects_is_still_reported(
     hub: Hub,
 ) -> None:
+    """The dead letter is also requeued once, as when a worker dies while it holds the message."""
     sender, partner = hub.party(A), hub.party(PARTNER.id)
     case = sender.message("fr.fire.sdis76")
     sender.send(case)

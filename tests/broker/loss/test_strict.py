@@ -121,7 +121,7 @@ def test_a_held_strict_order_message_does_not_block_other_clients_after_a_worker
         wait_until("they are still held", lambda: held(router) > 1)
 
 
-def test_a_high_priority_message_gets_the_duplicate_flag_and_is_refused_in_strict_order(
+def test_a_high_priority_message_is_refused_in_strict_order_and_otherwise_gets_the_duplicate_flag(
     make_hub: Callable[..., Hub],
 ) -> None:
     hub = make_hub(

@@ -349,7 +349,9 @@ def test_health_is_degraded_with_a_reason_when_the_monitoring_login_is_refused(
         hub.start()
 
 
-def test_workers_still_restart_after_the_configuration_file_is_broken_at_runtime(hub: Hub) -> None:
+def test_after_the_configuration_file_breaks_killed_workers_still_restart_and_health_is_degraded(
+    hub: Hub,
+) -> None:
     """Workers that die take the configuration that the hub runs with, and messages still pass."""
     right = hub.config.read_text(encoding="utf-8")
     a, s = hub.party(A), hub.party(S)

@@ -119,7 +119,9 @@ def test_the_public_client_list_is_unavailable_until_a_client_directory_is_appli
     assert read(site, "/health")["status"] == "DOWN"
 
 
-def test_the_public_client_directory_follows_the_applied_directory(running: Site) -> None:
+def test_the_public_client_list_follows_the_applied_directory_and_filters_by_perimeter(
+    running: Site,
+) -> None:
     def listed(perimeter: str = "") -> list[str]:
         return [each["client_id"] for each in read(running, f"/annuaire/api/clients{perimeter}")]
 

@@ -16,7 +16,7 @@ from tests.support.amqp import Properties
 from tests.support.hub import A, Hub, removed_afterwards, wait_until
 
 
-def test_a_dead_letter_stuck_in_the_broker_is_counted_as_long_as_it_waits(
+def test_a_dead_letter_whose_exchange_is_missing_is_counted_as_stuck(
     cluster: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("router.process.periodic_checks.SLOW_PERIOD_SECONDS", 0.0)

@@ -131,7 +131,7 @@ def searched(hub: Hub, **more: str) -> int:
     return len(places)
 
 
-def test_the_payload_leak_check_finds_marker_values_that_were_planted_on_purpose(
+def test_the_canary_helper_plants_detectable_markers_in_payload_values_but_not_in_the_sender_id(
     tmp_path: Path,
 ) -> None:
     body = spoiled({"a": [{"b": "x", "c": 1}], "senderID": "s"})

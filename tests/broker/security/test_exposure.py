@@ -35,7 +35,9 @@ def test_the_router_listens_only_on_its_status_port_on_loopback(hub: Hub) -> Non
     assert listeners(processes(hub)) == {("127.0.0.1", hub.http_port)}
 
 
-def test_no_secret_appears_on_a_command_line_in_a_log_or_on_a_web_page(hub: Hub) -> None:
+def test_no_password_appears_in_the_routers_command_line_environment_files_or_status_endpoints(
+    hub: Hub,
+) -> None:
     cluster = hub.cluster
     secrets = [cluster.admin_password, cluster.clients_password, cluster.router_password]
     assert all(len(secret) > 8 for secret in secrets)

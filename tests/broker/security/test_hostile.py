@@ -214,7 +214,9 @@ def test_a_message_with_oversized_forged_hub_headers_is_refused_as_invalid(hub: 
     hub.quiet(sender, recipient)
 
 
-def test_a_very_long_id_is_refused_so_that_no_acknowledgement_becomes_large(hub: Hub) -> None:
+def test_an_overlong_distribution_id_is_refused_and_the_longest_allowed_id_can_be_acknowledged(
+    hub: Hub,
+) -> None:
     sender, reader = hub.party(A), hub.party(A2)
     sender.send(sender.message(A2) | {"distributionID": f"{A}_".ljust(200_000, "&")})
     sender.report(300, "distributionID", str(ENVELOPE_ID_MAX_CHARACTERS))

@@ -111,7 +111,7 @@ def _is_closed(amqp: Amqp) -> bool:
     return False
 
 
-def test_a_broker_login_has_rights_only_for_its_clients_whose_ids_cannot_log_in_instead(
+def test_a_login_has_rights_only_for_its_own_clients_and_a_client_id_is_then_refused_as_a_login(
     hub: Hub,
 ) -> None:
     assert _rights(hub, OWN) == _of(ALONE)
@@ -171,7 +171,7 @@ def test_a_login_is_disconnected_and_loses_its_rights_when_a_client_is_taken_fro
 
 
 @pytest.mark.long
-def test_the_starter_kit_has_the_certificate_of_the_login_and_warns_if_the_login_is_shared(
+def test_a_shared_logins_key_is_in_a_real_clients_kit_with_a_warning_but_not_in_a_test_clients(
     hub: Hub, tmp_path: Path
 ) -> None:
     said = _run(hub, "clients", "add", SECOND.id, "--vhost", VHOST, "--kit", str(tmp_path / "real"))
@@ -226,7 +226,9 @@ def test_revoking_a_login_blocks_all_its_clients(hub: Hub) -> None:
     assert _rights(hub, OWN) == _of(ALONE)
 
 
-def test_a_login_acts_for_more_clients_than_a_spelled_out_pattern_could_name(hub: Hub) -> None:
+def test_a_login_shared_by_14_clients_keeps_per_client_rights_despite_the_pattern_length_limit(
+    hub: Hub,
+) -> None:
     """RabbitMQ 4.3 refuses a pattern of more than 1 024 bytes."""
     many = [Client(f"fr.fire.many.sdis-{number}", logins=(PLATFORM,)) for number in range(12)]
     _apply(hub, *CLIENTS, *many)

@@ -54,7 +54,7 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
 # ---- consumers -----------------------------------------------------------------------------------
 
 
-def test_a_client_leaking_consumers_is_refused_while_others_are_still_told_of_late_messages(
+def test_an_inbox_refuses_excess_or_oversized_consumers_while_others_still_get_overdue_notices(
     hub: Hub,
 ) -> None:
     leaks, sender, watch = hub.party(LEAKS), hub.party(A), Watch(hub)
@@ -82,7 +82,7 @@ def test_a_client_leaking_consumers_is_refused_while_others_are_still_told_of_la
         wait_until("a cancel makes room", lambda: subscribes(asks, leaks.inbox("ack")))
 
 
-def test_an_exclusive_consumer_is_refused_and_its_connection_works_on(hub: Hub) -> None:
+def test_an_exclusive_consumer_is_refused_and_its_connection_stays_usable(hub: Hub) -> None:
     party = hub.party(SLOW)
     with party.another_connection() as amqp:
         with pytest.raises(Closed, match=r"406.*no exclusive consumer"):
@@ -91,7 +91,7 @@ def test_an_exclusive_consumer_is_refused_and_its_connection_works_on(hub: Hub) 
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
-def test_a_global_prefetch_counts_for_each_consumer_as_the_protocol_says(hub: Hub) -> None:
+def test_a_global_prefetch_limit_applies_to_each_consumer_separately(hub: Hub) -> None:
     party = hub.party(SLOW)
     inboxes = party.inbox("message"), party.inbox("ack")
     for inbox in inboxes:

@@ -139,7 +139,7 @@ def scope(
     )
 
 
-def test_a_fetched_revocation_list_that_would_lock_out_all_clients_is_not_installed(
+def test_an_unusable_revocation_list_neither_locks_out_valid_clients_nor_lets_revoked_ones_in(
     site: Site,
 ) -> None:
     key: Any = rsa.generate_private_key(65537, 2048)

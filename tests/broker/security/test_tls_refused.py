@@ -186,7 +186,7 @@ def _point(key: PrivateKeyTypes) -> bytes:
     return key.public_key().public_bytes(Encoding.X962, PublicFormat.UncompressedPoint)
 
 
-def test_the_guest_user_does_not_exist_and_is_restricted_to_loopback(place: Hub) -> None:
+def test_the_broker_has_no_guest_user_and_would_restrict_that_name_to_loopback(place: Hub) -> None:
     cluster = place.cluster
     assert "guest" not in {user["name"] for user in place.management.get("users")}
     assert "guest" in cluster.ctl("eval", "application:get_env(rabbit, loopback_users).")
@@ -238,7 +238,7 @@ def test_a_client_has_connection_and_channel_limits_and_is_refused_an_excess_con
         place.management.put("user-limits", A, "max-connections", body={"value": 20})
 
 
-def test_a_revoked_client_is_disconnected_and_cannot_reconnect(
+def test_a_revoked_and_blocked_client_is_disconnected_and_needs_a_new_certificate_and_an_unblock(
     place: Hub, authority: Authority
 ) -> None:
     """Its neighbours notice nothing, and what it sent before stays."""

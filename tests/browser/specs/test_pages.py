@@ -180,7 +180,9 @@ def test_the_specification_search_tree_and_version_comparison_work_by_keyboard(t
 
 
 @pytest.mark.long
-def test_the_specification_tree_can_be_filtered_to_required_fields(tab: Tab) -> None:
+def test_the_specification_tree_can_hide_optional_fields_and_the_marks_of_version_differences(
+    tab: Tab,
+) -> None:
     page = tab.open("#/RC-EDA/qualification.victims")
     times = page.locator(".tree li > span:nth-of-type(1)")
     assert "0..1" in times.all_inner_texts()

@@ -100,7 +100,7 @@ def test_a_three_node_cluster_loses_no_message_under_each_kind_of_injected_fault
     [((2, 3), {1}), pytest.param((2,), {1, 2}, marks=pytest.mark.long)],
     ids=["one node", "one link"],
 )
-def test_the_hub_keeps_delivering_during_a_network_partition(
+def test_the_hub_keeps_delivering_during_a_network_partition_and_the_health_check_reports_the_cut(
     hub: Hub, trio: LocalCluster, cut_from: tuple[int, ...], out: set[int]
 ) -> None:
     """The cut is mended only after the verdict, so a stall cannot pass, however slow or fast the

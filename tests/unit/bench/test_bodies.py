@@ -167,7 +167,9 @@ def test_bench_templates_expand_optional_fields_lists_choices_and_numbers() -> N
     assert len(seen) == 12
 
 
-def test_bench_value_generators_return_values_of_the_named_form() -> None:
+def test_bench_value_generators_return_the_named_digit_count_a_non_empty_value_or_a_number() -> (
+    None
+):
     chance = Random(1)
     for count in (2, 4, 5, 8, 9, 14):
         assert re.fullmatch(rf"\d{{{count}}}", POOLS[f"digits{count}"](chance))
@@ -186,7 +188,9 @@ def test_every_generated_benchmark_message_is_valid_against_schema_version_three
 
 
 @pytest.mark.parametrize("way", [way for way, code in INVALID.items() if code in (102, 300)])
-def test_deliberately_invalid_bench_messages_fail_schema_validation(way: str) -> None:
+def test_bench_messages_spoiled_to_be_unreadable_or_schema_invalid_fail_validation(
+    way: str,
+) -> None:
     pack = load_pack(PACK)
     for shape in ("rc-eda-fire", "rc-ref", "rs-error"):
         bodies = Bodies(7, STARTED, {shape: 1}, count=20)

@@ -74,7 +74,7 @@ def test_latency_ignores_messages_that_the_bench_did_not_send() -> None:
     )
 
 
-def test_latency_histograms_of_several_rounds_merge_correctly() -> None:
+def test_latency_histograms_of_several_rounds_are_merged_per_forwarder_and_format() -> None:
     def one(first: int) -> dict[str, object]:
         numbers = range(first, first + 500)
         sent = [record(RecordKind.PUBLISHED, number, 0) for number in numbers]

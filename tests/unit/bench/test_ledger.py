@@ -124,7 +124,9 @@ def test_the_loss_check_counts_a_parked_message_as_lost_unless_it_was_reported()
     assert verdict.examples["lost"] == (f"{A}_2",)
 
 
-def test_the_loss_check_does_not_credit_a_report_to_another_client() -> None:
+def test_a_report_to_one_client_does_not_account_for_another_clients_message_of_that_number() -> (
+    None
+):
     ledger = run(1, A)
     ledger.published(B, 1, INBOX)
     ledger.confirmed(B, 1)
@@ -403,7 +405,7 @@ def test_the_loss_check_accepts_a_report_about_an_unconfirmed_publish() -> None:
     [({1}, 0), ({1, 2}, 1), ({2}, 1)],
     ids=["a case passes a position", "a position passes a position", "a position passes a case"],
 )
-def test_the_ledger_allows_only_other_messages_to_overtake_a_position(
+def test_the_order_check_lets_a_case_overtake_a_position_but_lets_no_position_overtake(
     positions: set[int], disorder: int
 ) -> None:
     ledger = run(2)

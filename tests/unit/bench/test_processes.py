@@ -71,7 +71,9 @@ def test_a_terminated_load_process_is_not_reported_as_done(
     process.end()
 
 
-def test_waiting_for_a_load_process_times_out(start: Callable[..., ChildProcess]) -> None:
+def test_waiting_for_a_load_process_that_is_still_running_returns_false_at_the_timeout(
+    start: Callable[..., ChildProcess],
+) -> None:
     assert not start().wait_done(0.1)
 
 

@@ -135,7 +135,9 @@ def test_the_bench_recognises_a_redelivery_despite_its_delivery_count_header() -
         (headers(publish=5, first=9), 2),
     ],
 )
-def test_the_bench_distinguishes_two_separate_publishes_of_the_hub(raw: bytes, number: int) -> None:
+def test_the_bench_tells_hub_publishes_apart_by_sequence_first_seen_time_duplicate_flag_or_body(
+    raw: bytes, number: int
+) -> None:
     assert entry_of(raw, number) != entry_of(headers(publish=5, first=9))
 
 

@@ -106,7 +106,9 @@ def test_the_bench_records_messages_of_unknown_senders_but_skips_leftovers_of_ea
     assert recipients._counts["leftovers"] == 1
 
 
-def test_the_bench_consumer_ignores_the_end_marker_of_another_run(recipients: Recipients) -> None:
+def test_the_bench_consumer_accepts_its_own_end_marker_and_ignores_that_of_another_run(
+    recipients: Recipients,
+) -> None:
     recipients._take(f"{B}.in.message", b"", FENCE_BODY + b'"other"}', False)
     assert not recipients._fenced
     recipients._take(f"{B}.in.message", b"", recipients._fence, False)

@@ -34,7 +34,9 @@ def test_bench_results_give_the_median_with_the_lowest_and_highest_value() -> No
     assert GOOD.ratio(SHOVEL) == Spread(1.0, 0.5, 2.0)
 
 
-def test_the_bench_table_lists_every_round_and_the_summary_every_software_version() -> None:
+def test_the_bench_table_lists_every_round_and_the_summary_gives_machine_versions_and_medians() -> (
+    None
+):
     text = table([row(each) for each in GOOD.rounds])
     assert len(text.splitlines()) == 7 and len({len(line) for line in text.splitlines()}) == 1
     assert "40/41" in text and "shovel" in text

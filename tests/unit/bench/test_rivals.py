@@ -19,7 +19,9 @@ def test_the_baseline_forwarder_acks_only_contiguous_settled_delivery_tags() -> 
     assert seen == [0, 0, 3, 3, 4, 6]
 
 
-def test_the_validating_comparison_forwarder_accepts_valid_and_refuses_invalid_messages() -> None:
+def test_the_faststream_forwarder_accepts_valid_messages_and_refuses_one_with_a_missing_field() -> (
+    None
+):
     checks = Checks(PACK)
     for number in range(20):
         checks.check(

@@ -46,5 +46,7 @@ def test_the_parameter_sweep_table_shows_the_share_of_each_worker_even_an_idle_o
 
 
 @pytest.mark.parametrize(("workers", "expected"), [(1, [1]), (2, [1, 1]), (3, [2, 1]), (8, [4, 4])])
-def test_two_routers_get_equal_shares_of_the_workers(workers: int, expected: list[int]) -> None:
+def test_workers_are_split_between_two_routers_as_evenly_as_possible(
+    workers: int, expected: list[int]
+) -> None:
     assert share_out(workers, 2) == expected

@@ -181,7 +181,7 @@ def test_clients_import_puts_clients_of_a_csv_without_versions_on_the_given_vhos
     assert "--vhost is for" in run(shell, WIDE, vhost="v")[2]
 
 
-def test_clients_import_reads_clients_and_public_directory_entries_from_helm_values(
+def test_clients_import_reads_clients_and_annuaire_listings_from_helm_values(
     shell: Shell,
 ) -> None:
     said = imports(shell, HELM)
@@ -234,7 +234,7 @@ def test_clients_import_gives_the_same_directory_for_files_imported_in_any_order
 # ---- vhosts --------------------------------------------------------------------------------------
 
 
-def test_clients_import_keeps_a_custom_model_pack_of_the_matching_major_version(
+def test_clients_import_keeps_a_custom_pack_of_the_stated_generation_and_refuses_a_mismatch(
     shell: Shell,
 ) -> None:
     (folder := shell.folder / "packs" / "3.4.1").mkdir(parents=True)
@@ -248,7 +248,9 @@ def test_clients_import_keeps_a_custom_model_pack_of_the_matching_major_version(
     )
 
 
-def test_clients_import_leaves_existing_clients_on_their_only_vhost(shell: Shell) -> None:
+def test_clients_import_pins_an_existing_client_to_its_only_vhost_when_it_adds_other_vhosts(
+    shell: Shell,
+) -> None:
     write_directory(shell.directory, [Client(B)], vhosts=(Vhost("v", "v3", HEALTH),))
     imports(shell, WIDE)
     assert client(shell, B) == Client(B, vhosts=("v",))
@@ -290,7 +292,7 @@ def test_clients_import_makes_the_national_fire_service_system_a_partner_hub(
     assert imports(shell, text).endswith("nothing changed")
 
 
-def test_clients_import_turns_the_routing_key_entry_of_the_fire_service_hub_into_its_login(
+def test_clients_import_turns_the_sga_entry_into_a_login_and_a_vhost_of_the_nexsis_client(
     shell: Shell,
 ) -> None:
     text = file_of(entry("fr.fire.sga", RC, common_name="sga"), entry(NEXSIS, ACTIVE))
@@ -301,7 +303,7 @@ def test_clients_import_turns_the_routing_key_entry_of_the_fire_service_hub_into
     assert imports(shell, text).endswith("nothing changed")
 
 
-def test_a_fire_service_linked_to_the_fire_service_hub_is_reached_there_even_with_a_login(
+def test_clients_import_routes_a_fire_service_linked_to_nexsis_through_it_even_with_a_login(
     shell: Shell,
 ) -> None:
     linked = {
@@ -597,7 +599,7 @@ def test_the_import_summary_says_that_overdue_notices_are_off_and_how_to_turn_th
     assert (client(shell, A).notices, client(shell, NEXSIS).notices) == (True, False)
 
 
-def test_clients_import_warns_of_the_schema_release_of_the_fire_hub_until_schemas_are_chosen(
+def test_clients_import_warns_about_the_schema_release_of_nexsis_until_its_pack_is_chosen(
     shell: Shell,
 ) -> None:
     assert "release 3.4.0" in imports(shell, file_of(entry(A, V3), **TO_ACTIVE))
@@ -614,7 +616,7 @@ def test_clients_import_warns_of_the_schema_release_of_the_fire_hub_until_schema
 @pytest.mark.parametrize(
     ("home", "warning"), ((ACTIVE, "such as VECTEUR_SANTE, is left out"), (RC, "must use the"))
 )
-def test_clients_import_names_the_ambulance_services_affected_by_schemas_for_the_fire_hub(
+def test_clients_import_names_the_ambulance_services_that_the_nexsis_pack_option_affects(
     shell: Shell, home: str, warning: str
 ) -> None:
     shutil.copytree(shipped_packs() / "v3", shell.folder / "packs" / "nexsis")
@@ -641,7 +643,9 @@ def test_clients_import_reads_files_that_a_french_spreadsheet_has_saved(
     assert {"RS-EDA", "RS-RI"} <= set(content(shell).vhosts[0].use_cases)
 
 
-def test_clients_import_names_the_line_that_a_file_without_the_fire_hub_lacks(shell: Shell) -> None:
+def test_the_nexsis_pack_option_fails_on_a_file_without_nexsis_and_quotes_the_line_to_add(
+    shell: Shell,
+) -> None:
     text = file_of(entry(A, V3), entry("fr.fire.sdis01", ACTIVE))
     (shell.folder / "file0").write_text(text)
     command = ("clients", "import", "file0", "--nexsis-pack", "v3")

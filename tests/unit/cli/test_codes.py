@@ -45,7 +45,7 @@ def rc_eda(**qualification: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("given", ["maps", "maps/Export 2026.CSV"])
-def test_importing_the_national_code_translation_table_reports_each_skipped_line(
+def test_schemas_codes_builds_code_maps_from_the_national_table_and_reports_each_odd_line(
     shell: Shell, given: str
 ) -> None:
     Path("maps").mkdir()

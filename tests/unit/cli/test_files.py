@@ -326,9 +326,10 @@ def test_hubex_convert_lists_the_fields_lost_for_another_version_or_emergency_se
     assert code == 0 and "<createCase " in xml and "medicalNote" in err
 
 
-def test_hubex_convert_needs_the_vehicle_list_before_a_vehicle_status(
+def test_hubex_convert_converts_a_vehicle_status_for_the_fire_service_only_after_its_list(
     shell: Shell, tmp_path: Path
 ) -> None:
+    """Converting the results back splits each of them into a vehicle list and a status."""
     (tmp_path / "out").mkdir()
     (tmp_path / "back").mkdir()
     state = {"datetime": "2024-05-18T18:20:00+02:00", "status": "DEPART"}

@@ -23,7 +23,7 @@ from tests.support.shell import Shell
         (("--address", "127.0.0.7"), Shape(tls=True, addresses=("127.0.0.7",)), Shape(tls=True)),
     ],
 )
-def test_local_up_enables_tls_by_default(
+def test_local_up_turns_its_options_into_a_cluster_shape_with_tls_unless_no_tls_is_given(
     shell: Shell,
     monkeypatch: pytest.MonkeyPatch,
     options: tuple[str, ...],

@@ -330,7 +330,7 @@ def test_certificate_commands_on_a_machine_without_the_authority_name_the_one_th
     assert not (tmp_path / "pki").exists()
 
 
-def test_renewing_revocation_lists_fails_when_the_folder_to_learn_them_from_contains_none(
+def test_renewing_revocation_lists_fails_when_the_learn_from_folder_has_no_list(
     run: Run, tmp_path: Path
 ) -> None:
     run("init")

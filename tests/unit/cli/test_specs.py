@@ -43,7 +43,9 @@ def test_schemas_diff_names_the_known_packs_when_given_an_unknown_one(shell: She
     assert code == 2 and err.endswith("there are: v1, v2, v3\n")
 
 
-def test_hubex_asyncapi_prints_one_json_document(shell: Shell) -> None:
+def test_hubex_asyncapi_prints_a_json_document_and_fails_on_an_unknown_pack_or_absent_broker(
+    shell: Shell,
+) -> None:
     code, out, _ = shell("asyncapi")
     made = json.loads("\n".join(out))
     assert code == 0 and made["asyncapi"] == "3.0.0" and made["servers"].keys() == {"v"}

@@ -78,7 +78,7 @@ def test_the_progress_bar_is_shown_only_on_a_terminal() -> None:
     assert subprocess.run(command, capture_output=True, timeout=60).stderr == b""
 
 
-def test_the_help_has_every_command_under_its_heading() -> None:
+def test_the_help_shows_its_headings_in_order_and_every_cli_module_is_a_registered_group() -> None:
     assert set(groups()) == {file.stem for file in Path(cli.__path__[0]).glob("*.py")} - {
         "__init__",
         "app",

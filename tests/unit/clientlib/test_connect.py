@@ -162,7 +162,7 @@ def test_the_repr_of_a_login_hides_its_password() -> None:
     assert "se/cr@t" not in repr(LOGIN)
 
 
-def test_a_client_connects_by_default_to_the_first_vhost_on_which_it_receives(
+def test_a_client_uses_the_given_vhost_or_else_its_receiving_vhost_and_unknown_ones_fail(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     clients = (

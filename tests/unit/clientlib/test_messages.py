@@ -131,7 +131,9 @@ def test_the_client_library_scans_hostile_xml_without_stalling() -> None:
     assert summary(b"<distributionID>" * 100_000).sender == ""
 
 
-def test_refreshing_a_message_renews_its_id_dates_and_parties_but_keeps_its_content() -> None:
+def test_readdressing_with_a_new_identity_renews_id_dates_and_parties_but_keeps_the_content() -> (
+    None
+):
     old = orjson.loads(sample_case())
     new = orjson.loads(readdress(sample_case(), FRESH, "fr.health.z"))
     assert (new["distributionID"], new["senderID"]) == ("fr.health.a_1", "fr.health.a")
@@ -203,7 +205,6 @@ def test_the_display_name_of_a_sender_or_recipient_is_the_last_segment_of_its_id
         ("fr.police.hub.pn75", "pn75"),
     ],
 )
-def test_an_ambulance_service_short_name_drops_a_final_zero_only_from_a_three_character_code(
-    client_id: str, name: str
-) -> None:
+def test_the_short_name_of_a_party_is_derived_from_its_id(client_id: str, name: str) -> None:
+    """Only a SAMU code of three characters loses its final zero."""
     assert short_name(client_id) == name

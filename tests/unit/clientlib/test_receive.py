@@ -45,7 +45,7 @@ def test_control_characters_in_a_message_cannot_forge_recv_output() -> None:
     assert printable("a\ud800\tb") == "a? b"
 
 
-def test_a_client_that_gets_nothing_for_ten_minutes_subscribes_again(
+def test_waiting_too_long_on_silent_inboxes_raises_a_transient_error_so_the_client_reconnects(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(module, "QUIET_SECONDS", 0.01)

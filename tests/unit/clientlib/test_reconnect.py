@@ -37,7 +37,7 @@ def test_a_client_reconnects_indefinitely_after_a_lost_connection_and_reports_ea
 
 
 @pytest.mark.parametrize(("for_ever", "worked"), ((True, False), (False, False), (False, True)))
-def test_a_client_that_never_connected_stops_retrying_after_the_retry_period(
+def test_retries_end_after_the_retry_period_unless_set_to_for_ever_and_already_connected(
     for_ever: bool, worked: bool
 ) -> None:
     """Even a first connection is retried, because a load balancer may be being replaced.

@@ -53,7 +53,9 @@ def test_the_demo_log_reader_derives_the_received_step_from_a_single_forwarded_e
     assert found(log, "a") == f"dispatch.{SDIS}"
 
 
-def test_the_demo_log_reader_handles_a_missing_file_and_partial_lines(tmp_path: Path) -> None:
+def test_the_demo_log_reader_waits_for_a_missing_file_and_for_the_rest_of_a_partial_line(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "log"
     log = LogTail(path)
     with pytest.raises(TimeoutError):

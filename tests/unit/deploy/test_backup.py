@@ -59,7 +59,9 @@ def machine(tmp_path: Path, restic_folder: Path) -> Machine:
     return Machine(tmp_path, restic_folder)
 
 
-def test_only_the_first_set_up_makes_a_repository_and_its_backup_restores(machine: Machine) -> None:
+def test_a_first_manual_backup_creates_a_restorable_repository_and_a_scheduled_one_does_not(
+    machine: Machine,
+) -> None:
     assert machine.run("backup.sh", "--scheduled") and not machine.share.exists()
     assert machine.run("backup.sh") == 0 and machine.stamp.exists()
     shutil.rmtree(machine.etc)
@@ -81,7 +83,9 @@ def test_a_backup_fails_if_the_share_is_not_mounted_or_has_another_repository(
     assert machine.stamp.stat().st_mtime == 1
 
 
-def test_a_backup_that_cannot_be_read_back_does_not_count(machine: Machine) -> None:
+def test_a_backup_to_a_corrupt_repository_fails_and_writes_no_success_stamp(
+    machine: Machine,
+) -> None:
     assert machine.run("backup.sh") == 0
     machine.stamp.unlink()
     for pack in machine.share.glob("data/*/*"):

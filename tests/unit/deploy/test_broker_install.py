@@ -108,7 +108,7 @@ def test_a_failed_rabbitmq_download_falls_back_to_the_system_rabbitmq(
     assert "timed out" in (tmp_path / "cache/hubex/download-failed").read_text()
 
 
-def test_a_platform_without_a_pinned_build_is_told_to_install_rabbitmq_4_although_it_has_3(
+def test_the_installer_asks_for_rabbitmq_4_on_a_platform_with_rabbitmq_3_and_no_pinned_build(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("platform.machine", lambda: "aarch64")

@@ -141,7 +141,7 @@ def test_the_internet_facing_pod_has_no_administrator_secret_or_volume(site: Clu
 
 
 @pytest.mark.parametrize("name", ["watch", "pages", "administration"])
-def test_each_deployment_has_one_container_and_is_evicted_from_a_dead_node_within_a_minute(
+def test_watch_pages_and_admin_pods_have_one_container_and_leave_a_dead_node_within_a_minute(
     site: Cluster, name: str
 ) -> None:
     pod = site.get("Deployment", name)["spec"]["template"]["spec"]
@@ -202,7 +202,9 @@ def asked(site: Cluster) -> Iterator[tuple[str, str | None, int | None]]:
             yield from (("monitoring", name, target["port"]) for name in target["names"])
 
 
-def test_services_and_network_policies_allow_exactly_the_needed_connections(site: Cluster) -> None:
+def test_services_and_network_policies_allow_the_needed_connections_and_block_unknown_pods(
+    site: Cluster,
+) -> None:
     pods = {name: template["metadata"]["labels"] for name, template in site.pods()}
     questions = set(asked(site))
     assert len(questions) > 10
@@ -282,7 +284,9 @@ def test_the_kubernetes_rules_and_dashboards_match_the_shipped_files(site: Clust
     assert site.get("ConfigMap", "hubex-dashboards")["data"] == dashboards
 
 
-def test_a_sites_receivers_are_merged_into_the_routes_of_the_release(tmp_path: Path) -> None:
+def test_merging_alertmanager_configs_keeps_the_shipped_routes_and_takes_the_sites_receivers(
+    tmp_path: Path,
+) -> None:
     release, merged = DEPLOY / "alertmanager" / "alertmanager.yml", tmp_path / "merged.yml"
     script = DEPLOY / "kubernetes/components/monitoring/merge.py"
     subprocess.run(
@@ -296,7 +300,7 @@ def test_a_sites_receivers_are_merged_into_the_routes_of_the_release(tmp_path: P
     assert load(merged)["global"].keys() == load(release)["global"].keys()
 
 
-def test_the_operators_cluster_mounts_the_files_of_the_release_and_stays_behind_the_balancer(
+def test_the_cluster_operator_variant_mounts_the_shipped_files_and_points_the_balancer_at_it(
     tmp_path: Path,
 ) -> None:
     need(KUSTOMIZE)

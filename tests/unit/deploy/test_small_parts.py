@@ -125,7 +125,7 @@ def test_the_generated_config_allows_plaintext_only_for_network_namespaces_witho
     )
 
 
-def test_local_nodes_get_the_requested_addresses() -> None:
+def test_local_nodes_get_the_requested_addresses_and_invalid_address_lists_are_refused() -> None:
     own = ("127.0.0.21", "127.0.0.22", "127.0.0.23")
     shape = Shape(3, lb=True, addresses=own)
     assert shape.layout(LOWEST).addresses == (*own, "127.0.0.10", "127.0.0.9")

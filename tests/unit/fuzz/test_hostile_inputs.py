@@ -63,7 +63,9 @@ def through(seed: int) -> str:
 
 
 @pytest.mark.parametrize("part", range(PARTS))
-def test_each_fuzzed_delivery_gets_exactly_one_routing_decision(part: int, scale: Scale) -> None:
+def test_each_fuzzed_delivery_gets_one_decision_with_valid_outputs_and_does_not_stall(
+    part: int, scale: Scale
+) -> None:
     short, long = 20_000 // PARTS, 1_000_000 // PARTS
     count = scale(short, long)
     # Others each night.

@@ -32,7 +32,7 @@ def verdict(folder: Path, found: str, said: str = "") -> tuple[int, str]:
         ([CLEAN, BAD], 1, "c 2: X-1, mended in 2.1"),
     ),
 )
-def test_the_dependency_audit_fails_on_a_known_vulnerability(
+def test_the_dependency_audit_fails_on_a_known_vulnerability_but_not_on_an_unknown_package(
     tmp_path: Path, packages: list[dict[str, object]], code: int, line: str
 ) -> None:
     returned, said = verdict(tmp_path, json.dumps({"dependencies": packages, "fixes": []}))

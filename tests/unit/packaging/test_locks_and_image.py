@@ -74,7 +74,9 @@ def test_documents_and_manifests_name_the_version_of_pyproject() -> None:
     assert {each for each in named if each[1] != PROJECT["version"]} == set()
 
 
-def test_the_dockerfile_copies_only_existing_paths_and_runs_as_an_unprivileged_user() -> None:
+def test_the_docker_image_includes_the_needed_paths_and_runs_hubex_as_an_unprivileged_user() -> (
+    None
+):
     lines = (ROOT / "Dockerfile").read_text().splitlines()
     ignored = (ROOT / ".dockerignore").read_text().splitlines()
     copied = {line[1:] for line in ignored if line.startswith("!")}

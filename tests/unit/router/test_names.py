@@ -81,7 +81,7 @@ def test_routing_keys_inboxes_and_dispatch_queues_get_their_protocol_names() -> 
         ("fr.x.info", None, False, True),
     ],
 )
-def test_a_dispatch_queue_is_not_taken_for_an_inbox_when_its_client_id_ends_like_an_inbox(
+def test_a_queue_name_is_classified_as_a_clients_dispatch_queue_a_shared_one_an_inbox_or_none(
     queue: str, client_id: str | None, is_shared: bool, is_inbox: bool
 ) -> None:
     assert names.client_of_dispatch_queue(queue) == client_id

@@ -12,7 +12,7 @@ TEXTS = st.text("ab.|()é", min_size=1, max_size=6)
 
 
 @given(st.sets(TEXTS, max_size=30), TEXTS)
-def test_a_factored_pattern_matches_only_its_texts_and_is_read_back(
+def test_a_compacted_permission_pattern_matches_only_its_names_and_is_parsed_back_into_them(
     texts: set[str], other: str
 ) -> None:
     texts |= {"x" * MAX_BYTES}
@@ -22,5 +22,5 @@ def test_a_factored_pattern_matches_only_its_texts_and_is_read_back(
     assert bool(re.search(pattern, other)) == (other in texts)
 
 
-def test_a_foreign_pattern_with_billions_of_alternatives_is_not_expanded() -> None:
+def test_parsing_a_permission_pattern_with_billions_of_alternatives_returns_no_names() -> None:
     assert alternatives_of(f"^{'(a|b)' * 100}$") == []

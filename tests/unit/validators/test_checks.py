@@ -193,7 +193,7 @@ def test_extra_fields_are_accepted_only_where_the_schema_allows_them() -> None:
         (b"\xff\xfe[\x00]\x00", {("$", "utf8")}),
     ],
 )
-def test_malformed_content_is_rejected_with_the_expected_errors(
+def test_malformed_content_is_rejected_with_the_path_and_rule_of_its_defect(
     content: bytes, expected: set[tuple[str, str]]
 ) -> None:
     assert at(faults_of(content)) == expected
@@ -324,7 +324,7 @@ def test_validation_errors_contain_no_payload_value_and_no_long_field_name() -> 
     assert long.path.isascii() and len(long.path) < 160 and "\n" not in long.path
 
 
-def test_validation_lists_at_most_500_errors_and_counts_the_rest() -> None:
+def test_validation_lists_at_most_500_errors_and_counts_up_to_9500_more() -> None:
     whole = wrapped("technicalNoreq", {f"x{i}": i for i in range(2_000)})
     faults = pack().check_message(dumped(whole))
     assert len(faults) == 501
@@ -385,8 +385,7 @@ def _spoil(body: bytearray, rnd: Random) -> None:
             body[at_byte:at_byte] = body[at_byte : at_byte + rnd.randrange(60)]
 
 
-def test_the_fast_validator_rejects_content_with_any_single_byte_corrupted() -> None:
-    """Replace each byte in turn with one that is invalid in UTF-8."""
+def test_the_fast_validator_rejects_content_with_any_byte_replaced_by_invalid_utf8_or_nul() -> None:
     content = content_bytes(own_message())
     for index in range(len(content)):
         for bad in (b"\xff", b"\xc3(", b"\x00"):

@@ -90,7 +90,7 @@ def judge(name: str, case: UseCase, value: Any) -> str:
 
 
 @pytest.mark.parametrize("family", FAMILIES)
-def test_both_validators_agree_with_the_jsonschema_library_on_each_message_type(
+def test_fast_and_full_validation_agree_with_the_jsonschema_library_on_each_message_type(
     family: str, scale: Scale
 ) -> None:
     cases = [(name, case) for name, case in CASES if case.model == family]
@@ -122,7 +122,7 @@ def test_both_validators_agree_with_the_jsonschema_library_on_each_message_type(
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_both_validators_agree_with_jsonschema_on_values_generated_from_the_schemas(
+def test_fast_and_full_validation_agree_with_jsonschema_on_values_generated_from_the_schemas(
     name: str, scale: Scale
 ) -> None:
     """hypothesis-jsonschema draws the values from the schema files, independently of our code."""
@@ -196,7 +196,7 @@ def agree(name: str, whole: Any, seen: Counter[str]) -> None:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_both_validators_agree_with_the_jsonschema_library_on_whole_messages(
+def test_fast_and_full_validation_agree_with_the_jsonschema_library_on_whole_messages(
     name: str, scale: Scale
 ) -> None:
     seen: Counter[str] = Counter()

@@ -162,7 +162,7 @@ def test_schema_import_makes_the_header_a_message_type_only_if_the_envelope_allo
     assert "RC-DE" not in [case["model"] for case in without["use_cases"]]
 
 
-def test_schema_import_takes_the_latest_schema_version_or_else_that_of_the_namespace() -> None:
+def test_schema_import_takes_the_pack_version_from_the_newest_schema_or_the_namespace() -> None:
     files = published(PACK_FOLDER)
     for content in files.values():
         content.pop("version", None)
@@ -221,7 +221,7 @@ def endless(files: dict[str, Any]) -> None:
         (without_header, "one header is due, found: none"),
     ],
 )
-def test_schema_import_rejects_a_release_without_a_usable_envelope_schema(
+def test_schema_import_rejects_a_release_without_exactly_one_usable_envelope_and_header(
     change: Callable[[dict[str, Any]], None], told: str
 ) -> None:
     files = published(PACK_FOLDER)

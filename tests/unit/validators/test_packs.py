@@ -45,7 +45,9 @@ def test_the_envelope_schema_and_the_manifest_file_list_the_same_message_types(
 
 
 @pytest.mark.parametrize("folder", FOLDERS, ids=lambda folder: folder.name)
-def test_every_shipped_schema_and_code_list_is_used(folder: Path) -> None:
+def test_every_shipped_schema_and_enum_file_is_referenced_and_has_its_path_as_id(
+    folder: Path,
+) -> None:
     manifest = load_pack(folder).manifest
     used = {"manifest.json", *(case.file for case in manifest.use_cases)}
     used |= {manifest.envelope.file, manifest.header.file}
@@ -251,7 +253,7 @@ JUNK: tuple[Any, ...] = (
 
 
 @pytest.mark.ci
-def test_a_randomly_corrupted_model_pack_either_loads_or_raises_the_expected_error(
+def test_a_randomly_corrupted_model_pack_either_loads_or_raises_pack_error(
     copied: Path,
 ) -> None:
     """Only PackError may be raised, so that a hub that reloads can keep its current pack."""

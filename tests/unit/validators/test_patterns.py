@@ -155,7 +155,7 @@ def test_hostile_strings_do_not_stall_the_pattern_matcher(pattern: str) -> None:
         "[[:alpha:]]",
     ],
 )
-def test_malformed_and_non_regular_patterns_are_rejected(
+def test_malformed_or_unsupported_patterns_are_rejected_without_output_on_stderr(
     pattern: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(PatternError):

@@ -67,7 +67,9 @@ def test_schema_import_requires_a_namespace_option_for_a_new_message_type_withou
     assert namespaces(with_status(), xsds(V3), namespaces=given, **options).items() >= given.items()
 
 
-def test_schema_import_uses_a_shipped_namespace_only_if_the_schema_version_is_given() -> None:
+def test_schema_import_uses_the_shipped_namespace_for_a_missing_xsd_only_with_a_generation() -> (
+    None
+):
     declared = xsds(V3)
     del declared["RS-RI.xsd"]
     assert fault(published(V3), declared).startswith("RS-RI: no XSD declares resourcesInfo")

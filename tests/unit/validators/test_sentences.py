@@ -83,7 +83,9 @@ def test_error_texts_distinguish_a_missing_message_type_from_several_message_typ
     assert "plusieurs cas d'usage" in sentence(several[0], "fr")
 
 
-def test_the_text_of_a_validation_error_is_capped_and_counts_the_errors_that_it_omits() -> None:
+def test_the_error_cause_is_capped_in_errors_and_length_and_counts_the_errors_that_it_omits() -> (
+    None
+):
     faults = [Fault(f"$.field{i}", "required", "string", "missing") for i in range(50)]
     assert error_cause(faults[:2], "en") == (
         "$.field0: required field missing (expected: a text). $.field1: "

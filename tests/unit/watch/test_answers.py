@@ -26,7 +26,7 @@ def test_the_history_of_each_message_shows_its_reply_when_one_envelope_answers_s
         assert statuses(found)[0].state is state
 
 
-def test_an_acknowledgement_refused_by_the_hub_is_recorded_only_if_the_recipient_sent_it(
+def test_a_waiting_message_stores_the_code_of_a_refused_acknowledgement_only_from_its_recipient(
     store: Store,
 ) -> None:
     refused = {"action": "refused", "status_code": 300}

@@ -83,7 +83,7 @@ def of_samu(found: Judgement) -> ClientStatus:
         (NEVER_ACKNOWLEDGES, HUNG, {}, 60, Reason.NOT_READING),
     ),
 )
-def test_a_message_becomes_overdue_exactly_at_its_deadline_and_the_warning_gives_the_reason(
+def test_a_message_becomes_overdue_exactly_at_its_deadline_and_the_notice_gives_the_reason(
     client: Client,
     seen: ClientObservation | None,
     fields: dict[str, Any],
@@ -159,7 +159,7 @@ def test_an_overdue_notice_says_when_the_outage_began_and_whether_the_message_is
 
 
 @pytest.mark.parametrize(("sender", "is_told"), ((replace(HUB, notices=False), False), (HUB, True)))
-def test_a_message_counts_as_overdue_even_when_no_warning_is_sent_to_its_sender(
+def test_a_message_counts_as_overdue_even_if_its_sender_disabled_notices_or_already_got_one(
     sender: Client, is_told: bool
 ) -> None:
     found = judged(READS, message(70, is_told=is_told), sender=sender)
@@ -212,7 +212,9 @@ def test_client_status_names_each_vhost_where_messages_wait_with_its_own_cause()
     assert (absent.vhosts, absent.messages) == (("w", "v"), 2)
 
 
-def test_a_lost_message_is_reported_to_a_known_sender_even_if_it_has_disabled_warnings() -> None:
+def test_a_lost_message_is_reported_to_a_known_sender_even_if_the_sender_has_disabled_notices() -> (
+    None
+):
     lost = message(5, is_lost=True, reader="", inbox_vhost="")
     found = judged(
         READS, replace(lost, stamp=HUB_NOW - 4), lost, sender=replace(HUB, notices=False)
@@ -237,7 +239,9 @@ def test_the_stall_time_of_an_inbox_grows_until_a_message_leaves_it(
     assert replace(HUNG, still_seconds=0, **change).after(HUNG, 2).still_seconds == seconds
 
 
-def test_a_client_counts_as_connected_by_any_of_its_logins_and_dead_consumers_are_ignored() -> None:
+def test_an_unblocked_client_is_connected_by_any_of_its_logins_and_a_consumer_needs_a_channel() -> (
+    None
+):
     clients = tuple(
         Client(name, vhosts=("v", "w"), logins=logins, blocked=name == "blocked")
         for name, logins in {"a": ("x", "p"), "b": ("p",), "blocked": ("p",), "p": ("x",)}.items()
@@ -258,14 +262,18 @@ def test_a_client_counts_as_connected_by_any_of_its_logins_and_dead_consumers_ar
     }
 
 
-def test_every_client_gets_overdue_notices_in_the_first_batch_despite_a_flood() -> None:
+def test_a_clients_overdue_notice_is_in_the_first_batch_despite_a_flood_from_another_client() -> (
+    None
+):
     flood = [message(70 + number) for number in range(3 * TURN_MAX_REQUESTS)]
     own = message(61, client=SAMU.id)
     first, *others = in_turns(judged(READS, own, *flood).requests)
     assert first[-1][0] == own and len(others) == 2
 
 
-def test_a_flood_of_overdue_messages_uses_bounded_memory_and_hides_no_other_warning() -> None:
+def test_a_flood_of_overdue_messages_uses_bounded_memory_and_hides_no_other_senders_notice() -> (
+    None
+):
     count = 8 * DUE_MAX
     waiting = (
         message(61 + number, id=f"{number:0250}", client=HUB.id if number else SAMU.id)
@@ -308,9 +316,10 @@ def test_if_the_hub_refuses_an_ack_the_sender_is_warned_and_the_recipient_stays_
 
 @pytest.mark.parametrize("setting", ("reports", "notices"))
 @pytest.mark.parametrize("is_blocked", (True, False))
-def test_a_warning_that_a_sender_disabled_is_logged_only_if_nothing_else_alerts_the_on_call(
+def test_a_notice_that_its_sender_disabled_is_requested_for_a_blocked_but_not_an_absent_recipient(
     setting: str, is_blocked: bool
 ) -> None:
+    """The hub then logs the notice, because nothing else alerts the operator."""
     found = judged(
         ABSENT,
         message(60),
@@ -320,9 +329,7 @@ def test_a_warning_that_a_sender_disabled_is_logged_only_if_nothing_else_alerts_
     assert [request.reason for _, request in found.requests] == [Reason.BLOCKED] * is_blocked
 
 
-def test_a_refused_acknowledgement_is_logged_even_if_the_sender_has_disabled_error_reports() -> (
-    None
-):
+def test_a_notice_of_a_refused_ack_is_requested_even_if_the_sender_disabled_reports() -> None:
     found = judged(READS, message(60, ack_refusal_code=300), sender=replace(HUB, reports=False))
     assert [request.reason for _, request in found.requests] == [Reason.ACK_REFUSED]
 
@@ -355,7 +362,7 @@ def test_an_inbox_does_not_count_as_stalled_for_the_time_in_which_it_was_empty(
         (None, 10, False),
     ),
 )
-def test_a_notice_says_that_a_message_left_its_inbox_only_if_the_broker_has_had_time_to_count_it(
+def test_a_notice_says_that_a_message_left_its_inbox_only_if_the_inbox_is_empty_10_s_later(
     seen: ClientObservation | None, age_seconds: int, has_left: bool
 ) -> None:
     ((_, request),) = judged(seen, message(age_seconds), deadlines=(Deadline("*", 5),)).requests
@@ -422,9 +429,10 @@ def test_an_absent_client_is_shown_with_a_broken_link_only_if_a_link_sends_to_it
         (SAMU, None, 70),
     ),
 )
-def test_a_client_status_is_dated_from_the_earliest_time_that_the_watch_can_vouch_for(
+def test_a_client_problem_is_dated_from_the_observed_absence_or_stall_or_else_the_late_message(
     client: Client, seen: ClientObservation | None, seconds: int
 ) -> None:
+    """For a blocked client that the watch has not observed, the problem is dated now."""
     assert of_samu(judged(seen, message(70), client=client)).since == NOW - seconds
     assert of_samu(judged(READS)).since is None
 
@@ -444,7 +452,9 @@ def test_a_vhost_in_which_a_client_no_longer_receives_counts_only_while_messages
     assert of_samu(judged(READS, client=moved, elsewhere=elsewhere)).vhosts == vhosts
 
 
-def test_an_idle_client_that_is_absent_from_one_of_its_vhosts_has_that_one_status() -> None:
+def test_an_idle_client_absent_from_one_of_its_vhosts_is_listed_only_as_not_connected_there() -> (
+    None
+):
     elsewhere = {("w", SAMU.id): replace(ABSENT, messages=0)}
     found = of_samu(judged(READS, client=replace(SAMU, vhosts=("v", "w")), elsewhere=elsewhere))
     assert (found.reason, found.vhosts) == (Reason.NOT_CONNECTED, ("w",))
@@ -494,7 +504,9 @@ def test_a_case_that_has_overtaken_a_backlog_of_positions_is_taken_for_read() ->
     assert judged(seen, message(70), client=NEVER_ACKNOWLEDGES).gone == [message(70).rowid]
 
 
-def test_an_old_status_is_taken_for_read_while_its_reader_works_through_positions() -> None:
+def test_an_old_vehicle_status_counts_as_read_behind_positions_unless_the_inbox_is_stalled() -> (
+    None
+):
     status = message(70, use_case="RS-SR")
     reading = replace(READS, messages=5000, ready_positions=4900, ready_others=0)
     assert judged(reading, status).gone == [status.rowid]

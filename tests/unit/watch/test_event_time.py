@@ -111,7 +111,7 @@ def test_the_delivery_watch_tracks_a_bounded_number_of_restarted_workers() -> No
     assert len(time.workers) == WORKERS_MAX
 
 
-def test_event_batch_routing_keys_of_this_and_the_previous_release_are_parsed() -> None:
+def test_an_event_batch_routing_key_is_parsed_and_a_malformed_key_is_rejected() -> None:
     assert Stamp.of("host/0.a:7:1500:2000") == Stamp("host/0.a", 7, 1.5, 2.0)
     for key in ("", "a:1", "a:b:c"):
         with pytest.raises(ValueError):  # noqa: PT011

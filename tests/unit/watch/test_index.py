@@ -78,7 +78,7 @@ def test_the_event_index_finds_a_message_and_its_replies_by_any_id(
     assert ids(index.find({"nobody"})) == []
 
 
-def test_event_search_filters_by_sender_recipient_and_time_with_the_newest_first(
+def test_event_search_filters_by_party_time_and_outcome_and_pages_with_the_newest_first(
     index: Index,
 ) -> None:
     index.add(
@@ -132,7 +132,7 @@ def test_an_event_reader_sees_a_gap_after_the_event_database_is_recreated(
     assert ids(found) == [f"{A}_2"] and found.oldest > index.last + 1
 
 
-def test_an_event_consumer_still_gets_events_after_the_monitor_switches_to_an_older_database(
+def test_an_event_reader_still_gets_events_after_switching_to_an_older_event_database(
     index: Index, tmp_path: Path
 ) -> None:
     index.add(batch(event(1)), T0)
@@ -164,7 +164,7 @@ def test_an_invalid_event_query_is_answered_with_http_bad_request(file: Path) ->
             assert page(port, f"/events?{text}")[0] == 400, text
 
 
-def test_event_search_finds_undeliverable_reports_by_their_flag_and_not_by_their_ids(
+def test_event_search_finds_undeliverable_reports_and_is_not_fooled_by_an_id_that_mimics_the_flag(
     index: Index,
 ) -> None:
     recorded = [

@@ -65,7 +65,9 @@ def client(port: int, tmp_path: Path) -> WatchClient:
     return WatchClient(WatchConfig(port=port, token_file=secret_file(tmp_path, WATCH_TOKEN)))
 
 
-def test_every_metric_of_the_delivery_watch_is_exported(port: int) -> None:
+def test_every_metric_of_the_delivery_watch_is_exported_and_a_healthy_client_is_not_named(
+    port: int,
+) -> None:
     status, text = page(port, "/metrics")
     assert status == 200
     for metric in METRICS:
@@ -121,7 +123,7 @@ def test_a_delivery_watch_that_receives_no_events_publishes_no_client_status(
     assert (client.summary().hears, client.summary().verdicts) == (False, [])
 
 
-def test_a_damaged_database_gives_http_503_and_is_rebuilt_while_metrics_are_still_served(
+def test_a_damaged_database_gives_http_503_and_is_flagged_while_metrics_are_still_served(
     port: int, findings: Findings, store: Store
 ) -> None:
     store.database.execute("UPDATE event SET fields = x'c1'")

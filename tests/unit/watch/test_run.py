@@ -28,7 +28,7 @@ def started(file: Path) -> closing[Watch]:
     return closing(Watch(Config(watch=WatchConfig(file=file))))
 
 
-def test_a_standby_monitor_reports_lost_messages_that_the_active_monitor_does_not_know(
+def test_a_standby_watch_reports_after_a_delay_the_lost_messages_that_the_active_watch_did_not(
     store: Store, file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(run, "publish_requests", publish := AsyncMock())
@@ -83,7 +83,7 @@ def test_the_last_stored_stream_entry_is_not_processed_again_after_resubscribing
     assert taken == [entry(8)]
 
 
-def test_a_standby_monitor_takes_over_from_a_silent_lock_holder_until_an_active_one_appears(
+def test_a_standby_watch_takes_over_from_a_silent_lock_holder_until_an_active_watch_appears(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The broker does not free the lock while the node of its holder is down."""

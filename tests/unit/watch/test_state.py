@@ -210,7 +210,7 @@ def states_of(events: list[MessageEvent]) -> list[tuple[str, State]]:
     ],
     ids=str,
 )
-def test_only_an_accepted_answer_from_the_recipient_to_the_sender_ends_a_message(
+def test_only_an_accepted_answer_from_recipient_to_sender_marks_a_message_acknowledged_or_failed(
     action: str, changes: dict[str, str], state: State
 ) -> None:
     facts = common("b_1", SAMU, SDIS, kind="Ack", references="a_1") | changes

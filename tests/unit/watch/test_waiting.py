@@ -62,7 +62,7 @@ def test_a_refusal_or_dead_letter_stops_overdue_tracking_until_the_message_is_re
     ("end", "ids"),
     ((answer("1", kind="Error"), ["1"]), (event("1", NOW + 1, **DEATH), ["1"]), (answer("1"), [])),
 )
-def test_overdue_tracking_resumes_for_a_resent_message_even_if_its_inbox_is_full(
+def test_a_resent_message_that_is_retried_or_parked_is_tracked_again_unless_it_was_acknowledged(
     store: Store, end: MessageEvent, ids: list[str], action: str
 ) -> None:
     take(store, event("1"), end, event("1", NOW - 1, action))
@@ -82,7 +82,7 @@ def test_a_consumed_message_answered_with_an_error_is_listed_as_failed_and_track
     assert waiting_ids(store) == ["1"]
 
 
-def test_overdue_tracking_handles_an_acknowledgement_seen_before_the_resent_message(
+def test_a_resent_message_is_not_tracked_if_its_acknowledgement_was_seen_first(
     store: Store,
 ) -> None:
     take(store, event("1"), answer("1", kind="Error"), answer("1", NOW + 10), event("1", NOW + 9))
@@ -166,7 +166,7 @@ def test_a_sender_that_missed_the_error_reply_of_its_recipient_still_gets_an_ove
 
 
 @pytest.mark.parametrize("action", ("noticed", "unreported"))
-def test_a_duplicate_of_an_overdue_message_causes_no_second_warning_to_its_sender(
+def test_a_duplicate_of_an_overdue_message_causes_no_second_notice_to_its_sender(
     store: Store, action: str
 ) -> None:
     take(store, event("1"), event("1", action=action), event("1", NOW + 5))
@@ -177,7 +177,7 @@ def test_a_duplicate_of_an_overdue_message_causes_no_second_warning_to_its_sende
 @pytest.mark.parametrize(
     ("end", "readers"), (("forwarded", [SAMU.id]), ("refused", []), ("expired", []))
 )
-def test_a_parked_message_is_tracked_without_being_assigned_to_an_inbox(
+def test_a_parked_message_is_tracked_without_an_inbox_until_it_is_forwarded_refused_or_expired(
     store: Store, recipient: str, end: str, readers: list[str]
 ) -> None:
     take(store, event("1", action="parked", recipient=recipient, sender=SDIS if recipient else ""))
@@ -190,7 +190,7 @@ def test_a_parked_message_is_tracked_without_being_assigned_to_an_inbox(
     ("reason", "status_code", "ids"),
     (("report_refused", 300, []), ("poison", 0, []), ("poison", 500, ["1"])),
 )
-def test_an_error_report_parked_without_parsing_is_not_tracked_for_acknowledgement(
+def test_a_message_parked_without_parsing_is_tracked_only_if_its_sender_was_told_that_it_is_parked(
     store: Store, reason: str, status_code: int, ids: list[str]
 ) -> None:
     take(
@@ -307,7 +307,7 @@ def test_an_overfull_tracking_table_drops_vehicle_positions_before_emergency_cas
     assert store.waiting.trim(1.0) == 2 and waiting_ids(store) == ["at-2", "case", "own"]
 
 
-def test_a_flood_of_replies_does_not_make_the_monitor_forget_an_acknowledged_message(
+def test_a_flood_of_replies_does_not_make_the_watch_forget_an_acknowledged_message(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(waiting, "ROWS_MAX", 3)
@@ -338,7 +338,9 @@ def test_messages_that_their_recipient_answered_with_a_refusal_or_an_error_are_l
     assert [row[0] for row in store.waiting.failed()] == ["2", "1"]
 
 
-def test_a_new_pending_message_never_reuses_the_row_id_of_an_overdue_one(store: Store) -> None:
+def test_marking_an_already_answered_message_as_notified_does_not_mark_a_newer_message(
+    store: Store,
+) -> None:
     take(store, event("late"))
     (late,) = store.waiting.all()
     take(store, answer("late"), event("new"))
@@ -356,7 +358,7 @@ def test_a_resent_message_is_tracked_even_if_its_event_precedes_the_first_dead_l
 
 
 @pytest.mark.parametrize("kind", ("Ack", "Error", "Report", ""))
-def test_a_reply_refused_by_the_hub_is_recorded_whatever_its_message_kind(
+def test_a_waiting_message_stores_the_error_code_of_a_refused_reply_of_any_kind(
     store: Store, kind: str
 ) -> None:
     take(store, event("1"), answer("1", action="refused", kind=kind, status_code=300))
@@ -371,7 +373,7 @@ def test_an_acknowledgement_that_its_inbox_dead_letters_does_not_count_as_refuse
 
 
 @pytest.mark.parametrize(("action", "left"), (("forwarded", []), ("parked", ["1"])))
-def test_a_dead_letter_that_was_not_decoded_ends_only_a_message_that_was_in_an_inbox(
+def test_an_undecoded_dead_letter_stops_the_tracking_of_a_delivered_but_not_a_parked_message(
     store: Store, action: str, left: list[str]
 ) -> None:
     take(store, event("1", action=action), event("1", NOW + 1, recipient="", sender="", **DEATH))
@@ -397,7 +399,7 @@ def test_a_waiting_message_keeps_its_lifetime_and_its_route(store: Store) -> Non
     assert (newer.sender, newer.inbox_vhost, newer.is_told) == (HUB.id, "v", False)
 
 
-def test_an_error_report_in_the_name_of_one_party_of_a_partner_hub_ends_no_other_wait(
+def test_an_error_report_from_another_party_of_a_partner_hub_does_not_cancel_the_overdue_notice(
     store: Store,
 ) -> None:
     report = answer("1", kind="Error", sender="fr.fire.other", client=HUB.id, recipient=SAMU.id)
@@ -415,14 +417,14 @@ def test_a_parked_message_is_still_tracked_when_a_worker_receives_it_again(store
     (event("1", NOW + 1, "refused"), event("1", NOW + 1, "expired")),
     ids=("refused", "expired"),
 )
-def test_only_a_dead_letter_moves_the_deadline_of_a_message_to_its_resent_copy(
+def test_a_refusal_or_expiry_outside_an_inbox_does_not_move_the_deadline_to_a_resent_copy(
     store: Store, other: MessageEvent
 ) -> None:
     take(store, event("1"), event("1", NOW + 2), other)
     assert [message.at for message in store.waiting.all()] == [NOW]
 
 
-def test_a_resent_copy_that_is_only_parked_does_not_wait_in_place_of_a_dead_letter(
+def test_a_dead_lettered_message_whose_resent_copy_is_parked_is_not_tracked_as_in_an_inbox(
     store: Store,
 ) -> None:
     take(store, event("1"), event("1", NOW + 2, "parked"), event("1", NOW + 1, **DEATH))
@@ -449,7 +451,7 @@ def test_messages_skipped_by_the_rate_limit_are_counted_only_if_delivered_and_no
 
 
 @pytest.mark.parametrize("admitted", ((False, True), (True, False)))
-def test_an_answer_to_several_messages_is_kept_only_if_all_are_within_the_rate_limit(
+def test_an_answer_to_several_untracked_messages_is_dropped_if_any_part_exceeds_the_rate_limit(
     store: Store, admitted: tuple[bool, bool]
 ) -> None:
     verdicts = iter(admitted)

@@ -18,7 +18,7 @@ def test_no_french_text_uses_a_synonym_of_a_glossary_word() -> None:
     assert {name: words for name, words in found.items() if words} == {}
 
 
-def test_the_page_of_first_day_errors_names_a_missing_certificate_and_a_missing_tls() -> None:
+def test_the_french_troubleshooting_page_mentions_the_missing_certificate_alert_and_amqps() -> None:
     page = (ROOT / "docs/fr/premier-jour.md").read_text()
     assert "alert certificate required" in page
     assert "`amqps://`" in page

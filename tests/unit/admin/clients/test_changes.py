@@ -53,7 +53,7 @@ def test_adding_vhosts_to_a_client_keeps_its_existing_ones() -> None:
 @pytest.mark.parametrize(
     ("vhost", "receives"), [("w", ["v"]), ("fire", ["v"]), ("gps", ["v", "gps"])]
 )
-def test_a_client_receives_on_an_added_vhost_only_if_it_serves_a_new_group_of_services(
+def test_a_client_receives_on_an_added_vhost_only_if_its_other_vhosts_cannot_serve_that_perimeter(
     vhost: str, receives: list[str]
 ) -> None:
     (client,) = added((A,), Wanted(A.id, (vhost,)))
@@ -63,7 +63,7 @@ def test_a_client_receives_on_an_added_vhost_only_if_it_serves_a_new_group_of_se
     )
 
 
-def test_a_new_client_receives_on_the_first_vhost_listed_for_each_group_of_services() -> None:
+def test_a_new_client_receives_on_the_first_vhost_listed_for_each_perimeter() -> None:
     (client,) = added((), Wanted(A.id, ("w", "v", "fire", "gps")))
     assert client.receives == ("w", "fire", "gps")
 
@@ -84,7 +84,7 @@ def test_clients_add_refuses_to_turn_a_production_client_into_a_test_client() ->
     assert added((A,), Wanted(A.id, ("v",), test=True)) == (A,)
 
 
-def test_removing_several_clients_fails_entirely_if_one_is_unknown() -> None:
+def test_removing_clients_accepts_current_and_former_ones_and_fails_if_any_is_unknown() -> None:
     assert without_clients((A, B, C), [A.id, C.id], ()) == (B,)
     assert without_clients((A, B), [B.id, C.id], [C.id]) == (A,), (
         "one that was removed before may be removed again"

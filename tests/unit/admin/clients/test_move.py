@@ -39,7 +39,7 @@ def test_moving_a_client_changes_only_its_receiving_vhost_and_is_reversible(
         (A.id, "new", "typo", "new cannot take the place of 'typo'"),
     ],
 )
-def test_a_move_that_would_leave_a_client_without_a_route_is_refused(
+def test_moving_an_unknown_client_or_to_an_unknown_forbidden_or_incompatible_vhost_is_refused(
     client: str, to: str, away_from: str, why: str
 ) -> None:
     with pytest.raises(NotPossible, match=why):

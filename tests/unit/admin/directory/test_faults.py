@@ -44,7 +44,7 @@ def faults(*clients: Client, former: tuple[Former, ...] = (), **others: Any) -> 
         ("v", "w", "receives on 'w', which is not in its vhosts"),
     ],
 )
-def test_a_client_needs_an_unambiguous_receiving_vhost_among_its_vhosts_of_the_same_purpose(
+def test_a_client_needs_known_vhosts_and_must_say_on_which_of_them_it_receives_each_perimeter(
     vhosts: str, receives: str, fault: str
 ) -> None:
     client = replace(A, vhosts=tuple(vhosts.split()), receives=tuple(receives.split()))
@@ -91,7 +91,7 @@ def test_the_directory_rejects_an_unknown_message_type_among_those_that_a_client
     assert "declines the unknown 'RS-dr'" in str(fault)
 
 
-def test_a_directory_must_have_a_vhost_and_may_define_its_own_groups_of_message_types() -> None:
+def test_a_directory_must_have_a_vhost_and_may_define_its_own_perimeters() -> None:
     assert faults(vhosts=()) == ["vhost: the directory has none"]
     assert (
         faults(vhosts=(Vhost("y", "v3", "15-X"),), perimeters=(Perimeter("15-X", ("RS-EDA",)),))

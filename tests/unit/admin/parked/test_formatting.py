@@ -50,7 +50,9 @@ def test_parked_message_details_show_history_expiry_size_and_hash() -> None:
     ("ms", "text"),
     [(0, "?"), (-1, "?"), (10**18, "?"), (1_700_000_000_000, "2023-11-14 22:13:20Z")],
 )
-def test_timestamps_of_parked_messages_are_formatted_as_utc_dates(ms: int, text: str) -> None:
+def test_a_parked_timestamp_is_shown_as_a_utc_date_or_as_a_question_mark_if_out_of_range(
+    ms: int, text: str
+) -> None:
     assert moment(ms) == text
 
 

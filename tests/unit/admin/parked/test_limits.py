@@ -31,7 +31,7 @@ def theirs(priority: int, limit: int = 5, pattern: str = ".*", apply_to: str = "
         ((), (theirs(0, NO_DELIVERY_LIMIT), theirs(0)), True),
     ),
 )
-def test_the_delivery_limit_check_considers_every_policy_that_the_broker_may_have_applied(
+def test_a_foreign_delivery_limit_is_dangerous_if_its_policy_may_apply_to_the_parking_queue(
     policies: tuple[Policy, ...], operators: tuple[Policy, ...], is_dangerous: bool
 ) -> None:
     danger = explain_danger({"arguments": {}}, (*OURS, *policies), operators)

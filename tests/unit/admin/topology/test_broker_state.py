@@ -35,7 +35,7 @@ def test_reading_the_broker_state_ignores_fields_added_by_newer_rabbitmq_version
     )
 
 
-def test_reading_the_broker_state_skips_default_and_exchange_to_exchange_bindings(
+def test_reading_the_broker_state_skips_the_bindings_of_the_default_exchange(
     api: FakeManagement,
 ) -> None:
     api.vhosts["v"]["bindings"]["e", "q", "k"] = True
@@ -62,7 +62,7 @@ def test_reading_the_broker_state_marks_a_missing_vhost_as_absent(api: FakeManag
         ([{"running": True, "disk_free": 9, "disk_free_limit": 4}, {"running": True}], 5),
     ],
 )
-def test_free_disk_space_is_that_of_the_fullest_running_node(
+def test_free_disk_space_is_the_smallest_margin_above_the_disk_limit_among_the_running_nodes(
     api: FakeManagement, nodes: list[dict[str, Any]], free: int | None
 ) -> None:
     api.nodes = nodes

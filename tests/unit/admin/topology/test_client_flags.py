@@ -56,7 +56,7 @@ def broker(now: Version, **parts: Any) -> Actual:
         pytest.param([], A, False, id="new"),
     ],
 )
-def test_a_client_counts_as_unblocked_if_its_last_known_state_was_blocked(
+def test_a_change_unblocks_a_client_only_if_it_clears_a_block_in_the_last_known_state(
     states: list[Client | None], wanted: Client, is_unblocked: bool
 ) -> None:
     assert unblocked(history(*states), content(B, wanted)) == [A.id] * is_unblocked
@@ -80,7 +80,9 @@ def test_without_the_directory_a_block_is_recognised_by_inboxes_that_no_client_m
     assert shut_out(broker(history(*states)), content(B, wanted)) == [A.id] * is_shut_out
 
 
-def test_inboxes_that_an_interrupted_first_apply_left_are_not_taken_for_a_block() -> None:
+def test_inboxes_left_by_an_interrupted_first_apply_do_not_make_their_client_count_as_blocked() -> (
+    None
+):
     exchanges = broker(version(A)).vhosts[VHOST].exchanges
     early = tuple(each for each in exchanges if each.name != names.ENTRANCE)
     assert shut_out(broker(version(A), exchanges=early, rights=frozenset()), content(A)) == []

@@ -176,7 +176,9 @@ def test_a_former_client_is_not_forgotten_while_its_dispatch_queue_may_hold_mess
     assert not is_forgotten(REMOVED, A.dispatch_queue, messages=messages)
 
 
-def test_queues_that_stay_in_use_do_not_keep_a_former_client_in_the_directory() -> None:
+def test_a_former_client_expires_despite_messages_in_current_inboxes_or_a_dispatch_consumer() -> (
+    None
+):
     assert is_forgotten(REMOVED, B.inboxes[0], messages=1)
     assert is_forgotten(REMOVED, A.dispatch_queue, consumers=1)
     assert is_forgotten(NEW_KEY, MESSAGE, messages=1)

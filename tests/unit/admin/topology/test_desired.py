@@ -79,9 +79,10 @@ def test_the_inbox_policy_matches_no_queue_other_than_inboxes(
     )
 
 
-def test_every_queue_of_messages_has_reject_publish_a_size_limit_and_a_delivery_limit(
+def test_every_quorum_queue_has_a_size_limit_a_delivery_limit_and_its_overflow_mode(
     desired: DesiredVhost,
 ) -> None:
+    """The overflow mode is `reject-publish`, except for `CASES_COPY`, which has `drop-head`."""
     for queue in queues_of(desired):
         definition = policy_of(desired, queue.name).definition
         assert definition["overflow"] == (
@@ -308,7 +309,7 @@ LONGEST_ID = "fr.health." + "x" * (names.NAME_MAX_BYTES - len("fr.health." + ".o
 @pytest.mark.parametrize(
     "client_id", ["fr.x.info", "fr.x.ack", "fr.attack", "fr.x.message", "unknown.x", LONGEST_ID]
 )
-def test_a_dispatch_queue_has_its_own_policy_and_no_other_reader_whatever_its_clients_id(
+def test_a_dispatch_queue_gets_the_dispatch_policy_and_no_client_reader_whatever_the_client_id(
     client_id: str,
 ) -> None:
     client = Client(client_id)

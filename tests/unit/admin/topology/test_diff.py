@@ -599,7 +599,9 @@ def test_the_disk_budget_is_checked_only_when_hub_queues_or_limits_change(config
     assert [type(o) for o in raised.operations] == [PutPolicy] and raised.faults
 
 
-def test_the_first_directory_is_refused_with_every_client_that_it_omits(config: Config) -> None:
+def test_the_refusal_of_a_first_directory_names_every_client_on_the_broker_that_it_omits(
+    config: Config,
+) -> None:
     faults = plan(config, version(), None, applied(config, version(A, B))).faults
     assert [fault.path for fault in faults] == [f"[v] client {B.id}", f"[v] client {A.id}"]
 

@@ -140,7 +140,7 @@ def test_an_outdated_client_directory_file_that_reverts_nothing_is_applied(confi
         ({"perimeters": (Perimeter("15-X", ("RS-EDA",)),)}, "perimeter 15-X"),
     ],
 )
-def test_an_outdated_directory_file_does_not_silently_remove_a_vhost_link_or_vhost_category(
+def test_an_outdated_directory_file_does_not_silently_remove_a_vhost_a_link_or_a_perimeter(
     config: Config, stream: dict[int, Version], theirs: dict[str, Any], name: str
 ) -> None:
     partner = replace(FIRE, vhosts=(VHOST,))
@@ -152,7 +152,7 @@ def test_an_outdated_directory_file_does_not_silently_remove_a_vhost_link_or_vho
     assert edit_of(config, old, Others.REPLACE)(now) == old.content
 
 
-def test_an_outdated_directory_file_does_not_revert_a_client_move(
+def test_an_outdated_directory_file_that_would_revert_a_client_move_is_refused(
     config: Config, stream: dict[int, Version]
 ) -> None:
     both = replace(A, vhosts=(VHOST, "w"), receives=(VHOST,))

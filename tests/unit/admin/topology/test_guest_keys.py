@@ -58,14 +58,16 @@ def test_only_a_downloaded_key_that_is_still_valid_keeps_its_client_from_becomin
     assert refusal(config, REAL) == ""
 
 
-def test_the_login_of_a_test_client_reaches_no_real_client_by_another_way(config: Config) -> None:
+def test_giving_the_login_of_a_present_or_removed_test_client_to_a_real_client_is_refused(
+    config: Config,
+) -> None:
     assert refusal(config, TEST, Client("fr.health.samu060", logins=(TEST.id,)))
     removed = replace(BEFORE, content=Content(), former=(Former(TEST, NOW),))
     assert refusal(config, REAL, before=removed)
     assert refusal(config, REAL, before=replace(removed, content=Content((REAL,)))) == ""
 
 
-def test_a_command_without_the_sandboxs_audit_log_takes_every_key_for_handed_out(
+def test_without_the_sandbox_audit_log_any_key_of_a_test_client_keeps_it_from_becoming_real(
     config: Config, authority: Authority
 ) -> None:
     assert "pki revoke" in refusal(config, REAL)

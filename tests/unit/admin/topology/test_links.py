@@ -115,7 +115,9 @@ def test_an_outbound_link_uses_the_remote_key_and_shovels_no_error_reports_if_th
     assert ends(made) == [("fr.fire.hub.in.message", "health"), ("fr.fire.hub.in.ack", "health")]
 
 
-def test_the_topology_plan_creates_link_shovels_only_when_they_are_missing(config: Config) -> None:
+def test_the_topology_plan_creates_only_missing_link_shovels_and_after_the_partners_rights(
+    config: Config,
+) -> None:
     now = linked(A, FIRE)
     without = applied(config, linked(A, FIRE, links=()))
     todo = plan(config, now, now, without)

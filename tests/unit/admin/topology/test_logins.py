@@ -117,7 +117,9 @@ def test_a_client_leaving_a_vhost_reduces_the_permissions_of_its_login_only_ther
     assert result.lock_out == (only(A, lost=B, vhost="w"),)
 
 
-def test_closing_the_inboxes_of_one_client_keeps_the_other_clients_of_its_login() -> None:
+def test_closing_the_inboxes_of_a_client_narrows_a_shared_login_and_locks_out_an_unshared_one() -> (
+    None
+):
     actual = applied(CONFIG, version(A, B, C))
     for client, taken in ((B, only(A, lost=B)), (C, LockOut(C.id, VHOST))):
         assert next(iter(closing(actual, replace(client, vhosts=(VHOST,))))) == taken
@@ -236,7 +238,9 @@ def test_connections_that_a_failed_command_left_open_are_closed_by_the_next_plan
 
 
 @pytest.mark.parametrize("wider", ["configure", "write"])
-def test_a_user_that_may_do_more_than_a_client_is_not_taken_for_one(wider: str) -> None:
+def test_permissions_with_a_wider_configure_or_write_pattern_are_not_recognised_as_a_clients(
+    wider: str,
+) -> None:
     rights = login_rights(LOGIN, [A])
     assert is_client_permission(rights)
     assert not is_client_permission(replace(rights, **{wider: ".*"}))
@@ -253,12 +257,16 @@ def test_the_queue_names_in_a_permission_pattern_of_the_hub_are_read_back(
     assert named_in(names.exactly(*queues)) == queues
 
 
-def test_a_long_pattern_that_release_3_0_0_spelled_out_is_read_back() -> None:
+def test_queue_names_are_read_back_from_a_long_permission_pattern_written_by_release_3_0_0() -> (
+    None
+):
     queues = tuple(f"sdis-{number}-message" for number in range(100))
     assert named_in(f"^({'|'.join(queues)})$") == queues
 
 
-def test_one_client_of_a_hundred_is_removed_from_a_login_with_its_own_routing_key() -> None:
+def test_removing_a_client_with_a_custom_key_from_a_login_leaves_the_rights_of_the_99_others() -> (
+    None
+):
     others = [Client(f"fr.fire.sdis-{number}", logins=(LOGIN,)) for number in range(99)]
     both = login_rights(LOGIN, [B, *others]), login_topic_rights(LOGIN, [B, *others])
     assert without_client(*both, B.id) == (
@@ -267,7 +275,7 @@ def test_one_client_of_a_hundred_is_removed_from_a_login_with_its_own_routing_ke
     )
 
 
-def test_a_login_whose_clients_do_not_fit_into_a_pattern_is_refused_in_the_plan() -> None:
+def test_a_login_with_too_many_clients_for_one_permission_pattern_is_refused_in_the_plan() -> None:
     ids = (sha256(bytes(number)).hexdigest()[:20] for number in range(60))
     clients = [Client(f"fr.health.{each}", logins=(LOGIN,)) for each in ids]
     (fault,) = planned(version(C), C, *clients).faults

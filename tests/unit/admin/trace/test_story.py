@@ -44,7 +44,9 @@ def only(*events: MessageEvent) -> TracedMessage:
     return message
 
 
-def test_the_trace_command_does_not_call_an_unacknowledged_message_delivered() -> None:
+def test_trace_shows_an_unacknowledged_message_as_put_into_its_inbox_with_parties_and_stages() -> (
+    None
+):
     message = only(*passed("a_1", case_id="c_1"))
     assert message.state == "put into its inbox; no acknowledgement"
     assert (message.sender, message.recipient, message.use_case, message.case_id) == (
@@ -131,7 +133,9 @@ def test_the_trace_command_shows_a_negative_acknowledgement_even_among_positive_
     assert answer.stages[-1].detail == detail
 
 
-def test_the_trace_command_ignores_refused_acknowledgements_and_those_of_third_parties() -> None:
+def test_trace_ignores_acknowledgements_that_the_hub_refused_or_that_involve_a_third_party() -> (
+    None
+):
     stranger = passed("x_1", 1.0, sender="fr.health.samu770", kind="Ack", references="a_1")
     taken, _ = acknowledged("a_1")
     facts = common("ack-of-a_1", SAMU, SDIS, kind="Ack", references="a_1")
@@ -285,7 +289,9 @@ def test_the_trace_command_shows_the_cause_of_a_refusal_in_english() -> None:
     assert only(refused, *passed("a_1", 2.0)).cause == "", "it was corrected and sent again"
 
 
-def test_the_trace_command_shows_the_error_report_of_a_partly_delivered_message() -> None:
+def test_trace_shows_the_code_and_cause_reported_for_a_message_forwarded_with_parts_left_out() -> (
+    None
+):
     told = {"status_code": 600, "cause": "Sans lui. / Without it.", "queue": INBOX}
     (message,) = describe_messages([message_event("forwarded", at=at(9), **common("a_1") | told)])
     assert (message.cause, message.unreported, message.stages[0].detail) == (

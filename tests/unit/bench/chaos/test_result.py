@@ -90,7 +90,7 @@ def test_a_fault_without_recovery_fails_the_chaos_run() -> None:
 
 
 @pytest.mark.parametrize("idle", ["unsettled", "unconfirmed", "owed"])
-def test_a_chaos_fault_on_an_idle_hub_counts_as_untested_until_repeated_under_load(
+def test_a_chaos_fault_under_too_little_load_counts_as_untested_until_repeated_under_enough(
     idle: str,
 ) -> None:
     weak = strike(**{idle: 49})

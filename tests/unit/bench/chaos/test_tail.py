@@ -79,7 +79,7 @@ def test_the_chaos_monitor_reads_each_new_journal_record_once(written: Written) 
     assert tail.owed == 1 and not tail.owes_nothing_before(at(3))
 
 
-def test_the_chaos_monitor_handles_duplicates_and_deliveries_before_their_confirm(
+def test_the_chaos_monitor_does_not_wait_for_a_message_that_arrived_twice_before_its_confirm(
     written: Written,
 ) -> None:
     written.read(1, 1)
@@ -139,7 +139,9 @@ def test_the_delivery_gap_ignores_idle_inboxes_and_counts_a_resend_from_its_firs
     assert tail.gaps(at(5), at(20_000))[1] == pytest.approx(0.3)
 
 
-def test_the_chaos_monitor_can_discard_old_arrivals(written: Written) -> None:
+def test_the_chaos_monitor_does_not_measure_a_gap_from_an_arrival_that_it_has_discarded(
+    written: Written,
+) -> None:
     written.read(1, 0, place=3)
     tail = Tail(written.paths)
     tail.advance(at(9500))

@@ -13,7 +13,9 @@ LEADERS = {
 }
 
 
-def test_the_chaos_test_ranks_nodes_by_the_number_of_hub_queues_they_lead() -> None:
+def test_chaos_ranks_nodes_by_ascending_number_of_hub_queues_led_and_does_not_count_inboxes() -> (
+    None
+):
     hub: Any = SimpleNamespace(vhost="v")
     cluster: Any = SimpleNamespace(nodes=NODES, leaders=lambda vhost: LEADERS)
     router: Any = None

@@ -134,7 +134,7 @@ def _named(matchers: list[Any]) -> set[str]:
     return set().union(*by_word.values())
 
 
-def test_the_watchdog_is_called_at_every_tick_of_its_route() -> None:
+def test_the_watchdog_route_repeats_its_notification_at_every_one_minute_group_interval() -> None:
     """Alertmanager repeats only at a tick at which more than `repeat_interval` has passed."""
     (route,) = (
         each for each in load(ALERTMANAGER)["route"]["routes"] if each["receiver"] == "watchdog"

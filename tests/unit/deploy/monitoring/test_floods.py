@@ -61,7 +61,7 @@ def test_a_flood_that_delays_no_case_gets_a_warning_that_names_only_the_flooder_
     [("1x8 0x100", "0.05x100", "45s"), ("1x100", "0x100", "195s"), ("1x9 0x100", "0.05 0x100", "")],
     ids=("it piles up", "it does not end", "a burst that is read at once"),
 )
-def test_a_flood_of_cases_pages_with_the_name_of_the_sender_behind_a_partner_hub(
+def test_a_flood_of_cases_pages_and_names_the_party_behind_the_hub_but_a_short_burst_does_not(
     flooding: str, unread: str, paged_at: str, tmp_path: Path
 ) -> None:
     labels = {"sender": "fr.health.fire", "party": "fr.fire.sdis76", "queue": f"{SAMU}.in.message"}
@@ -117,7 +117,7 @@ def test_the_quota_warning_about_unread_answers_does_not_name_the_client_that_an
         ),
     ],
 )
-def test_the_page_about_an_undeliverable_report_names_who_can_mend_the_fault(
+def test_the_page_about_an_undeliverable_report_names_the_sending_party_or_the_recipient(
     name: str, summary: str, tmp_path: Path
 ) -> None:
     series = {f'hubex_unreported_total{{{VHOST},sender="fr.health.fire",{name}="fr.x"}}': "1x200"}

@@ -113,7 +113,7 @@ def expect_pages(hub: SimulatedHub, folder: Path, *pages: dict[str, str]) -> Non
 @pytest.mark.parametrize(
     "steps", [2 * HOUR, pytest.param(7 * DAY, marks=pytest.mark.long)], ids=("evening", "week")
 )
-def test_honest_traffic_with_bad_habits_pages_nobody_and_accuses_nobody_of_flooding(
+def test_harmless_absences_bursts_and_invalid_messages_raise_no_page_and_no_flood_alert(
     hub: SimulatedHub, tmp_path: Path, steps: int
 ) -> None:
     for step in range(steps):
@@ -183,7 +183,7 @@ FAULTS: Final[dict[Callable[[SimulatedHub, int], None], list[dict[str, str]]]] =
 
 
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.__name__)
-def test_one_real_fault_among_the_bad_habits_pages_and_names_who_can_mend_it(
+def test_a_real_fault_amid_harmless_traffic_pages_and_names_the_party_concerned(
     hub: SimulatedHub, tmp_path: Path, fault: Callable[[SimulatedHub, int], None]
 ) -> None:
     for step in range(10 * MINUTE):

@@ -85,7 +85,7 @@ def test_every_runbook_log_search_has_a_sample_log_line() -> None:
 
 
 @pytest.mark.parametrize("alert", LINES)
-def test_each_runbook_log_search_matches_its_sample_line_and_no_other(
+def test_each_runbook_log_search_matches_its_sample_line_and_not_a_forwarded_event(
     alert: str, tmp_path: Path
 ) -> None:
     look = LOOKS[alert].replace("SENDER", SENDER).replace("QUEUE", QUEUE)

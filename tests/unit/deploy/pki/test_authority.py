@@ -86,7 +86,9 @@ def test_private_files_of_the_certificate_authority_are_readable_only_by_their_o
     assert _mode(authority.folder) == _mode(authority.file(A).parent) == 0o700
 
 
-def test_a_client_gets_one_certificate_until_it_is_renewed_or_revoked(authority: Authority) -> None:
+def test_a_second_issue_for_a_client_is_refused_until_revoke_has_revoked_all_its_certificates(
+    authority: Authority,
+) -> None:
     first = authority.issue(A).read_bytes()
     with pytest.raises(PkiError, match="renew it"):
         authority.issue(A)
@@ -110,7 +112,7 @@ def test_revoking_a_certificate_does_not_affect_clients_with_similar_names(
     assert [each.name for each in authority.issued() if each.revoked is None] == [B, f"{A}0"]
 
 
-def test_the_old_and_the_new_certificate_authority_are_both_trusted_during_a_rotation(
+def test_both_authorities_are_trusted_during_a_rotation_until_the_old_one_is_retired(
     authority: Authority,
 ) -> None:
     old_server, old_client = authority.issue("broker", ("localhost",)), authority.issue(A)

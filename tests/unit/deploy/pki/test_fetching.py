@@ -146,7 +146,7 @@ def test_a_revocation_list_download_from_a_slow_server_times_out(
 
 
 @pytest.mark.parametrize("form", ["DER", "PKCS#7 in DER", "PKCS#7 in PEM"])
-def test_certificates_naming_revocation_list_sources_are_read_in_binary_and_bundle_formats(
+def test_revocation_list_fetching_reads_source_certificates_in_der_and_pkcs7_formats(
     site: Site, form: str
 ) -> None:
     client = signed(ISSUING, "CN=client", f"{site.url}/list")
@@ -185,7 +185,7 @@ def test_fetching_revocation_lists_does_not_copy_a_private_key_from_a_source_fil
     assert not any(b"PRIVATE" in file.read_bytes() for file in site.lists.iterdir())
 
 
-def test_revocation_list_files_are_renumbered_without_gaps_and_a_private_list_is_kept(
+def test_revocation_list_files_are_renumbered_and_a_valid_list_that_is_not_fetched_is_kept(
     site: Site,
 ) -> None:
     private = f"{making.issuer_hash(OTHER.certificate.subject)}.r"

@@ -194,7 +194,7 @@ def test_the_certificate_check_agrees_with_erlang_tls_on_client_chains(
     ("signer", "word"),
     [(ROOT, ""), (FOR_OTHERS, "permitted subtree"), (OLD_MIDDLE, "CN=old is expired")],
 )
-def test_the_certificate_check_applies_tls_client_rules_to_server_chains(
+def test_the_certificate_check_rejects_a_server_chain_with_an_expired_or_constrained_issuer(
     signer: Signer, word: str, key: Any
 ) -> None:
     hosts = x509.SubjectAlternativeName([x509.DNSName("localhost")])

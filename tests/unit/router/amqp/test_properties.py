@@ -409,7 +409,9 @@ def test_the_publish_sequence_number_is_read_back_from_the_published_properties(
 
 
 @pytest.mark.parametrize("value", (0, -1, "1", None, True))
-def test_a_basic_return_without_a_publish_sequence_header_is_malformed(value: object) -> None:
+def test_a_basic_return_with_a_missing_or_invalid_publish_sequence_header_is_malformed(
+    value: object,
+) -> None:
     with pytest.raises(MalformedProperties):
         publish_number(encoded(Basic.Properties(headers={"x-hub-publish": value})))  # type: ignore[dict-item]
     with pytest.raises(MalformedProperties):
@@ -420,7 +422,7 @@ def test_a_basic_return_without_a_publish_sequence_header_is_malformed(value: ob
 
 
 @pytest.mark.parametrize("kind", EVERY_TYPE)
-def test_the_parser_skips_header_values_of_every_amqp_type_and_detects_truncation(
+def test_the_parser_keeps_text_headers_skips_other_amqp_types_and_rejects_truncated_values(
     kind: str,
 ) -> None:
     value = kind.encode() + EVERY_TYPE[kind]
@@ -451,7 +453,9 @@ def deep(kind: bytes, levels: int) -> bytes:
 
 
 @pytest.mark.parametrize("kind", (b"F", b"A"))
-def test_the_parser_does_not_descend_into_deeply_nested_headers(kind: bytes) -> None:
+def test_a_deeply_nested_header_is_skipped_or_rejected_as_malformed_if_it_is_too_large(
+    kind: bytes,
+) -> None:
     within = deep(kind, (MAX_HEADER_BYTES - 100) // 6)
     assert parse(table(header(b"deep", within))).headers == ({}, {})
     hostile = deep(kind, 10_000)

@@ -21,6 +21,6 @@ def test_the_reconnect_backoff_resets_only_after_a_lasting_connection() -> None:
     assert backoff.seconds() <= 0.4
 
 
-def test_a_worker_never_pauses_for_more_than_two_seconds_however_long_the_outage() -> None:
+def test_the_default_reconnect_backoff_stays_within_two_seconds_however_long_the_outage() -> None:
     backoff = Backoff(clock=lambda: 0.0)
     assert max(backoff.seconds() for _ in range(100)) <= 2.0

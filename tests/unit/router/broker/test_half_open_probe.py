@@ -111,7 +111,7 @@ def test_an_inbox_probe_returns_the_outcome_that_the_broker_answers(
     tried(work, monkeypatch)
 
 
-def test_successive_inbox_probes_reuse_one_connection_and_its_sequence_numbers(
+def test_successive_inbox_probes_share_one_connection_and_ignore_answers_to_earlier_probes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async def work(probe: ProbeLink) -> None:

@@ -114,7 +114,7 @@ def test_a_corrupt_frame_aborts_the_connection_and_is_reported_once() -> None:
     "error, why",
     ((None, "connection lost"), (ConnectionResetError("secret"), "ConnectionResetError")),
 )
-def test_a_lost_connection_is_reported_once_with_its_exception_class(
+def test_a_lost_connection_is_reported_with_the_class_of_its_exception_but_not_its_text(
     error: Exception | None, why: str
 ) -> None:
     def work(ends: Ends) -> None:

@@ -218,7 +218,7 @@ def test_cancelling_a_request_becomes_free_text_if_the_target_schema_has_no_stat
 
 
 @pytest.mark.parametrize("said", ({"refused": True}, {"step": "ERREUR"}))
-def test_a_refusal_that_the_target_schema_cannot_express_does_not_become_an_acceptance(
+def test_a_negative_acknowledgement_is_not_convertible_to_a_schema_that_cannot_express_it(
     said: Body,
 ) -> None:
     answer = {"reference": {"distributionID": f"{SAMU_B}_1", **said}}
@@ -279,7 +279,9 @@ def test_conversion_is_refused_when_the_target_schema_cannot_express_that_a_call
     assert "would change its meaning" in refused.value.cause
 
 
-def test_conversion_never_replaces_the_urgency_flag_of_the_sender_with_the_default() -> None:
+def test_an_urgency_flag_that_the_target_schema_lacks_is_kept_as_text_and_not_made_standard() -> (
+    None
+):
     def narrow(holder: Schema) -> None:
         holder["properties"]["reporting"] = {"type": "string", "enum": ["STANDARD"]}
 
@@ -317,9 +319,10 @@ def test_a_vehicle_status_for_a_schema_without_vehicle_lists_is_refused_as_not_c
     assert "RS-SR has no conversion" in refused.value.cause
 
 
-def test_a_medical_note_missing_from_the_target_schema_is_dropped_instead_of_becoming_text() -> (
+def test_without_medical_notes_in_the_target_schema_notes_are_dropped_but_fire_text_is_kept() -> (
     None
 ):
+    """The free text of a fire service's case then goes to the free text of the location."""
     note = {
         "medicalNoteId": f"{SAMU_A}.medicalNote.1",
         "operator": {"role": "MEDECIN"},

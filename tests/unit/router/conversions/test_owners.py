@@ -67,7 +67,7 @@ def converted(way: Conversion, root: str, body: dict[str, Any]) -> list[dict[str
 
 
 @pytest.mark.parametrize(("source", "target"), list(permutations(SIDES, 2)), ids=str)
-def test_a_converted_value_still_shows_which_part_of_the_emergency_case_it_belongs_to(
+def test_a_converted_value_stays_with_the_id_of_its_patient_decision_vehicle_or_call(
     source: Side, target: Side
 ) -> None:
     way, checked, orphans = conversion(source, target), 0, set()

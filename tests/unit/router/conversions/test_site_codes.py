@@ -135,7 +135,7 @@ def test_a_translated_code_is_not_restored_from_a_label_that_the_hub_did_not_wri
     assert case["qualification"]["whatsHappen"] == expected
 
 
-def test_a_code_that_is_translated_only_on_the_way_back_also_survives_a_round_trip(
+def test_a_code_that_the_reverse_code_map_would_drop_still_survives_a_round_trip(
     packs: dict[str, Pack],
 ) -> None:
     sent, site, other = (

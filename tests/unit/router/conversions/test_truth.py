@@ -131,7 +131,9 @@ def test_a_fire_case_sent_to_an_ambulance_service_and_back_keeps_its_urgency_and
         sent = {"createCase": back}
 
 
-def test_converting_there_and_back_does_not_overwrite_the_first_emergency_call_of_a_case() -> None:
+def test_a_round_trip_does_not_give_the_first_call_the_place_and_incident_code_of_its_case() -> (
+    None
+):
     first = alert(
         location={"locID": "L0", "country": "BE", "name": "Mairie"},
         qualification=ARREST | {"riskThreat": [{"code": "R01", "label": "Risque"}]},
@@ -193,9 +195,7 @@ def test_an_acknowledgement_of_failure_becomes_a_refusal_in_schemas_without_a_pr
     assert (answer.get("refused"), set(made.lost), made.filled) == (refused, said.keys(), ())
 
 
-def test_the_vehicle_status_destination_known_is_converted_to_assessment_for_older_schemas() -> (
-    None
-):
+def test_the_vehicle_status_orientat_is_converted_to_bilan_for_older_schemas() -> None:
     state = {"datetime": CREATED, "status": "ORIENTAT"}
     status, made = convert(
         V3, V2, {"resourcesStatus": {"caseId": CASE, "resourceId": VEHICLE, "state": state}}

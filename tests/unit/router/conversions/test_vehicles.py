@@ -180,7 +180,7 @@ def test_vehicle_messages_redelivered_after_a_crash_give_the_same_vehicle_list(a
     assert statuses(to_fire(*messages)) == {"b": "ARRIVEE", "c": "PEC"}
 
 
-def test_a_late_vehicle_list_does_not_replace_a_newer_one() -> None:
+def test_a_late_vehicle_list_is_delivered_but_does_not_replace_the_stored_newer_list() -> None:
     old = listed(vehicle("old", LEFT)).replace(SENT.encode(), b"2026-01-12T08:00:00+00:00")
     assert statuses(to_fire(TWO, old)) == {"old": "DEPART", "a": "DEPART", "b": "DEPART"}
     assert statuses(to_fire(TWO, old, changed("a", "PEC", 3))) == {"a": "PEC", "b": "DEPART"}
@@ -259,7 +259,7 @@ def test_cancelling_a_past_mission_of_a_vehicle_keeps_the_newer_status_of_its_cu
     }
 
 
-def test_a_cancellation_dated_after_the_original_still_withdraws_its_vehicle_or_status() -> None:
+def test_a_cancellation_withdraws_a_vehicle_or_status_dated_before_it_but_no_later_status() -> None:
     made = to_fire(TWO, cancelled(listed(vehicle("a", datetime="2026-01-12T08:42:11+00:00"))))
     assert (read(made), made.left_out) == ({"a": read(to_fire(TWO))["a"]}, "")
     made = to_fire(TWO, cancelled(changed("a", "DEPART", 2)), changed("b", "PEC", 3))
@@ -326,7 +326,9 @@ def test_a_vehicle_status_from_a_sender_with_a_fast_clock_does_not_hide_the_real
         assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
 
 
-def test_a_stored_fleet_with_only_the_required_fields_is_read_and_written_back() -> None:
+def test_a_vehicle_state_stored_in_the_older_format_is_read_and_stays_readable_in_that_format() -> (
+    None
+):
     class Former(msgspec.Struct, array_like=True):
         id: str
         engaged_at: str | None

@@ -78,7 +78,7 @@ def test_removing_a_worker_without_queues_does_not_change_the_assignment(workers
     assert readers(QUEUES, ranking, "v") == found
 
 
-def test_adding_a_worker_moves_few_queues_beyond_those_it_takes() -> None:
+def test_adding_a_worker_moves_few_queues_between_the_existing_workers() -> None:
     """Equal loads cost some further changes of owner: a quarter of the queues at most here, on
     average."""
     further = []

@@ -257,7 +257,7 @@ def test_consumers_are_listed_each_second_after_a_change_or_a_failed_listing() -
     assert made.needs_listing(251.0)
 
 
-def test_the_owner_of_the_queue_without_a_single_active_consumer_counts_as_active_on_it() -> None:
+def test_assignment_is_complete_although_the_unknown_key_queue_lists_no_active_consumer() -> None:
     made = share(wanted(*PAIR)["dispatch.unknown"].owner)
     made.moves(as_assigned() | {"dispatch.unknown": QueueConsumers(PAIR)}, EVERYTHING, 200.0)
     assert made.settled and made.is_calm

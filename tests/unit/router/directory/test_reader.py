@@ -55,6 +55,8 @@ def test_a_directory_from_before_release_3_0_0_is_refused_with_the_way_to_upgrad
     assert failures == [TOO_OLD]
 
 
-def test_a_directory_of_this_release_has_the_key_that_release_3_0_0_needs() -> None:
+def test_an_encoded_directory_sets_has_client_queues_for_release_3_0_0_and_decodes_unchanged() -> (
+    None
+):
     body = msgspec.json.encode(VERSION)
     assert b'"has_client_queues":true' in body and decode(body) == VERSION

@@ -125,7 +125,9 @@ def test_a_dead_letter_is_counted_under_the_inbox_it_came_from() -> None:
     }
 
 
-def test_a_client_added_by_a_reload_gets_its_own_metric_series() -> None:
+def test_a_reload_gives_an_added_client_its_own_series_and_counts_a_removed_client_as_other() -> (
+    None
+):
     counted, new = Counted(), Client("fr.health.new")
     counted.tallies.know((A, new))
     assert f'hubex_dead_letters_total{{queue="{new.inboxes[0]}",vhost="v"}} 0.0' in counted.text()
@@ -186,7 +188,7 @@ def test_the_metric_label_cache_is_bounded_and_loses_no_count(
     assert set(counted.series("hubex_use_case_messages_total").values()) == {10.0}
 
 
-def test_metric_series_used_by_alerts_keep_their_labels_with_thousands_of_clients() -> None:
+def test_an_over_quota_refusal_is_counted_under_its_sender_even_with_thousands_of_clients() -> None:
     vhosts = ("a", "b", "c")
     clients = [Client(f"fr.health.smur{number}", vhosts=vhosts) for number in range(2000)]
     counts = Counts()

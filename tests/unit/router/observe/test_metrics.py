@@ -37,7 +37,7 @@ def test_a_worker_sends_only_changed_metrics_and_sends_counters_as_deltas() -> N
     assert changes(counts) == [MetricUpdate(unsettled, (2,))]
 
 
-def test_unsent_metric_changes_accumulate_without_using_more_memory() -> None:
+def test_unsent_metric_changes_are_merged_per_series_and_sent_in_bounded_batches() -> None:
     counts = Counts()
     cells = [
         counts.cell("hubex_dead_letters_total", "v", f"{number}")
@@ -97,7 +97,7 @@ def test_a_histogram_filled_in_bulk_exports_the_same_text_as_the_prometheus_clie
     assert text(counts, ours) == created.sub("", generate_latest(theirs).decode())
 
 
-def test_a_metric_that_is_not_in_the_catalogue_raises_an_error() -> None:
+def test_a_metric_whose_name_labels_or_type_do_not_match_the_catalogue_raises_an_error() -> None:
     counts = Counts()
     for name, labels in (
         ("hubex_nothing_total", ()),
@@ -112,7 +112,8 @@ def test_a_metric_that_is_not_in_the_catalogue_raises_an_error() -> None:
         counts.latency("hubex_messages_received_total", "v")
 
 
-def test_metric_names_are_unique_and_carry_their_unit() -> None:
+def test_metrics_have_unique_conventional_names_and_no_high_cardinality_labels() -> None:
+    """Three metrics may be labelled by sender and by queue or recipient."""
     assert len(BY_NAME) == len(METRICS)
     for metric in METRICS:
         assert re.fullmatch(r"hubex_[a-z0-9_]+", metric.name)

@@ -99,7 +99,9 @@ def test_a_message_whose_publish_is_returned_is_logged_as_received_and_then_as_r
     assert logged.actions() == ["received", "refused"]
 
 
-def test_a_publish_whose_connection_is_lost_is_logged_as_received(logged: Logged) -> None:
+def test_a_message_whose_channel_is_lost_before_the_confirm_is_logged_only_as_received(
+    logged: Logged,
+) -> None:
     stage = Stage(observer=logged.recorder)
     pipeline = stage.pipeline(SAMU.dispatch_queue)
     stage.deliver(pipeline, message("a"))

@@ -150,9 +150,10 @@ def test_a_partly_delivered_message_is_logged_as_a_success_with_its_error_report
 
 
 @pytest.mark.parametrize(("quoted", "pages"), [("createCase", 1), ("geoPositionsUpdate", 0)])
-def test_a_clients_undelivered_error_report_raises_the_alert_counter_unless_about_a_position(
+def test_an_undeliverable_client_error_report_is_logged_and_counted_unless_about_a_position(
     tmp_path: Path, quoted: str, pages: int
 ) -> None:
+    """A report about a position is logged too, but is not counted."""
     deaf = replace(SDIS, reports=False)
 
     def tell(recorder: Recorder) -> None:
@@ -190,9 +191,10 @@ def test_a_refusal_for_an_exhausted_quota_is_flagged_in_the_log_and_counted_per_
     )
 
 
-def test_undelivered_reports_force_one_log_write_per_batch_and_other_messages_none(
+def test_only_batches_with_undeliverable_reports_force_a_synchronous_log_write_once_each(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
+    """Metrics are also sent at once, but only for a client's first undeliverable report."""
     monkeypatch.setattr("router.observe.recorder.FLUSH_SECONDS", 3600.0)
     log, send_counts = Mock(), Mock()
     recorder = Recorder(log, Counts(), 0, "v", (SAMU, SDIS), send_counts)

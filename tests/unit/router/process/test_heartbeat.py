@@ -81,7 +81,7 @@ def test_a_worker_is_notified_once_when_its_supervisor_exits(
     assert run_in_virtual_time(live()) == ["gone"]
 
 
-def test_a_worker_that_closes_its_connection_to_the_supervisor_does_not_treat_it_as_dead(
+def test_a_worker_that_closes_its_supervisor_link_does_not_report_the_supervisor_as_gone(
     ends: tuple[socket.socket, int],
 ) -> None:
     async def live() -> None:

@@ -32,7 +32,7 @@ class Api(Management):
         return [{"name": "a", "vhost": "15-18"} | each for each in queues]
 
 
-def test_the_count_of_stuck_dead_letters_keeps_its_value_while_the_management_api_is_down(
+def test_stuck_dead_letters_are_counted_periodically_and_the_count_survives_an_api_outage(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     api, layout = Api(), DirectorySummary()

@@ -50,7 +50,9 @@ def test_a_failure_in_sending_metrics_does_not_stop_the_log_from_flushing(
     ]
 
 
-def test_a_worker_logs_a_message_whose_confirm_does_not_come(tmp_path: Path) -> None:
+def test_the_periodic_flush_logs_a_message_as_received_if_its_confirm_does_not_come(
+    tmp_path: Path,
+) -> None:
     log = tmp_path / "log"
     worker = Worker(Config(log=LogConfig(target=str(log))), 0)
     worker._recorders["v"] = Recorder(worker._log, worker._counts, 0, "v")

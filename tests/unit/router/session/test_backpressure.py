@@ -88,7 +88,9 @@ def test_a_flood_is_slowed_to_the_pace_of_its_recipient_and_leaves_a_short_backl
     assert flood.deepest <= AHEAD_MESSAGES + BATCH_MESSAGES
 
 
-def test_a_flood_of_large_messages_leaves_a_backlog_of_few_bytes() -> None:
+def test_a_flood_of_large_messages_is_slowed_so_that_its_backlog_stays_within_the_byte_limit() -> (
+    None
+):
     flood = Flood(MIB)
     assert flood.rate(30, offered=100, read=10) == pytest.approx(10, rel=0.2)
     assert flood.deepest * MIB <= AHEAD_BYTES + BATCH_MAX_BYTES
@@ -138,7 +140,7 @@ def test_a_flood_to_a_very_slow_recipient_is_slowed_to_the_minimum_rate() -> Non
 
 
 @pytest.mark.parametrize("read", [0, 20, 140])
-def test_positions_never_pause_their_sender(read: int) -> None:
+def test_a_flood_of_vehicle_positions_is_not_slowed_by_backpressure(read: int) -> None:
     flood = Flood(traffic=Traffic.POSITION)
     flood.stage.inbox(names.DEAD_INBOX).lose_reader()
     flood.stage.inbox(names.DEAD_INBOX).store(1000, messages=10_000)

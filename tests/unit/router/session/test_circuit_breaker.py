@@ -114,7 +114,7 @@ def test_a_report_returned_during_a_half_open_probe_is_logged_as_undeliverable(
     assert stage.unreported == [(SAMU.id, UndeliverableReason.NO_INBOX)]
 
 
-def test_an_error_report_is_sent_as_a_trial_if_the_breaker_of_the_senders_inbox_is_open(
+def test_the_report_about_a_returned_message_is_sent_as_a_probe_if_its_inboxs_breaker_is_open(
     stage: Stage,
 ) -> None:
     stage.breaker.open.add(INFO)
@@ -126,7 +126,9 @@ def test_an_error_report_is_sent_as_a_trial_if_the_breaker_of_the_senders_inbox_
     assert stage.acked == [(1, 1, True)]
 
 
-def test_an_outage_of_many_inboxes_costs_one_reconnect(stage: Stage) -> None:
+def test_silent_inboxes_open_their_breakers_together_so_that_one_reconnect_is_enough(
+    stage: Stage,
+) -> None:
     """All unresponsive inboxes are detected at once, so delivery counts grow by two at most."""
     pipeline = stage.pipelines[0]
     clients = [f"fr.health.s{at}" for at in range(30)]

@@ -158,7 +158,9 @@ def test_an_undeliverable_error_report_is_parked_without_a_further_report(stage:
     assert stage.kinds == ["forward", "park", "park", "park"] and stage.acked_tags()[-1] == 3
 
 
-def test_a_refused_error_report_is_parked_for_a_day_before_it_is_acknowledged(stage: Stage) -> None:
+def test_a_refused_error_report_is_parked_without_an_amqp_expiration_before_it_is_acked(
+    stage: Stage,
+) -> None:
     late = message("r", distributionKind="Error", content=[error()], dateTimeExpires=when(-1))
     stage.deliver(stage.pipelines[0], late, key=SAMU.publish_keys[2])
     parked = stage.last
@@ -461,7 +463,7 @@ def test_an_exception_while_building_a_publish_does_not_skip_a_sequence_number(
 # ---- the hub's own queues ------------------------------------------------------------------------
 
 
-def test_a_dead_letter_whose_report_fails_is_retried_through_the_dead_letter_queue(
+def test_a_dead_letter_whose_report_fails_goes_to_a_retry_queue_bound_for_the_dead_letter_queue(
     stage: Stage,
 ) -> None:
     pipeline = stage.pipeline(names.DEAD_INBOX, Role.DEAD_INBOX)

@@ -130,7 +130,7 @@ def test_a_message_already_counted_as_poison_is_parked_without_reducing_the_pref
 
 
 @pytest.mark.parametrize("inherited", (1, 3, 8, 21, 45))
-def test_a_dead_letter_is_decoded_and_reported_at_once_whatever_count_it_brings(
+def test_a_dead_letter_is_decoded_and_reported_at_once_whatever_its_inherited_delivery_count(
     inherited: int,
 ) -> None:
     stage = Stage()
@@ -161,9 +161,10 @@ def test_a_high_priority_message_is_flagged_as_a_possible_duplicate(
         ((4, 2), 8, 1, "park"),
     ),
 )
-def test_a_delivery_count_header_forged_by_a_client_does_not_affect_poison_detection(
+def test_from_rabbitmq_4_3_a_message_is_poison_only_if_delivery_and_acquired_counts_are_both_high(
     series: tuple[int, int], failed: int, acquired: int, first: str
 ) -> None:
+    """A client could forge `x-delivery-count` there. On 4.2 that header alone decides."""
     stage = Stage()
     stage.shared.broker_series = series
     headers = {"x-delivery-count": failed, "x-acquired-count": acquired}

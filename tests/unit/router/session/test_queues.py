@@ -243,7 +243,9 @@ def test_a_new_directory_version_with_the_same_clients_causes_no_query_of_the_co
     assert calm.listings == 0
 
 
-def test_a_queue_that_clients_share_gets_a_larger_prefetch_than_a_clients_own(hub: Hub) -> None:
+def test_the_dead_letter_queue_gets_a_larger_prefetch_than_a_clients_dispatch_queue(
+    hub: Hub,
+) -> None:
     hub.start(1)
     hub.run(1)
     pipelines = hub.workers[0].flow.pipelines

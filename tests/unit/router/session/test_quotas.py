@@ -106,7 +106,7 @@ def test_a_sender_at_its_quota_can_send_again_once_the_recipient_has_read_a_mess
     assert send(spent) == ["forward"]
 
 
-def test_cases_that_are_read_ahead_of_a_standing_backlog_of_positions_are_never_refused() -> None:
+def test_a_backlog_of_positions_causes_no_quota_refusal_of_cases_that_the_recipient_reads() -> None:
     stage = stage_of()
     inbox = stage.inbox(INBOX)
     inbox.keeps_up = False
@@ -201,9 +201,10 @@ def test_one_quota_warning_is_logged_before_the_first_refusal_even_between_depth
     assert stage.measuring.used_ratios == {(SAMU.id, "", INBOX): 1.0}
 
 
-def test_the_quota_gauge_clears_when_the_recipient_reads_again_without_new_messages(
+def test_the_quota_gauge_clears_and_depth_queries_stop_once_the_recipient_reads_again(
     spent: Stage,
 ) -> None:
+    """The sender need not send for that. A second outage gives a second warning."""
     spent.inbox(INBOX).regain_reader()
     spent.advance(REFRESH_SECONDS)
     assert spent.measuring.used_ratios == {}
@@ -414,7 +415,7 @@ def test_error_reports_that_expire_in_their_dispatch_queue_share_one_quota_in_pa
     )
 
 
-def test_a_recipient_that_rejects_messages_uses_none_of_their_senders_quotas() -> None:
+def test_retried_dead_letters_do_not_use_the_retry_quota_of_their_sender() -> None:
     stage = stage_of()
     stage.not_running.add(SAMU.inbox("info"))
     dead = stage.pipeline(names.DEAD_INBOX, Role.DEAD_INBOX)

@@ -498,7 +498,9 @@ def test_a_case_relayed_to_the_fire_service_has_no_medical_notes_or_birth_date(
     assert b"medicalNote" not in stage.relayed[0].body and b"birthDate" not in stage.relayed[0].body
 
 
-def test_vehicle_messages_are_held_in_order_during_a_short_outage_of_the_target_vhost() -> None:
+def test_vehicle_messages_are_held_during_a_target_vhost_outage_until_the_first_goes_to_retry() -> (
+    None
+):
     stage, first = Stage(rules_between(HERE, THERE)), vehicle("a", "DEPART")
     pipeline = stage.pipeline(prefetch=4)
     stage.deliver(

@@ -118,7 +118,7 @@ def test_a_message_goes_to_a_retry_queue_when_a_broker_fault_loses_its_final_rep
     assert stage.acked_tags() == [1] and stage.unreported == []
 
 
-def test_a_message_whose_report_keeps_failing_stays_on_the_longest_retry_delay(
+def test_a_message_whose_report_keeps_failing_uses_the_60s_retry_queue_and_is_held_if_that_nacks(
     stage: Stage,
 ) -> None:
     stage.not_running.add(INFO)
@@ -135,7 +135,7 @@ def test_a_message_whose_report_keeps_failing_stays_on_the_longest_retry_delay(
 
 
 @pytest.mark.parametrize("begin", NOTICES)
-def test_a_warning_to_a_sender_nacked_by_a_broker_fault_is_resent_each_second_from_memory(
+def test_a_notice_nacked_by_a_broker_fault_is_resent_each_second_from_memory(
     begin: Begin,
 ) -> None:
     begin(stage := Stage())

@@ -501,7 +501,7 @@ TestChangingBooks = ChangingBooks.TestCase
 TestChangingBooks.settings = SETTINGS
 
 
-def test_a_report_is_settled_once_the_probe_of_a_closed_channel_has_ended() -> None:
+def test_a_refused_message_is_still_acked_if_its_channel_closed_during_its_reports_probe() -> None:
     machine = StrictBooks()
     machine.open_pairs()
     machine.suspect(SAMU.inbox("info"))

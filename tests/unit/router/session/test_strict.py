@@ -368,7 +368,7 @@ def test_switching_to_strict_order_takes_effect_from_the_next_message(stage: Sta
     assert story(stage)[-2:] == ["forward d", "forward a+"], "what was overtaken is marked"
 
 
-def test_strict_order_messages_are_not_parked_when_parking_the_first_one_failed(
+def test_strict_order_messages_stay_held_when_parking_fails_and_are_later_delivered_in_order(
     stage: Stage,
 ) -> None:
     """The inbox recovers before the parking queue does, so all the messages are delivered."""
@@ -427,7 +427,9 @@ def test_a_strict_order_message_that_every_queue_nacks_is_not_retried_immediatel
     assert stage.kinds == ["forward", "park", "report"]
 
 
-def test_a_message_nacked_during_a_handover_is_left_unacked_for_redelivery(stage: Stage) -> None:
+def test_a_strict_order_message_nacked_during_a_handover_is_freed_from_memory_without_an_ack(
+    stage: Stage,
+) -> None:
     stage.deliver(pipeline := stage.pipelines[0], message("a"))
     stage.leave(pipeline)
     nack(stage)

@@ -242,7 +242,7 @@ def test_a_queue_paused_after_a_slow_message_still_sends_acks_and_can_be_drained
     ],
     ids=("not so costly", "waiting for a processor", "shared queue", "unknown keys"),
 )
-def test_a_queue_is_paused_only_if_its_own_client_has_used_much_cpu_time(
+def test_a_slow_message_does_not_pause_its_queue_if_it_used_little_cpu_or_the_queue_is_shared(
     queue: str, role: Role, seconds: float, without_processor: bool
 ) -> None:
     stage = Stage(decision_seconds=seconds, without_processor=without_processor)

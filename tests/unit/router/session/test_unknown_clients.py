@@ -227,7 +227,7 @@ def test_dead_letters_of_an_unknown_client_are_reported_once_the_directory_adds_
     )
 
 
-def test_held_messages_of_an_unknown_client_are_released_when_their_channel_closes(
+def test_held_messages_of_an_unknown_client_are_left_for_redelivery_when_their_channel_closes(
     stage: Stage,
 ) -> None:
     (pipeline,) = stage.pipelines

@@ -68,7 +68,7 @@ def test_each_new_connection_rereads_the_tls_files(files: Files) -> None:
     assert files.told == []
 
 
-def test_mismatched_tls_files_are_reported_once_while_the_last_valid_ones_stay_in_use(
+def test_unusable_tls_files_are_reported_once_and_the_last_valid_ones_are_used_until_repaired(
     files: Files,
 ) -> None:
     tls = files.tls()

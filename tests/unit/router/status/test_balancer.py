@@ -107,7 +107,9 @@ def test_the_load_balancer_is_healthy_only_if_it_answers_in_amqp() -> None:
     assert (away.health, away.why) == (Health.DOWN, "no connection (Connection refused)")
 
 
-def test_the_load_balancer_health_check_works_over_tls(authority: Authority) -> None:
+def test_over_tls_the_load_balancer_is_healthy_only_if_it_answers_in_amqp(
+    authority: Authority,
+) -> None:
     assert asked(by_tls(authority), files(authority)) == (Health.UP, "")
     assert asked(by_tls(authority, b"HTTP"), files(authority)) == (
         Health.DOWN,

@@ -61,7 +61,9 @@ def test_the_expiry_of_a_removed_ca_is_no_longer_shown(config: Config) -> None:
     assert watch.expiries() == {("server", "a"): ends_of(NEW)}
 
 
-def test_certificate_expiry_is_reported_for_connected_clients(config: Config) -> None:
+def test_a_connected_client_is_reported_with_the_latest_expiry_among_its_certificates(
+    config: Config,
+) -> None:
     api = FakeManagement()
     api.connections = [
         {

@@ -91,7 +91,7 @@ def test_health_lists_the_schema_version_of_each_vhost_and_flags_missing_schemas
     )
 
 
-def test_health_is_degraded_when_the_last_backup_is_a_day_old_and_silent_without_backups(
+def test_backup_health_is_degraded_by_a_30_hour_old_backup_and_omitted_if_none_was_made(
     tmp_path: Path,
 ) -> None:
     stamp = tmp_path / dependencies.BACKUP_STAMP

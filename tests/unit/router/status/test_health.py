@@ -50,7 +50,7 @@ def nodes(*health: Health) -> list[Part]:
         ([HUB, Part(PartKind.PACK, "v3", DEGRADED, "x")], DEGRADED),
     ],
 )
-def test_overall_health_is_down_only_when_no_message_can_be_routed(
+def test_overall_health_is_down_if_the_hub_or_all_nodes_are_down_and_degraded_by_other_faults(
     parts: list[Part], whole: Health
 ) -> None:
     found = report(parts)
@@ -99,7 +99,9 @@ def test_directory_health_is_degraded_while_any_worker_cannot_apply_all_of_it() 
     )
 
 
-def test_health_names_the_rabbitmq_streams_and_their_ports_when_no_publish_is_confirmed() -> None:
+def test_health_is_degraded_and_names_the_streams_and_their_ports_when_streams_do_not_confirm() -> (
+    None
+):
     worker = WorkerStatus(0, 1, True, True, "", 0.0, {}, DirectorySummary(7), (STREAMS_SILENT,))
     found = report(hub_parts(HubStatus(0.0, Phase.RUNNING, (worker,)), 0.0))
     (why,) = found.why

@@ -120,7 +120,7 @@ def test_health_shows_a_hub_link_after_it_is_added_and_not_after_it_is_removed()
         assert [part.health for part in links_in(reader)] == [Health.UP] * len(links)
 
 
-def test_link_health_is_unknown_without_a_monitoring_user() -> None:
+def test_link_health_is_degraded_as_not_known_without_a_monitoring_user() -> None:
     (part,) = BrokerReader(CONFIG, None, "replica", lambda: LAYOUT).parts()
     assert (part.health, part.why) == (
         Health.DEGRADED,

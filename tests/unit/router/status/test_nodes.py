@@ -110,7 +110,7 @@ def test_health_flags_unapproved_broker_administrators_and_always_flags_guest() 
     }
 
 
-def test_a_node_that_is_reachable_but_not_running_is_reported_as_starting() -> None:
+def test_a_stopped_node_that_its_peers_still_reach_is_reported_as_starting_after_a_delay() -> None:
     nodes = [node("a", "bc"), ListedNode("b"), node("c", "ab")]
     assert said(nodes, CUT_SECONDS - 1)[1] == (Health.DOWN, UNREACHED), (
         "its peers may not have noticed its end yet"
@@ -118,7 +118,7 @@ def test_a_node_that_is_reachable_but_not_running_is_reported_as_starting() -> N
     assert said(nodes, CUT_SECONDS)[1] == (Health.DOWN, STARTING)
 
 
-def test_a_node_whose_modules_are_of_another_release_is_named_once_the_routers_agree() -> None:
+def test_health_flags_a_node_with_modules_of_another_release_if_the_hubs_release_is_known() -> None:
     def with_modules(name: str, **facts: str) -> ListedNode:
         return ListedNode(name, True, applications=(Application(GUARD, json.dumps(WELL | facts)),))
 

@@ -61,7 +61,7 @@ def test_a_router_replica_replaced_in_a_rolling_update_is_not_reported_down() ->
     assert [health for _, health, _ in told(found, 810.0)] == [Health.DOWN]
 
 
-def test_a_worker_name_is_unique_and_identifies_its_machine() -> None:
+def test_a_router_replica_name_is_unique_and_its_worker_names_identify_the_machine() -> None:
     name = new_replica_name()
     assert "." not in name and name != new_replica_name()
     assert machine_of(f"{name}-12") == name.rpartition("-")[0]

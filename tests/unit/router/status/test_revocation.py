@@ -38,7 +38,7 @@ def test_the_reported_expiry_of_revocation_lists_is_the_earliest_among_the_valid
     assert list_ends({"a": WELL, "b": Revocations(lists, "")}) == {"CA (1.r0)": 900}
 
 
-def test_a_missing_revocation_list_turns_health_down_for_the_routers_ca_and_else_degraded() -> None:
+def test_a_missing_revocation_list_is_down_for_the_routers_ca_and_degraded_for_another_ca() -> None:
     found = said(a=Revocations((), "", turned_away=("own", "other")))
     assert [health for _, health, _ in found] == [Health.DOWN, Health.DEGRADED]
 

@@ -82,7 +82,9 @@ def test_a_consumer_without_a_channel_is_not_counted_as_a_running_delivery_watch
     ]
 
 
-def test_health_does_not_call_a_watch_process_absent_if_its_consumer_tag_is_unreadable() -> None:
+def test_a_watch_with_an_unreadable_consumer_tag_is_reported_as_degraded_and_not_as_absent() -> (
+    None
+):
     assert said(consumer("x", EVENTS), consumer(f"{TAG_PREFIX}{{}}")) == [(DEGRADED, SAYS_NOTHING)]
 
 

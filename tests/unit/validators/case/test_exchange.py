@@ -139,7 +139,9 @@ def test_each_value_of_the_state_comes_from_a_delivered_message(story: list[Case
 
 @settings(max_examples=seeds.examples(100), deadline=None)
 @given(stories())
-def test_no_delivered_note_disappears_from_a_known_state(story: list[CaseMessage]) -> None:
+def test_the_state_shows_every_delivered_medical_note_unless_the_situation_is_marked_unknown(
+    story: list[CaseMessage],
+) -> None:
     case = state_of(*story)
     reports = [each for each in story if (each.envelopes or ())[0]["distributionKind"] != "Cancel"]
     notes = {
@@ -172,7 +174,7 @@ def test_two_statuses_of_the_same_second_get_no_warning_in_either_order_of_their
         assert (case.vehicles[0].status, case.contradictions) == ("ARRIVEE", [])
 
 
-def test_the_orientation_that_was_decided_last_counts_wherever_it_is_listed() -> None:
+def test_a_patient_gets_the_orientation_of_the_latest_decision_even_if_it_is_listed_first() -> None:
     decisions = [
         {"patientId": "p1", "creation": at(seconds), "orientationType": code}
         for code, seconds in (("REA-USI", -7000), ("URGENCES", -7200))
@@ -181,7 +183,7 @@ def test_the_orientation_that_was_decided_last_counts_wherever_it_is_listed() ->
     assert case.victims[0].orientation == "REA-USI"
 
 
-def test_a_further_content_about_another_case_does_not_change_the_state() -> None:
+def test_a_second_content_of_an_envelope_about_another_case_does_not_change_the_state() -> None:
     first = envelope_of("m", priority("P2"))
     other = {"createCaseHealthUpdate": priority("P0")["createCaseHealthUpdate"] | {"caseId": "D2"}}
     first["content"] += envelope_of("m", other)["content"]
@@ -239,7 +241,7 @@ def test_a_cancelled_status_is_withdrawn_unless_a_later_one_has_superseded_it(
         (delivered(answer("ACCEPTEE"), 9, "Cancel"), {CasePart.REQUESTS}),
     ],
 )
-def test_an_unread_or_undefined_message_empties_only_its_own_part_of_the_state(
+def test_an_unreadable_message_or_a_cancelled_update_or_answer_makes_its_part_of_the_state_unknown(
     last: CaseMessage, unknown: set[CasePart]
 ) -> None:
     contents = priority("P0"), REQUEST, status("DEPART", -7200)
@@ -260,7 +262,7 @@ def test_an_unread_or_undefined_message_empties_only_its_own_part_of_the_state(
         (update(medicalNote=[note("Aphasie.")]), "Update", "« Aphasie. »"),
     ],
 )
-def test_the_timeline_tells_a_message_from_its_content(
+def test_the_timeline_summarises_the_content_of_a_message_in_a_french_sentence(
     content: Content, kind: str, french: str
 ) -> None:
     sentence = sentence_of([envelope_of("m", content, kind=kind)], {"v1": "VSAV 1"}, {}, [PACK])

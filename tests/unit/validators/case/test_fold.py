@@ -207,7 +207,7 @@ def test_a_vehicle_status_older_than_the_previous_one_gets_a_warning_and_is_igno
     assert case.vehicles[0].status == "DEPART"
 
 
-def test_a_status_list_may_be_repeated_or_newest_first_but_not_go_backwards_in_time() -> None:
+def test_a_status_list_is_flagged_for_arrival_before_departure_not_for_repeats_or_order() -> None:
     left, arrived = state("DEPART", -600), state("ARRIVEE", -60)
     case = fold(history(arrived, left), status("PEC", 0), history(left, arrived))
     assert (found(case), case.vehicles[0].status) == ([], "PEC")

@@ -53,6 +53,7 @@ def both_walks_agree(pack: Pack, body: bytes) -> None:
 def test_xml_validation_agrees_with_the_generated_xsd_on_random_messages(
     version: str, scale: Callable[[int, int], int]
 ) -> None:
+    """The fast and the slow XML reader must also agree with each other."""
     pack = PACKS[version]()
     seen: Counter[str] = Counter()
 

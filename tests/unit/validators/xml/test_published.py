@@ -105,7 +105,7 @@ def same(value: Any, written: Any) -> bool:
     return bool(value == written)
 
 
-def test_xml_written_from_random_json_messages_is_valid_against_the_published_xsds(
+def test_xml_written_from_random_json_is_valid_against_the_published_xsds_and_reads_back_the_same(
     scale: Callable[[int, int], int],
 ) -> None:
     seen: Counter[str] = Counter()

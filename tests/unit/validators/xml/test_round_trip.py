@@ -51,7 +51,9 @@ def error_with(source: Any) -> Any:
 
 
 @given(st.text(), st.text(st.sampled_from(" \t\n\r<&>'\"]\u0085\u2028\ufeff")))
-def test_any_text_that_xml_allows_survives_a_round_trip_through_xml(one: str, other: str) -> None:
+def test_text_survives_a_round_trip_through_xml_or_is_refused_for_a_character_that_xml_forbids(
+    one: str, other: str
+) -> None:
     value = own_message()
     case_of(value)["freetext"] = [one, other, one + other]
     if FORBIDDEN.search(one):
@@ -68,7 +70,9 @@ def test_a_carriage_return_is_written_as_an_xml_character_reference() -> None:
 
 
 @given(st.integers(-(2**53), 2**53) | st.floats(allow_nan=False, allow_infinity=False))
-def test_numbers_survive_a_round_trip_through_xml(number: float) -> None:
+def test_numbers_survive_a_round_trip_through_xml_but_an_integer_field_over_32_bits_is_refused(
+    number: float,
+) -> None:
     value = wrapped("technicalNoreq", {"numberField": number})
     assert through(value) == orjson.loads(dumped(value))
     written = pack().xml.write_message(dumped(value))
@@ -81,7 +85,7 @@ def test_numbers_survive_a_round_trip_through_xml(number: float) -> None:
 
 
 @pytest.mark.parametrize("version", PACKS)
-def test_random_messages_survive_a_round_trip_through_xml(
+def test_random_messages_survive_a_round_trip_through_xml_or_are_refused_for_a_real_defect(
     version: str, scale: Callable[[int, int], int]
 ) -> None:
     judge, seen = PACKS[version](), Counter[str]()

@@ -63,7 +63,7 @@ def test_decimals_valid_in_xml_schema_are_parsed(text: str, value: float) -> Non
 
 
 @pytest.mark.parametrize("text", ["4.9E1", "5e-05", "INF", "NaN", "", "1,5"])
-def test_an_xml_decimal_with_an_exponent_is_rejected(text: str) -> None:
+def test_decimals_invalid_in_xml_schema_are_rejected(text: str) -> None:
     body = bare(f"<numberField>{text}</numberField>")
     assert rules(body) == [("$.technicalNoreq.numberField", "type")]
     assert not is_valid(pack(), body)
@@ -351,7 +351,7 @@ def test_malformed_xml_or_an_unknown_root_element_is_rejected(body: bytes, rule:
         (b'<content xlink:type="resource"', b"<content", []),
     ],
 )
-def test_each_xml_error_is_reported_exactly_once(
+def test_each_xml_error_is_reported_once_and_a_missing_xlink_type_is_no_error(
     before: bytes, after: bytes, found: list[tuple[str, str]]
 ) -> None:
     assert before in own()

@@ -71,7 +71,7 @@ def test_the_overdue_count_leaves_out_test_clients(monkeypatch: pytest.MonkeyPat
     assert watched(monkeypatch, late).overdue == 0
 
 
-def test_the_overview_shows_overdue_figures_as_unknown_when_the_delivery_watch_is_behind(
+def test_the_overview_shows_overdue_figures_as_unknown_when_the_watch_receives_no_events(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     found = watched(monkeypatch, hears=False)

@@ -45,7 +45,7 @@ def published(*listings: Listing) -> Any:
     return msgspec.to_builtins(entries_of(replace(CONTENT, listings=listings), "fr.health.hub"))
 
 
-def test_the_public_directory_by_default_lists_production_clients_and_what_they_can_receive() -> (
+def test_the_annuaire_by_default_lists_real_clients_and_the_perimeters_in_which_they_receive() -> (
     None
 ):
     assert {
@@ -60,7 +60,7 @@ def test_the_public_directory_by_default_lists_production_clients_and_what_they_
     assert {(each["client_name"], each["client_type"]) for each in published()} == {("", "")}
 
 
-def test_the_public_directory_shows_only_the_configured_entries_when_there_are_any() -> None:
+def test_the_annuaire_shows_only_the_configured_listings_when_there_are_any() -> None:
     off = dict.fromkeys(("15-15", "15-cap", "15-portail", "15-smur", "15-gps"), False)
     assert published(Listing("fr.fire.sdis76", "SDIS 76", "SDIS", ("15-nexsis", "15-cnr114"))) == [
         {
@@ -72,11 +72,11 @@ def test_the_public_directory_shows_only_the_configured_entries_when_there_are_a
     ]
 
 
-def test_the_public_directory_omits_test_clients_and_the_services_reached_through_them() -> None:
+def test_the_annuaire_omits_test_clients_and_the_services_reached_through_them() -> None:
     assert published(Listing("fr.health.trial"), Listing("fr.fire.tnr.sdisZ")) == []
 
 
-def test_public_directory_responses_match_the_openapi_document() -> None:
+def test_annuaire_responses_match_the_openapi_document() -> None:
     document = msgspec.json.decode(msgspec.json.encode(OPENAPI))
     responses = document["paths"]["/annuaire/api/clients/{perimeter}"]["get"]["responses"]
 

@@ -164,9 +164,7 @@ def test_public_health_maps_each_fault_to_the_status_that_the_national_hub_would
     assert words(health(*parts, broker=broker)) == expected
 
 
-def test_public_health_shows_a_service_group_without_a_vhost_as_unknown_but_hides_no_outage() -> (
-    None
-):
+def test_public_health_shows_a_perimeter_without_a_vhost_as_unknown_but_hides_no_outage() -> None:
     content = Content(vhosts=VHOSTS[:2])
     assert words(health(content=content)) == "UP UP UNKNOWN UP UP"
     assert (

@@ -63,7 +63,9 @@ def test_each_message_template_is_valid_in_exactly_the_schema_versions_it_lists(
 
 
 @pytest.mark.parametrize("name", CARDS)
-def test_the_hub_forwards_each_message_template_to_the_recipients_offered_for_it(name: str) -> None:
+def test_the_hub_forwards_each_template_to_health_clients_and_unless_health_only_to_fire_clients(
+    name: str,
+) -> None:
     assert forwarded(name, SAMU, XML_SAMU)
     assert forwarded(name, SAMU, XML_SDIS) is not CARDS[name]["health_only"]
 

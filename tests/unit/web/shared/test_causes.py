@@ -47,7 +47,7 @@ def test_the_overview_shows_a_broker_outage_as_one_row_and_keeps_unrelated_fault
     )
 
 
-def test_the_overview_does_not_report_the_broker_down_on_a_single_failed_check() -> None:
+def test_the_overview_blames_a_failed_api_balancer_or_router_alone_and_not_the_broker() -> None:
     assert rows(broker=AWAY) == ["all", "management"]
     assert rows(NO_PORT) == ["some", "balancer"]
     assert rows(*NO_WORKER, watch="hears nothing") == ["none", "hub"]

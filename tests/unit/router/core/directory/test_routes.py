@@ -93,7 +93,7 @@ def test_replacing_one_vhost_of_a_client_moves_only_the_routes_to_that_vhost(
 
 
 @pytest.mark.parametrize("receives", (("v2", "v3"), ("v3", "v2")))
-def test_a_client_on_several_vhosts_receives_on_that_of_the_sender_or_else_on_its_last_one(
+def test_a_client_receives_on_the_senders_vhost_or_else_on_the_last_of_its_receiving_vhosts(
     receives: tuple[str, ...],
 ) -> None:
     vhosts = (Vhost("v1", "v1", "15-15"), *VHOSTS)
@@ -153,9 +153,7 @@ def test_a_message_to_a_client_that_receives_only_on_an_unrelated_vhost_is_unrou
     )
 
 
-def test_a_vhost_accepts_only_acknowledgements_and_the_message_types_meant_for_its_purpose() -> (
-    None
-):
+def test_a_vhost_accepts_only_acknowledgements_and_the_message_types_of_its_perimeter() -> None:
     rules = rules_in("gps", version(on(A, "gps"), on(B, "gps")))
     refused = sent(rules, A, B, "RS-EDA")
     assert isinstance(refused, Refuse) and "15-GPS does not carry RS-EDA" in refused.cause

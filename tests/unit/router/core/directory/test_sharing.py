@@ -284,7 +284,7 @@ def test_a_rule_for_a_short_prefix_still_applies_beside_a_rule_for_a_longer_one(
     assert policy.refused(A, A, B, B, ["RC-EDA"], False) == SharingRefusal("r", "RC-EDA")
 
 
-def test_a_rule_for_all_message_types_names_no_unknown_one() -> None:
+def test_a_sharing_rule_without_message_types_passes_the_check_for_unknown_message_types() -> None:
     assert use_case_faults(SharingPolicy(rule=(rule(),)), ["RC-EDA"]) == ()
 
 

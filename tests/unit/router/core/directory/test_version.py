@@ -62,7 +62,7 @@ def test_a_directory_version_records_the_last_change_of_each_client() -> None:
     assert third.changes == second.changes
 
 
-def test_a_directory_version_keeps_only_the_most_recent_removals() -> None:
+def test_the_change_history_of_the_directory_drops_the_oldest_removals_beyond_its_limit() -> None:
     many = tuple(Client(f"c{number}") for number in range(REMOVALS_KEPT + 1))
     later = version(C, after=version(after=version(*many)))
     assert [change.name for change in later.changes] == [
@@ -102,7 +102,7 @@ def test_the_directory_remembers_a_client_for_a_day_after_a_change_leaves_its_qu
         )
 
 
-def test_adding_a_vhost_to_a_client_does_not_mark_any_of_its_queues_for_clean_up() -> None:
+def test_adding_a_vhost_to_a_client_does_not_record_it_as_a_former_client() -> None:
     for receives in (("v",), ("w",)):
         assert (
             version(replace(A, vhosts=("v", "w"), receives=receives), after=version(A)).former == ()
@@ -158,7 +158,7 @@ def test_a_client_in_the_directory_can_be_blocked_and_unblocked() -> None:
         with_blocked((A,), B.id, True)
 
 
-def test_every_version_keeps_the_number_of_the_first_so_that_a_new_directory_is_recognised() -> (
+def test_a_directory_version_increments_its_number_and_keeps_the_number_of_the_first_version() -> (
     None
 ):
     first = next_version(None, content(A), by="somebody", at=AT, first_number=70)

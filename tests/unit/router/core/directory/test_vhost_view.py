@@ -277,7 +277,7 @@ def test_a_former_client_may_send_only_in_the_vhosts_that_it_was_on() -> None:
         (Client("fr.health.t", test=True, real_peers=(SAMU.id,)), True),
     ],
 )
-def test_a_test_client_and_a_real_one_exchange_messages_only_if_the_test_client_lists_it(
+def test_a_test_client_exchanges_messages_with_a_real_client_only_if_it_lists_it_as_a_peer(
     test_client: Client, may_exchange: bool
 ) -> None:
     assert (
@@ -286,7 +286,7 @@ def test_a_test_client_and_a_real_one_exchange_messages_only_if_the_test_client_
     assert rules(SAMU, SDIS, test_client) == []
 
 
-def test_only_a_test_client_may_list_real_peers_and_only_such_as_exist() -> None:
+def test_the_directory_rejects_real_peers_that_are_unknown_or_listed_by_a_real_client() -> None:
     for is_test, peer in ((False, SAMU.id), (True, "fr.health.nobody")):
         client = Client("fr.health.t", test=is_test, real_peers=(peer,))
         assert rules(SAMU, client) == [Rule.REAL_PEERS]
@@ -305,7 +305,9 @@ def test_a_partner_hub_speaks_only_for_parties_under_its_prefixes_even_after_its
     ]
 
 
-def test_a_client_in_strict_order_is_known_as_such_by_its_id_and_by_its_key() -> None:
+def test_the_directory_lists_both_the_id_and_the_routing_key_of_a_client_with_strict_ordering() -> (
+    None
+):
     strict = replace(SAMU, key="fr.health.key", ordering=Ordering.STRICT)
     assert Directory((strict, SDIS), "v").strict_ids == {strict.id, strict.key}
 

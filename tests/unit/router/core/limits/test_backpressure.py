@@ -37,9 +37,10 @@ def after_sending(
     ("messages", "size_bytes"), [(2 * FLOOR_MESSAGES, 1), (1, 2 * FLOOR_BYTES)]
 )
 @pytest.mark.parametrize(("traffic", "seconds"), [(Traffic.STATUS, 2), (Traffic.POSITION, 0)])
-def test_a_pause_ends_when_the_batch_without_its_positions_is_down_to_the_floor_rates(
+def test_a_pause_lasts_at_most_as_long_as_the_batch_takes_at_the_minimum_guaranteed_rate(
     messages: int, size_bytes: int, traffic: Traffic, seconds: int
 ) -> None:
+    """Positions do not count, so a batch of positions causes no pause."""
     assert latest_resume_at(after_sending(messages, size_bytes, traffic)) == START + seconds
 
 

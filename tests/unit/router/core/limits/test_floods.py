@@ -40,7 +40,7 @@ def test_more_than_a_control_room_could_send_to_one_recipient_is_a_flood(story: 
     assert flooders_after(*FLOODS[story]) == {"sender"}
 
 
-def test_a_flood_names_only_its_own_sender_and_is_forgotten_soon_after_its_end() -> None:
+def test_only_the_flooding_sender_is_listed_as_a_flooder_and_only_for_a_limited_time() -> None:
     detector = FloodDetector()
     for party in ["loops"] * 10_000 + ["honest"]:
         detector.count(party, "room", Traffic.CASE, KIB, 0.0)

@@ -13,7 +13,7 @@ def test_a_client_cannot_have_its_messages_counted_against_a_sender_it_does_not_
     assert parties.find(PARTNER, SAMU, "") == ""
 
 
-def test_senders_beyond_the_limit_count_against_their_partner_hub_and_known_ones_stay() -> None:
+def test_only_new_senders_beyond_the_sender_limit_count_against_their_partner_hub() -> None:
     parties = PartnerSenders()
     senders = [f"fr.fire.sdis{number}" for number in range(PARTIES_MAX + 1)]
     for _ in range(2):

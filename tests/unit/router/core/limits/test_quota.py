@@ -239,7 +239,9 @@ def test_a_recipient_that_reads_slowly_does_not_lift_the_quota() -> None:
     assert Admission.REFUSE in admissions
 
 
-def test_cases_that_have_overtaken_a_backlog_of_positions_no_longer_count(spent: Inbox) -> None:
+def test_read_cases_free_the_quota_once_the_inbox_is_counted_without_its_backlog_of_positions(
+    spent: Inbox,
+) -> None:
     spent.sizes = deque([100] * 1000)  # the cases are read, and positions have come
     account = spent.account()
     spent.measure()
@@ -249,7 +251,9 @@ def test_cases_that_have_overtaken_a_backlog_of_positions_no_longer_count(spent:
     assert account.unread_bytes == 3 * MIB and spent.send() is Admission.PASS
 
 
-def test_counted_positions_excuse_cases_only_for_as_long_as_the_count_stands(spent: Inbox) -> None:
+def test_positions_are_deducted_from_the_inbox_depth_only_if_the_latest_measurement_counts_them(
+    spent: Inbox,
+) -> None:
     account = spent.account()
     account.measured(account.snapshot(), QueueMeasurement(1003, 1, positions=1000), spent.now)
     assert (account.unread_messages, account.unread_bytes) == (3, 3 * MIB)
@@ -257,7 +261,9 @@ def test_counted_positions_excuse_cases_only_for_as_long_as_the_count_stands(spe
     assert account.unread_bytes >= QUOTA_MIB * MIB
 
 
-def test_statuses_that_are_read_at_once_pass_into_an_inbox_that_positions_crowd() -> None:
+def test_statuses_that_are_read_at_once_are_admitted_to_an_inbox_with_a_backlog_of_positions() -> (
+    None
+):
     account = Inbox().account()
     crowded = QueueMeasurement(300_000, 1, 600 * MIB, positions=300_000)
     for _ in range(3000):
@@ -280,7 +286,7 @@ def test_a_sender_behind_a_partner_hub_uses_up_only_its_own_quota() -> None:
     assert full == [Use("a", "loops", inbox.name)]
 
 
-def test_a_sender_behind_a_partner_hub_uses_up_only_its_own_total_of_all_inboxes() -> None:
+def test_each_sender_behind_a_partner_hub_has_its_own_total_quota_across_all_inboxes() -> None:
     inboxes = [Inbox(name=f"x{number}.message") for number in range(30)]
     for inbox in inboxes:
         inbox.quotas = inboxes[0].quotas
@@ -352,7 +358,7 @@ def test_the_quota_in_a_retry_queue_is_free_again_after_its_delay() -> None:
     assert quotas.used_ratios() == {}
 
 
-def test_the_quota_in_the_parking_queue_is_freed_once_two_depth_queries_show_it_was_emptied() -> (
+def test_the_quota_in_the_parking_queue_is_freed_only_after_two_low_depth_readings_in_a_row() -> (
     None
 ):
     quotas = Quotas()
@@ -364,7 +370,7 @@ def test_the_quota_in_the_parking_queue_is_freed_once_two_depth_queries_show_it_
     assert fill(quotas, names.PARKED) == 22
 
 
-def test_a_flood_to_many_recipients_is_capped_but_each_keeps_a_small_quota() -> None:
+def test_a_sender_that_floods_many_inboxes_gets_a_reduced_quota_until_they_are_read() -> None:
     inboxes = [Inbox(name=f"x{number}.message") for number in range(30)]
     for inbox in inboxes:
         inbox.quotas = inboxes[0].quotas

@@ -145,7 +145,7 @@ def test_a_reply_bundled_with_other_content_does_not_pass_in_a_forbidden_directi
     ),
     ids=("nothing may come the other way", "its recipient is blocked"),
 )
-def test_a_reply_is_refused_if_the_policy_allows_no_message_in_the_opposite_direction(
+def test_a_reply_in_a_forbidden_direction_is_refused_if_its_recipient_may_not_send_either(
     in_force: Rules,
 ) -> None:
     decision = decided(answer(SAMU2, reference()), in_force)
@@ -175,7 +175,7 @@ def test_each_acknowledgement_in_one_envelope_is_read_with_its_own_refused_flag(
     assert (facts.ack_refused, facts.more_references[0].refused) == (False, True)
 
 
-def test_all_ids_acknowledged_by_the_largest_envelope_fit_into_one_batch_of_log_events() -> None:
+def test_the_references_of_a_huge_acknowledgement_are_capped_to_fit_one_batch_of_events() -> None:
     content = (reference(distributionID=f"{number:0256}") for number in range(1700))
     facts = decided(answer(SAMU2, *content), rules(max_message_bytes=2**20)).facts
     assert 1000 < len(facts.more_references) < 1700
@@ -256,7 +256,7 @@ def test_no_reply_passes_in_a_forbidden_direction_if_either_client_is_blocked(
     assert isinstance(decided(answer(SAMU2, reference()), ruled(ONE_WAY, clients=clients)), Refuse)
 
 
-def test_a_reply_passes_only_to_a_party_that_may_itself_write_to_its_author() -> None:
+def test_a_reply_in_a_forbidden_direction_is_refused_for_a_remote_party_that_may_not_send() -> None:
     partner = replace(SDIS, id="fr.fire.hub", speaks_for=("fr.fire",))
     silent = SharingRule("silent", False, senders=(SDIS.id,))
     in_force = ruled(ONE_WAY, silent, clients=(SAMU, partner))

@@ -367,7 +367,7 @@ def test_the_date_helper_of_the_tests_writes_iso_8601_with_an_offset() -> None:
     assert when(0) == "2025-06-15T15:06:40+00:00"
 
 
-def test_a_repeated_sender_is_noticed_even_if_it_comes_after_the_content() -> None:
+def test_a_duplicate_sender_id_key_in_the_envelope_is_detected_even_after_the_content() -> None:
     twice = body()[:-1] + b',"senderID":"fr.health.other"}'
     for raw in (body(), twice):
         assert is_plain(raw, fast_read(raw)[0].content) is (raw is not twice)
@@ -386,6 +386,6 @@ def test_a_kind_that_the_protocol_does_not_define_is_not_taken_from_the_raw_byte
     assert [scan_kind(body(distributionKind=each)) for each in ("Ack", "Dupont")] == ["Ack", ""]
 
 
-def test_the_envelope_parsing_shortcut_declines_a_repeated_sender_and_a_broken_end() -> None:
+def test_the_envelope_parsing_shortcut_declines_a_duplicate_sender_key_or_wrong_last_byte() -> None:
     assert plain_read(b'{"senderID":"fr.health.other",' + body()[1:]) is None
     assert plain_read(body()[:-1] + b"]") is None

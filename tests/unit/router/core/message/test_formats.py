@@ -122,7 +122,7 @@ def test_the_byte_order_mark_and_encoding_declaration_of_xml_are_normalised(
 @pytest.mark.parametrize(
     "content_type", ("text/xml", "text/xml; charset=utf-8", "Text/XML", None, "")
 )
-def test_alternative_xml_content_types_are_accepted_from_partner_hubs_only(
+def test_alternative_xml_content_types_are_accepted_only_from_clients_of_another_force(
     content_type: str | None,
 ) -> None:
     """The recipient gets `application/xml`, the only XML type that the national libraries know."""
@@ -228,7 +228,7 @@ def test_a_message_that_conversion_makes_too_large_is_refused_as_a_conversion_er
 
 
 @pytest.mark.parametrize("levels", (120, 130, 240))
-def test_xml_nested_to_the_maximum_depth_is_converted_to_json(levels: int) -> None:
+def test_deeply_nested_xml_with_repeated_elements_is_converted_to_json(levels: int) -> None:
     """Repeated XML elements become lists, so the JSON can have twice as many levels."""
     error = {
         "errorCode": {"statusCode": 300, "statusString": "INVALID_MESSAGE"},
@@ -301,7 +301,7 @@ def test_a_dead_lettered_xml_message_is_reported_and_a_dead_lettered_report_is_d
     assert isinstance(found, Discard) and found.reason == "dead_report"
 
 
-def test_a_parked_message_in_xml_is_kept_until_it_expires() -> None:
+def test_a_parked_xml_message_is_kept_until_it_expires_and_its_sender_is_notified_in_xml() -> None:
     given = delivery(xml(body(XML, SAMU)), XML.publish_keys[0], content_type="application/xml")
     copy = outputs.build_parked_copy(given, park(given, RULES, "publish_nacked"), RULES, NOW)
     told = report_for(given, park(given, RULES, "publish_nacked"), RULES, NOW)

@@ -63,7 +63,7 @@ def test_an_overlong_sender_or_recipient_in_the_envelope_is_refused(field: str) 
 
 
 @pytest.mark.parametrize("field", ["messageId", "caseId", "name", "URI", "explicitAddressScheme"])
-def test_every_id_that_a_reply_may_repeat_has_a_length_limit(field: str) -> None:
+def test_an_overlong_id_is_detected_in_each_field_that_a_reply_may_repeat(field: str) -> None:
     value = own_message()
     holders: dict[str, Any] = {
         "messageId": message_of(value),

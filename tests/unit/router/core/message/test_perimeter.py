@@ -172,13 +172,17 @@ def test_a_new_model_stays_with_health_services_and_the_report_says_why(tmp_path
     assert "operator has not allowed RC-XY to leave" in refused(road_closed(tmp_path, [], ROAD))
 
 
-def test_a_new_model_that_its_pack_lets_out_arrives_without_unknown_fields(tmp_path: Path) -> None:
+def test_a_new_model_that_may_leave_the_health_force_arrives_without_its_unknown_fields(
+    tmp_path: Path,
+) -> None:
     made = road_closed(tmp_path, ["RC-XY"], ROAD | {"nom": "Verdurel"})
     assert isinstance(made, Forward) and b"D 972" in made.body and b"Verdurel" not in made.body
 
 
 @pytest.mark.parametrize("root", ("roadClosed", "createCaseHealth"))
-def test_a_pack_cannot_let_a_patients_data_out(tmp_path: Path, root: str) -> None:
+def test_patient_data_for_a_fire_service_is_refused_even_if_the_pack_allows_its_model(
+    tmp_path: Path, root: str
+) -> None:
     case = full(pack()._use_cases["createCaseHealth"].node, Random(1))
     sent = case if root == "createCaseHealth" else {"road": "D 972", "patient": CANARY}
     assert "patient's data" in refused(road_closed(tmp_path, ["RC-XY", "RS-EDA"], {root: sent}))
@@ -418,7 +422,7 @@ def test_the_lists_of_patient_fields_and_health_only_message_types_match_the_sch
     ("text", "is_reduced"),
     [(b'"customMap"', True), (rb'"\u0063ustomMap"', True), (b'"other"', False)],
 )
-def test_a_case_with_only_known_fields_is_reduced_if_it_may_have_custom_key_value_pairs(
+def test_a_case_with_only_known_fields_needs_filtering_only_if_it_may_have_a_custom_map(
     text: bytes, is_reduced: bool
 ) -> None:
     case = ValidMessage(*fast_read(body()), KnownWhole(("RC-EDA",)), (), text)
@@ -434,7 +438,7 @@ def test_a_case_with_only_known_fields_is_reduced_if_it_may_have_custom_key_valu
     ],
     ids=("its own report", "a SAMU's report", "a case beside a report"),
 )
-def test_only_the_own_error_report_of_a_health_partner_keeps_its_texts(
+def test_a_health_partner_hubs_own_error_report_keeps_its_texts_but_relayed_content_is_stripped(
     sender: str, parts: list[Any], is_reduced: bool
 ) -> None:
     partner = Client("fr.health.hub", speaks_for=("fr.health",))

@@ -213,7 +213,9 @@ def test_an_overdue_notice_says_when_the_message_has_expired() -> None:
 
 
 @pytest.mark.parametrize("case_id", ("", "fr.health.case-1"))
-def test_an_overdue_notice_describes_a_message_whose_id_is_redacted(case_id: str) -> None:
+def test_an_overdue_notice_gives_type_time_and_case_of_a_message_only_if_its_id_is_redacted(
+    case_id: str,
+) -> None:
     known = Overdue(
         "its-id",
         SENDER,
@@ -261,7 +263,7 @@ def test_a_case_gets_its_acknowledgement_deadline_even_if_it_is_not_first_in_the
 
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.police",)))
-def test_a_retry_keeps_the_overdue_notice_header_only_if_a_partner_hub_set_it(
+def test_a_retried_message_keeps_its_not_final_header_only_if_a_partner_hub_sent_it(
     speaks_for: tuple[str, ...],
 ) -> None:
     in_force = rules(clients=(msgspec.structs.replace(SAMU, speaks_for=speaks_for), SAMU2))

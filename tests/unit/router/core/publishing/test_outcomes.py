@@ -28,7 +28,7 @@ def test_the_outcome_table_covers_every_kind_of_publish_and_every_outcome() -> N
 
 
 @pytest.mark.parametrize("kind", OutputKind)
-def test_a_publish_is_complete_only_when_confirmed_unless_it_is_an_undeliverable_report(
+def test_only_a_confirm_completes_a_publish_and_only_a_nacked_or_returned_report_is_logged(
     kind: OutputKind,
 ) -> None:
     more_follows = kind in (OutputKind.PARK, OutputKind.RELAY, OutputKind.RECORD)

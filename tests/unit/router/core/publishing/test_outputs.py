@@ -78,7 +78,7 @@ def forwarded(given: Delivery) -> Output:
 # ---- forward -------------------------------------------------------------------------------------
 
 
-def test_a_forwarded_message_reaches_the_inbox_with_its_body_and_ids_unchanged() -> None:
+def test_a_forwarded_message_keeps_its_body_and_ids_but_loses_its_other_client_properties() -> None:
     payload = orjson.dumps(envelope(SAMU, SAMU2), option=orjson.OPT_INDENT_2)
     output = forwarded(
         delivery(payload, headers=FORGED, user_id="u", expiration="5", reply_to="r", **CLIENTS_OWN)
@@ -548,7 +548,7 @@ def test_a_relayed_message_goes_to_the_other_vhost_and_names_its_origin_and_conv
 
 
 @pytest.mark.parametrize("drops", [False, True])
-def test_a_message_that_must_lose_its_properties_keeps_no_id_or_header_of_its_client(
+def test_a_relayed_message_keeps_its_amqp_id_and_trace_header_unless_properties_must_be_dropped(
     drops: bool,
 ) -> None:
     given = delivery(b"x", headers={"traceparent": "p"}, **CLIENTS_OWN)
@@ -560,7 +560,7 @@ def test_a_message_that_must_lose_its_properties_keeps_no_id_or_header_of_its_cl
 
 @pytest.mark.parametrize("failing", [None, 0, 1])
 @pytest.mark.parametrize("order", [(0, 1), (1, 0)], ids=str)
-def test_a_message_that_became_two_counts_as_confirmed_only_once_both_are_confirmed(
+def test_a_message_converted_into_two_outputs_is_confirmed_only_once_both_are_confirmed(
     failing: int | None, order: tuple[int, int]
 ) -> None:
     made = tuple(relayed(delivery(b"x"), b"first", b"second"))

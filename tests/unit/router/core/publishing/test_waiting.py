@@ -109,7 +109,7 @@ def test_a_strict_sequence_holds_up_neither_other_clients_nor_dead_letters(
     assert in_order == [True, False, False, False]
 
 
-def test_a_failed_message_is_held_with_its_followers_and_tried_again_alone(
+def test_a_failed_strict_message_is_held_with_the_messages_behind_it_and_retried_alone(
     channel: Channel,
 ) -> None:
     head, early = channel.receive(STRICT), channel.receive(STRICT)
@@ -123,7 +123,7 @@ def test_a_failed_message_is_held_with_its_followers_and_tried_again_alone(
 
 
 @pytest.mark.parametrize("blocked_seconds", [0.0, 500.0])
-def test_a_sequence_is_parked_in_order_after_failing_for_a_minute_in_which_it_could_publish(
+def test_a_sequence_is_parked_in_order_after_failing_for_a_minute_not_counting_blocked_time(
     channel: Channel, blocked_seconds: float
 ) -> None:
     head, follower = channel.receive(STRICT), channel.receive(STRICT)
@@ -140,7 +140,7 @@ def test_a_sequence_is_parked_in_order_after_failing_for_a_minute_in_which_it_co
     assert (head.fallback, channel.ready()) == (None, [follower])
 
 
-def test_a_message_has_its_own_minute_after_the_message_before_it_has_succeeded(
+def test_the_hold_timeout_starts_again_for_the_next_message_once_the_one_before_has_succeeded(
     channel: Channel,
 ) -> None:
     head, follower = channel.receive(STRICT), channel.receive(STRICT)
@@ -240,7 +240,7 @@ def test_a_new_directory_releases_the_messages_of_a_client_that_was_unknown(
     assert channel.held.hold(messages[0], NACKED, HELD_MAX_SECONDS), "its time begins anew"
 
 
-def test_a_sequence_named_after_an_unknown_key_stays_in_order_once_the_key_is_known(
+def test_a_strict_clients_new_message_waits_behind_one_held_while_its_routing_key_was_unknown(
     channel: Channel,
 ) -> None:
     client = replace(NEW, key="fr.health.other", ordering=Ordering.STRICT)
@@ -248,7 +248,7 @@ def test_a_sequence_named_after_an_unknown_key_stays_in_order_once_the_key_is_kn
     assert not channel.held.admit(channel.take(client), Directory([client], "test"), 0.0)
 
 
-def test_a_client_that_changes_to_relaxed_order_has_no_message_processed_twice(
+def test_a_change_to_relaxed_order_releases_waiting_messages_but_not_the_one_being_published(
     channel: Channel,
 ) -> None:
     publishing, follower = channel.receive(STRICT), channel.receive(STRICT)
@@ -256,7 +256,9 @@ def test_a_client_that_changes_to_relaxed_order_has_no_message_processed_twice(
     assert channel.ready() == [follower] and publishing.sequence == follower.sequence == ""
 
 
-def test_a_new_directory_does_not_hurry_a_strict_message_that_has_failed(channel: Channel) -> None:
+def test_a_new_directory_does_not_release_a_failed_strict_message_before_its_next_attempt(
+    channel: Channel,
+) -> None:
     channel.held.hold(channel.receive(STRICT), NACKED, 0.0)
     channel.held.wake_released(DIRECTORY)
     assert channel.ready() == []
@@ -284,7 +286,7 @@ def test_a_message_that_needs_the_vehicle_states_waits_until_the_worker_has_read
     assert status.state is DeliveryState.HELD
 
 
-def test_a_case_keeps_its_order_unless_only_a_report_failed_or_it_has_fallen_back(
+def test_a_failed_vehicle_status_keeps_its_order_unless_only_its_report_failed_or_it_is_parked(
     channel: Channel,
 ) -> None:
     message = channel.convert("RS-SR")
@@ -300,9 +302,10 @@ def test_a_case_keeps_its_order_unless_only_a_report_failed_or_it_has_fallen_bac
     ("reason", "seconds", "is_retried"),
     [(NACKED, 0.0, True), ("timeout", AWAY_SECONDS - 1, False), ("timeout", AWAY_SECONDS, True)],
 )
-def test_a_case_at_the_hold_limit_goes_to_a_retry_queue_unless_a_node_may_be_failing_over(
+def test_a_held_status_goes_to_a_retry_queue_at_the_hold_limit_unless_it_timed_out_recently(
     channel: Channel, reason: str, seconds: float, is_retried: bool
 ) -> None:
+    """After a recent timeout, a broker node may be failing over."""
     head = channel.convert("RS-SR")
     channel.held.hold(head, reason, 0.0)
     for _ in range(PREFETCH // 2):

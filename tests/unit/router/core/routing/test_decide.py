@@ -131,12 +131,12 @@ def test_the_json_content_type_is_accepted_with_parameters_and_in_any_letter_cas
     assert forwarded(body(), content_type=content_type)
 
 
-def test_a_transient_message_from_a_partner_hub_is_forwarded() -> None:
+def test_a_transient_message_from_a_client_of_another_force_is_forwarded() -> None:
     for mode in (None, 1, 2):
         assert forwarded(body(SDIS, SAMU), SDIS.publish_keys[0], delivery_mode=mode)
 
 
-def test_a_partner_hub_may_use_any_message_id() -> None:
+def test_a_client_of_another_force_may_use_any_message_id() -> None:
     assert forwarded(body(SDIS, SAMU, distributionID="anything"), SDIS.publish_keys[0])
 
 
@@ -155,7 +155,7 @@ def test_a_client_that_is_not_a_partner_hub_cannot_send_as_another_sender() -> N
         assert (decision.code, decision.client) == (Code.SENDER_INCONSISTENCY, SDIS)
 
 
-def test_a_partner_hub_cannot_send_on_behalf_of_a_health_sender() -> None:
+def test_a_client_without_id_prefixes_cannot_send_as_a_health_sender_whatever_its_own_id() -> None:
     for client_id in ("fr", "fr.health", "fr.fire.hub"):
         partner = Client(client_id, naming=Naming.FLAT, format=Format.JSON)
         payload = body("fr.health.samu76", SAMU)
@@ -539,7 +539,7 @@ def test_a_refusal_says_whether_the_recipient_is_unknown_out_of_reach_or_decline
         assert decide(delivery(body(SAMU, recipient)), rules(clients=clients), NOW).cause == text
 
 
-def test_a_report_is_written_with_the_directory_and_schemas_of_the_senders_vhost() -> None:
+def test_the_routing_rules_return_the_directory_and_pack_of_their_own_or_another_vhost() -> None:
     between = rules_between(Side("v3"), Side("v3"), [SAMU], [SAMU2])
     other = replace(between.other_vhosts["there"], pack=EasyPack())
     between = replace(between, other_vhosts={"there": other})

@@ -84,7 +84,9 @@ def test_a_vehicle_state_belongs_to_one_case_of_one_client() -> None:
     assert fleets.get("other", "k", 0.0) is fleets.get("samu", "other", 0.0) is None
 
 
-def test_a_vehicle_state_is_written_with_older_ones_only_as_far_as_they_fit_the_message() -> None:
+def test_older_vehicle_states_are_rewritten_with_a_new_one_only_within_the_message_size_limit() -> (
+    None
+):
     """The broker would close the channel of a larger message."""
     large = Fleet((StoredVehicle("x" * 10_000, "", None, "SMUR", None, True),))
     assert fits(large, 11_000) and not fits(large, 10_000)

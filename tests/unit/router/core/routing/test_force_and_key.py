@@ -46,7 +46,7 @@ def decided(payload: bytes, client: Client = SAMU, kind: int = 0, **changes: Any
     )
 
 
-def test_a_client_with_a_health_id_may_relay_only_if_configured_as_another_emergency_service() -> (
+def test_a_client_with_a_health_id_may_be_a_partner_hub_only_if_configured_as_another_force() -> (
     None
 ):
     assert faults_of(CLIENTS) == ()

@@ -69,7 +69,7 @@ def test_a_message_and_its_reply_are_routed_across_two_linked_hubs() -> None:
         (TO_FIRE, "fr.police.pn75", SAMU.id, Code.SENDER_INCONSISTENCY),
     ],
 )
-def test_a_hub_refuses_transit_traffic_between_partner_hubs(
+def test_a_hub_refuses_transit_traffic_and_forged_senders_from_a_partner_hub(
     client: Client, sender: str, recipient: str, code: Code
 ) -> None:
     found = decided(HEALTH, client, sender, recipient)

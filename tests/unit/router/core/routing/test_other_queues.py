@@ -171,7 +171,7 @@ def test_a_dead_letter_waits_if_its_client_is_not_yet_in_the_directory() -> None
     assert decide(dead(body(), headers={"x-hub-client": "fr.new"}), RULES, NOW) == Wait("fr.new")
 
 
-def test_a_dead_letter_of_an_unknown_client_is_reported_to_the_inbox_its_routing_key_names() -> (
+def test_a_dead_letter_of_an_unknown_client_is_reported_to_the_inbox_its_hub_headers_imply() -> (
     None
 ):
     given = dead(body(), headers={"x-hub-client": "fr.gone", "x-hub-published": "message"})
@@ -213,7 +213,7 @@ def test_an_unparsable_dead_letter_is_reported_with_the_id_found_in_its_bytes() 
         "empty",
     ),
 )
-def test_a_message_with_an_unknown_routing_key_is_parked_and_reported_to_the_derived_inbox(
+def test_a_message_with_an_unknown_routing_key_is_parked_and_reported_if_the_key_implies_an_inbox(
     key: str, client: Client | None, exchange: str
 ) -> None:
     for payload, reference in ((body(), REFERENCE), (b"x", names.NO_REFERENCE)):
@@ -299,7 +299,7 @@ def test_an_expired_parked_message_without_a_reference_header_is_reported_with_i
     ),
     ids=("no inbox can be called so", "nobody", "an error report"),
 )
-def test_an_expired_parked_message_that_needs_no_report_is_discarded_silently(
+def test_an_expired_parked_error_report_or_message_without_a_valid_sender_is_discarded_unreported(
     given: Delivery,
 ) -> None:
     decision = decide(given, RULES, NOW)
@@ -666,7 +666,7 @@ def test_the_report_of_parking_is_final_only_for_a_message_that_an_inbox_dead_le
     assert (report.client, report.is_final) == (SAMU, is_final) and words in report.cause
 
 
-def test_a_message_that_could_not_be_parked_is_refused_for_good() -> None:
+def test_a_message_that_could_not_be_parked_is_refused_with_a_final_report() -> None:
     refused = not_stored(park(delivery(body()), RULES, names.REASON_NACKED))
     assert (refused.client, refused.reference, refused.is_final) == (SAMU, REFERENCE, True)
     assert names.REASON_NACKED in refused.cause
@@ -714,15 +714,16 @@ def requested(
         (replace(SAMU, notices=False, reports=False), Reason.NOT_CONNECTED, True),
     ],
 )
-def test_a_sender_that_wants_no_overdue_notices_is_still_told_of_a_lost_message(
+def test_a_sender_with_notices_disabled_gets_no_overdue_notice_but_is_told_of_a_lost_message(
     sender: Client, reason: Reason, is_addressed: bool
 ) -> None:
+    """A notice for a sender that reads no reports at all keeps its addressee."""
     report = requested(reason, sender)
     assert report.client == (sender if is_addressed else None)
     assert report.is_final is (reason is Reason.LOST)
 
 
-def test_an_overdue_notice_says_of_the_recipient_only_what_this_hub_can_know() -> None:
+def test_an_overdue_notice_calls_the_recipient_connected_only_if_it_is_a_direct_client() -> None:
     own = requested(Reason.NOT_ACKNOWLEDGING).cause
     assert "is connected" in own and "02 33" in own
     assert "is connected" not in requested(Reason.NOT_ACKNOWLEDGING, recipient=SDIS.id).cause
@@ -730,7 +731,7 @@ def test_an_overdue_notice_says_of_the_recipient_only_what_this_hub_can_know() -
 
 
 @pytest.mark.parametrize(("reason", "ids"), [(Reason.NOT_CONNECTED, 1), (Reason.LOST, 2)])
-def test_a_message_that_is_lost_twice_gets_two_reports_with_different_ids(
+def test_a_second_delivery_gives_a_lost_message_report_a_new_id_but_not_an_overdue_notice(
     reason: Reason, ids: int
 ) -> None:
     assert len({requested(reason, delivered_at=at).identity for at in (1, 2)}) == ids

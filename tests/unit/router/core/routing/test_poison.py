@@ -69,14 +69,14 @@ def test_a_delivery_count_that_a_client_may_have_forged_is_limited_by_the_broker
     assert message.delivery_count == trusted
 
 
-def test_a_redelivery_with_malformed_properties_is_processed_as_usual() -> None:
+def test_a_redelivery_with_malformed_properties_is_not_isolated_as_suspected_poison() -> None:
     message = delivery(b"body", redelivered=True, raw=b"\xff")
     assert suspects().must_come_alone(message, PREFETCH, NEW) is False
 
 
 @pytest.mark.parametrize("series", [OLD, NEW])
 @pytest.mark.parametrize("count", [ALONE_COUNT, POISON_COUNT, 45])
-def test_the_delivery_count_that_a_dead_letter_brings_with_it_is_no_evidence(
+def test_a_dead_letters_inherited_delivery_count_makes_it_neither_a_suspect_nor_poison(
     series: tuple[int, int], count: int
 ) -> None:
     headers = {"x-delivery-count": count, "x-acquired-count": count}
@@ -87,7 +87,7 @@ def test_the_delivery_count_that_a_dead_letter_brings_with_it_is_no_evidence(
 
 
 @pytest.mark.parametrize("has_seen_a_kill", [False, True])
-def test_after_a_kill_a_delivery_count_without_a_crash_marker_does_not_count(
+def test_after_a_worker_is_killed_a_high_delivery_count_alone_no_longer_makes_a_message_poison(
     has_seen_a_kill: bool,
 ) -> None:
     message = redelivered(POISON_COUNT)
@@ -95,7 +95,7 @@ def test_after_a_kill_a_delivery_count_without_a_crash_marker_does_not_count(
     assert is_poison(message) is not has_seen_a_kill
 
 
-def test_after_a_kill_a_message_with_a_crash_marker_keeps_its_delivery_count() -> None:
+def test_after_a_worker_is_killed_a_high_delivery_count_with_a_crash_marker_means_poison() -> None:
     shared = memoryview(bytearray(MARKS_BYTES))
     crashed = CrashMarkers(shared)
     crashed.mark(1, b"body")

@@ -143,7 +143,7 @@ def test_a_missing_or_unsupported_content_type_is_refused_as_content_type_not_al
 @pytest.mark.parametrize(
     "content_type", (None, "text/xml", "text/plain", "application/octet-stream")
 )
-def test_a_body_from_another_emergency_service_is_read_as_xml_unless_declared_as_json(
+def test_a_body_without_a_supported_content_type_is_read_as_xml_only_if_another_force_sent_it(
     content_type: str | None,
 ) -> None:
     sent = body(SDIS, SAMU)

@@ -93,7 +93,7 @@ def test_an_error_report_loses_its_text_for_a_fire_service_that_reads_the_health
     ],
     ids=["declined", "too large", "sharing policy"],
 )
-def test_a_message_is_checked_again_as_its_recipient_would_read_it(
+def test_a_converted_message_is_refused_if_declined_too_large_or_forbidden_by_the_sharing_policy(
     reader: Client, forbidden: str
 ) -> None:
     sharing = Sharing(SharingPolicy(rule=(SharingRule("no", False, use_cases=(forbidden,)),)), ())
@@ -125,16 +125,14 @@ def test_the_sender_is_told_of_a_vehicle_that_the_conversion_left_out() -> None:
         ("RS-RI", HEALTH, False),
     ],
 )
-def test_only_vehicles_that_go_to_the_fire_perimeter_use_the_vehicle_state(
+def test_only_vehicle_messages_to_the_fire_perimeter_use_the_vehicle_state(
     use_case: str, there: Side, uses_state: bool
 ) -> None:
     convert, _ = converted(sample(use_case, SAMU2), SAMU2, there)
     assert is_about_vehicles(convert) is bool(build_fleet_key(convert)) is uses_state
 
 
-def test_messages_share_a_vehicle_state_only_if_sender_recipient_case_and_reality_are_equal() -> (
-    None
-):
+def test_vehicle_state_is_keyed_by_sender_recipient_case_and_distribution_status() -> None:
     def key(
         root: str = "resourcesInfo",
         case: str = CASE,

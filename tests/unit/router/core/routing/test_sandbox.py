@@ -103,7 +103,7 @@ def test_a_refusal_between_a_test_and_a_real_client_names_both_in_the_log_and_in
 @pytest.mark.parametrize(
     "client", (replace(SAMU, real_peers=(SAMU2.id,)), replace(GUEST, real_peers=("fr.health.x",)))
 )
-def test_the_directory_rejects_an_invalid_exception_to_test_client_isolation(
+def test_the_directory_rejects_real_peers_set_on_a_real_client_or_naming_an_unknown_client(
     client: Client,
 ) -> None:
     assert [fault.rule for fault in faults_of((client, SAMU2))] == [Rule.REAL_PEERS]

@@ -42,7 +42,7 @@ def person(number: int) -> dict[str, Any]:
         ({"a": ["x", "y"]}, {"a": ["y", "y"]}, [("$.x.a[0]", "x", "y")]),
     ],
 )
-def test_message_comparison_gives_the_path_and_the_expected_and_received_values(
+def test_message_comparison_lists_differing_values_but_tolerates_extra_fields_blanks_and_new_times(
     due: Any, received: Any, found: list[Any]
 ) -> None:
     assert differences(due, received) == found
@@ -131,7 +131,7 @@ def test_message_comparison_matches_identical_reordered_patients_by_their_notes(
 
 
 @pytest.mark.parametrize("own", ["AB", "AA"])
-def test_message_comparison_accepts_distinct_ids_for_notes_that_are_expected_to_share_one(
+def test_message_comparison_accepts_equal_or_distinct_ids_for_notes_that_share_an_id_in_the_book(
     own: str,
 ) -> None:
     assert (

@@ -374,7 +374,7 @@ def test_an_injected_mistake_fails_exactly_its_acceptance_step(
 
 @pytest.mark.parametrize("dates", ["the book's", "the example's"])
 @pytest.mark.parametrize("book", BOOKS)
-def test_client_software_that_copies_its_dates_passes_every_acceptance_step(
+def test_client_software_that_copies_the_dates_of_the_book_or_example_passes_every_acceptance_step(
     book: str, dates: str
 ) -> None:
     for number, case in enumerate(cases_of(book)):
@@ -447,7 +447,7 @@ WRONG_HEADERS: Final = {
 
 
 @pytest.mark.parametrize("book", BOOKS)
-def test_an_injected_wrong_envelope_fails_exactly_its_acceptance_step(
+def test_a_header_field_that_contradicts_the_envelope_fails_exactly_its_acceptance_step(
     book: str, scale: Callable[[int, int], int]
 ) -> None:
     steps = [

@@ -123,7 +123,7 @@ def test_acceptance_test_values_marked_as_overridden_become_the_id_of_the_robot_
         ({"about": "robot_0", "kind": "Report"}, "$.distributionKind"),
     ],
 )
-def test_a_missing_or_wrong_acknowledgement_fails_its_acceptance_step(
+def test_a_missing_or_wrong_acknowledgement_fails_its_acceptance_step_until_the_step_is_replayed(
     answer: dict[str, Any] | None, path: str
 ) -> None:
     run = new_run(case_of(("receive", "chest-case")))
@@ -177,7 +177,7 @@ def test_a_message_whose_envelope_declares_the_wrong_kind_fails_its_acceptance_s
     ("due", "sent", "wrong"),
     [("Exercise", "Actual", {0: ["$.distributionStatus"]}), ("Actual", "Exercise", {})],
 )
-def test_an_acceptance_step_checks_the_real_or_drill_status_of_a_message_only_for_drills(
+def test_a_real_message_fails_an_exercise_step_but_an_exercise_message_passes_a_real_step(
     due: str, sent: str, wrong: dict[int, list[str]]
 ) -> None:
     run = new_run(case_of(("send", "chest-case"), status=due))
@@ -212,7 +212,7 @@ def test_a_duplicate_or_unrelated_message_does_not_complete_an_acceptance_step()
     assert [(each.message_ids, len(each.remarks)) for each in run.attempts] == [(["b"], 2), ([], 1)]
 
 
-def test_an_acceptance_run_takes_an_early_message_unless_the_robot_partner_is_due_first() -> None:
+def test_an_acceptance_run_accepts_a_later_steps_message_unless_the_robot_must_send_first() -> None:
     case = case_of(
         ("receive", "chest-request"),
         ("send", "chest-answer"),
@@ -288,7 +288,7 @@ def own_case(label: str) -> Case:
         ([{"step": "INTEGRE", "refused": True}], ["$.reference.refused"]),
     ],
 )
-def test_an_acceptance_step_tolerates_extra_acknowledgements_but_not_a_negative_one(
+def test_an_acceptance_step_needs_its_own_acknowledgement_and_allows_others_unless_negative(
     answers: list[dict[str, Any]], paths: list[str]
 ) -> None:
     run = new_run(replace(case := own_case("Malaise"), steps=case.steps[2:4]))

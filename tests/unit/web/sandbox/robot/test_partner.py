@@ -78,7 +78,7 @@ def answers_to(messages: list[Received], monkeypatch: pytest.MonkeyPatch) -> lis
     return sent
 
 
-def test_the_robot_partner_answers_a_web_ui_user_promptly_while_another_floods_it(
+def test_the_robot_partner_answers_a_client_promptly_while_another_client_floods_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     floods, other = (
