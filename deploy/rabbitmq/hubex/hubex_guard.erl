@@ -88,10 +88,17 @@ measure(Channel) ->
 
 %% Return the bytes of a process with its binaries, garbage included; 0 when it has ended.
 size_bytes(Pid) ->
+    {HeapBytes, Binaries} = memory_of(Pid),
+    HeapBytes + sum_bytes(Binaries).
+
+%% Return the bytes of a process without its binaries, and a map from each binary's address to its bytes.
+memory_of(Pid) ->
     case process_info(Pid, [memory, binary]) of
-        [{memory, Heap}, {binary, Binaries}] -> Heap + lists:sum([Bytes || {_, Bytes, _} <- lists:ukeysort(1, Binaries)]);
-        undefined -> 0
+        [{memory, HeapBytes}, {binary, Binaries}] -> {HeapBytes, maps:from_list([{Address, Bytes} || {Address, Bytes, _} <- Binaries])};
+        undefined -> {0, #{}}
     end.
+
+sum_bytes(Binaries) -> lists:sum(maps:values(Binaries)).
 
 %% Return a list with the channel's writer process if deliveries wait in the writer's mailbox, or
 %% else an empty list. A channel and its writer have the same supervisor.
@@ -175,15 +182,24 @@ connections_by_user() ->
 %% node each answer is slow, and measuring them in turn would take seconds.
 held_bytes_of_each(Pids) ->
     Self = self(),
-    Measurers = [spawn_urgent(fun() -> Self ! {self(), held_bytes(Pid)} end) || Pid <- Pids],
-    [receive {Measurer, Bytes} -> Bytes end || Measurer <- Measurers].
+    Measurers = [spawn_urgent(fun() -> Self ! {self(), held_by(Pid)} end) || Pid <- Pids],
+    Holdings = [receive {Measurer, Held} -> Held end || Measurer <- Measurers],
+    {Sizes, _} = lists:mapfoldl(fun count_once/2, #{}, Holdings),
+    Sizes.
 
-%% Return the bytes of a process with its mailbox. The mailbox is outside the heap, so the size of
-%% the process does not include it. The mailbox is read last, so that no body counts twice.
-held_bytes(Pid) ->
+%% Return what memory_of/1 does, without garbage and with the mailbox. The mailbox is outside the heap,
+%% so the size of the process does not include it. The mailbox is read last, so that no body counts twice.
+held_by(Pid) ->
     garbage_collect(Pid),
-    HeapBytes = size_bytes(Pid),
-    max(0, HeapBytes + erlang:external_size(process_info(Pid, messages)) - ?IDLE_BYTES).
+    {HeapBytes, Binaries} = memory_of(Pid),
+    {HeapBytes + erlang:external_size(process_info(Pid, messages)), Binaries}.
+
+%% Return the bytes of one process without the binaries that were counted for another, and the
+%% binaries counted so far. A body refers to the whole buffer that it was read into, and one buffer
+%% can hold the bodies of many channels.
+count_once({OwnBytes, Binaries}, Counted) ->
+    New = maps:filter(fun(Address, _) -> not is_map_key(Address, Counted) end, Binaries),
+    {max(0, OwnBytes + sum_bytes(New) - ?IDLE_BYTES), maps:merge(Counted, New)}.
 
 %% Close the connections of these channels. A connection stops reading as soon as it is asked to
 %% shut down, and sends the reason to the client when its channels have ended.

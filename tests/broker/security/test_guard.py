@@ -167,6 +167,10 @@ def test_a_client_with_one_unstored_message_on_each_of_2000_channels_stays_conne
             "the channels are open",
             lambda: int(hub.cluster.ctl("eval", "length(rabbit_channel:list_local()).")) > 2000,
         )
+        # The guard measures each time the node has read 16 MiB. Make it measure the full channels.
+        for _ in range(20):
+            hub.admin.publish(INBOX_EXCHANGE, "no such inbox", MEGABYTE, PERSISTENT)
+        hub.admin.confirm()
     wait_until("all are stored", lambda: hub.admin.depth(dispatch_queue(spring)) == 2001)
     party.send(b"the connection is still open")
     assert spring not in disconnected(hub)
