@@ -1,7 +1,7 @@
 # Who is told of what. Of a site's own are: the mail server, the addresses, and the webhooks' URLs.
 #
 # critical  the pager at once, and the team's mail
-# warning   the team's mail and webhook, in working time
+# warning   the team's mail and webhook, which can wait for working hours
 # none      the watchdog: a message a minute to a service outside, which calls when it stays away
 global:
   resolve_timeout: 5m

@@ -289,7 +289,7 @@ METRICS: Final = (
         "hubex_guard_closed_seconds",
         _G,
         ("node", "client"),
-        "When the guard last disconnected a client that held too much memory or disk, "
+        "When the guard last disconnected a client that held too much memory, "
         "seconds since 1970;"
         " for 5 minutes",
         _SUPERVISOR,

@@ -85,7 +85,7 @@ class Nodes:
             if node.running or faults:
                 users = (user for name, user, _ in closed if name == node.name)
                 facts = (
-                    f"it has disconnected {user}, which held too much of its memory or disk"
+                    f"it has disconnected {user}, which held too much of its memory"
                     for user in users
                 )
                 health = Health.DEGRADED if faults else Health.UP

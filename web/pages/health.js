@@ -85,7 +85,7 @@ const REASONS = [
   [/^it has no guard, [^;]*$/, "il n'a pas de garde, un client peut donc arrêter le hub : installez les fichiers de deploy/rabbitmq et redémarrez-le"],
   [/^its Erlang modules are of another release [^;]*$/, "ses modules Erlang sont d'une autre version que les routeurs : installez les fichiers de deploy/rabbitmq et redémarrez-le"],
   [/^it accepts AMQP 1\.0: [^;]*$/, "il accepte AMQP 1.0 : installez deploy/rabbitmq/advanced.config et redémarrez-le"],
-  [/^it has disconnected (\S+), which held too much of its memory or disk$/, "il a déconnecté $1, qui occupait trop de sa mémoire ou de son disque"],
+  [/^it has disconnected (\S+), which held too much of its memory$/, "il a déconnecté $1, qui occupait trop de sa mémoire"],
   [/^it sends messages to the other nodes in clear: [^;]*$/, "il transmet les messages en clair aux autres nœuds : voyez docs/how-to/renew-a-certificate.md"],
   [/^(\S+\.erl) does not work: [^;]*$/, "$1 ne fonctionne pas : voyez `hubex health`"],
   [/^it is not the hub's, and can read every message$/, "il n'est pas celui du hub, et peut lire tous les messages"],

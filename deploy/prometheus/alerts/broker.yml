@@ -45,7 +45,7 @@ groups:
         expr: max by (client) (hubex_guard_closed_seconds) > 0
         labels: {severity: warning, team: partners}
         annotations:
-          summary: 'The broker has disconnected {{ $labels.client }}, which held too much of its memory or disk'
+          summary: 'The broker has disconnected {{ $labels.client }}, which held too much of its memory'
           runbook_url: '{{ $externalLabels.runbooks }}#hubclientheldmemory'
       - alert: BrokerMessagesDropped
         expr: sum by (instance) (increase(rabbitmq_global_messages_unroutable_dropped_total[15m])) > 0

@@ -41,7 +41,7 @@ groups:
         for: 5m
         labels: {severity: warning, team: hub}
         annotations:
-          summary: 'Messages on {{ $labels.vhost }} have been retried for five minutes'
+          summary: 'Messages on {{ $labels.vhost }} had to be retried in the last ten minutes'
           runbook_url: '{{ $externalLabels.runbooks }}#hubretryladder'
       - alert: HubDeadLetters
         expr: sum by (vhost, queue) (increase(hubex_dead_letters_total[15m])) > 0

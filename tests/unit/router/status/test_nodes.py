@@ -89,7 +89,7 @@ def test_health_names_a_client_that_a_node_disconnected_since_the_first_poll() -
     (part,) = seen.parts([node("a", "", {"x": 5, "y": 9})], 3.0)
     assert (part.health, part.why) == (
         Health.UP,
-        "it has disconnected y, which held too much of its memory or disk",
+        "it has disconnected y, which held too much of its memory",
     )
 
 
