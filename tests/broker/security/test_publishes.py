@@ -138,3 +138,9 @@ def test_a_client_may_acknowledge_inside_a_transaction(hub: Hub, party: Party) -
     party.amqp.begin_transactions()
     party.take("message")
     party.amqp.call("tx_commit")
+    party.close()
+
+    # An unacknowledged message would have come back ahead of this one.
+    hub.admin.publish(INBOX_EXCHANGE, inbox, b"the next case", Properties(delivery_mode=2))
+    assert hub.admin.confirm()
+    assert [each.body for each in hub.admin.take_many(inbox, 1)] == [b"the next case"]

@@ -98,7 +98,9 @@ def test_the_broker_accepts_tls_1_2_and_1_3_and_refuses_older_versions(
     old.minimum_version = ssl.TLSVersion.MINIMUM_SUPPORTED
     with pytest.warns(DeprecationWarning):
         old.maximum_version = ssl.TLSVersion.TLSv1_1
-    with pytest.raises(NoTls):
+    # Otherwise our own OpenSSL would refuse TLS 1.1, whatever the broker accepts.
+    old.set_ciphers("ALL:@SECLEVEL=0")
+    with pytest.raises(NoTls, match="ALERT_PROTOCOL_VERSION"):
         _connect(place, A, old)
 
 

@@ -270,11 +270,11 @@ INSTALLING = {
 def test_the_launcher_installs_no_system_package_when_asked_for_help(
     run: Run, calls: Path, words: str
 ) -> None:
+    run(*words.split(), NO_ENSUREPIP="1", NO_BROKER="1", stubs=INSTALLING)
+    assert "apt-get" not in calls.read_text()
     done = run(*words.split(), NO_BROKER="1", stubs=INSTALLING)
     assert (done.returncode, done.stdout.count("ran in")) == (0, 1)
     assert "apt-get" not in calls.read_text() and "missing" not in done.stderr
-    done = run(*words.split(), NO_ENSUREPIP="1", NO_BROKER="1", stubs=INSTALLING)
-    assert "apt-get" not in calls.read_text()
 
 
 def test_the_launcher_installs_system_packages_without_touching_services(

@@ -1,7 +1,5 @@
 """Tests the path and rule of each refusal, and that no input crashes validation."""
 
-import copy
-import json
 from random import Random
 from typing import Any
 
@@ -392,11 +390,3 @@ def test_the_fast_validator_rejects_content_with_any_byte_replaced_by_invalid_ut
             broken = content[:index] + bad + content[index + 1 :]
             assert accept(broken) is None
     assert accept(content) is not None
-
-
-def test_validation_does_not_modify_its_input() -> None:
-    body = dumped(own_message())
-    before = copy.copy(body)
-    pack().check_message(body)
-    assert body == before
-    assert json.loads(body) == own_message()

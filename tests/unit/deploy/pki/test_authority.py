@@ -68,7 +68,7 @@ def test_issued_client_and_server_certificates_complete_a_mutual_tls_handshake(
     server = authority.issue("broker", ("localhost", "127.0.0.1"))
     assert _shake_hands(authority, server, authority.issue(A)) == A
     # Not the other way round: a client's certificate makes no server.
-    with pytest.raises(ssl.SSLError):
+    with pytest.raises(ssl.SSLError, match="certificate purpose"):
         _shake_hands(authority, authority.issue(B), authority.file(A))
 
 

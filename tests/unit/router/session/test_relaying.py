@@ -406,7 +406,7 @@ def test_vehicle_messages_are_held_while_the_vehicle_stream_cannot_be_read(stage
     assert [reason for _, reason in stage.held_up] == ["cases_unread"] and stage.relayed == []
     body = whole(SAMPLES["RS-EDA"], SAMU2.id, FIRE.id)
     stage.deliver(stage.pipelines[0], body, key=SAMU2.publish_keys[0])
-    assert len(stage.relayed) <= 1
+    assert len(stage.relayed) == 1, "another client's case does not wait for the stream"
     stage.now += AGAIN_SECONDS
     stage.try_held()
     stage.catch_up()

@@ -176,7 +176,7 @@ def test_xml_envelope_elements_without_a_json_equivalent_are_dropped_with_a_warn
     }
     assert reading.json == pack().xml.read_message(own()).json
     misplaced = text.replace("<distributionID>", part + "<distributionID>").encode()
-    assert {rule for _, rule in rules(misplaced)} <= {"unknown", "order"} != set()
+    assert {rule for _, rule in rules(misplaced)} <= {"unknown", "order"}
     assert pack().all_faults(pack().xml.read_message(misplaced)) != ()
 
 

@@ -136,7 +136,7 @@ def test_a_deeply_nested_body_is_invalid_and_does_not_crash_the_envelope_parsers
 def test_random_bytes_do_not_crash_the_envelope_parsers(raw: bytes) -> None:
     assert fast_read(raw) is None
     assert slow_read(raw) is None
-    assert reference_id(raw) == NO_REFERENCE or raw
+    assert reference_id(raw) == NO_REFERENCE or b"distributionID" in raw
 
 
 def accepted_fast(raw: bytes) -> bool:
