@@ -195,7 +195,10 @@ class WatchClient:
         self._timeout_seconds = timeout_seconds
 
     def find(self, ids: Collection[str]) -> list[MessageEvent]:
-        """Return every event that has or references one of `ids`."""
+        """Return the events that have or reference one of `ids`.
+
+        Each batch of `IDS_AT_ONCE` ids gives at most its newest `MOST_EVENTS` events.
+        """
         wanted = sorted(filter(None, ids))
         found: dict[int, MessageEvent] = {}
         for at in range(0, len(wanted), IDS_AT_ONCE):

@@ -50,7 +50,8 @@ def _common_start(left: str, right: str) -> str:
 def difference(due: str, received: str) -> tuple[Pieces, Pieces]:
     """Split both texts into equal and differing pieces.
 
-    If the texts have little in common, all between their common start and end is one piece.
+    All between the texts' common start and end is one piece if these middle parts have little in
+    common, or if either is longer than `_MATCHED_CHARACTERS`.
     """
     head = _common_start(due, received)
     tail = _common_start(due[len(head) :][::-1], received[len(head) :][::-1])[::-1]

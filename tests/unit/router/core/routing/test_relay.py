@@ -59,7 +59,7 @@ def converted(
     ("reader", "there", "drops"),
     [(SAMU2, HEALTH, False), (SAMU2, FIRE, True), (SDIS, HEALTH, True), (SDIS, FIRE, True)],
 )
-def test_a_relayed_message_keeps_its_amqp_properties_only_within_the_health_services(
+def test_a_relay_drops_amqp_properties_when_it_leaves_the_health_services_or_changes_perimeter(
     reader: Client, there: Side, drops: bool
 ) -> None:
     _, relay = converted(body(SAMU, reader), reader, there)
