@@ -6,11 +6,12 @@
 %% - Unsent deliveries, which a client has not read from its socket yet.
 %% - Unstored publishes. RabbitMQ stops reading from a channel when 432 of its publishes are not
 %%   stored yet. It does not add up the channels of a user, so a hundred channels could hold 42 GiB.
+%%   Other methods wait in a busy channel without any limit, and count as unstored publishes here.
 %% - Unfinished bodies. A connection keeps one for each of its 2 047 channels, for as long as the
 %%   client withholds the rest.
 %%
 %% Invariants: a message that was confirmed and not acknowledged stays in its queue. A user that
-%% publishes on one channel is never disconnected, however long its queue has no leader.
+%% publishes on one channel is never disconnected for that, however long its queue has no leader.
 -module(hubex_guard).
 -export([run/0]).
 
@@ -21,9 +22,10 @@
 -define(SMALL_BYTES, (64 * 1024)).
 %% Deliveries are measured each time the node's input or its binary memory changes by this much.
 -define(UNSENT_STEP_BYTES, (2 * ?MIB)).
-%% The most bytes of unstored publishes that one user may hold on this node, in all its channels but
-%% the fullest. It may hold as much again in unfinished bodies.
+%% The most bytes of unstored publishes that one user may hold on this node, besides the bodies in
+%% its fullest channel. It may hold as much again in unfinished bodies.
 -define(UNSTORED_MAX_BYTES, (128 * ?MIB)).
+-define(CHANNEL_MAX_PUBLISHES, 432).
 %% Publishes are measured each time the node has read this many more bytes.
 -define(UNSTORED_STEP_BYTES, (?UNSTORED_MAX_BYTES div 8)).
 %% A channel or a connection takes up to this much for itself, which does not count. Spring AMQP opens
@@ -161,16 +163,18 @@ enforce_on_publishers() ->
     maps:foreach(fun enforce_unstored/2, hubex_publishes:channels_by_user()),
     maps:foreach(fun enforce_unfinished/2, connections_by_user()).
 
-enforce_unstored(_, [_]) ->
-    ok;
+%% The bodies in the fullest channel do not count, up to what RabbitMQ lets one channel's publishes
+%% take. Its heap counts: a small method takes many times its size there.
 enforce_unstored(User, Channels) ->
-    Sizes = held_bytes_of_each(Channels),
-    lists:sum(Sizes) - lists:max(Sizes) > ?UNSTORED_MAX_BYTES andalso close_publisher(User, Channels).
+    {Sizes, BodySizes} = held_bytes_of_each(Channels),
+    {ok, MessageMaxBytes} = application:get_env(rabbit, max_message_size),
+    ExemptBytes = min(lists:max(BodySizes), ?CHANNEL_MAX_PUBLISHES * MessageMaxBytes),
+    lists:sum(Sizes) - ExemptBytes > ?UNSTORED_MAX_BYTES andalso close_publisher(User, Channels).
 
 %% The first sum includes garbage, and only spares most users the slower measurement.
 enforce_unfinished(User, Connections) ->
     lists:sum(lists:map(fun size_bytes/1, Connections)) > ?UNSTORED_MAX_BYTES andalso
-        lists:sum(held_bytes_of_each(Connections)) > ?UNSTORED_MAX_BYTES andalso
+        lists:sum(element(1, held_bytes_of_each(Connections))) > ?UNSTORED_MAX_BYTES andalso
         close_publisher(User, [Channel || {Channel, Facts} <- ets:tab2list(channel_created),
                                           lists:member(proplists:get_value(connection, Facts), Connections)]).
 
@@ -178,28 +182,30 @@ connections_by_user() ->
     Rows = [Row || {Connection, _} = Row <- ets:tab2list(connection_created), node(Connection) =:= node()],
     maps:groups_from_list(fun({_, Facts}) -> proplists:get_value(user, Facts) end, fun({Connection, _}) -> Connection end, Rows).
 
-%% Return the bytes that each channel or connection holds. They are measured in parallel: on a flooded
-%% node each answer is slow, and measuring them in turn would take seconds.
+%% Return two lists: the bytes that each channel or connection holds, and those of its bodies alone.
+%% The processes are measured in parallel: on a flooded node each answer is slow, and measuring them
+%% in turn would take seconds.
 held_bytes_of_each(Pids) ->
     Self = self(),
     Measurers = [spawn_urgent(fun() -> Self ! {self(), held_by(Pid)} end) || Pid <- Pids],
     Holdings = [receive {Measurer, Held} -> Held end || Measurer <- Measurers],
     {Sizes, _} = lists:mapfoldl(fun count_once/2, #{}, Holdings),
-    Sizes.
+    lists:unzip(Sizes).
 
-%% Return what memory_of/1 does, without garbage and with the mailbox. The mailbox is outside the heap,
-%% so the size of the process does not include it. The mailbox is read last, so that no body counts twice.
+%% Return what memory_of/1 does, without garbage, and the bytes of the mailbox. The mailbox is outside
+%% the heap, so its bodies are not among the binaries. It is read last, so that no body counts twice.
 held_by(Pid) ->
     garbage_collect(Pid),
     {HeapBytes, Binaries} = memory_of(Pid),
-    {HeapBytes + erlang:external_size(process_info(Pid, messages)), Binaries}.
+    {HeapBytes, Binaries, erlang:external_size(process_info(Pid, messages))}.
 
-%% Return the bytes of one process without the binaries that were counted for another, and the
-%% binaries counted so far. A body refers to the whole buffer that it was read into, and one buffer
-%% can hold the bodies of many channels.
-count_once({OwnBytes, Binaries}, Counted) ->
+%% Size one process without the binaries that were counted for another. A body refers to the whole
+%% buffer that it was read into, and one buffer can hold the bodies of many channels.
+count_once({HeapBytes, Binaries, MailboxBytes}, Counted) ->
     New = maps:filter(fun(Address, _) -> not is_map_key(Address, Counted) end, Binaries),
-    {max(0, OwnBytes + sum_bytes(New) - ?IDLE_BYTES), maps:merge(Counted, New)}.
+    BodyBytes = sum_bytes(New) + MailboxBytes,
+    Bytes = max(0, HeapBytes + BodyBytes - ?IDLE_BYTES),
+    {{Bytes, BodyBytes}, maps:merge(Counted, New)}.
 
 %% Close the connections of these channels. A connection stops reading as soon as it is asked to
 %% shut down, and sends the reason to the client when its channels have ended.
@@ -209,7 +215,8 @@ count_once({OwnBytes, Binaries}, Counted) ->
 %% never answer. It is not killed, because it would then count against its user's connection limit
 %% for ever.
 close_publisher(User, Channels) ->
-    Why = "trop de publications en cours : attendez les confirmations / too many publishes under way: wait for confirms",
+    Why = "trop de publications ou de demandes en cours : attendez les confirmations"
+          " / too many publishes or requests under way: wait for confirms",
     hubex_publishes:delay_new_channels(User),
     Connections = lists:usort([proplists:get_value(connection, Facts)
                                || Channel <- Channels, {_, Facts} <- ets:lookup(channel_created, Channel)]),

@@ -30,13 +30,15 @@
 -define(EXPIRING_MS, 60000).
 -define(DELAY_MS, 5000).
 
--define(CHANNELS, hubex_publishing_channels).
+-define(CHANNELS, hubex_client_channels).
 
 run() ->
     % A row is {{what is counted, User}, the bytes of the current period, the end of that period}.
     ets:new(?MODULE, [named_table, public, {write_concurrency, true}]),
-    % A row is {a channel that has published to the hub, its user}.
+    % A row is {a channel of a hub's client, its user}.
     ets:new(?CHANNELS, [named_table, public, {write_concurrency, true}]),
+    % After a restart of this module, the open channels must enter the new table through init/1.
+    rabbit:is_running() andalso spawn(fun rabbit_channel:refresh_interceptors/0),
     spawn_link(fun forget_ended_channels/0),
     hubex_node:intercept_channels(?MODULE, [{channel_created, 2}]).
 
@@ -45,8 +47,7 @@ forget_ended_channels() ->
     [ets:delete(?CHANNELS, Channel) || {Channel, _} <- ets:tab2list(?CHANNELS), not is_process_alive(Channel)],
     forget_ended_channels().
 
-%% Return a map from each user to its channels that publish to the hub. Some channels may have
-%% ended.
+%% Return a map from each client's user to its channels. Some channels may have ended.
 channels_by_user() ->
     maps:groups_from_list(fun({_, User}) -> User end, fun({Channel, _}) -> Channel end, ets:tab2list(?CHANNELS)).
 
@@ -57,7 +58,22 @@ delay_new_channels(User) ->
 
 description() -> [{description, <<"Limits the speed, priorities and expirations of publishes to a hub">>}].
 
-init(Channel) -> hubex_node:attempt(?MODULE, fun() -> element(2, rabbit_channel:get_user(Channel)) end, <<>>).
+%% Return the name of the channel's user. The channel calls this before it handles its first method.
+init(Channel) ->
+    hubex_node:attempt(?MODULE, fun() ->
+        Login = rabbit_channel:get_user(Channel),
+        User = element(2, Login),
+        is_client(Login, rabbit_channel:get_vhost(Channel)) andalso ets:insert(?CHANNELS, {self(), User}),
+        User
+    end, <<>>).
+
+%% A client may publish to the hub, and may declare nothing. That leaves out the hub's workers, its
+%% administrator, and other applications on the same broker.
+is_client(Login, Vhost) ->
+    May = fun(Permission) ->
+        ok =:= (catch rabbit_access_control:check_resource_access(Login, {resource, Vhost, exchange, ?ENTRANCE}, Permission, #{}))
+    end,
+    May(write) andalso not May(configure).
 
 %% The list is empty on purpose; hubex_consumers.erl explains why.
 applies_to() -> [].
@@ -84,7 +100,6 @@ refuse_in_transaction() ->
 %% Apply the limits to one publish, and return its content as the queue is to see it. Properties
 %% that cannot be decoded are left for the channel to refuse.
 admit(Content, User) ->
-    ets:insert(?CHANNELS, {self(), User}),
     Bytes = max(?LEAST_BYTES, rabbit_basic:msg_size(Content) + properties_bytes(Content)),
     wait_for_turn(User, Bytes),
     try rabbit_binary_parser:ensure_content_decoded(Content) of
@@ -118,16 +133,12 @@ wait_for_turn(User, Bytes) ->
         {_, LeftMs} -> timer:sleep(LeftMs), wait_for_turn(User, Bytes)
     end.
 
-%% Make a new channel wait if its user is delayed. The channel is put into the table first, because
-%% its client can publish without waiting for the channel to open.
+%% Make a new channel wait if its user is delayed.
 wait_if_delayed(User) ->
     Now = hubex_node:now_ms(),
     case ets:lookup(?MODULE, {delay, User}) of
-        [{_, _, EndsAt}] when Now < EndsAt ->
-            ets:insert(?CHANNELS, {self(), User}),
-            timer:sleep(EndsAt - Now);
-        _ ->
-            ok
+        [{_, _, EndsAt}] when Now < EndsAt -> timer:sleep(EndsAt - Now);
+        _ -> ok
     end.
 
 %% Raise a low priority to the normal one. RabbitMQ 4.3 has strict priorities: a message with

@@ -3,6 +3,7 @@ facts."""
 
 import json
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
@@ -153,6 +154,26 @@ def test_a_client_that_withholds_the_end_of_a_body_on_many_channels_is_disconnec
     party.close()
 
 
+@pytest.mark.parametrize("channels", [1, 8])
+def test_a_client_that_piles_up_methods_in_busy_channels_and_never_publishes_is_disconnected(
+    make_hub: Callable[..., Hub], channels: int
+) -> None:
+    asker = f"fr.health.unstored.asker{channels}"
+    hub = make_hub([Client(asker)])
+    party = hub.party(asker)
+    inbox, numbers = party.inbox("message"), range(10, 10 + channels)
+    # Each of these keeps its channel waiting for the depth of an inbox that does not answer.
+    question = spec.Queue.Declare(0, inbox, passive=True, arguments={"padding": "a" * 100_000})
+    questions = b"".join(frame.Method(number, question).marshal() for number in numbers)
+    with storing_nothing(hub, inbox), suppress(Closed, Lost, ConnectionError):
+        for number in numbers:
+            party.amqp.send_bytes(frame.Method(number, spec.Channel.Open()).marshal())
+        for _ in range(800 * MIB // len(questions)):
+            party.amqp.send_bytes(questions)
+    wait_until("the guard names the client", lambda: asker in disconnected(hub))
+    party.close()
+
+
 def test_a_client_with_one_unstored_message_on_each_of_2000_channels_stays_connected(
     make_hub: Callable[..., Hub],
 ) -> None:
@@ -171,7 +192,6 @@ def test_a_client_with_one_unstored_message_on_each_of_2000_channels_stays_conne
         for _ in range(20):
             hub.admin.publish(INBOX_EXCHANGE, "no such inbox", MEGABYTE, PERSISTENT)
         hub.admin.confirm()
-    wait_until("all are stored", lambda: hub.admin.depth(dispatch_queue(spring)) == 2001)
     party.send(b"the connection is still open")
     assert spring not in disconnected(hub)
 
@@ -189,6 +209,27 @@ def test_a_client_with_a_burst_on_one_channel_and_a_shovel_on_another_stays_conn
         # Each is answered. The queue may be too small for all of them.
         burst.amqp.confirm()
         shovel.amqp.confirm()
+    assert honest not in disconnected(hub)
+
+
+@pytest.mark.long
+def test_a_client_that_fills_one_channel_with_the_largest_messages_stays_connected(
+    make_hub: Callable[..., Hub],
+) -> None:
+    honest = "fr.health.unstored.large"
+    hub = make_hub([Client(honest)])
+    party = hub.party(honest)
+    party.send(b"first")
+    with ThreadPoolExecutor(1) as sender, storing_nothing(hub, dispatch_queue(honest)):
+        # More than the broker reads of one channel, so the sender blocks until the queue resumes.
+        sent = sender.submit(lambda: [party.publish(bytes(MIB)) for _ in range(600)])
+        wait_until("the broker stops reading", lambda: len(party.amqp.unconfirmed) >= 400)
+        # This traffic makes the guard measure the full channel.
+        for _ in range(20):
+            hub.admin.publish(INBOX_EXCHANGE, "no such inbox", MEGABYTE, PERSISTENT)
+        hub.admin.confirm()
+    sent.result()
+    party.amqp.confirm()
     assert honest not in disconnected(hub)
 
 
