@@ -97,6 +97,13 @@ def storing_nothing(hub: Hub, queue: str) -> Iterator[None]:
         hub.cluster.ctl("eval", f"sys:resume({member}).")
 
 
+def make_the_guard_measure(hub: Hub) -> None:
+    """Send the node 20 MB, because the guard measures the channels after each 16 MiB of input."""
+    for _ in range(20):
+        hub.admin.publish(INBOX_EXCHANGE, "no such inbox", MEGABYTE, PERSISTENT)
+    hub.admin.confirm()
+
+
 def disconnected(hub: Hub) -> set[str]:
     guard = Monitor(hub.management).nodes()[0].guard()
     return set(guard.closed) if guard else set()
@@ -188,10 +195,7 @@ def test_a_client_with_one_unstored_message_on_each_of_2000_channels_stays_conne
             "the channels are open",
             lambda: int(hub.cluster.ctl("eval", "length(rabbit_channel:list_local()).")) > 2000,
         )
-        # The guard measures each time the node has read 16 MiB. Make it measure the full channels.
-        for _ in range(20):
-            hub.admin.publish(INBOX_EXCHANGE, "no such inbox", MEGABYTE, PERSISTENT)
-        hub.admin.confirm()
+        make_the_guard_measure(hub)
     party.send(b"the connection is still open")
     assert spring not in disconnected(hub)
 
@@ -224,10 +228,7 @@ def test_a_client_that_fills_one_channel_with_the_largest_messages_stays_connect
         # More than the broker reads of one channel, so the sender blocks until the queue resumes.
         sent = sender.submit(lambda: [party.publish(bytes(MIB)) for _ in range(600)])
         wait_until("the broker stops reading", lambda: len(party.amqp.unconfirmed) >= 400)
-        # This traffic makes the guard measure the full channel.
-        for _ in range(20):
-            hub.admin.publish(INBOX_EXCHANGE, "no such inbox", MEGABYTE, PERSISTENT)
-        hub.admin.confirm()
+        make_the_guard_measure(hub)
     sent.result()
     party.amqp.confirm()
     assert honest not in disconnected(hub)
