@@ -28,7 +28,7 @@ from msgspec import Struct
 from yarl import URL
 
 from router.amqp.reader import OFFERED_FRAME_BYTES, Blocked, Event, Inbound
-from router.broker.connection import amqp_url, is_cancelled, tls_reason
+from router.broker.connection import amqp_url, is_broker_failure, tls_reason
 from router.broker.transport import FrameTransport
 from router.core.directory.clients import Client
 from router.core.directory.version import Version
@@ -47,6 +47,7 @@ from router.settings.tls import (
     nobody,
     watch_tls,
 )
+from router.tasks import TaskScope, is_cancelled
 
 CONNECT_TIMEOUT_SECONDS: Final = 10.0
 RPC_TIMEOUT_SECONDS: Final = 10.0
@@ -249,16 +250,10 @@ async def refusals(login: Login) -> AsyncIterator[None]:
     """
     try:
         yield
-    except BrokerRefusal:
-        raise
-    except (AMQPError, OSError, TimeoutError, RuntimeError) as error:
-        raise BrokerRefusal(*_explained(error, login)) from error
     except Exception as error:
-        # aiormq raises a bare Exception from calls that wait while a connection closes without a
-        # reason.
-        if type(error) is not Exception:
+        if not is_broker_failure(error):
             raise
-        raise BrokerRefusal(f"the connection to {_place(login)} was lost") from None
+        raise BrokerRefusal(*_explained(error, login)) from error
     except asyncio.CancelledError:
         raise BrokerRefusal(f"the connection to {_place(login)} was lost") from None
     finally:
@@ -316,6 +311,8 @@ def _explained(error: Exception, login: Login) -> tuple[str, int]:
             return f"no TLS with {_place(login)}: {reason}", code
         case AMQPConnectionError() | OSError():
             return f"no broker answers at {_place(login)}, or the connection to it was lost", 0
+        case _ if not isinstance(error, AMQPError):
+            return f"the connection to {_place(login)} was lost", 0
         case _:
             return (
                 f"the broker at {_place(login)} ended the conversation ({type(error).__name__})",
@@ -338,9 +335,8 @@ async def close_quietly(part: AbstractConnection | AbstractChannel) -> None:
 
 async def run_within(work: Coroutine[Any, Any, Any], seconds: float) -> None:
     """Run `work` for at most `seconds`, then cancel it without waiting. Ignore its errors."""
-    task = asyncio.create_task(work)
+    task = TaskScope(lambda _: None).spawn(work)
     try:
         await asyncio.wait({task}, timeout=seconds)
     finally:
         task.cancel()
-        task.add_done_callback(lambda done: done.cancelled() or done.exception())

@@ -30,11 +30,11 @@ from clientlib.connect import (
 from clientlib.messages import Summary, summary
 from router import names
 from router.amqp.properties import parse
-from router.broker.connection import cancel_all
 from router.broker.transport import raw_properties
 from router.core.directory.clients import Client
 from router.errors import MalformedProperties
 from router.settings.sections import host_and_port
+from router.tasks import TaskScope
 
 PREFETCH: Final = 1
 """Fetch one message at a time: each message requeued unread counts towards its delivery limit."""
@@ -100,9 +100,9 @@ class Inboxes:
         self._client = client
         self._prefetch = prefetch
         self._kinds = {client.inbox(kind): kind for kind in names.KINDS}
-        self._arrived: asyncio.Queue[Received | ClientError] = asyncio.Queue()
+        self._arrived: asyncio.Queue[Received | BaseException] = asyncio.Queue()
         self._channel: AbstractChannel | None = None
-        self._guard: asyncio.Task[None] | None = None
+        self._tasks = TaskScope(self._arrived.put_nowait)
 
     async def __aenter__(self) -> Self:
         if not self._client.test:
@@ -134,14 +134,14 @@ class Inboxes:
         """Wait for the next message of any inbox. Cancelling is safe.
 
         Raises ClientError if nothing more can be read, or LongSilence if the client should
-        subscribe again.
+        subscribe again. An unexpected error of the work in the background is raised here too.
         """
         try:
             async with asyncio.timeout(QUIET_SECONDS):
                 item = await self._arrived.get()
         except TimeoutError:
             raise LongSilence("no message for ten minutes: subscribing again") from None
-        if isinstance(item, ClientError):
+        if isinstance(item, BaseException):
             raise item
         return item
 
@@ -177,7 +177,7 @@ class Inboxes:
                 )
         await self._check(count_channel, allowed=1)
         is_sole_consumer.set()
-        self._guard = asyncio.create_task(self._watch(count_channel))
+        self._tasks.spawn_forever(self._watch(count_channel))
         self._connection.closing.add_done_callback(self._on_closing)
 
     def _consumer(
@@ -186,7 +186,11 @@ class Inboxes:
         async def consume(message: DeliveredMessage) -> None:
             arrived_at = time.time()
             await is_sole_consumer.wait()
-            self._arrived.put_nowait(_received(message, queue, kind, arrived_at))
+            try:
+                self._arrived.put_nowait(_received(message, queue, kind, arrived_at))
+            except Exception as error:
+                # aiormq would drop the error, and the unsettled message would block the inbox.
+                self._arrived.put_nowait(error)
 
         return consume
 
@@ -206,12 +210,9 @@ class Inboxes:
 
     async def _watch(self, count_channel: AbstractChannel) -> None:
         """Keep counting the consumers, and make `next` raise if another consumer appears."""
-        try:
-            while True:
-                await asyncio.sleep(GUARD_SECONDS)
-                await self._check(count_channel, allowed=1)
-        except ClientError as error:
-            self._arrived.put_nowait(error)
+        while True:
+            await asyncio.sleep(GUARD_SECONDS)
+            await self._check(count_channel, allowed=1)
 
     def _on_cancel(self, frame: Basic.Cancel) -> None:
         self._arrived.put_nowait(
@@ -224,8 +225,7 @@ class Inboxes:
 
     async def _close(self) -> None:
         """Close the channel without cancelling its consumers, to keep the messages' order."""
-        if self._guard is not None:
-            await cancel_all(self._guard)
+        await self._tasks.cancel_tasks()
         if self._channel is not None:
             await close_quietly(self._channel)
 

@@ -8,7 +8,7 @@ import asyncio
 import time
 from collections.abc import Callable
 from datetime import datetime
-from typing import Any, Final
+from typing import Final
 from uuid import uuid4
 
 from aiormq.abc import AbstractChannel, AbstractConnection
@@ -27,9 +27,9 @@ from clientlib.connect import (
 from clientlib.messages import MessageIdentity, Summary, new_id, readdress, summary
 from clientlib.reconnect import Retries
 from router import names
-from router.broker.connection import cancel_all
 from router.core.directory.clients import Client, Naming
 from router.settings.config import Config
+from router.tasks import until_one_ends
 
 CONFIRM_TIMEOUT_SECONDS: Final = 30.0
 _PERSISTENT: Final = 2
@@ -114,7 +114,7 @@ async def publish(
                 mandatory=True,
                 properties=properties,
             )
-            await _wait_for_confirm(asyncio.create_task(confirm), channel.connection)
+            await until_one_ends(confirm, _raise_when_late(channel.connection))
     except BrokerRefusal as refusal:
         if refusal.code != _ACCESS_REFUSED:
             raise
@@ -123,19 +123,15 @@ async def publish(
     return Sent(read.distribution_id, read.recipient, key, (time.perf_counter() - started) * 1000)
 
 
-async def _wait_for_confirm(confirm: asyncio.Task[Any], connection: AbstractConnection) -> None:
-    """Wait for a publisher confirm, and raise TimeoutError if it is late.
+async def _raise_when_late(connection: AbstractConnection) -> None:
+    """Raise TimeoutError once a publisher confirm is late.
 
     During a resource alarm, keep waiting: a new connection would be blocked too.
     """
-    try:
-        while not confirm.done():
-            await asyncio.wait({confirm}, timeout=CONFIRM_TIMEOUT_SECONDS)
-            if not confirm.done() and not await _is_blocked(connection):
-                raise TimeoutError
-        confirm.result()
-    finally:
-        await cancel_all(confirm)
+    while True:
+        await asyncio.sleep(CONFIRM_TIMEOUT_SECONDS)
+        if not await _is_blocked(connection):
+            raise TimeoutError
 
 
 async def _is_blocked(connection: AbstractConnection) -> bool:

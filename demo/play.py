@@ -32,11 +32,11 @@ from clientlib.send import Sent, fresh_body, publish
 from demo.language import translate
 from demo.log_tail import LogTail
 from router import names
-from router.broker.connection import cancel_all
 from router.core.directory.clients import Client
 from router.observe.events import MessageEvent
 from router.settings.config import Config
 from router.settings.packs import pack_of
+from router.tasks import TaskScope
 
 SDIS: Final = "fr.fire.nexsis.sdis-50"
 SAMU: Final = "fr.health.hub.samu500"
@@ -205,10 +205,11 @@ class _Leg:
 async def _watched(*work: Coroutine[Any, Any, Any]) -> AsyncIterator[list[asyncio.Task[Any]]]:
     """Run the coroutines as concurrent tasks, and cancel them at the end of the block.
 
-    All start at once, so that no step has to wait until another step has been shown.
+    All start at once, so that no step has to wait until another step has been shown. The block
+    must await each task, and gets its error in that way.
     """
-    tasks = [asyncio.create_task(each) for each in work]
+    scope = TaskScope(lambda _: None)
     try:
-        yield tasks
+        yield [scope.spawn(each) for each in work]
     finally:
-        await cancel_all(*tasks)
+        await scope.cancel_tasks()

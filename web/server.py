@@ -8,7 +8,7 @@ import asyncio
 import sqlite3
 import sys
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from functools import partial
 from importlib.resources import files
@@ -28,12 +28,12 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from yarl import URL
 
 from clientlib.connect import ClientError
-from router.broker.connection import cancel_all
 from router.broker.monitor import monitor_of
 from router.core.directory.version import ChangeKind, Version
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
 from router.settings.packs import Packs
+from router.tasks import RestartedParts, TaskScope
 from web.operators import operations
 from web.operators.overview import Overview
 from web.public.serving import Public, is_public
@@ -53,6 +53,7 @@ from web.sandbox.specs.site import Site
 from web.sandbox.state import Sandbox
 from web.shared.access import Access
 from web.shared.body_limit import BodyLimit
+from web.shared.failures import log_failure, public_faults
 from web.shared.fairness import SWITCH_SECONDS
 from web.shared.hub import Hub
 from web.shared.login import CALLBACK, LoginRoutes
@@ -135,9 +136,12 @@ async def _broker_unavailable(request: Request, error: Exception) -> Response:
     )
 
 
-async def _alive(_: Request) -> Response:
-    """Answer the liveness probe."""
-    return Response("ok\n")
+async def _alive(parts: RestartedParts, _: Request) -> Response:
+    """Answer the liveness probe with "ok", and a line for each part that has failed recently.
+
+    The status stays 200, because a restart of the process would interrupt the parts that work.
+    """
+    return Response("\n".join(["ok", *public_faults(parts)]) + "\n")
 
 
 async def _page(request: Request) -> Response:
@@ -152,11 +156,13 @@ def application(config: Config) -> Starlette:
     """
     access = Access(config.ihm.file, signing_key(config))
     history = History(config.ihm.file)
-    parties = Parties(config)
+    parts = RestartedParts(log_failure)
+    parties = Parties(config, parts)
+    public = Public(parties)
     players = Players(config.ihm.file)
     following = Following(parties, history, access)
-    mailboxes = Mailboxes(parties, history, players)
-    robots = Robots(parties, history)
+    mailboxes = Mailboxes(parties, history, players, parts)
+    robots = Robots(parties, history, parts)
     recette = Runner(RunStore(config.ihm.file), parties, robots, history)
     parties.before_use = partial(_forget_former_holders, config, access, history, recette.store)
     packs = Packs(config.packs.folder)
@@ -165,19 +171,26 @@ def application(config: Config) -> Starlette:
 
     @asynccontextmanager
     async def lifespan(_: Starlette) -> AsyncIterator[None]:
-        jobs = (
-            following.run(),
-            SentCopies(parties, history).run(),
-            robots.run(),
-            recette.run(),
-            _trim_often(history),
-        )
-        tasks = [asyncio.create_task(job) for job in jobs]
+        jobs: dict[str, Callable[[], Awaitable[None]]] = {
+            "events": following.run,
+            "acceptance runs": recette.run,
+            "history trimming": partial(_trim_often, history),
+        }
+        if config.ihm.vhosts:
+            jobs["sent copies"] = SentCopies(parties, history).run
+        if config.ihm.robots:
+            jobs["robots"] = robots.run
+
+        tasks = TaskScope(partial(parts.failed, "pages"))
+        for part, job in jobs.items():
+            tasks.spawn_forever(parts.run(part, job))
         try:
             yield
         finally:
-            await cancel_all(*tasks)
+            await tasks.cancel_tasks()
             await mailboxes.close()
+            await public.close()
+            await parties.close()
             players.close()
             recette.store.close()
             history.close()
@@ -185,12 +198,12 @@ def application(config: Config) -> Starlette:
 
     app = Starlette(
         routes=[
-            Route("/livez", _alive),
+            Route("/livez", partial(_alive, parts)),
             *client_api.ROUTES,
             *operations.ROUTES,
             *robot_api.ROUTES,
             *LoginRoutes(config).routes(),
-            *Public(parties).routes(),
+            *public.routes(),
             *recette_api.ROUTES,
             *serving.ROUTES,
             Mount("/pages", CompressedFiles(directory=PAGES)),

@@ -10,11 +10,13 @@ from urllib.error import HTTPError
 import pytest
 
 from router.settings.config import load_config
+from router.tasks import RestartedParts
 from tests.support.hub import A, B, S, wait_until
 from tests.support.ihm import REAL, Site
 from tests.support.messages import encoded
 from tests.support.pages import Guest, expire_invitations
 from web.shared.access import VALID_SECONDS, Access
+from web.shared.failures import log_failure
 from web.shared.parties import Parties
 
 
@@ -154,7 +156,7 @@ def test_the_revoke_command_ends_the_access_of_a_web_ui_user(site: Site) -> None
 
 def test_the_web_ui_acts_as_a_client_only_on_the_configured_vhosts(site: Site) -> None:
     def played(**environment: str) -> list[bool]:
-        parties = Parties(load_config(site.hub.config, environment))
+        parties = Parties(load_config(site.hub.config, environment), RestartedParts(log_failure))
         return [party.playable for party in asyncio.run(parties.of(S))]
 
     assert played() == [True]

@@ -10,6 +10,7 @@ import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from html import escape
 from typing import Any, Final, Generic, TypeVar
 
@@ -25,6 +26,7 @@ from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth, monitor_of
 from router.core.directory.version import Content
 from router.status.links import MOVING
+from router.tasks import TaskScope
 from web.public.annuaire import (
     CLIENTS_PATH,
     INVALID_PERIMETER,
@@ -41,6 +43,7 @@ from web.public.health import (
     queues_to_be_read,
 )
 from web.shared.causes import BrokerView
+from web.shared.failures import log_failure
 from web.shared.parties import Parties
 from web.shared.requests import ApiError, answer, plain_page
 
@@ -74,6 +77,7 @@ class CachedResult(Generic[_T]):
     ) -> None:
         self._read = read
         self._clock = clock
+        self._scope = TaskScope(partial(log_failure, "public pages"))
         self._task: asyncio.Task[_T] | None = None
         self._ended_at = float("-inf")
 
@@ -81,8 +85,12 @@ class CachedResult(Generic[_T]):
         if self._task is None or (
             self._task.done() and self._clock() - self._ended_at >= KEPT_SECONDS
         ):
-            self._task = asyncio.create_task(self._take())
+            self._task = self._scope.spawn(self._take())
         return await asyncio.shield(self._task)
+
+    async def close(self) -> None:
+        """Stop a computation that is still running."""
+        await self._scope.cancel_tasks()
 
     async def _take(self) -> _T:
         try:
@@ -118,6 +126,11 @@ class Public:
             Route(path, page, methods=["GET", "OPTIONS"], middleware=anybody)
             for path, page in pages.items()
         ]
+
+    async def close(self) -> None:
+        """Stop computing the answers."""
+        await self._entries.close()
+        await self._health.close()
 
     async def _hub_health(self, _: Request) -> Response:
         return answer(await self._health.get())

@@ -5,6 +5,7 @@ import sqlite3
 import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from msgspec import Struct
@@ -21,6 +22,7 @@ from router.directory.rules import rules_of
 from router.settings.config import Config
 from router.settings.packs import Packs
 from router.settings.strict import SettingsError
+from router.tasks import RestartedParts, TaskScope
 from validators import Pack
 
 KEPT_SECONDS: Final = 5.0
@@ -50,7 +52,7 @@ class Party(Struct, frozen=True):
 class Parties:
     """Caches the hub's directory, and finds clients in it. Use it on the event loop's thread."""
 
-    def __init__(self, config: Config) -> None:
+    def __init__(self, config: Config, parts: RestartedParts) -> None:
         """Start from this machine's directory file. Raises DirectoryFileError."""
         self.config = config
         self.content = completed(listed_content(config), None)
@@ -71,6 +73,7 @@ class Parties:
         self._directories: dict[str, Directory] = {}
         self._rules: dict[str, Rules] = {}
         self._read_at = self._patient_until = float("-inf")
+        self._tasks = TaskScope(partial(parts.failed, "directory"))
         self._reading: asyncio.Task[None] | None = None
         self._error: ClientError | SettingsError | None = None
 
@@ -87,7 +90,7 @@ class Parties:
         """
         is_due = self._version is None or time.monotonic() - self._read_at > KEPT_SECONDS
         if self._reading is None or (self._reading.done() and is_due):
-            self._reading = asyncio.create_task(self._read())
+            self._reading = self._tasks.spawn(self._read())
             self._patient_until = time.monotonic() + PATIENCE_SECONDS
         reading = self._reading
         left_seconds = max(0.0, self._patient_until - time.monotonic())
@@ -99,6 +102,10 @@ class Parties:
         if self._version is None and self._error is not None:
             raise self._error.with_traceback(None)
         return self._directories
+
+    async def close(self) -> None:
+        """Stop a read of the directory that is still running."""
+        await self._tasks.cancel_tasks()
 
     async def _read(self) -> None:
         try:

@@ -2,7 +2,7 @@ import asyncio
 import time
 
 from clientlib.connect import run_within
-from router.broker.connection import cancel_all
+from router.tasks import cancel_all
 from tests.support.virtual_time import run_in_virtual_time
 
 

@@ -10,14 +10,15 @@ import sqlite3
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Final
 
 from msgspec import Struct
 
 from clientlib.connect import ClientError, as_in_force, client_login, connected
 from clientlib.inboxes import Inboxes, InboxInUse, LongSilence, Received
-from router.broker.connection import cancel_all
 from router.settings.strict import SettingsError
+from router.tasks import RestartedParts, TaskScope, cancel_all
 from web.sandbox.connection.players import Player, Players
 from web.sandbox.connection.software import PAGE_CONNECTION_NAME
 from web.sandbox.messages.contents import message_of
@@ -53,10 +54,14 @@ class Mailboxes:
     Use it only on the event loop's thread, and call `close` at the end.
     """
 
-    def __init__(self, parties: Parties, history: History, players: Players) -> None:
+    def __init__(
+        self, parties: Parties, history: History, players: Players, parts: RestartedParts
+    ) -> None:
         self._parties = parties
         self._history = history
         self._players = players
+        self._parts = parts
+        self._tasks = TaskScope(partial(parts.failed, "mailboxes"))
         # These dictionaries are keyed by the party's name.
         self._open: dict[str, int] = {}
         self._attendants: dict[str, asyncio.Task[None]] = {}
@@ -95,20 +100,21 @@ class Mailboxes:
         name = party.name
         self._open[name] = self._open.get(name, 0) + 1
         if party.playable and (name not in self._attendants or self._attendants[name].done()):
-            self._attendants[name] = asyncio.create_task(self._attend(party))
+            self._attendants[name] = self._tasks.spawn(self._attend(party))
         try:
             yield
         finally:
             self._open[name] -= 1
 
     async def close(self) -> None:
-        await cancel_all(*self._attendants.values(), *self._readers.values())
+        await self._tasks.cancel_tasks()
 
     async def _attend(self, party: Party) -> None:
         """Start and stop the web page's consumer of a client's inboxes, as needed.
 
         The need changes when the client's pages open or close, and when the vendor's software takes
         over the inboxes or hands them back. Return once no page has been open for `LINGER_SECONDS`.
+        An error is reported, and the next check tries again.
         """
         name = party.name
         seen_at = time.monotonic()
@@ -116,10 +122,15 @@ class Mailboxes:
             if self._open[name]:
                 seen_at = time.monotonic()
             is_viewed = time.monotonic() - seen_at < LINGER_SECONDS
-            if not is_viewed or self.player(party) == Player.SOFTWARE:
-                await self._stop_reading(name)
-            elif name not in self._readers:
-                self._readers[name] = asyncio.create_task(self._read(party))
+            try:
+                if not is_viewed or self.player(party) == Player.SOFTWARE:
+                    await self._stop_reading(name)
+                elif name not in self._readers:
+                    self._readers[name] = self._tasks.spawn_forever(
+                        self._parts.run(f"mailbox: {name}", partial(self._read, party))
+                    )
+            except Exception as error:
+                self._parts.failed(f"mailbox attendant: {name}", error)
             if not is_viewed and not self._open[name]:
                 return
             await asyncio.sleep(CHECK_SECONDS)
@@ -159,6 +170,10 @@ class Mailboxes:
                 self._set_state(party.name, ReaderState(is_in_use=True))
             except (ClientError, SettingsError, sqlite3.Error) as error:
                 self._set_state(party.name, ReaderState(why=str(error)))
+            except Exception as error:
+                reason = f"internal error ({type(error).__name__})"
+                self._set_state(party.name, ReaderState(why=reason))
+                raise
             await asyncio.sleep(AGAIN_SECONDS)
 
     def _keep(self, party: Party, received: Received) -> None:

@@ -33,7 +33,7 @@ class Following:
         self.why = ""
 
     async def run(self) -> None:
-        """Copy events into the history until cancelled. Retry on errors."""
+        """Copy events into the history until cancelled. Only an internal error is raised."""
         while True:
             try:
                 await self._take_next()
@@ -41,6 +41,9 @@ class Following:
             except (EventsError, ClientError, SettingsError, sqlite3.Error) as error:
                 self._set_error(str(error))
                 await asyncio.sleep(AGAIN_SECONDS)
+            except Exception as error:
+                self._set_error(f"internal error ({type(error).__name__})")
+                raise
 
     async def _take_next(self) -> None:
         after = self._history.heard(SOURCE)

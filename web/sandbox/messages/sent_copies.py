@@ -33,11 +33,8 @@ class SentCopies:
         self._history = history
 
     async def run(self) -> None:
-        """Store copies until cancelled, and reconnect after an error.
-
-        Return at once if the setting `ihm.vhosts` names no sandbox vhost.
-        """
-        while self._parties.config.ihm.vhosts:
+        """Store copies until cancelled, and reconnect after an error."""
+        while True:
             # The pages already say when the broker is away, and that a body is missing.
             with suppress(ClientError, SettingsError, sqlite3.Error):
                 await self._consume()

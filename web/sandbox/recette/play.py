@@ -37,6 +37,7 @@ from router.core.directory.clients import Client, Format
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder
 from router.settings.packs import Packs
+from router.tasks import until_one_ends
 from validators import Pack
 from validators.documents import judge
 from web.sandbox import stories
@@ -126,7 +127,7 @@ class Editor:
                 work.append(self._read(own := client, vhost))
         if not work:
             raise ClientError(f"client {client_id!r} receives on no vhost of ihm.vhosts")
-        await asyncio.gather(*work, self._send_what_is_awaited(own))
+        await until_one_ends(*work, self._send_what_is_awaited(own))
 
     async def _read(self, client: Client, vhost: str) -> None:
         login = client_login(self._config, client, vhost, "hubex recette play")

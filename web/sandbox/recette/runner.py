@@ -18,6 +18,7 @@ from clientlib.inboxes import Received
 from clientlib.messages import Summary, summary, use_case_of
 from router.settings.strict import SettingsError
 from router.status.health import Health
+from router.tasks import until_one_ends
 from watch.state import State
 from web.sandbox import stories
 from web.sandbox.messages.history import History
@@ -66,9 +67,7 @@ class Runner:
 
     async def run(self) -> None:
         """Publish the robots' messages and enforce the steps' timeouts, until cancelled."""
-        async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(self._publish_often())
-            tasks.create_task(self._keep_time())
+        await until_one_ends(self._publish_often(), self._keep_time())
 
     def start(self, run: Run) -> None:
         """Store a new run, and begin its first step unless the run is already closed.

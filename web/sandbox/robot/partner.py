@@ -12,6 +12,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from enum import Enum, StrEnum, auto
+from functools import partial
 from typing import Any, Final
 
 import orjson
@@ -32,10 +33,10 @@ from clientlib.inboxes import Inboxes, LongSilence, Received
 from clientlib.messages import Summary, summary, use_case_of
 from clientlib.send import kind_of, publish
 from router import names
-from router.broker.connection import cancel_all
 from router.observe.crash_output import traceback_of
 from router.observe.logs import complain_on_stderr
 from router.settings.strict import SettingsError
+from router.tasks import RestartedParts, TaskScope, cancel_all
 from validators.documents import judge
 from web.sandbox.messages.contents import message_of
 from web.sandbox.messages.history import History
@@ -119,9 +120,11 @@ class Robots:
     `behaviours` has the behaviour that each client has chosen, by client id. It is lost at restart.
     """
 
-    def __init__(self, parties: Parties, history: History) -> None:
+    def __init__(self, parties: Parties, history: History, parts: RestartedParts) -> None:
         self._parties = parties
         self._history = history
+        self._parts = parts
+        self._tasks = TaskScope(partial(parts.failed, "robots"))
         self.behaviours: dict[str, Behaviour] = {}
         self.script: Script = lambda *_: Claim.NONE
         self._channels: dict[str, tuple[AbstractChannel, Login]] = {}
@@ -132,27 +135,25 @@ class Robots:
     async def run(self) -> None:
         """Run each robot on each vhost where it receives, until cancelled.
 
-        Robots are started and stopped as the directory changes. Return at once if `ihm.robots` is
-        empty.
+        Robots are started and stopped as the directory changes. A robot that fails is started
+        again, and the others are not disturbed.
         """
         playing: dict[Party, asyncio.Task[None]] = {}
         try:
-            while self._parties.config.ihm.robots:
+            while True:
                 # While the broker is unreachable, the robots that already run keep reconnecting.
                 with suppress(ClientError, SettingsError):
                     wanted = await self._all()
                     await cancel_all(
                         *(playing.pop(robot) for robot in playing.keys() - set(wanted))
                     )
-                    for robot in (
-                        each for each in wanted if each not in playing or playing[each].done()
-                    ):
-                        playing[robot] = asyncio.create_task(self._play(robot))
+                    for robot in set(wanted) - playing.keys():
+                        playing[robot] = self._tasks.spawn_forever(
+                            self._parts.run(f"robot: {robot.name}", partial(self._play, robot))
+                        )
                 await asyncio.sleep(AGAIN_SECONDS)
         finally:
-            await cancel_all(
-                *playing.values(), *(task for tasks in self._rescues.values() for task in tasks)
-            )
+            await self._tasks.cancel_tasks()
 
     async def partners_of(self, party: Party) -> list[Party]:
         """Return the robots that a client can exchange messages with on its vhost.
@@ -242,6 +243,9 @@ class Robots:
                 continue
             except (ClientError, SettingsError, sqlite3.Error) as error:
                 self._troubles[robot.name] = str(error)
+            except Exception as error:
+                self._troubles[robot.name] = f"internal error ({type(error).__name__})"
+                raise
             finally:
                 self._channels.pop(robot.name, None)
             await asyncio.sleep(AGAIN_SECONDS)
@@ -327,7 +331,7 @@ class Robots:
             vehicles = vehicles_for(
                 robot.client, await self._parties.directory(robot.vhost), pack, read, case
             )
-            task = asyncio.create_task(self._send_slowly(robot, read, vehicles, copies))
+            task = self._tasks.spawn(self._send_slowly(robot, read, vehicles, copies))
             rescues.add(task)
             task.add_done_callback(rescues.discard)
 

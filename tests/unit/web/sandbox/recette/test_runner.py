@@ -15,9 +15,9 @@ from msgspec.structs import replace
 
 from clientlib.inboxes import Received
 from clientlib.messages import Summary, summary
-from router.broker.connection import cancel_all
 from router.core.directory.clients import Client
 from router.status.health import Health
+from router.tasks import cancel_all
 from tests.support.recette import EDITOR, PACK, ROBOT, case_of, envelope_of, new_run, send
 from web.sandbox import stories
 from web.sandbox.recette import run as rules

@@ -13,11 +13,13 @@ from clientlib.inboxes import Received
 from clientlib.messages import summary, use_case_of
 from router.core.directory.clients import Client
 from router.core.directory.vhost_view import Directory
+from router.tasks import RestartedParts
 from tests.unit.validators.support import pack
 from web.sandbox import stories
 from web.sandbox.robot import partner
 from web.sandbox.robot.replies import too_large_to_answer
 from web.sandbox.robot.turns import MOST_WAITING, PLACE_BYTES, Turns
+from web.shared.failures import log_failure
 from web.shared.parties import Party
 
 ROBOT, FLOODS, OTHER = Client("fr.health.robot"), "fr.health.floods", "fr.health.other"
@@ -71,7 +73,8 @@ def answers_to(messages: list[Received], monkeypatch: pytest.MonkeyPatch) -> lis
     )
     around.keep_robot_copy = lambda *_: None
     inbox: Any = Inbox(messages)
-    robots, robot = partner.Robots(around, around), Party(ROBOT, "v", "v3", True)
+    robots = partner.Robots(around, around, RestartedParts(log_failure))
+    robot = Party(ROBOT, "v", "v3", True)
     robots._channels[robot.name] = around, around
     asyncio.run(serve())
     assert not inbox.unsettled
