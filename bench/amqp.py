@@ -5,9 +5,10 @@ would be the bottleneck. The meaning of a confirm or a delivery is decided here 
 not by the router's code.
 """
 
+import asyncio
 import time
-from collections.abc import Callable, Iterable
-from typing import Final, Generic, TypeVar
+from collections.abc import Callable, Coroutine, Iterable
+from typing import Any, Final, Generic, TypeVar
 
 import aiormq
 from msgspec import Struct
@@ -17,8 +18,14 @@ from yarl import URL
 from router.amqp import writer
 from router.amqp.reader import Confirm, Event, ReceivedMessage
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, amqp_url, broker_errors
+from router.errors import BrokerError
+from router.tasks import until_one_ends
 
 MAX_BODY_BYTES: Final = 16 * 1024 * 1024
+OPEN_SECONDS: Final = 60.0
+"""The time allowed for a whole opening, in case aiormq swallows the timeout of one step."""
+EXPLAIN_SECONDS: Final = 0.5
+"""The time that aiormq gets to say why an opening was cut, such as for a refused login."""
 _CONTENT_TYPE = 0x8000
 _DELIVERY_MODE = 0x1000
 _MESSAGE_ID = 0x0080
@@ -80,8 +87,27 @@ class _Connection:
     def __init__(self, url: URL, on_lost: Callable[[str], None]) -> None:
         self._link = Link(url, MAX_BODY_BYTES, self._events, self._set_writable, self._lost)
         self._on_lost = on_lost
+        self._is_lost = asyncio.Event()
         self.writable = True
         """False while the socket's buffer is full: publish nothing new."""
+
+    async def _open(self, steps: Coroutine[Any, Any, None]) -> None:
+        """Run the steps of an opening, and leave nothing open if they fail. Raises BrokerError."""
+        try:
+            await until_one_ends(steps, self._give_up_opening())
+        except BaseException:
+            self._link.abort()
+            raise
+
+    async def _give_up_opening(self) -> None:
+        """Raise BrokerError soon after the connection is lost, or after `OPEN_SECONDS`."""
+        try:
+            async with asyncio.timeout(OPEN_SECONDS):
+                await self._is_lost.wait()
+        except TimeoutError:
+            raise BrokerError(f"the connection did not open in {OPEN_SECONDS:.0f} s") from None
+        await asyncio.sleep(EXPLAIN_SECONDS)
+        raise BrokerError("the connection was lost while it opened")
 
     def _events(self, events: list[Event]) -> None:
         raise NotImplementedError
@@ -90,6 +116,7 @@ class _Connection:
         self.writable = writable
 
     def _lost(self, reason: str) -> None:
+        self._is_lost.set()
         on_lost = self._on_lost
         self._on_lost = _ignore
         on_lost(reason)
@@ -128,12 +155,11 @@ class Publisher(_Connection, Generic[Note]):
 
     async def open(self) -> None:
         """Connect and be ready to publish. Raises BrokerError."""
+        await self._open(self._connect())
+
+    async def _connect(self) -> None:
         await self._link.open()
-        try:
-            channel = await self._link.channel(confirms=True)
-        except BaseException:
-            self._link.abort()
-            raise
+        channel = await self._link.channel(confirms=True)
         self._channel = channel.number
         # The broker closes a channel when a right is missing or a property is refused.
         channel.closing.add_done_callback(lambda _: self.cut("channel closed"))
@@ -208,13 +234,12 @@ class Reader(_Connection):
 
     async def open(self, queues: Iterable[str], prefetch: int) -> None:
         """Connect and consume. Raises BrokerError."""
+        await self._open(self._connect(queues, prefetch))
+
+    async def _connect(self, queues: Iterable[str], prefetch: int) -> None:
         await self._link.open()
-        try:
-            for queue in queues:
-                await self._consume(queue, prefetch)
-        except BaseException:
-            self._link.abort()
-            raise
+        for queue in queues:
+            await self._consume(queue, prefetch)
 
     async def _consume(self, queue: str, prefetch: int) -> None:
         channel = await self._link.channel(confirms=False)

@@ -11,9 +11,10 @@ from typing import Final, Self
 from urllib.parse import quote
 
 from bench.bodies import PACK
+from bench.failure import LoadError
 from bench.hub import BenchHub
 from bench.job import ForwardJob, SenderRoute
-from bench.processes import STOP, ChildProcess, LoadError, wait_until
+from bench.processes import STOP, ChildProcess, wait_until
 from bench.procstat import cpu_seconds, peak_rss_bytes, tree
 from bench.results import FASTSTREAM, NULL, ROUTER, SHOVEL, Options
 from deploy.local.hubex_process import HubexProcess

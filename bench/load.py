@@ -8,7 +8,7 @@
     assert result.ok, result.faults
 
 The result uses only what senders and recipients have seen. There is no result unless every inbox
-was read to its end.
+was read to its end. An error that ends the load earlier carries the incomplete ledger as a note.
 """
 
 import ipaddress
@@ -20,10 +20,11 @@ from pathlib import Path
 from typing import Final, NamedTuple, Self
 
 from bench.bodies import BODIES_MIN, HEADLINE
+from bench.failure import BenchFailure, LoadError, incomplete_ledger
 from bench.job import ReadJob, SendJob, Target, inboxes_of, mailboxes_of, routes_of
 from bench.journal import RECORD_BYTES, feed, records
 from bench.ledger import Ledger, LedgerResult
-from bench.processes import BURST, FENCE, STOP, ChildProcess, LoadError, wait_until
+from bench.processes import BURST, FENCE, STOP, ChildProcess, wait_until
 from deploy.local.layout import BRIDGES
 from router.core.directory.clients import Client
 
@@ -69,8 +70,8 @@ def wait_idle(is_idle: Callable[[], bool], seconds: float) -> bool:
 class LoadRun:
     """One load. Use it as a context manager, which ends its processes.
 
-    Methods raise LoadError if one of those processes has failed. The broker must be on loopback or
-    on the bridge of a local cluster.
+    Methods raise BenchFailure if one of those processes has failed. The broker must be on loopback
+    or on the bridge of a local cluster.
 
     - `pairs` are (sender, recipient) clients that exist on the broker with the target's password. A
       client may be the sender of only one pair, and nobody else may read the inboxes. Recipients
@@ -159,10 +160,13 @@ class LoadRun:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
         for process in (self._sending, self._reading):
             if process is not None:
                 process.end()
+        if isinstance(error, Exception):
+            self._feed()
+            error.add_note(incomplete_ledger(self._ledger.verdict()))
 
     # ---- while it runs ---------------------------------------------------------------------------
 
@@ -183,6 +187,7 @@ class LoadRun:
                 or self.progress().confirmed > 0
             ),
             CONNECT_SECONDS,
+            BenchFailure,
         )
 
     def publish_burst(self) -> None:
@@ -195,6 +200,12 @@ class LoadRun:
         progress = self.progress()
         wanted = len(self._clients), len(self._read.mailboxes)
         return (progress.senders_connected, progress.recipients_connected) == wanted
+
+    def check(self) -> None:
+        """Raise BenchFailure if a load process has failed."""
+        for process in (self._sending, self._reading):
+            if process is not None:
+                process.check()
 
     def progress(self) -> Progress:
         """Return the current counts. Raises LoadError if a load process has failed."""
@@ -282,19 +293,20 @@ class LoadRun:
 
     def missing(self) -> int:
         """Count the confirmed publishes that have neither arrived nor been reported so far."""
+        self.check()
         self._feed()
         return self._ledger.missing()
 
     def read_to_the_end(self) -> LedgerResult:
         """Read every inbox to its end and return the ledger's result.
 
-        Raises LoadError if that takes longer than `FENCE_SECONDS`.
+        Raises BenchFailure if that takes longer than `FENCE_SECONDS`.
         """
         reading = self._reading or self._start_reading()
         reading.send(FENCE)
         if not reading.wait_done(FENCE_SECONDS):
             fenced = f"{reading.counts['fenced']} of {len(self._inboxes)} inboxes"
-            raise LoadError(
+            raise BenchFailure(
                 f"only {fenced} could be read to their end: {reading.why or 'no reason'}"
             )
         self._feed()
@@ -314,6 +326,7 @@ class LoadRun:
             "recipients did not connect",
             lambda: self.progress().recipients_connected == len(self._read.mailboxes),
             CONNECT_SECONDS,
+            BenchFailure,
         )
         return process
 
@@ -329,16 +342,20 @@ class LoadRun:
         while (seen := counted()) < wanted:
             self._wait(f"after {seen} of {wanted}, {what}", lambda: counted() > seen, seconds)
 
-    def _wait(self, what: str, test: Callable[[], bool], seconds: float) -> None:
+    def _wait(
+        self,
+        what: str,
+        test: Callable[[], bool],
+        seconds: float,
+        error: type[LoadError] = LoadError,
+    ) -> None:
         if not wait_until(test, seconds):
             progress = self.progress()
             connected = (
                 f"{progress.senders_connected} senders and {progress.recipients_connected} "
                 "recipients connected"
             )
-            raise LoadError(
-                f"{what} in {seconds:.0f} s: {connected}, {progress.why or 'no reason'}"
-            )
+            raise error(f"{what} in {seconds:.0f} s: {connected}, {progress.why or 'no reason'}")
 
     def _feed(self) -> None:
         """Pass the journals' new records to the ledger.
@@ -346,7 +363,7 @@ class LoadRun:
         The senders' journal goes first, or an arrival could look as if nobody had published it.
         """
         for process, journal in zip((self._sending, self._reading), self.journals, strict=True):
-            if process is not None:
+            if process is not None and journal.exists():
                 found = list(records(journal, self._fed[journal]))
                 feed(self._ledger, self._clients, self._inboxes, iter(found))
                 self._fed[journal] += len(found) * RECORD_BYTES

@@ -18,9 +18,9 @@ from yarl import URL
 
 from bench.amqp import Publisher, Reader, properties
 from bench.bodies import Bodies
+from bench.failure import BenchFailure, LoadError
 from bench.job import SenderRoute, Target
 from bench.load import NUMBERS_PER_SECOND
-from bench.processes import LoadError
 from bench.reading import read
 from router.errors import BrokerError
 from router.names import ENTRANCE, KINDS, MESSAGE, SHARD_EXCHANGE, dispatch_queue
@@ -177,7 +177,7 @@ class Markers:
             while not self._done.is_set():
                 await asyncio.to_thread(check)
                 if self._lost:
-                    raise LoadError(f"the markers' inbox: {self._lost}")
+                    raise BenchFailure(f"the markers' inbox could not be read: {self._lost}")
                 if time.monotonic() > deadline:
                     seen = (
                         f"{len(self._fronts)} front and {len(self._backs)} back markers of "

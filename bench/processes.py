@@ -18,14 +18,18 @@ import subprocess
 import sys
 import threading
 import time
+import traceback
 from collections import Counter
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Coroutine
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
 import msgspec
 import uvloop
 from msgspec import Struct
+
+from bench.failure import BenchFailure, bench_frames, describe, raise_first, run_with_tasks
+from router.tasks import TaskScope, until_one_ends
 
 STOP: Final = "stop"
 """The command to start no new work, finish the work in progress, and exit."""
@@ -40,12 +44,10 @@ STATUS_SECONDS: Final = 0.2
 END_SECONDS: Final = 10.0
 POLL_SECONDS: Final = 0.05
 JOB_MAX_BYTES: Final = 64 * 1024 * 1024
+CRASH_PREFIX: Final = "crashed: "
+"""This begins the line of a child's standard error that describes its crash."""
 
 Job = TypeVar("Job")
-
-
-class LoadError(Exception):
-    """The bench itself failed, so the run says nothing about the hub. The text is one line."""
 
 
 def wait_until(
@@ -75,6 +77,7 @@ class ChildProcess:
         """The reason why one of the child's connections is down, or "" if all are up."""
         self.done = False
         """Whether the child has finished all its work."""
+        self._listener_error: Exception | None = None
         with self._errors.open("wb") as errors:
             self._process = subprocess.Popen(
                 [sys.executable, "-P", "-m", module],
@@ -92,6 +95,12 @@ class ChildProcess:
         return self._process.pid
 
     def _listen(self) -> None:
+        try:
+            self._read_states()
+        except Exception as error:
+            self._listener_error = error
+
+    def _read_states(self) -> None:
         assert self._process.stdout is not None
         for line in self._process.stdout:
             state = msgspec.json.decode(line, type=dict[str, int | bool | str])
@@ -108,21 +117,31 @@ class ChildProcess:
                 self._process.stdin.flush()
 
     def check(self) -> None:
-        """Raise LoadError if the child has failed."""
-        if code := self._process.poll():
-            lines = self._errors.read_text(encoding="utf-8", errors="replace").strip().splitlines()
-            raise LoadError(
-                f"{self._name} ended with {code}: {lines[-1] if lines else 'no output'}"
-            )
+        """Raise BenchFailure if the child has failed, or the thread that reads its state."""
+        code = self._process.poll()
+        if code:
+            raise BenchFailure(f"{self._name} ended with {code}: {self._crash_reason()}")
+        if self._listener_error is not None:
+            reason = describe(self._listener_error)
+            raise BenchFailure(f"the state of {self._name} cannot be read: {reason}")
+
+    def _crash_reason(self) -> str:
+        """Return the child's description of its crash, or else its last line of error output."""
+        lines = self._errors.read_text(encoding="utf-8", errors="replace").strip().splitlines()
+        for line in lines:
+            if line.startswith(CRASH_PREFIX):
+                return line.removeprefix(CRASH_PREFIX)
+        return lines[-1] if lines else "no output"
 
     def wait_done(self, seconds: float) -> bool:
         """Wait for the child to exit, and return whether it finished its work in time.
 
-        Raises LoadError if the child failed.
+        Raises BenchFailure if the child failed.
         """
         if not wait_until(self._has_ended, seconds):
             return False
         self._listener.join(END_SECONDS)
+        self.check()
         return self.done
 
     def _has_ended(self) -> bool:
@@ -179,12 +198,35 @@ class Commands:
             await asyncio.wait_for(self._changed.wait(), seconds)
 
 
-def main(kind: type[Job], work: Callable[[Job, Commands], Awaitable[None]]) -> None:
+def main(kind: type[Job], work: Callable[[Job, Commands], Coroutine[Any, Any, None]]) -> None:
     """Run a child process: read the job from standard input, then do the work."""
-    uvloop.run(_run(kind, work))
+    try:
+        uvloop.run(until_one_ends(_raise_callback_error(), _run(kind, work)))
+    except (Exception, asyncio.CancelledError) as error:
+        traceback.print_exc()
+        sys.exit(CRASH_PREFIX + describe(error))
 
 
-async def _run(kind: type[Job], work: Callable[[Job, Commands], Awaitable[None]]) -> None:
+async def _raise_callback_error() -> None:
+    """Wait until one of the bench's callbacks fails, and raise its error.
+
+    Messages are published and recorded in callbacks, whose errors the event loop would only log.
+    """
+    errors: asyncio.Queue[BaseException] = asyncio.Queue()
+
+    def handle(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        error = context.get("exception")
+        # After a lost connection, aiormq leaves futures behind whose errors nobody has read.
+        if error is not None and "future" not in context and bench_frames(error):
+            errors.put_nowait(error)
+        else:
+            loop.default_exception_handler(context)
+
+    asyncio.get_running_loop().set_exception_handler(handle)
+    await raise_first(errors)
+
+
+async def _run(kind: type[Job], work: Callable[[Job, Commands], Coroutine[Any, Any, None]]) -> None:
     reader = asyncio.StreamReader(JOB_MAX_BYTES)
     transport, _ = await asyncio.get_running_loop().connect_read_pipe(
         lambda: asyncio.StreamReaderProtocol(reader), sys.stdin
@@ -192,11 +234,14 @@ async def _run(kind: type[Job], work: Callable[[Job, Commands], Awaitable[None]]
     job = msgspec.json.decode(await reader.readline(), type=kind)
     gc.freeze()
     commands = Commands()
-    listening = asyncio.create_task(commands.listen(reader))
-    try:
+
+    async def listen_and_work(tasks: TaskScope) -> None:
+        tasks.spawn(commands.listen(reader))
         await work(job, commands)
+
+    try:
+        await run_with_tasks(listen_and_work)
     finally:
-        listening.cancel()
         transport.close()
 
 

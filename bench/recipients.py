@@ -15,13 +15,14 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from bench.amqp import Address, Publisher, Reader, peek, properties
+from bench.failure import run_with_tasks
 from bench.job import ReadJob
 from bench.journal import NOWHERE, JournalWriter, RecordKind
 from bench.processes import END, FENCE, STATUS_SECONDS, Commands, main, report
 from bench.reading import read
-from router.broker.connection import cancel_all
 from router.errors import BrokerError
 from router.names import INBOX_EXCHANGE, PARKED
+from router.tasks import TaskScope
 
 BACK_OFF_SECONDS: Final = 0.3
 QUIET_SECONDS: Final = 60.0
@@ -54,29 +55,28 @@ class Recipients:
 
     async def run(self, commands: Commands) -> None:
         """Read the inboxes until END, or after FENCE until each is read to its end."""
-        tasks = [
-            asyncio.create_task(self._live(user, inboxes))
-            for user, inboxes in self.job.mailboxes.items()
-        ]
-        fencing: list[asyncio.Task[None]] = []
-        complete = False
         try:
-            while not commands.has(END):
-                self._report()
-                if commands.has(FENCE) and not fencing:
-                    fencing = [
-                        asyncio.create_task(self._put_fences(*each))
-                        for each in self._by_vhost().items()
-                    ]
-                if len(self._fenced) == len(self.job.inboxes):
-                    await self._look_at_parked()
-                    complete = True
-                    break
-                await commands.wait(STATUS_SECONDS)
+            complete = await run_with_tasks(lambda tasks: self._read(commands, tasks))
         finally:
-            await cancel_all(*tasks, *fencing)
             self._journal.close()
         self._report(done=complete)
+
+    async def _read(self, commands: Commands, tasks: TaskScope) -> bool:
+        """Follow the commands, and return whether every inbox was read to its end."""
+        for user, inboxes in self.job.mailboxes.items():
+            tasks.spawn_forever(self._live(user, inboxes))
+        is_fencing = False
+        while not commands.has(END):
+            self._report()
+            if commands.has(FENCE) and not is_fencing:
+                is_fencing = True
+                for vhost, unfenced in self._by_vhost().items():
+                    tasks.spawn(self._put_fences(vhost, unfenced))
+            if len(self._fenced) == len(self.job.inboxes):
+                await self._look_at_parked()
+                return True
+            await commands.wait(STATUS_SECONDS)
+        return False
 
     async def _live(self, user: str, inboxes: tuple[str, ...]) -> None:
         """Read one client's inboxes until cancelled, reconnecting as needed."""

@@ -15,6 +15,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from bench.bodies import Bodies, parse_mix
+from bench.failure import LoadError
 from bench.forwarders import Forwarder, RivalForwarder, RouterForwarder, ShovelForwarder
 from bench.hub import (
     DEFAULT_INBOX_MAX_BYTES,
@@ -29,7 +30,6 @@ from bench.journal import RecordKind, records
 from bench.latency import measure
 from bench.load import LoadRun, wait_idle
 from bench.markers import Markers, Moment, with_own_key
-from bench.processes import LoadError
 from bench.procstat import cpu_seconds, describe_machine, load_average, yardstick_us
 from bench.results import RIVALS, ROUTER, UNCONVERTED, Options, Result, Round
 from deploy.local import LocalCluster

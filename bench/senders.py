@@ -15,14 +15,15 @@ from zlib import crc32
 
 from bench.amqp import Publisher, properties
 from bench.bodies import Bodies
+from bench.failure import run_with_tasks
 from bench.job import SenderRoute, SendJob
 from bench.journal import NOWHERE, JournalWriter, RecordKind
 from bench.processes import BURST, END, STATUS_SECONDS, STOP, Commands, main, report
 from clientlib.send import CONFIRM_TIMEOUT_SECONDS
 from router.broker.backoff import Backoff
-from router.broker.connection import cancel_all
 from router.errors import BrokerError
 from router.names import ENTRANCE
+from router.tasks import TaskScope
 
 TICK_SECONDS: Final = 0.001
 """The scheduler's interval. Up to this much of a measured latency is the load generator's own."""
@@ -207,20 +208,23 @@ class Load:
 
     async def run(self, commands: Commands) -> None:
         """Send until END, or until all is confirmed after STOP or after `count` messages."""
-        tasks = [asyncio.create_task(sender.live()) for sender in self.senders]
-        tasks.append(asyncio.create_task(self._pace(commands)))
         try:
-            while not commands.has(END):
-                self._report()
-                if self._finished(commands):
-                    break
-                for sender in self.senders:
-                    sender.reconnect_if_silent()
-                await commands.wait(STATUS_SECONDS)
+            await run_with_tasks(lambda tasks: self._send(commands, tasks))
         finally:
-            await cancel_all(*tasks)
             self.journal.close()
         self._report(done=True)
+
+    async def _send(self, commands: Commands, tasks: TaskScope) -> None:
+        for sender in self.senders:
+            tasks.spawn_forever(sender.live())
+        tasks.spawn(self._pace(commands, tasks))
+        while not commands.has(END):
+            self._report()
+            if self._finished(commands):
+                return
+            for sender in self.senders:
+                sender.reconnect_if_silent()
+            await commands.wait(STATUS_SECONDS)
 
     def count_connected(self) -> None:
         """Note a new connection. The rate's clock starts when all senders are connected."""
@@ -236,7 +240,7 @@ class Load:
         enough = self.job.count and self.counts[RecordKind.PUBLISHED] >= self.job.count
         return bool(stopping or enough) and all(sender.idle for sender in self.senders)
 
-    async def _pace(self, commands: Commands) -> None:
+    async def _pace(self, commands: Commands, tasks: TaskScope) -> None:
         """Schedule the messages: by the clock at a fixed rate, or else all at once."""
         job = self.job
         if not job.rate:
@@ -245,7 +249,7 @@ class Load:
         await self.all_connected.wait()
         begun = time.monotonic_ns()
         planned = 0
-        bursts = set[asyncio.Task[None]]()
+        bursts = 0
         interval = 1_000_000_000 / job.rate
         while not commands.has(STOP) and not (job.count and planned >= job.count):
             now = time.monotonic_ns()
@@ -254,10 +258,10 @@ class Load:
             ):
                 self._make_due(planned, due)
                 planned += 1
-            if len(bursts) < commands.count(BURST):
-                bursts.add(asyncio.create_task(self._burst(now)))
+            if bursts < commands.count(BURST):
+                bursts += 1
+                tasks.spawn(self._burst(now))
             await asyncio.sleep(TICK_SECONDS)
-        await asyncio.gather(*bursts)
 
     async def _burst(self, due: int) -> None:
         """Make `burst` messages due now, a few of each sender at a time.

@@ -12,12 +12,13 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from statistics import linear_regression, median
-from typing import Final
+from typing import Final, Self
 
 import psutil
 from msgspec import Struct
 from msgspec.structs import replace
 
+from bench.failure import BenchFailure, describe
 from bench.forwarders import RouterForwarder
 from bench.procstat import tree
 from bench.results import Options, Result, ResultFile, Round
@@ -73,10 +74,11 @@ def soak(
     def rounds() -> Iterator[Round]:
         with RouterForwarder(bench.hub, folder, bench.options) as router:
             router.start()
-            with Sampler(router.pids()[0], max(0.5, min(10.0, seconds / 100)), samples):
+            with Sampler(router.pids()[0], max(0.5, min(10.0, seconds / 100)), samples) as sampler:
                 for number in range(1, segments + 1):
                     each = bench.load_round(number, router)
                     finished(each)
+                    sampler.check()
                     yield each
                     os.truncate(router.log_file(0), 0)
                     shutil.rmtree(folder / "load")
@@ -99,17 +101,30 @@ class Sampler:
         self._pid = pid
         self._every_seconds = every_seconds
         self._samples = samples
+        self._error: Exception | None = None
         self._end = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
 
-    def __enter__(self) -> None:
+    def __enter__(self) -> Self:
         self._thread.start()
+        return self
 
     def __exit__(self, *_: object) -> None:
         self._end.set()
         self._thread.join()
 
+    def check(self) -> None:
+        """Raise BenchFailure if the thread has crashed."""
+        if self._error is not None:
+            raise BenchFailure(f"the sampler crashed: {describe(self._error)}")
+
     def _run(self) -> None:
+        try:
+            self._sample_until_end()
+        except Exception as error:
+            self._error = error
+
+    def _sample_until_end(self) -> None:
         begun = time.monotonic()
         while not self._end.wait(self._every_seconds):
             now = time.monotonic() - begun

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import traceback
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from importlib.util import find_spec
@@ -19,9 +20,9 @@ from bench.chaos.run import CLIENTS, RATE, ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
 from bench.compare import PLAIN, REALISTIC, Comparison, as_load
 from bench.compare import markdown as comparison_table
+from bench.failure import BenchFailure, LoadError, describe
 from bench.micro.data_path import SCENARIOS
 from bench.micro.instructions import CountError, compare_with_last_release, count_instructions
-from bench.processes import LoadError
 from bench.realistic import with_realistic_mix
 from bench.results import (
     DEFAULT_PREFETCH,
@@ -42,7 +43,7 @@ from bench.sweep import combinations, markdown
 from bench.sweep import sweep as sweep_points
 from bench.tables import round_tables, summary, table, write_page
 from cli.app import add_group
-from cli.parts.fail import fail, failing, when_terminated
+from cli.parts.fail import fail, failing, tell, when_terminated
 from cli.parts.terminal import progress_bar, say
 from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, Shape
 from deploy.local.layout import NODES
@@ -50,12 +51,25 @@ from deploy.local.network import check_namespaces
 from deploy.local.places import checkout, state_root, temporary_cluster
 from router.broker.management import ManagementError
 from router.errors import BrokerError
+from router.settings.strict import SettingsError
 
 DEFAULT_RESULTS: Final = Path("bench/results")
 DEFAULT_MESSAGES = 50_000
 DRAIN_ROUNDS = 5
 INCOMPLETE: Final = 3
 """The exit code of `bench chaos` when a kind of fault went untested; 2 is for usage errors."""
+BENCH_FAILED: Final = 4
+"""The exit code when the bench crashed or could not observe the hub; 1 is for the hub's failure."""
+EXPECTED_ERRORS: Final = (
+    LocalClusterError,
+    BrokerNotFound,
+    LoadError,
+    BrokerError,
+    ManagementError,
+    SettingsError,
+    OSError,
+    ValueError,
+)
 AGAINST: Final = {
     "shovel": (SHOVEL,),
     "shovel-tcp": (SHOVEL_TCP,),
@@ -161,7 +175,7 @@ def run(
     """Measure the latency under load, or with --prefill how fast a backlog is drained.
 
     The exit code is 1 if a message was lost, arrived twice without the duplicate flag, or arrived
-    out of order.
+    out of order. It is 4 if the bench itself failed.
     """
     routers_alone = invalid_share or xml_share or xml_senders or converted_share
     against = against or (
@@ -231,7 +245,8 @@ def compare(
     The router is first measured with a realistic mix of messages over TLS. Then the router, the
     broker's shovel and FastStream (a development dependency) are measured with plain JSON cases.
 
-    The exit code is 1 if the router or the shovel broke a delivery guarantee.
+    The exit code is 1 if the router or the shovel broke a delivery guarantee. It is 4 if the bench
+    itself failed.
     """
     chosen = tuple(forwarders.split(",")) if forwarders else FORWARDERS
     if unknown := sorted(set(chosen) - set(FORWARDERS)):
@@ -293,7 +308,7 @@ def sweep(
     each worker's share.
 
     The exit code is 1 if a message was lost, arrived twice without the duplicate flag, or arrived
-    out of order.
+    out of order. It is 4 if the bench itself failed.
     """
     axes = _numbers("workers", workers, 64), _numbers("prefetch", prefetch, 2000)
     if routers > 1 and not rate:
@@ -321,7 +336,8 @@ def soak(
     """Load one router for hours, and watch its memory and open file descriptors.
 
     The exit code is 1 if a process grows by more than 5 % and 2 MiB, or by more than 2 descriptors,
-    or is restarted. It is also 1 if a delivery guarantee was broken.
+    or is restarted. It is also 1 if a delivery guarantee was broken. It is 4 if the bench itself
+    failed.
     """
     with _broker("soak") as (broker, folder, console):
         options = Options(live=True, rate=rate)
@@ -360,8 +376,8 @@ def chaos(
 
     The exit code is 1 if a message was lost or arrived twice without the duplicate flag, if the hub
     did not recover, or if it did not keep working without a frozen or cut-off node. The exit code
-    is 3 if nothing went wrong, but a kind of fault was left out or never met enough messages. In
-    both cases the logs are kept beside the result.
+    is 3 if nothing went wrong, but a kind of fault was left out or never met enough messages. It
+    is 4 if the bench itself failed. In all these cases the logs are kept beside the result.
     """
     if nodes not in (1, NODES):
         fail(f"bench chaos: --nodes is 1 or {NODES}")
@@ -471,21 +487,36 @@ def _broker(
     """
     # SIGTERM must end the router and the broker too.
     when_terminated(lambda number, _: sys.exit(128 + number))
-    errors = (
-        LocalClusterError,
-        BrokerNotFound,
-        LoadError,
-        BrokerError,
-        ManagementError,
-        ValueError,
-    )
     with (
-        failing(*errors, prefix=f"bench {command}: "),
+        failing(*EXPECTED_ERRORS, prefix=f"bench {command}: "),
+        _reporting_own_failure(command),
         progress_bar() as bar,
         temporary_cluster(state_root(), "bench", shape) as cluster,
     ):
         (folder := cluster.folder / "bench").mkdir()
         yield cluster, folder, Console(bar)
+
+
+@contextmanager
+def _reporting_own_failure(command: str) -> Iterator[None]:
+    """Print the ledger that an error carries, and end the command if the bench is to blame."""
+    try:
+        yield
+    except typer.Exit:
+        raise
+    except Exception as error:
+        for note in getattr(error, "__notes__", ()):
+            say(note)
+        if isinstance(error, BenchFailure):
+            tell(f"bench {command}: the bench itself failed: {error}")
+            if error.hub_faults:
+                _end([f"BROKEN before that: {'; '.join(error.hub_faults)}"], 1)
+        elif isinstance(error, EXPECTED_ERRORS):
+            raise
+        else:
+            traceback.print_exc()
+            tell(f"bench {command}: the bench itself failed: {describe(error)}")
+        raise typer.Exit(BENCH_FAILED) from None
 
 
 def _shape(command: str, options: Options) -> Shape:

@@ -5,7 +5,7 @@ kept delivering while a node was frozen or cut off. A run is complete if each ki
 injected while the router had enough messages in flight.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from msgspec import Struct
@@ -56,6 +56,19 @@ class Strike(Struct, frozen=True, kw_only=True):
         return 0 < self.kind.gap_limit_seconds < self.client_gap_seconds
 
 
+def outages(strikes: Sequence[Strike]) -> Iterable[str]:
+    """Yield a line for each fault that stalled the hub, or from which it did not recover.
+
+    A client's long wait counts only if the fault itself lasted longer than the allowed wait.
+    """
+    for strike in strikes:
+        if strike.late and strike.kind.outlasts_limit:
+            yield f"{strike.kind.name}: the hub did not go on"
+    for strike in strikes:
+        if strike.recovery_seconds is None:
+            yield f"{strike.kind.name}: no recovery"
+
+
 class Chaos(ResultFile, frozen=True, kw_only=True):
     """The result of a chaos run, as written to its result file."""
 
@@ -76,21 +89,8 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """The guarantees that the hub violated.
-
-        A client's long wait counts only if the fault itself lasted longer than the allowed wait.
-        """
-        stalled = (each for each in self.strikes if each.late and each.kind.outlasts_limit)
-        return (
-            *self.verdict.faults,
-            *self.untrue,
-            *(f"{each.kind.name}: the hub did not go on" for each in stalled),
-            *(
-                f"{each.kind.name}: no recovery"
-                for each in self.strikes
-                if each.recovery_seconds is None
-            ),
-        )
+        """The guarantees that the hub violated."""
+        return (*self.verdict.faults, *self.untrue, *outages(self.strikes))
 
     @property
     def unshown(self) -> tuple[str, ...]:

@@ -4,8 +4,9 @@ from pathlib import Path
 from typing import Final, Self
 
 from bench.chaos.relay import HOST, RelayJob
+from bench.failure import BenchFailure
 from bench.hub import BenchHub
-from bench.processes import ChildProcess, LoadError, wait_until
+from bench.processes import ChildProcess, wait_until
 from bench.procstat import tree
 from deploy.local.hubex_process import HubexProcess
 from router.status.health import Health, PartKind
@@ -32,7 +33,7 @@ class RouterUnderTest:
     def __enter__(self) -> Self:
         if not wait_until(lambda: self._relay.counts["port"] > 0, RELAY_SECONDS):
             self._relay.end()
-            raise LoadError("the relay between router and broker does not start")
+            raise BenchFailure("the relay between router and broker does not start")
         way = {"host": HOST, "port": self._relay.counts["port"], **self._broker}
         self._config_file = self._hub.variant("relayed", broker=way)
         return self
@@ -52,6 +53,10 @@ class RouterUnderTest:
     def running(self) -> HubexProcess:
         assert self._process is not None  # started
         return self._process
+
+    def check_relay(self) -> None:
+        """Raise BenchFailure if the relay has crashed, which cuts the router off for good."""
+        self._relay.check()
 
     def workers(self) -> list[int]:
         """Return the pids of the running workers."""

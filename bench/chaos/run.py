@@ -6,6 +6,7 @@ hub has recovered.
 
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -14,10 +15,11 @@ from msgspec import Struct
 from bench.chaos.evidence import keep
 from bench.chaos.faults import FaultKind, ScheduledFault, schedule
 from bench.chaos.power import PowerCuts
-from bench.chaos.result import IN_HAND_MIN, Chaos, Strike
+from bench.chaos.result import IN_HAND_MIN, Chaos, Strike, outages
 from bench.chaos.router import RouterUnderTest
 from bench.chaos.tail import FLUSH_SECONDS, NANOSECONDS, Tail
 from bench.chaos.victims import Victims
+from bench.failure import BenchFailure
 from bench.hub import BenchHub, make_clients
 from bench.ledger import LedgerResult
 from bench.load import LoadRun
@@ -26,6 +28,7 @@ from bench.procstat import describe_machine, load_average
 from bench.run import Say
 from bench.senders import BURST_SECONDS
 from deploy.local import LocalCluster
+from router.broker.management import ManagementError
 
 # The load.
 RATE: Final = 100.0
@@ -62,6 +65,8 @@ RECOVERY_SECONDS: Final = 180.0
 It covers the longest back-off (30 s), a missing confirm (30 s) and all retry delays (71 s) in a
 row.
 """
+RECONNECT_SECONDS: Final = 5.0
+"""The time allowed for a reader that is just reconnecting because its inboxes were quiet."""
 WHOLE_SECONDS: Final = 30.0
 """The time allowed for all nodes to serve again after a fault.
 
@@ -122,7 +127,9 @@ class ChaosRun:
                 router.running.stop()
             machine = describe_machine(hub.versions())
         finally:
-            hub.remove()
+            # A broker that does not answer must hide neither the result nor an earlier error.
+            with suppress(ManagementError):
+                hub.remove()
         return Chaos(
             command="chaos",
             started=started,
@@ -172,7 +179,11 @@ class ChaosRun:
             offered = load.progress()
             seconds = time.monotonic() - begun
             self._say("reading the inboxes", 1.0)
-            ledger_result = load.finish(self._hub.is_idle_by_ctl, settle_seconds=SETTLE_SECONDS)
+            try:
+                ledger_result = load.finish(self._hub.is_idle_by_ctl, settle_seconds=SETTLE_SECONDS)
+            except BenchFailure as failure:
+                failure.hub_faults = (*power.untrue, *outages(strikes))
+                raise
         return (
             tuple(strikes),
             ledger_result,
@@ -242,6 +253,8 @@ class Striker:
         ended = time.monotonic_ns()
         if recovered:
             aim.check()
+        else:
+            self._check_observable()
         by_itself = wait_until(self._victims.whole, WHOLE_SECONDS, 1.0)
         if not by_itself:
             self._victims.make_whole()
@@ -258,6 +271,16 @@ class Striker:
             recovery_seconds=(ended - mended) / NANOSECONDS if recovered else None,
             whole_by_itself=by_itself,
         )
+
+    def _check_observable(self) -> None:
+        """Raise BenchFailure if the hub looks healthy, but the load is not connected to it."""
+        if not (self._router.running.ready() and self._victims.whole()):
+            return
+        if not wait_until(lambda: self._load.connected, RECONNECT_SECONDS):
+            raise BenchFailure(
+                "the router and all nodes are ready, but not all senders and readers have "
+                f"connected again: {self._load.progress().why or 'no reason'}"
+            )
 
     def _fill(self) -> tuple[int, int]:
         """Publish bursts until the router has enough messages in flight.
@@ -278,7 +301,9 @@ class Striker:
         return in_hand
 
     def _has_caught_up(self) -> bool:
-        """Return whether the hub is less than a second behind."""
+        """Return whether the hub is less than a second behind. Raises BenchFailure."""
+        self._load.check()
+        self._router.check_relay()
         self._tail.advance_to_now()
         return self._tail.owed < self._rate
 
@@ -290,6 +315,7 @@ class Striker:
         if the load or the router has exited.
         """
         self._tail.advance_to_now()
+        self._router.check_relay()
         self._router.running.check()
         return (
             self._load.connected

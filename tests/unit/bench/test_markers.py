@@ -7,10 +7,10 @@ import pytest
 
 from bench.amqp import Address
 from bench.bodies import Bodies
+from bench.failure import LoadError
 from bench.hub import MARKER_INBOX, make_clients
 from bench.job import Target, routes_of
 from bench.markers import BACK, FRONT, Markers, Moment, with_own_key
-from bench.processes import LoadError
 from router.core.directory.clients import Client
 
 BODIES = Bodies(1, 1.8e9, count=5)

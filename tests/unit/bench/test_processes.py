@@ -10,10 +10,11 @@ import msgspec
 import pytest
 
 from bench.amqp import Address
+from bench.failure import LoadError
 from bench.hub import make_clients
 from bench.job import SendJob, Target, inboxes_of, ring, routes_of
 from bench.load import LoadRun
-from bench.processes import FENCE, STOP, ChildProcess, LoadError
+from bench.processes import FENCE, STOP, ChildProcess
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 TARGET = Target(Address("127.0.0.1", 1, "v"), "", "", "")

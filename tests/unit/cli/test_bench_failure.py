@@ -1,0 +1,55 @@
+"""Tests what `hubex bench` prints when a run ends early, and its exit code."""
+
+from contextlib import nullcontext
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from bench import amqp
+from bench.failure import LoadError
+from bench.hub import make_clients
+from bench.job import Target, ring
+from bench.journal import JournalWriter, RecordKind
+from bench.load import LoadRun
+from cli import bench as command
+from tests.support.shell import Shell
+
+TARGET = Target(amqp.Address("127.0.0.1", 1, "v"), "", "", "")
+
+
+@pytest.mark.parametrize(
+    ("error", "expected_code", "text"),
+    [
+        (None, 4, "the bench itself failed: only 3 of 6 inboxes"),
+        (KeyError(), 4, "the bench itself failed: KeyError (at bench/load.py:"),
+        (LoadError("hubex run ended"), 2, "bench run: hubex run ended"),
+    ],
+)
+def test_a_run_that_ends_early_says_why_and_prints_a_ledger_without_losses(
+    shell: Shell,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    error: Exception | None,
+    expected_code: int,
+    text: str,
+) -> None:
+    def run(_: object) -> None:
+        with load:
+            load.read_to_the_end()
+
+    load = LoadRun(TARGET, ring(make_clients(2)), tmp_path)
+    journal = JournalWriter(load.journals[0])
+    journal.add(RecordKind.PUBLISHED, 0, 1)
+    journal.add(RecordKind.CONFIRMED, 0, 1)
+    journal.close()
+    load._sending = Mock()
+    load._reading = Mock(
+        counts={"fenced": 3}, why="", wait_done=Mock(return_value=False, side_effect=error)
+    )
+    monkeypatch.setattr(command, "when_terminated", Mock())
+    monkeypatch.setattr(command, "temporary_cluster", lambda *_: nullcontext(Mock(folder=tmp_path)))
+    monkeypatch.setattr(command, "Bench", lambda *_: Mock(run=run))
+    code, (ledger,), err = shell("bench", "run")
+    assert code == expected_code and text in err
+    assert "1 confirmed" in ledger and "not observed 1" in ledger and "lost" not in ledger
