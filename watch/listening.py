@@ -22,6 +22,7 @@ from msgspec.structs import replace
 
 from clientlib.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal
 from router.amqp.properties import parse
+from router.broker.connection import acknowledge_entry
 from router.broker.transport import raw_properties
 from router.directory.reader import version_in_force
 from router.errors import BrokerError
@@ -273,9 +274,6 @@ async def announce(connection: AbstractConnection, read_state: Callable[[], Watc
     channel.on_consumer_cancel_callbacks.add(lambda _: is_cancelled.set())
     await channel.basic_qos(prefetch_count=1, timeout=RPC_TIMEOUT_SECONDS)
 
-    async def skip(message: DeliveredMessage) -> None:
-        await channel.basic_ack(message.delivery_tag or 0)
-
     for number in count():
         if channel.is_closed or is_cancelled.is_set():
             raise BrokerRefusal(_ENDED)
@@ -283,7 +281,7 @@ async def announce(connection: AbstractConnection, read_state: Callable[[], Watc
             shown = state
             tags.append(replace(state, number=number).tag())
             await channel.basic_consume(
-                DIRECTORY, skip, consumer_tag=tags[-1], timeout=RPC_TIMEOUT_SECONDS
+                DIRECTORY, acknowledge_entry, consumer_tag=tags[-1], timeout=RPC_TIMEOUT_SECONDS
             )
         if len(tags) > SHOWN_STATES:
             await channel.basic_cancel(tags.pop(0), timeout=RPC_TIMEOUT_SECONDS)

@@ -15,25 +15,26 @@ import socket
 import sqlite3
 import sys
 import time
-from collections.abc import Coroutine
 from contextlib import ExitStack, closing, suppress
+from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from clientlib.connect import BrokerRefusal, connected, refusals, watch_login
 from router.broker.backoff import Backoff
-from router.broker.connection import cancel_all
 from router.broker.management import ManagementError
 from router.broker.monitor import monitor_of
 from router.core.directory.clients import ClientOf, client_finder
 from router.core.directory.version import Content, Version
 from router.directory.reader import DirectoryLink
+from router.observe.crash_output import report_unawaited, traceback_of
 from router.settings.config import Config
 from router.settings.sections import OtlpConfig
 from router.settings.strict import SettingsError, SettingsFault
 from router.settings.tls import file_ends, next_context
 from router.status.http import HttpServer
 from router.status.watches import WatchState
+from router.tasks import RestartedParts, until_one_ends
 from watch.client_status import ClientKey, ClientObservation, Judgement, judge
 from watch.database import transaction
 from watch.listening import Listener, StreamEntry, announce
@@ -119,6 +120,9 @@ class Watch:
         self._client_of: ClientOf = str
         self._directory_origin: int | None = None
         self._trouble: dict[str, str] = {}
+        self._parts = RestartedParts(
+            lambda part, error: _print_bug(part, type(error).__name__, traceback_of(error))
+        )
         self._event_time = -inf
         self._sends_from = inf
         self._trimmed_at = -inf
@@ -132,8 +136,10 @@ class Watch:
     async def run(self, server: HttpServer) -> None:
         stop = asyncio.Event()
         login = self._login
+        loop = asyncio.get_running_loop()
+        report_unawaited(loop, partial(_print_bug, "a callback"))
         for number in (signal.SIGTERM, signal.SIGINT):
-            asyncio.get_running_loop().add_signal_handler(number, stop.set)
+            loop.add_signal_handler(number, stop.set)
         try:
             self._settings.pages_secret()
         except SettingsError as error:  # senders get their overdue notices all the same
@@ -147,8 +153,11 @@ class Watch:
             self._take_directory,
             lambda reason: self._report_trouble("directory", reason),
         )
-        await _until_one_ends(
-            stop.wait(), directory.run(), self._listen_forever(), self._announce_forever()
+        await until_one_ends(
+            stop.wait(),
+            self._parts.run("directory", directory.run),
+            self._parts.run("events", self._listen_forever),
+            self._parts.run("announcements", self._announce_forever),
         )
 
     def _take_directory(self, version: Version) -> None:
@@ -177,9 +186,8 @@ class Watch:
     def _state(self) -> WatchState:
         listener = self.findings.listener
         name = f"{socket.gethostname()}/{os.getpid()}"
-        trouble = next(
-            (f"{part}: {reason}" for part, reason in self._trouble.items() if reason), ""
-        )
+        troubles = self._trouble | self._parts.faults()
+        trouble = next((f"{part}: {reason}" for part, reason in troubles.items() if reason), "")
         is_active, seconds = (
             (listener.is_active, listener.behind_seconds) if listener else (False, 0.0)
         )
@@ -212,7 +220,8 @@ class Watch:
             except FILE_ERRORS as error:
                 findings.damage = str(error) if is_damage(error) else findings.damage
                 self._report_trouble("file", f"cannot be used ({error})")
-            findings.listener = None
+            finally:
+                findings.listener = None
             await asyncio.sleep(backoff.seconds())
 
     async def _work(self, listener: Listener) -> None:
@@ -231,7 +240,7 @@ class Watch:
         self.findings.listener = listener
         self._sends_from = inf
         self._report_trouble("events", "")
-        await _until_one_ends(
+        await until_one_ends(
             listener.read(position.offset, self.take, position.stored_at),
             self._judge_forever(listener),
         )
@@ -351,16 +360,6 @@ def _least_rest_seconds(content: Content | None) -> float:
     return min(clients * REST_SECONDS_PER_CLIENT, LARGE_REST_MAX_SECONDS)
 
 
-async def _until_one_ends(*work: Coroutine[Any, Any, object]) -> None:
-    """Run the coroutines until the first ends, cancel the others, and raise its error if any."""
-    tasks = [asyncio.create_task(each) for each in work]
-    try:
-        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-    finally:
-        await cancel_all(*tasks)
-    done.pop().result()
-
-
 def _spans(settings: OtlpConfig) -> "Spans | None":
     """Start exporting spans if `otlp.url` is set. Raises SettingsError if the SDK is missing."""
     if not settings.url:
@@ -373,6 +372,10 @@ def _spans(settings: OtlpConfig) -> "Spans | None":
         )
         raise SettingsError(fault) from None
     return Spans(settings)
+
+
+def _print_bug(part: str, error_class: str, place: str) -> None:
+    _print_status(f"{part}: internal error: {error_class} at {place}")
 
 
 def _print_status(text: str) -> None:

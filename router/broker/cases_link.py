@@ -7,9 +7,10 @@ quorum queue, and publishes the missing entries again (docs/delivery.md#power-cu
 """
 
 import asyncio
+import contextlib
 import ssl
 import uuid
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from typing import Final
 
 import msgspec
@@ -23,8 +24,8 @@ from router.broker.connection import (
     RPC_TIMEOUT_SECONDS,
     Link,
     PersistentLink,
+    acknowledge_entry,
     broker_errors,
-    cancel_all,
 )
 from router.core.routing.fleets import Fleets
 from router.errors import BrokerError
@@ -75,18 +76,22 @@ class CasesLink(PersistentLink):
                 await self._open.wait()
                 if self._channel is None:
                     return False  # the connection closed right after it opened
-                async with broker_errors():
-                    await self._read_up_to(self._channel, _new_barrier())
+                async with broker_errors(), self._published(self._channel, _new_barrier()) as read:
+                    await read.wait()
         except (TimeoutError, BrokerError):
             return False
         return True
 
-    async def _read_up_to(self, channel: AbstractChannel, barrier: bytes) -> None:
+    @contextlib.asynccontextmanager
+    async def _published(
+        self, channel: AbstractChannel, barrier: bytes
+    ) -> AsyncIterator[asyncio.Event]:
+        """Publish a barrier, and give an event that is set when the stream has delivered it."""
         read = asyncio.Event()
         self._barriers[barrier] = read
         try:
             await _publish(channel, barrier)
-            await read.wait()
+            yield read
         finally:
             del self._barriers[barrier]
 
@@ -136,17 +141,11 @@ class CasesLink(PersistentLink):
         except (ChannelNotFoundEntity, ChannelAccessRefused):
             return []  # `hubex topology apply` has not made the copy's queue yet
 
-        async def release_copy() -> None:
+        async with self._published(stream_channel, barrier) as read:
             await has_barrier.wait()
+            # The next worker need not wait until the stream is read.
             await copy_channel.close()
-
-        # The next worker need not wait until the stream is read.
-        releasing = asyncio.create_task(release_copy())
-        try:
-            await self._read_up_to(stream_channel, barrier)
-            await releasing
-        finally:
-            await cancel_all(releasing)
+            await read.wait()
         return bodies
 
     def _take(self, body: bytes) -> bool:
@@ -158,13 +157,15 @@ class CasesLink(PersistentLink):
         return True
 
     async def _taken(self, message: DeliveredMessage) -> None:
-        if message.body in self._barriers:
-            self._barriers[message.body].set()
-        if self._streamed is not None:
-            self._streamed.add(hash(message.body))
-        self._take(message.body)
-        assert message.delivery_tag is not None
-        await message.channel.basic_ack(message.delivery_tag)
+        if self._lost.is_set():
+            return  # an entry may have been skipped, so a barrier would prove nothing
+        with self._callback():
+            if message.body in self._barriers:
+                self._barriers[message.body].set()
+            if self._streamed is not None:
+                self._streamed.add(hash(message.body))
+            self._take(message.body)
+        await acknowledge_entry(message)
 
     def _failed(self, reason: str) -> None:
         self._report_failure(reason or "the connection to the stream of cases was lost")

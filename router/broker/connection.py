@@ -9,15 +9,17 @@ import contextlib
 import logging
 import ssl
 import time
-from collections.abc import AsyncIterator, Callable
-from typing import Any, Final
+import traceback
+from collections.abc import AsyncIterator, Callable, Iterator
+from typing import Final, NamedTuple
 
 import aiormq
-from aiormq.abc import AbstractChannel
+from aiormq.abc import AbstractChannel, DeliveredMessage
 from aiormq.exceptions import (
     AMQPConnectionError,
     AMQPError,
     AuthenticationError,
+    ChannelInvalidStateError,
     InvalidFrameError,
     ProbableAuthenticationError,
 )
@@ -31,9 +33,8 @@ from router.broker.transport import FrameTransport, cut
 from router.errors import BrokerError
 from router.settings.sections import BrokerConfig, host_and_port
 from router.settings.tls import handshake_failure
+from router.tasks import is_cancelled, until_one_ends
 
-CANCEL_AGAIN_SECONDS: Final = 0.1
-"""How long `cancel_all` waits before it cancels a task again."""
 CONNECT_TIMEOUT_SECONDS: Final = 10.0
 """The time allowed for connecting and logging in.
 
@@ -43,6 +44,8 @@ CLOSE_TIMEOUT_SECONDS: Final = 2.0
 """The time allowed for a graceful close, which was seen to hang when the cluster has no quorum."""
 RPC_TIMEOUT_SECONDS: Final = 10.0
 """The time allowed for a call such as opening a channel. A healthy node needs milliseconds."""
+STEADY_SECONDS: Final = 2.0
+"""A connection that has failed counts as working again when it has stayed open for this long."""
 MAX_WHY_CHARACTERS: Final = 200
 """The length to which the description of a connection error is cut."""
 
@@ -269,6 +272,13 @@ class Link:
             self.abort()
 
 
+class Outage(NamedTuple):
+    """Since when a connection has not worked, in monotonic seconds, and its latest failure."""
+
+    began_at: float
+    why: str
+
+
 class PersistentLink:
     """A base class for a connection that is opened again whenever it is lost.
 
@@ -283,28 +293,39 @@ class PersistentLink:
         self._url = url
         self._tls = tls
         self._lost = asyncio.Event()
+        self._callback_error: Exception | None = None
+        self.outage: Outage | None = None
 
     async def run(self) -> None:
-        """Keep the connection open until cancelled; then close it."""
+        """Keep the connection open until cancelled; then close it.
+
+        An error of the hub's own code, even in a callback, closes the connection and is raised.
+        The method may then be called again.
+        """
         backoff = Backoff()
         while True:
             self._lost.clear()
+            self._callback_error = None
             link = Link(
                 self._url,
                 self.max_body_bytes,
-                self._events,
+                self._handle_events,
                 ignore,
                 lambda _: self._lost.set(),
                 self._tls(),
             )
             try:
-                await self._use(link)
-                self._failed("")
+                await link.open()
+                # `_opened` may wait for a delivery, which a lost connection never brings.
+                await until_one_ends(self._use(link), self._wait_until_lost())
+                self._record_failure("")
             except BrokerError as error:
-                self._failed(error.what)
+                self._record_failure(error.what)
             finally:
-                self._closed()
-                await link.close()
+                try:
+                    self._closed()
+                finally:
+                    await link.close()
             # When the connection ends at the moment of a cancel, aiormq or asyncio.wait_for may
             # swallow the cancel.
             if is_cancelled():
@@ -312,18 +333,41 @@ class PersistentLink:
             await asyncio.sleep(backoff.seconds())
 
     async def _use(self, link: Link) -> None:
-        """Open the link and wait until the connection is lost. Raises BrokerError."""
-        await link.open()
+        """Open the channel, then do the periodic work until cancelled. Raises BrokerError."""
         channel = await self._opened(link)
         channel.closing.add_done_callback(lambda _: self._lost.set())
-        while not self._lost.is_set():
+        opened_at = time.monotonic()
+        while True:
             now = time.monotonic()
             if link.heartbeat_missed(now):
                 link.abort()
+            elif now - opened_at >= STEADY_SECONDS:
+                self.outage = None
             self._tick(now)
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(self.tick_seconds):
-                    await self._lost.wait()
+            await asyncio.sleep(self.tick_seconds)
+
+    async def _wait_until_lost(self) -> None:
+        await self._lost.wait()
+        if self._callback_error is not None:
+            raise self._callback_error
+
+    def _record_failure(self, reason: str) -> None:
+        began_at = self.outage.began_at if self.outage else time.monotonic()
+        self.outage = Outage(began_at, reason or "the connection was lost")
+        self._failed(reason)
+
+    @contextlib.contextmanager
+    def _callback(self) -> Iterator[None]:
+        """Make `run` raise the error of a block that runs outside its task, where none is seen."""
+        try:
+            yield
+        except Exception as error:
+            self._callback_error = error
+            self._lost.set()
+
+    def _handle_events(self, events: list[Event]) -> None:
+        with self._callback():
+            self._events(events)
 
     async def _opened(self, link: Link) -> AbstractChannel:
         """Open the channel and start using it. Raises BrokerError."""
@@ -342,6 +386,17 @@ class PersistentLink:
         """Clean up after each connection attempt, even a cancelled one."""
 
 
+async def acknowledge_entry(message: DeliveredMessage) -> None:
+    """Acknowledge an entry of a stream, from the callback of its consumer.
+
+    A lost connection is no error here, because the owner of the connection sees it too.
+    """
+    assert message.delivery_tag is not None
+    with contextlib.suppress(BrokerError):
+        async with broker_errors():
+            await message.channel.basic_ack(message.delivery_tag)
+
+
 def tls_reason(error: BaseException) -> str:
     """Explain a failed TLS handshake; return "" for any other error."""
     cause = error.__cause__
@@ -352,25 +407,22 @@ def ignore(_: object) -> None:
     """Do nothing. This is a callback for notifications that a connection does not need."""
 
 
-def is_cancelled() -> bool:
-    """Return whether the current task was cancelled, even if a library swallowed the exception."""
-    task = asyncio.current_task()
-    return task is not None and task.cancelling() > 0
+def is_broker_failure(error: BaseException) -> bool:
+    """Return whether aiormq raises this error for a failure of the broker or the network.
 
-
-async def cancel_all(*tasks: "asyncio.Task[Any]") -> None:
-    """Cancel the tasks and wait for them to end, ignoring their errors.
-
-    The cancel is repeated, because aiormq may swallow it.
+    Any other error is a bug of the caller.
     """
-    left = set(tasks)
-    while left:
-        for task in left:
-            task.cancel()
-        _, left = await asyncio.wait(left, timeout=CANCEL_AGAIN_SECONDS)
-    for task in tasks:
-        if not task.cancelled():
-            task.exception()
+    if isinstance(error, AMQPError | OSError | ChannelInvalidStateError | StopAsyncIteration):
+        return True
+    if type(error) is Exception:
+        # aiormq raises this, without a text, in calls that wait while the socket closes.
+        return not error.args
+    if isinstance(error, RuntimeError | AttributeError | asyncio.InvalidStateError):
+        # These come from the use of a closed socket, but our own code may raise them too.
+        frames = traceback.walk_tb(error.__traceback__)
+        packages = [frame.f_globals.get("__name__", "").partition(".")[0] for frame, _ in frames]
+        return "aiormq" in packages and packages[-1] in ("aiormq", "asyncio", "uvloop")
+    return False
 
 
 @contextlib.asynccontextmanager
@@ -382,10 +434,12 @@ async def broker_errors() -> AsyncIterator[None]:
     """
     try:
         yield
-    except StopAsyncIteration as error:
-        raise BrokerError("connection closed while it was being opened") from error
-    except (AMQPError, OSError, TimeoutError, RuntimeError) as error:
-        raise BrokerError(repr(error)[:MAX_WHY_CHARACTERS]) from error
+    except Exception as error:
+        if not is_broker_failure(error):
+            raise
+        is_unexplained = type(error) in (Exception, StopAsyncIteration)
+        why = "connection closed during a call" if is_unexplained else repr(error)
+        raise BrokerError(why[:MAX_WHY_CHARACTERS]) from error
     except asyncio.CancelledError:
         if is_cancelled():
             raise

@@ -73,7 +73,7 @@ class ProbeLink:
         except BrokerError:
             self.abort()
             return Outcome.FAILED
-        except asyncio.CancelledError:
+        except BaseException:
             self.abort()
             raise
         finally:

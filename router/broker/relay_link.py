@@ -8,27 +8,27 @@ connections.
 import asyncio
 import ssl
 import time
-from collections.abc import Callable, Coroutine, Iterable
-from typing import Any
+from collections.abc import Callable, Iterable
 
 from aiormq.abc import AbstractChannel
 from yarl import URL
 
 from router.amqp.properties import publish_number
 from router.amqp.reader import Blocked, Confirm, Event, ReceivedMessage
-from router.broker.connection import Link, PersistentLink, cancel_all
+from router.broker.connection import Link, PersistentLink
 from router.broker.half_open_probe import ProbeLink
 from router.core.publishing.ledger import UnconfirmedOutputs
 from router.core.publishing.outcomes import CircuitBreaker, Outcome
 from router.core.publishing.outputs import Output
 from router.errors import FrameError, MalformedProperties
+from router.tasks import TaskScope
 
 Answered = Callable[[list[tuple[Output, Outcome]]], None]
 """A callback that receives outputs, each with the outcome of its publish."""
 
 
 class RelayLink(PersistentLink):
-    """A publishing connection to another vhost, opened when there is something to publish."""
+    """A publishing connection to another vhost."""
 
     tick_seconds = 0.5
 
@@ -40,11 +40,12 @@ class RelayLink(PersistentLink):
         confirm_timeout_seconds: float,
         answered: Answered,
         failed: Callable[[str], None],
+        tasks: TaskScope,
     ) -> None:
         """Create the link without connecting.
 
         `answered` receives the outcome of each output. `failed(reason)` is called when the
-        connection is lost or cannot be opened.
+        connection is lost or cannot be opened. `tasks` owns the probes of the circuit breaker.
         """
         super().__init__(url("relay"), tls)
         self.max_body_bytes = max_body_bytes
@@ -53,11 +54,16 @@ class RelayLink(PersistentLink):
         self._report_failure = failed
         self._probing = ProbeLink(url("relay trial"), max_body_bytes, confirm_timeout_seconds, tls)
         self.breaker = CircuitBreaker()
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = tasks
         self._link: Link | None = None
         self._ledger: UnconfirmedOutputs | None = None
         self._waiting: list[Output] = []
         """Outputs that wait for the connection to open."""
+        self._unanswered: dict[Output, None] = {}
+        """All outputs for this connection that have no outcome yet, in their order.
+
+        Whichever step fails, `_closed` thus finds them all.
+        """
         self._blocked_since: float | None = None
 
     def publish(self, outputs: Iterable[Output]) -> None:
@@ -66,18 +72,18 @@ class RelayLink(PersistentLink):
         An output for a queue whose circuit breaker is open is sent as a probe on a separate
         connection if the breaker allows that, and otherwise gets the outcome FAILED.
         """
-        if not self._tasks:
-            self._spawn(self.run())
         now = time.monotonic()
         for output in outputs:
             output.published_at = now
             if output.queue not in self.breaker.open:
                 self._waiting.append(output)
+                self._unanswered[output] = None
             elif self.breaker.may_probe():
-                self._spawn(self._probe(output))
+                self._tasks.spawn(self._probe(output))
             else:
                 self._answer_later([(output, Outcome.FAILED)])
-        self._write_waiting()
+        with self._callback():
+            self._write_waiting()
 
     def _write_waiting(self) -> None:
         if self._ledger is None or self._link is None or not self._waiting:
@@ -91,15 +97,9 @@ class RelayLink(PersistentLink):
             self._ledger.publish(output, now, max_frame_bytes, frames)
         self._link.write(b"".join(frames))
 
-    async def close(self) -> None:
-        """Close both connections without waiting for outstanding confirms."""
-        await cancel_all(*self._tasks)
+    def abort_probes(self) -> None:
+        """Abort the probes' connection. The other one ends when `run` is cancelled."""
         self._probing.abort()
-
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.get_running_loop().create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
 
     def _answer_later(self, answers: list[tuple[Output, Outcome]]) -> None:
         """Report outcomes in the event loop's next iteration, not during this call.
@@ -110,7 +110,11 @@ class RelayLink(PersistentLink):
             asyncio.get_running_loop().call_soon(self._answered, answers)
 
     async def _probe(self, output: Output) -> None:
-        self._answered([(output, await self._probing.probe(output, self.breaker))])
+        outcome = Outcome.FAILED
+        try:
+            outcome = await self._probing.probe(output, self.breaker)
+        finally:
+            self._answered([(output, outcome)])
 
     # ---- the connection --------------------------------------------------------------------------
 
@@ -122,7 +126,8 @@ class RelayLink(PersistentLink):
         return channel
 
     def _events(self, events: list[Event]) -> None:
-        if self._ledger is None or self._link is None:
+        # After a failure a return may have been skipped, so a confirm would prove nothing.
+        if self._ledger is None or self._link is None or self._lost.is_set():
             return
         answers: list[tuple[Output, Outcome]] = []
         try:
@@ -141,6 +146,8 @@ class RelayLink(PersistentLink):
                     self._block(event.blocked)
         except (FrameError, MalformedProperties):
             self._link.abort()
+        for output, _ in answers:
+            del self._unanswered[output]
         if answers:
             self._answered(answers)
 
@@ -164,7 +171,8 @@ class RelayLink(PersistentLink):
         self._report_failure(reason or "the connection was lost")
 
     def _closed(self) -> None:
-        left = [*(self._ledger.drain() if self._ledger is not None else ()), *self._waiting]
+        left = self._unanswered
+        self._unanswered = {}
         self._link = None
         self._ledger = None
         self._blocked_since = None

@@ -22,7 +22,13 @@ from pamqp.commands import Basic
 from pamqp.common import FieldValue
 from yarl import URL
 
-from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, PersistentLink, broker_errors
+from router.broker.connection import (
+    RPC_TIMEOUT_SECONDS,
+    Link,
+    PersistentLink,
+    acknowledge_entry,
+    broker_errors,
+)
 from router.core.directory.version import Version
 from router.directory.release import own_release
 from router.errors import BrokerError
@@ -132,8 +138,7 @@ async def subscribe(
 
     async def taken(message: DeliveredMessage) -> None:
         take(message.body)
-        assert message.delivery_tag is not None
-        await channel.basic_ack(message.delivery_tag)
+        await acknowledge_entry(message)
 
     await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
     arguments: dict[str, FieldValue] = {"x-stream-offset": offset}
@@ -216,7 +221,7 @@ class DirectoryLink(PersistentLink):
         channel.on_consumer_cancel_callbacks.add(lambda _: self._lost.set())
         async with broker_errors():
             try:
-                await subscribe(channel, self._received)
+                await subscribe(channel, self._handle_delivery)
             except ChannelNotFoundEntity:
                 raise BrokerError(MISSING) from None
         if copied is not None and not self._stream_is_current:
@@ -225,6 +230,10 @@ class DirectoryLink(PersistentLink):
 
     def _failed(self, reason: str) -> None:
         self._report_failure(reason or "the connection to the directory was lost")
+
+    def _handle_delivery(self, body: bytes) -> None:
+        with self._callback():
+            self._received(body)
 
     def _received(self, body: bytes) -> None:
         try:

@@ -15,6 +15,7 @@ from datetime import UTC, datetime
 
 import msgspec
 
+from router.observe.crash_output import traceback_of
 from router.observe.events import Event, MessageEvent, Notice, constants
 from router.observe.sink import Sink
 
@@ -234,10 +235,12 @@ class EventLog:
             lines += chunk_lines
         if not chunks:
             return None
-        if (now := time.monotonic()) >= self._rotation_check_at:
-            self._sink.follow()
-            self._rotation_check_at = now + ROTATION_CHECK_SECONDS
-        lost, failure = self._sink.write(b"".join(chunks))
+        try:
+            lost, failure = self._write_to_sink(b"".join(chunks))
+        except Exception as error:
+            # A bug must not end the thread, so it is reported like a target that fails.
+            lost = lines
+            failure = OSError(0, f"internal error: {type(error).__name__} at {traceback_of(error)}")
         self._failed_lines += lost
         self._is_failing = failure is not None
         if lost < lines:
@@ -245,6 +248,12 @@ class EventLog:
         self._done_lines += lines
         self._done_bytes += size_bytes
         return failure
+
+    def _write_to_sink(self, data: bytes) -> tuple[int, OSError | None]:
+        if (now := time.monotonic()) >= self._rotation_check_at:
+            self._sink.follow()
+            self._rotation_check_at = now + ROTATION_CHECK_SECONDS
+        return self._sink.write(data)
 
     def _write_gap(self) -> None:
         """After a loss, write a line that says how many lines are missing."""

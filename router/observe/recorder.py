@@ -469,6 +469,16 @@ class Recorder:
             sender=facts.sender,
         )
 
+    def task_failed(self, error: BaseException) -> None:
+        """Log that a task or a callback of the session raised an unexpected error."""
+        self.notice(
+            "error",
+            "internal_error",
+            "a task of the session failed",
+            error=type(error).__name__,
+            place=traceback_of(error),
+        )
+
     def bug(self, delivery: Delivery, error: BaseException) -> None:
         """Log that a decision raised an unexpected error."""
         self.notice(

@@ -139,6 +139,7 @@ class Child:
         """The reason why the worker is not ready."""
         self._layout = DirectorySummary()
         self._faults: tuple[str, ...] = ()
+        self._task_faults: dict[str, str] = {}
         self._buffer = b""
 
     def start(self, now: float) -> None:
@@ -222,6 +223,7 @@ class Child:
             self.why = report.why
             self._layout = report.layout or self._layout
             self._faults = report.faults
+            self._task_faults = report.task_faults
         if report.changes:
             self._metrics.take(self.index, report.changes)
 
@@ -296,4 +298,5 @@ class Child:
             restarts=dict(self.restarts),
             layout=self._layout,
             faults=self._faults if self.process is not None else (),
+            task_faults=self._task_faults if self.process is not None else {},
         )

@@ -56,6 +56,8 @@ class WorkerReport(msgspec.Struct, omit_defaults=True):
     """The directory version and the vhosts that the worker uses. It is sent with `ready`."""
     faults: tuple[str, ...] = ()
     """The problems that keep the worker from serving the whole directory, sent with `ready`."""
+    task_faults: dict[str, str] = {}
+    """What is wrong with each failing background task, by its name. It is sent with `ready`."""
     changes: tuple[MetricUpdate, ...] = ()
 
 
@@ -104,9 +106,12 @@ class SupervisorLink:
         why: str = "",
         layout: DirectorySummary | None = None,
         faults: tuple[str, ...] = (),
+        task_faults: dict[str, str] | None = None,
     ) -> None:
         """Send the worker's readiness, with the reason if it is not ready, when it changes."""
-        report = WorkerReport(ready=ready, why=why, layout=layout, faults=faults)
+        report = WorkerReport(
+            ready=ready, why=why, layout=layout, faults=faults, task_faults=task_faults or {}
+        )
         if report != self._ready:
             self._ready = report
             self._send()

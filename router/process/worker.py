@@ -15,14 +15,15 @@ import os
 import signal
 import sys
 import time
+from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Final
+from typing import Final, TypeVar
 
 import uvloop
 from yarl import URL
 
-from router.broker.connection import cancel_all, own_url
+from router.broker.connection import PersistentLink, own_url
 from router.broker.monitor import monitor_of
 from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, READ_TIMEOUT_SECONDS_PER_CLIENT
 from router.broker.statistics import Statistics
@@ -62,6 +63,7 @@ from router.settings.config import Config, from_bytes, load_config
 from router.settings.strict import SettingsError
 from router.settings.tls import broker_tls, next_context
 from router.status.health import STREAM_SILENT_SECONDS, STREAMS_SILENT, DirectorySummary
+from router.tasks import RestartedParts, TaskScope, until_one_ends
 
 WAITS: Final = "waits for the directory (`hubex topology apply` writes its first version)"
 """The reason for not being ready that a worker reports until it has a directory."""
@@ -69,6 +71,13 @@ STARTING: Final = "its session is starting"
 """The reason for not being ready that a worker reports for a vhost that was just added."""
 ORPHAN_DRAIN_SECONDS: Final = 8.0
 """The longest drain of a worker whose supervisor is gone, so that it exits within 10 s."""
+OUTAGE_SECONDS: Final = 10.0
+"""Health names a connection that has failed for this long while the sessions worked."""
+EVENTS_PART: Final = "events"
+SANDBOX_PART: Final = "sandbox"
+FLUSH_PART: Final = "log and metrics"
+
+T = TypeVar("T")
 
 
 class Worker:
@@ -81,7 +90,14 @@ class Worker:
         self._replica = replica_name(os.environ)
         self._marks = crash_marks(os.environ)
         self._events = EventStream()
-        self._log = EventLog(config.log.target, worker=index, tee=self._events.offer)
+        self._tasks = TaskScope(self._task_failed)
+        """The tasks whose failure stops the worker."""
+        self._has_failed = False
+        self._parts = RestartedParts(self._part_failed)
+        self._part_faults: dict[str, str] = {}
+        self._not_ready_at = time.monotonic()
+        offer_events = self._contained(EVENTS_PART, self._events.offer)
+        self._log = EventLog(config.log.target, worker=index, tee=offer_events)
         self._counts = Counts()
         self._sessions: dict[str, VhostSession] = {}
         self._running: list[asyncio.Task[None]] = []
@@ -109,8 +125,8 @@ class Worker:
     async def run(self) -> int:
         """Route messages until asked to stop, then drain. Return the exit code.
 
-        The worker also stops if a session, or the task that follows the directory, crashes. The
-        code is then 1, and otherwise 0.
+        The worker also stops if a task that routing needs has failed. The code is then 1, and
+        otherwise 0.
         """
         loop = asyncio.get_running_loop()
         report_unawaited(loop, self._callback_failed)
@@ -129,47 +145,33 @@ class Worker:
             follower.take,
             lambda why: follower.failed(f"{own}: {why}"),
         )
-        following = loop.create_task(follower.run())
-        following.add_done_callback(self._session_ended)
         events = EventLink(
             self._url(own, "events"),
             self._events,
             self._id(self._index),
             lambda: next_context(self._tls),
         )
-        others = [
-            following,
-            loop.create_task(link.run()),
-            loop.create_task(self._flush_often(events)),
-        ]
-        others.append(loop.create_task(self._sandbox.run()))
-        publishing = loop.create_task(events.run())
+        self._tasks.spawn_forever(follower.run())
+        self._tasks.spawn_forever(link.run())
+        self._tasks.spawn_forever(self._parts.run(FLUSH_PART, lambda: self._flush_often(events)))
+        self._tasks.spawn_forever(self._parts.run(SANDBOX_PART, self._sandbox.run))
+        # The events have a scope of their own, because they outlive the sessions.
+        publishing = TaskScope(self._task_failed)
+        publishing.spawn_forever(self._parts.run(EVENTS_PART, events.run))
         await self._stop.wait()
 
         # Drain the sessions, unless a second signal cuts that short.
-        tasks = self._running
-        stops = [
-            loop.create_task(session.stop(self._drain_seconds))
-            for session in self._sessions.values()
-        ]
-        ends: list[asyncio.Task[Any]] = [
-            loop.create_task(self._drained(stops, tasks)),
-            loop.create_task(self._stop_now.wait()),
-        ]
-        await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
-        await cancel_all(*tasks, *others)
+        await until_one_ends(self._drain(), self._stop_now.wait())
+        await self._tasks.cancel_tasks()
 
         # Send the last events, metrics and log lines.
         self._write_deferred_events(math.inf)
         self._flush()
         await events.drain()
-        await cancel_all(publishing)
+        await publishing.cancel_tasks()
         self._link.finish(self._counts.changes())
         self._log.close(2.0)
-        failed = any(
-            not task.cancelled() and task.exception() is not None for task in (*tasks, following)
-        )
-        return 1 if failed else 0
+        return 1 if self._has_failed else 0
 
     # ---- the directory ---------------------------------------------------------------------------
 
@@ -200,7 +202,7 @@ class Worker:
                 vhost,
                 (),
                 self._send_counts,
-                self._sandbox.offer,
+                self._contained(SANDBOX_PART, self._sandbox.offer),
             )
             self._why[vhost] = STARTING
             if is_running:
@@ -232,7 +234,7 @@ class Worker:
             (name, len(session.rules.directory.senders)) for name, session in self._sessions.items()
         )
         layout = DirectorySummary(number, content.vhosts, content.shovels, needs_watch, senders)
-        self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults))
+        self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults), self._part_faults)
 
     # ---- sessions --------------------------------------------------------------------------------
 
@@ -271,12 +273,11 @@ class Worker:
                 max_body_bytes,
                 confirm_timeout,
                 lambda why: recorder.notice("warning", "other_vhost", why),
+                self._parts,
             ),
         )
         self._sessions[vhost] = session
-        task = asyncio.get_running_loop().create_task(session.run())
-        task.add_done_callback(self._session_ended)
-        self._running.append(task)
+        self._running.append(self._tasks.spawn(session.run()))
 
     def _id(self, index: int) -> str:
         """Return the id of this supervisor's worker `index`, which is unique on the broker."""
@@ -321,11 +322,34 @@ class Worker:
             self._joining.discard(vhost)
         self._report_state()
 
-    def _session_ended(self, task: asyncio.Task[None]) -> None:
-        """Stop the worker if a session, or the task that follows the directory, has crashed."""
-        if not task.cancelled() and (error := task.exception()) is not None:
-            self._notice("error", "session_crashed", type(error).__name__)
-            self._stop.set()
+    def _task_failed(self, error: BaseException) -> None:
+        """Stop the worker, so that the supervisor starts a new one."""
+        self._has_failed = True
+        self._stop.set()
+        self._log_bug("a task that routing needs failed: the worker starts again", error)
+
+    def _part_failed(self, part: str, error: BaseException) -> None:
+        self._log_bug(f"the task for {part} failed, and is tried again", error)
+        # The failing part may be the one that usually flushes the log and reports the faults.
+        self._log.flush()
+        self._part_faults = self._part_faults | self._parts.faults()
+        self._report_state()
+
+    def _contained(self, part: str, offer: Callable[[T], None]) -> Callable[[T], None]:
+        """Wrap a part's function that routing calls, so that its errors do not reach routing."""
+
+        def contained(value: T) -> None:
+            try:
+                offer(value)
+            except Exception as error:
+                self._parts.failed(part, error)
+
+        return contained
+
+    def _log_bug(self, text: str, error: BaseException) -> None:
+        self._notice(
+            "error", "internal_error", text, error=type(error).__name__, place=traceback_of(error)
+        )
 
     def _callback_failed(self, error: str, place: str) -> None:
         self._notice("error", "internal_error", "a callback failed", error=error, place=place)
@@ -340,13 +364,13 @@ class Worker:
         self._drain_seconds = min(self._drain_seconds, ORPHAN_DRAIN_SECONDS)
         self._stop.set()
 
-    async def _drained(
-        self, stops: list[asyncio.Task[None]], runs: list[asyncio.Task[None]]
-    ) -> None:
-        """Wait until the sessions have drained, then up to 3 s more for their tasks to end."""
-        await asyncio.gather(*stops, return_exceptions=True)
-        if runs:
-            await asyncio.wait(runs, timeout=3.0)
+    async def _drain(self) -> None:
+        """Drain the sessions, then wait up to 3 s more for their tasks to end."""
+        if not self._sessions:
+            return
+        stops = [session.stop(self._drain_seconds) for session in self._sessions.values()]
+        await asyncio.wait([self._tasks.spawn(stop) for stop in stops])
+        await asyncio.wait(self._running, timeout=3.0)
 
     # ---- metrics and log -------------------------------------------------------------------------
 
@@ -356,6 +380,28 @@ class Worker:
             self._write_deferred_events(time.time())
             self._flush()
             self._check_streams(events)
+            self._check_parts(events)
+
+    def _check_parts(self, events: EventLink) -> None:
+        """Report the parts that have had an internal error, or whose connection keeps failing.
+
+        The time in which a session was not ready does not count, because the broker as a whole may
+        have been away.
+        """
+        now = time.monotonic()
+        if not self._sessions or any(self._why.values()):
+            self._not_ready_at = now
+        links: dict[str, PersistentLink] = {EVENTS_PART: events, SANDBOX_PART: self._sandbox}
+        for session in self._sessions.values():
+            links |= session.extra_links
+        faults = self._parts.faults()
+        for part, link in links.items():
+            outage = link.outage
+            if outage and now - max(outage.began_at, self._not_ready_at) >= OUTAGE_SECONDS:
+                faults.setdefault(part, f"its connection keeps failing: {outage.why}")
+        if faults != self._part_faults:
+            self._part_faults = faults
+            self._report_state()
 
     def _check_streams(self, events: EventLink) -> None:
         """Report a problem if the event stream does not confirm although all sessions are working.
@@ -383,12 +429,12 @@ class Worker:
         self._log.flush()
 
     def _send_counts(self) -> None:
-        """Send the metrics to the supervisor. An exception is logged and does not propagate."""
+        """Send the metrics to the supervisor. An exception is reported, and is not raised."""
         try:
             self._count()
             self._link.count(self._counts.changes())
         except Exception as error:
-            self._callback_failed(type(error).__name__, traceback_of(error))
+            self._parts.failed(FLUSH_PART, error)
 
     def _count(self) -> None:
         """Copy the current gauges and totals of the sessions and the log into the metrics."""

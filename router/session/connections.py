@@ -142,7 +142,7 @@ class Connections:
         await self._publishing.open()
         self.flow.shared.max_frame_bytes = self._publishing.max_frame_bytes
         self.flow.shared.broker_series = self._consuming.broker_series
-        self.scope.spawn(self._check_often())
+        self.scope.spawn_forever(self._check_often())
         await self._prove_stored()
 
     async def close(self, polite: bool) -> None:
@@ -179,7 +179,7 @@ class Connections:
     def _writable(self, writable: bool) -> None:
         self.flow.writable = writable
         if writable:
-            self._loop.call_soon(self.proceed)
+            self._loop.call_soon(self._proceed_in_callback)
 
     def proceed(self) -> None:
         """Run a turn of the flow, write its publishes and acknowledgements, and start its requests.
@@ -206,7 +206,14 @@ class Connections:
 
     def _resume(self) -> None:
         self._resumes = False
-        self.proceed()
+        self._proceed_in_callback()
+
+    def _proceed_in_callback(self) -> None:
+        """Proceed, and end the scope after an error, which the event loop would only log."""
+        try:
+            self.proceed()
+        except Exception as error:
+            self.scope.fail(error)
 
     def _carry_out(self, request: Request) -> None:
         pipelines = self.flow.pipelines

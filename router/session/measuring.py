@@ -6,8 +6,8 @@ that as backpressure requires. A failed measurement never causes a message to be
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable
-from typing import Final
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -48,7 +48,10 @@ AskStatistics = Callable[[str, str], Awaitable[ReadyMessages]]
 
 
 class Measuring:
-    """Keeps the quotas of one session up to date. `rules` returns the rules in force."""
+    """Keeps the quotas of one session up to date.
+
+    `rules` returns the rules in force, and `spawn` starts a task in the background.
+    """
 
     def __init__(
         self,
@@ -57,6 +60,7 @@ class Measuring:
         ask_depth: AskDepth,
         ask_statistics: AskStatistics,
         observer: Observer,
+        spawn: Callable[[Coroutine[Any, Any, None]], object],
     ) -> None:
         self._quotas = quotas
         self._rules = rules
@@ -65,6 +69,7 @@ class Measuring:
         self._observer = observer
         self._statistics: dict[tuple[str, str], _Statistics] = {}
         """What is known of each inbox that has a backlog, by vhost and inbox."""
+        self._spawn = spawn
         self._warned: set[Use] = set()
         self.used_ratios: dict[Use, float] = {}
         """The fraction of each quota in use, at the last refresh or warning."""
@@ -173,16 +178,21 @@ class Measuring:
             self._statistics.pop((vhost, inbox), None)
             return depth
         known = self._statistics.setdefault((vhost, inbox), _Statistics())
-        if known.request is not None and known.request.done():
-            known.ready = known.request.result()
-            known.request = None
         if now - known.asked_at > STATISTICS_AGE_SECONDS:
             known.ready = ReadyMessages()
-        if known.request is None and now - known.asked_at >= REFRESH_SECONDS:
+        ready = known.ready
+        if not known.is_asking and now - known.asked_at >= REFRESH_SECONDS:
             known.asked_at = now
-            known.request = asyncio.ensure_future(self._ask_statistics(vhost, inbox))
-        size_bytes = min(known.ready.size_bytes, most_bytes)
-        return replace(depth, size_bytes=size_bytes, positions=known.ready.positions)
+            known.is_asking = True
+            self._spawn(self._renew(known, vhost, inbox))
+        size_bytes = min(ready.size_bytes, most_bytes)
+        return replace(depth, size_bytes=size_bytes, positions=ready.positions)
+
+    async def _renew(self, known: "_Statistics", vhost: str, inbox: str) -> None:
+        try:
+            known.ready = await self._ask_statistics(vhost, inbox)
+        finally:
+            known.is_asking = False
 
 
 def _by_inbox(accounts: list[InboxAccount]) -> dict[tuple[str, str], list[InboxAccount]]:
@@ -194,9 +204,9 @@ def _by_inbox(accounts: list[InboxAccount]) -> dict[tuple[str, str], list[InboxA
 
 
 class _Statistics:
-    """The management API's last answer about an inbox, and the request that is under way."""
+    """The management API's last answer about an inbox, and whether a request is under way."""
 
     def __init__(self) -> None:
         self.ready = ReadyMessages()
         self.asked_at = float("-inf")
-        self.request: asyncio.Future[ReadyMessages] | None = None
+        self.is_asking = False

@@ -5,7 +5,6 @@ vehicles of a case), and measure queues in any vhost, including the session's ow
 is opened only when a message first needs it.
 """
 
-import asyncio
 import ssl
 from collections.abc import Callable
 from functools import partial
@@ -13,12 +12,13 @@ from functools import partial
 from yarl import URL
 
 from router.broker.cases_link import CasesLink
-from router.broker.connection import RPC_TIMEOUT_SECONDS, cancel_all
+from router.broker.connection import RPC_TIMEOUT_SECONDS, PersistentLink
 from router.broker.inbox_link import InboxLink
 from router.broker.relay_link import Answered, RelayLink
 from router.core.limits.quota import QueueMeasurement
 from router.core.publishing.outputs import Output
 from router.core.routing.fleets import Fleets
+from router.tasks import RestartedParts, TaskScope
 
 
 class OtherVhosts:
@@ -35,12 +35,19 @@ class OtherVhosts:
         max_body_bytes: int,
         confirm_timeout_seconds: float,
         failed: Callable[[str], None],
+        parts: RestartedParts,
     ) -> None:
         """Prepare the connections without opening them.
 
         `url(vhost, role)` returns the broker's URL. `failed(reason)` is called when a connection
-        fails.
+        fails. `parts` restarts a connection after an internal error, so that the messages which do
+        not need that connection keep flowing.
         """
+        self._vhost = vhost
+        self._parts = parts
+        self._tasks = TaskScope(partial(parts.failed, f"relay from {vhost}"))
+        self.running: dict[str, PersistentLink] = {}
+        """The connections that are kept open, by their names in health."""
         self.answered: Answered = _unheard
         self.fleets = Fleets()
         self._links: dict[str, RelayLink] = {}
@@ -51,19 +58,25 @@ class OtherVhosts:
             confirm_timeout_seconds,
             lambda answers: self.answered(answers),
             lambda why: failed(f"vhost {other}: {why}"),
+            self._tasks,
         )
         self._asking: dict[str, InboxLink] = {}
         self._new_asking: Callable[[str], InboxLink] = lambda other: InboxLink(
             url(other, "inboxes"), tls
         )
         self._cases = CasesLink(url(vhost, "cases"), tls, self.fleets, failed)
-        self._reading: asyncio.Task[None] | None = None
+
+    def _keep_open(self, name: str, link: PersistentLink) -> None:
+        if name not in self.running:
+            self.running[name] = link
+            self._tasks.spawn_forever(self._parts.run(name, link.run))
 
     def relay(self, outputs: list[Output]) -> None:
         """Publish each output in its target vhost, keeping their order within each vhost."""
         for vhost in {output.vhost for output in outputs}:
             if vhost not in self._links:
                 self._links[vhost] = self._new_link(vhost)
+                self._keep_open(f"relay from {self._vhost} to {vhost}", self._links[vhost])
             self._links[vhost].publish(output for output in outputs if output.vhost == vhost)
 
     async def depth(
@@ -88,17 +101,16 @@ class OtherVhosts:
 
     async def catch_up(self, timeout_seconds: float) -> bool:
         """Read the stream of vehicle states to its end. Return False on timeout."""
-        if self._reading is None:
-            self._reading = asyncio.get_running_loop().create_task(self._cases.run())
+        self._keep_open(f"vehicle state of {self._vhost}", self._cases)
         return await self._cases.catch_up(timeout_seconds)
 
     async def close(self) -> None:
         """Close all links, without waiting for outstanding confirms."""
-        if self._reading is not None:
-            await cancel_all(self._reading)
+        await self._tasks.cancel_tasks()
         for asking in self._asking.values():
             asking.abort()
-        await asyncio.gather(*[link.close() for link in self._links.values()])
+        for link in self._links.values():
+            link.abort_probes()
 
 
 def _unheard(_: object) -> None:

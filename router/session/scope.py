@@ -3,30 +3,35 @@
 import asyncio
 import math
 import time
-from collections.abc import Coroutine
-from typing import Any, TypeVar
+from collections.abc import Callable, Coroutine
+from typing import Any, NoReturn, TypeVar
 
-from router.broker.connection import cancel_all
 from router.core.publishing.outcomes import SCOPES, Failure, Scope
 from router.errors import BrokerError
+from router.tasks import TaskScope, until_one_ends
 
 T = TypeVar("T")
 
 
-class ConnectionScope:
+class ConnectionScope(TaskScope):
     """The tasks and the state of one pair of connections.
 
     The future `ended` resolves to the reason why the connections must end. `broken` counts failures
     across reconnects; failures that occur after the scope has ended are not counted.
+
+    A task that fails ends the scope. `log_bug(error)` is called if the broker is not to blame.
     """
 
-    def __init__(self, broken: dict[Failure, int]) -> None:
+    def __init__(
+        self, broken: dict[Failure, int], log_bug: Callable[[BaseException], None]
+    ) -> None:
+        super().__init__(self.fail)
         self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()
         self.blocked = False
         """Whether a resource alarm blocks publishers."""
         self._unblocked_at = -math.inf
         self._broken = broken
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._log_bug = log_bug
 
     def end(self, reason: str) -> None:
         """End the scope, which makes the session abort both connections."""
@@ -53,22 +58,13 @@ class ConnectionScope:
         else:
             self._unblocked_at = time.monotonic()
 
-    def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Start a task that is cancelled when the scope ends. If the task fails, the scope ends."""
-        task = asyncio.get_running_loop().create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._done)
-        return task
-
-    def _done(self, task: asyncio.Task[None]) -> None:
-        self._tasks.discard(task)
-        if not task.cancelled() and (error := task.exception()) is not None:
-            self.end(error.what if isinstance(error, BrokerError) else type(error).__name__)
-
-    async def cancel_tasks(self) -> None:
-        """Cancel all tasks and wait for them, including any that are started meanwhile."""
-        while self._tasks:
-            await cancel_all(*self._tasks)
+    def fail(self, error: BaseException) -> None:
+        """End the scope because a task or a callback has raised an error."""
+        if isinstance(error, BrokerError):
+            self.end(error.what)
+        else:
+            self.end(type(error).__name__)
+            self._log_bug(error)
 
     async def answer(self, work: Coroutine[Any, Any, T], timeout_seconds: float, silent: str) -> T:
         """Await a call on the publishing connection, with a timeout that allows for alarms.
@@ -78,12 +74,12 @@ class ConnectionScope:
         broker reads the request only after the alarm, and then has at least `timeout_seconds` to
         answer.
         """
-        answer = asyncio.get_running_loop().create_task(work)
-        try:
-            while not (await asyncio.wait({answer}, timeout=timeout_seconds))[0]:
+
+        async def time_out() -> NoReturn:
+            while True:
+                await asyncio.sleep(timeout_seconds)
                 if not self.blocked and time.monotonic() - self._unblocked_at >= timeout_seconds:
                     self.broke(Failure.SILENT, silent)
                     raise BrokerError(silent)
-            return await answer
-        finally:
-            answer.cancel()
+
+        return await until_one_ends(work, time_out())

@@ -83,6 +83,9 @@ class Observer(Protocol):
     def bug(self, delivery: Delivery, error: BaseException) -> None:
         """Log an exception that the hub's own code raised while handling a message."""
 
+    def task_failed(self, error: BaseException) -> None:
+        """Log an exception that the hub's own code raised in a task or a callback."""
+
 
 class SessionState:
     """The state shared by the pipelines of one vhost.

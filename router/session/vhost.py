@@ -15,6 +15,7 @@ from typing import Final
 from yarl import URL
 
 from router.broker.backoff import Backoff
+from router.broker.connection import PersistentLink
 from router.broker.statistics import Statistics
 from router.core.assignment import Assignment
 from router.core.limits.quota import Quotas, Use
@@ -31,6 +32,7 @@ from router.session.pipeline import Pipeline
 from router.session.queues import Queues
 from router.session.scope import ConnectionScope
 from router.session.shared import Observer, PipelineState, SessionState
+from router.tasks import TaskScope
 
 FOLLOW_SECONDS: Final = 1.0
 """The interval at which a session checks whether the workers or the clients have changed."""
@@ -75,8 +77,15 @@ class VhostSession:
         self._queues = Queues(assignment, statistics, settings.prefetch)
         self._breaker = CircuitBreaker()
         self._quotas = Quotas()
+        self._requests = TaskScope(observer.task_failed)
+        """The requests to the management API, which do not depend on the connections."""
         self._measuring = Measuring(
-            self._quotas, lambda: self.rules, others.depth, statistics.ready_messages, observer
+            self._quotas,
+            lambda: self.rules,
+            others.depth,
+            statistics.ready_messages,
+            observer,
+            self._requests.spawn,
         )
         self._shown_quotas: dict[tuple[str, Use], float] = {}
         self._connections: Connections | None = None
@@ -104,6 +113,11 @@ class VhostSession:
     def hand_overs(self) -> int:
         """The number of queues that were drained and closed for another worker."""
         return self._queues.hand_overs
+
+    @property
+    def extra_links(self) -> dict[str, PersistentLink]:
+        """The connections that only some messages need, by their names in health."""
+        return self._others.running
 
     def gauges(self) -> dict[str, int]:
         """Return the current values of the session's gauges."""
@@ -174,6 +188,7 @@ class VhostSession:
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._stopping.wait(), backoff.seconds())
         finally:
+            await self._requests.cancel_tasks()
             await self._others.close()
         self._status(False, "stopped")
 
@@ -197,7 +212,7 @@ class VhostSession:
     async def _live(self) -> str:
         """Connect and work until something fails or the session is stopped; return the reason."""
         settings = self._settings
-        scope = ConnectionScope(self.broken)
+        scope = ConnectionScope(self.broken, self._observer.task_failed)
         shared = SessionState(
             self.rules,
             self._breaker,
@@ -228,11 +243,11 @@ class VhostSession:
             await connections.open()
             self._queues.assignment.begin(time.monotonic())
             await self._queues.follow(scope, flow, connections.channels)
-            scope.spawn(connections.probe_often())
-            scope.spawn(self._follow_assignment(connections))
-            scope.spawn(self._queues.resume_often(flow, connections.channels))
-            scope.spawn(self._measuring.refresh_often())
-            scope.spawn(self._measuring.count_without_positions_often())
+            scope.spawn_forever(connections.probe_often())
+            scope.spawn_forever(self._follow_assignment(connections))
+            scope.spawn_forever(self._queues.resume_often(flow, connections.channels))
+            scope.spawn_forever(self._measuring.refresh_often())
+            scope.spawn_forever(self._measuring.count_without_positions_often())
             return await scope.ended
         except BrokerError as error:
             return error.what
@@ -273,8 +288,13 @@ class VhostSession:
 
         While disconnected, drop the outcomes: the broker redelivers their inputs.
         """
-        if self._connections is not None:
+        if self._connections is None:
+            return
+        try:
             self._connections.answered(answers)
+        except Exception as error:
+            # Nothing else would settle the inputs of the remaining outcomes.
+            self._connections.scope.fail(error)
 
     def _alarm(self, blocked: bool) -> None:
         if blocked or self._ready:

@@ -78,6 +78,8 @@ class WorkerStatus(Struct, frozen=True):
     layout: DirectorySummary = DirectorySummary()
     faults: tuple[str, ...] = ()
     """Why the worker does not fully serve the newest directory; may include `STREAMS_SILENT`."""
+    task_faults: dict[str, str] = {}
+    """What is wrong with each of the worker's failing background tasks, by the task's name."""
 
 
 class HubStatus(Struct, frozen=True):
@@ -126,6 +128,7 @@ class PartKind(StrEnum):
 
     HUB = "hub"
     REPLICA = "replica"
+    TASK = "task"
     DIRECTORY = "directory"
     NODE = "broker node"
     MEMBERS = "members"
@@ -193,7 +196,22 @@ def hub_parts(status: HubStatus, now: float) -> list[Part]:
             (Health.UP if up == len(replicas) else Health.DEGRADED),
             f"{up} of {len(replicas)} workers ready",
         )
-    return [Part(PartKind.HUB, "hubex", *hub), *replicas, *_directory_parts(status)]
+    return [
+        Part(PartKind.HUB, "hubex", *hub),
+        *replicas,
+        *_task_parts(status),
+        *_directory_parts(status),
+    ]
+
+
+def _task_parts(status: HubStatus) -> list[Part]:
+    parts = []
+    for worker in status.workers:
+        for task, fault in worker.task_faults.items():
+            parts.append(
+                Part(PartKind.TASK, task, Health.DEGRADED, f"worker {worker.index}: {fault}")
+            )
+    return parts
 
 
 def _worker_part(worker: WorkerStatus) -> Part:

@@ -13,11 +13,12 @@ import pytest
 from deploy.local import LocalCluster
 from router import names
 from router.broker.cases_link import CasesLink
-from router.broker.connection import amqp_url, cancel_all
+from router.broker.connection import amqp_url
 from router.conversions.context import own_id
 from router.conversions.vehicles import Fleet
 from router.core.directory.clients import Client, Format
 from router.core.routing.fleets import Fleets
+from router.tasks import cancel_all
 from tests.support.amqp import Properties
 from tests.support.conversions import HEADER, SAMPLES, copy_with_maps, holding
 from tests.support.growing import rc_ri

@@ -15,6 +15,8 @@ const KINDS = {
     "The router of this machine does not work.", "Read its log, then start `hubex run` again."],
   "replica": ["Des workers du routeur ne travaillent pas.", "Les autres prennent leur part. Lisez le journal de leur machine.",
     "Some workers of the router do not work.", "The others take their share. Read the log of their machine."],
+  "task": ["Une tâche de fond du routeur échoue, et il la relance.", "Cherchez internal_error dans son journal (docs/alerts.md).",
+    "A background task of the router fails, and is tried again.", "Look for internal_error in its log (docs/alerts.md)."],
   "directory": ["L'annuaire n'est pas appliqué en entier.", "", "The directory is not fully applied.", ""],
   "broker node": ["Un nœud du broker est en difficulté.", "", "A node of the broker is in trouble.", ""],
   "members": ["Des files n'ont pas toutes leurs copies sur les nœuds du broker.", "", "Some queues lack copies on the broker's nodes.", ""],

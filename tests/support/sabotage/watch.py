@@ -6,8 +6,9 @@ from unittest import mock
 
 from cli.app import main
 from router.core.protocol.overdue import Reason
+from tests.support.sabotage import cut_connections, failing_tasks
 from watch import client_status as verdict
-from watch import waiting
+from watch import listening, run, waiting
 
 _find_cause = verdict._Inbox._cause
 
@@ -17,12 +18,19 @@ def _find_absent(inbox: verdict._Inbox) -> tuple[Reason, float]:
     return Reason.NOT_CONNECTED if reason is Reason.NOT_READING else reason, seconds
 
 
+def _cut_connections() -> None:
+    run.ROUND_SECONDS = listening.ANNOUNCE_SECONDS = 0.1
+    cut_connections.install(cut_connections.kind_in_watch)
+
+
 FAULTS = {
-    "hung_is_absent": mock.patch.object(verdict._Inbox, "_cause", _find_absent),
-    "deaf": mock.patch.object(waiting.WaitingTable, "_answer", return_value=False),
-    "silent_about_loss": mock.patch.object(waiting.WaitingTable, "set_lost", return_value=0),
+    "cut_connections": _cut_connections,
+    "failing_tasks": lambda: failing_tasks.install(run.Watch, "watch"),
+    "hung_is_absent": mock.patch.object(verdict._Inbox, "_cause", _find_absent).start,
+    "deaf": mock.patch.object(waiting.WaitingTable, "_answer", return_value=False).start,
+    "silent_about_loss": mock.patch.object(waiting.WaitingTable, "set_lost", return_value=0).start,
 }
 
 if __name__ == "__main__":
-    FAULTS[sys.argv.pop(1)].start()
+    FAULTS[sys.argv.pop(1)]()
     main()

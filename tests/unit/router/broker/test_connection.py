@@ -5,7 +5,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from aiormq.exceptions import AMQPConnectionError, ChannelClosed
+from aiormq.exceptions import AMQPConnectionError, ChannelClosed, ChannelInvalidStateError
 from yarl import URL
 
 from router.broker.connection import Link, broker_errors, ignore
@@ -19,7 +19,8 @@ from router.errors import BrokerError
         ChannelClosed("closed"),
         ConnectionResetError(),
         TimeoutError(),
-        RuntimeError("closing"),
+        ChannelInvalidStateError("closed"),
+        Exception(),
         StopAsyncIteration(),
         asyncio.CancelledError(),
     ],
@@ -31,6 +32,30 @@ def test_aiormq_and_network_exceptions_are_raised_as_broker_errors(error: BaseEx
             raise error
 
     with pytest.raises(BrokerError):
+        asyncio.run(fail())
+
+
+@pytest.mark.parametrize(
+    "error", [RuntimeError(), NotImplementedError(), AttributeError(), KeyError(), Exception("bug")]
+)
+def test_an_error_of_our_own_code_is_not_turned_into_a_broker_error(error: Exception) -> None:
+    async def fail() -> None:
+        async with broker_errors():
+            raise error
+
+    with pytest.raises(type(error)) as raised:
+        asyncio.run(fail())
+    assert raised.value is error
+
+
+def test_the_runtime_error_of_a_closed_aiormq_connection_is_raised_as_a_broker_error() -> None:
+    async def fail() -> None:
+        link = Link(URL("amqp://nowhere"), 0, ignore, ignore, ignore)
+        link._connection.connected.set()
+        await link.close()
+        await link.plain_channel()
+
+    with pytest.raises(BrokerError, match="RuntimeError"):
         asyncio.run(fail())
 
 

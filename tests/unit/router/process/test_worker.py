@@ -17,7 +17,6 @@ import pytest
 from msgspec.structs import replace
 
 from router.broker.backoff import Backoff
-from router.broker.connection import cancel_all
 from router.core.directory.clients import Client
 from router.core.directory.version import Version
 from router.directory.reader import UNREADABLE
@@ -28,6 +27,7 @@ from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.packs import pack_digest
 from router.status.health import DirectorySummary
+from router.tasks import cancel_all
 from tests.support.log_lines import read
 from tests.unit.admin.topology import support
 from tests.unit.admin.topology.support import A, B
@@ -234,7 +234,7 @@ def test_an_unreadable_directory_version_keeps_the_old_rules_and_is_reported_as_
 
 
 def test_a_worker_without_a_broker_connection_shuts_down_without_an_error(stage: Stage) -> None:
-    stage.play(lambda: stage.worker._drained([], []))
+    stage.play(stage.worker._drain)
 
 
 # ---- model packs ---------------------------------------------------------------------------------

@@ -19,6 +19,8 @@ from router.settings.sections import LogConfig
 from tests.support.waiting import wait_until
 from tests.unit.router.core.making import NOW, EasyPack, body, delivery, rules
 
+FAILED = "the task for log and metrics failed, and is tried again"
+
 
 def test_a_failure_in_sending_metrics_does_not_stop_the_log_from_flushing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -33,7 +35,9 @@ def test_a_failure_in_sending_metrics_does_not_stop_the_log_from_flushing(
         return log.exists() and line in log.read_text()
 
     async def live() -> None:
-        flusher = asyncio.create_task(worker._flush_often(Mock(unanswered_seconds=0.0)))
+        flusher = asyncio.create_task(
+            worker._flush_often(Mock(unanswered_seconds=0.0, outage=None))
+        )
         for line in ("first", "second"):
             worker._log.event(Notice(at=datetime.now(UTC), text=line))
             await asyncio.to_thread(wait_until, line, partial(written, line))
@@ -43,8 +47,8 @@ def test_a_failure_in_sending_metrics_does_not_stop_the_log_from_flushing(
     asyncio.run(live())
     worker._log.close()
     messages = [json.loads(line)["message"] for line in log.read_text().splitlines()]
-    assert "a callback failed" in messages
-    assert [message for message in messages if message != "a callback failed"] == [
+    assert FAILED in messages
+    assert [message for message in messages if message != FAILED] == [
         "first",
         "second",
     ]
@@ -64,7 +68,9 @@ def test_the_periodic_flush_logs_a_message_as_received_if_its_confirm_does_not_c
         return log.exists() and '"event.action":"received"' in log.read_text()
 
     async def live() -> None:
-        flusher = asyncio.create_task(worker._flush_often(Mock(unanswered_seconds=0.0)))
+        flusher = asyncio.create_task(
+            worker._flush_often(Mock(unanswered_seconds=0.0, outage=None))
+        )
         await asyncio.to_thread(wait_until, "the message is logged", is_logged)
         flusher.cancel()
 

@@ -25,16 +25,6 @@ class Sleep:
         yield self._seconds
 
 
-def _finish_at_once(task: Task) -> SimpleNamespace:
-    """Run a coroutine that never sleeps, and return its result as a finished future."""
-    try:
-        task.send(None)
-    except StopIteration as stop:
-        result = stop.value
-        return SimpleNamespace(done=lambda: True, result=lambda: result)
-    raise AssertionError("a background request must not sleep")
-
-
 class Tasks:
     """Runs coroutines by a simulated clock. While one runs, `measuring` and `connections` use it
     too."""
@@ -45,7 +35,7 @@ class Tasks:
         self._order = count()
         self._modules = {
             "time": SimpleNamespace(monotonic=clock),
-            "asyncio": SimpleNamespace(sleep=Sleep, ensure_future=_finish_at_once),
+            "asyncio": SimpleNamespace(sleep=Sleep),
         }
 
     def run(self, task: Task) -> None:

@@ -231,6 +231,7 @@ class Stage:
             self.broker.depth,
             self.broker.ready_messages,
             observer or self,
+            self.tasks.run,
         )
         self.tasks.run(self.measuring.refresh_often())
         self.tasks.run(self.measuring.count_without_positions_often())
@@ -380,6 +381,9 @@ class Stage:
 
     def quota_warning(self, use: Use, used_ratio: float) -> None:
         self.warnings.append((use, used_ratio))
+
+    def task_failed(self, error: BaseException) -> None:
+        self.bugs.append(error)
 
     def bug(self, delivery: Delivery, error: BaseException) -> None:
         self.bugs.append(error)

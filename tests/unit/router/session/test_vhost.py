@@ -30,6 +30,7 @@ from router.session.queues import Queues, may_hand_over
 from router.session.scope import ConnectionScope
 from router.session.shared import SourceQueue, sources_of
 from router.session.vhost import VhostSession
+from router.tasks import RestartedParts
 from tests.support.virtual_time import run_in_virtual_time
 from tests.unit.router.core.making import CLIENTS, SAMU, EasyPack, delivery, rules
 from tests.unit.router.session.stage import QUEUE, Stage, message
@@ -82,7 +83,7 @@ def run(play: Callable[[ConnectionScope], Awaitable[None]]) -> dict[Failure, int
     broken = dict.fromkeys(Failure, 0)
 
     async def live() -> None:
-        scope = ConnectionScope(broken)
+        scope = ConnectionScope(broken, print)
         try:
             await asyncio.wait_for(play(scope), 10.0)
         finally:
@@ -348,7 +349,15 @@ def session(status: Callable[[bool, str], None], statistics: Any = NOTHING_KNOWN
         CrashMarkers(),
         status,
         lambda: None,
-        OtherVhosts("v", lambda _, __: URL("amqp://nowhere"), lambda: None, 1000, 30.0, print),
+        OtherVhosts(
+            "v",
+            lambda _, __: URL("amqp://nowhere"),
+            lambda: None,
+            1000,
+            30.0,
+            print,
+            RestartedParts(print),
+        ),
     )
 
 
@@ -368,7 +377,8 @@ class Brief(Connections):
     async def close(self, polite: bool) -> None:
         await self.scope.cancel_tasks()
 
-    async def probe_often(self) -> None: ...
+    async def probe_often(self) -> None:
+        await asyncio.Event().wait()
 
     def proceed(self) -> None: ...
 

@@ -76,14 +76,15 @@ class Simulation:
         self.observer = Stage()
         self._rules = rules(EasyPack(), max_message_bytes=1 << 20)
         self._quotas = Quotas()
+        self._tasks = Tasks(lambda: self.now)
         self._measuring = Measuring(
             self._quotas,
             lambda: self._rules,
             self.broker.depth,
             self.broker.ready_messages,
             self.observer,
+            self._tasks.run,
         )
-        self._tasks = Tasks(lambda: self.now)
         self._tasks.run(self._measuring.refresh_often())
         self._tasks.run(self._measuring.count_without_positions_often())
         self._outage_ends: dict[Inbox, float] = {}

@@ -1,0 +1,77 @@
+"""A worker or a watch in which a test can make any task fail, through files in a folder.
+
+The process writes the names of its tasks to `ROLE.tasks`. If the test writes "ERROR TASK" to
+`ROLE.strike`, that task gets an error with that class name at the place where it waits. While
+the file `ROLE.recurs` names classes of links, these fail each time that they open.
+"""
+
+import asyncio
+import json
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+from router.broker.connection import PersistentLink
+from router.errors import BrokerError
+from router.process import worker
+
+FOLDER_VARIABLE = "FAILING_TASKS_FOLDER"
+SECRET = "Mme Durand"
+_BRIEF = {"_count", "store_probe", "time_out", "publish_in", "ask", "taken", "acknowledge_entry"}
+"""Short tasks that start so often that the test could take them for lasting ones."""
+
+
+def _name_of(task: asyncio.Task[Any]) -> str | None:
+    """Name a task by its object and method, or return None if it is brief or a library's."""
+    frame = task.get_coro().cr_frame
+    if not frame.f_globals["__name__"].startswith(("router.", "watch.")):
+        return None
+    if frame.f_code.co_name in _BRIEF:
+        return None
+    if "part" in frame.f_locals:
+        return frame.f_locals["part"]
+    return f"{type(frame.f_locals.get('self')).__name__}.{frame.f_code.co_name}"
+
+
+def _obey(files: Path, main: asyncio.Task[Any]) -> None:
+    asyncio.get_running_loop().call_later(0.1, _obey, files, main)
+    tasks = {_name_of(task): task for task in asyncio.all_tasks() - {main}}
+    tasks.pop(None, None)
+    files.with_suffix(".new").write_text(json.dumps(list(tasks)))
+    files.with_suffix(".new").replace(files.with_suffix(".tasks"))
+
+    strike = files.with_suffix(".strike")
+    order = strike.read_text() if strike.exists() else ""
+    error_name, _, task_name = order.partition(" ")
+    victim = tasks.get(task_name)
+    awaited = victim._fut_waiter if victim else None
+    if type(awaited) is asyncio.Future and not awaited.done():
+        strike.unlink()
+        awaited.set_exception(type(error_name, (RuntimeError,), {})(SECRET))
+
+
+def install(process: type, role: str) -> None:
+    """Make the method `run` of a worker or a watch obey the test."""
+    files = Path(os.environ[FOLDER_VARIABLE], role)
+    run = process.run
+    use = PersistentLink._use
+
+    async def obeying(*arguments: Any) -> Any:
+        _obey(files, asyncio.current_task())
+        return await run(*arguments)
+
+    def use_or_fail(link: PersistentLink, *arguments: Any) -> Any:
+        recurs = files.with_suffix(".recurs")
+        blame = json.loads(recurs.read_text()).get(type(link).__name__) if recurs.exists() else None
+        if blame:
+            raise RuntimeError(SECRET) if blame == "hub" else BrokerError("refused")
+        return use(link, *arguments)
+
+    process.run = obeying
+    PersistentLink._use = use_or_fail
+
+
+if __name__ == "__main__":
+    install(worker.Worker, "worker")
+    sys.exit(worker.main())
