@@ -37,7 +37,7 @@ from router.settings.sections import host_and_port
 from router.tasks import TaskScope
 
 PREFETCH: Final = 1
-"""Fetch one message at a time: each message requeued unread counts towards its delivery limit."""
+"""Fetch one message at a time: each message requeued unread comes again as `redelivered`."""
 GUARD_SECONDS: Final = 1.0
 """How often to check that no other consumer has subscribed to the inboxes."""
 QUIET_SECONDS: Final = 600.0

@@ -6,6 +6,7 @@ from typing import Any
 import msgspec
 from msgspec import Struct, field
 
+from admin.topology.broker_version import all_nodes_can_delay
 from router.broker.management import Management, NotFound
 from router.broker.objects import (
     Binding,
@@ -17,6 +18,7 @@ from router.broker.objects import (
     UserLimits,
     policies_in,
 )
+from router.broker.queues import has_nack_delay
 
 
 class ActualQueue(Struct, frozen=True):
@@ -72,6 +74,7 @@ class Actual(Struct, frozen=True):
     - `disk_free_bytes` is the fullest node's free space above its `disk_free_limit`, or None if no
       node has measured it.
     - `user_limits` is None if the broker does not support limits for users.
+    - `can_delay` says that every node is known to be able to delay a nacked message.
     """
 
     vhosts: Mapping[str, ActualVhost]
@@ -79,6 +82,7 @@ class Actual(Struct, frozen=True):
     other_rights: frozenset[str] = frozenset()
     disk_free_bytes: int | None = None
     user_limits: Mapping[str, UserLimits] | None = None
+    can_delay: bool = False
 
 
 def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
@@ -87,15 +91,19 @@ def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
     there = {vhost["name"] for vhost in api.get("vhosts")}
     users = {user["name"]: tuple(user["tags"]) for user in api.get("users")}
     elsewhere = {right["user"] for right in api.get("permissions") if right["vhost"] not in ours}
+    actual_vhosts = {
+        name: read_vhost(api, name) if name in there else ActualVhost(name, False) for name in ours
+    }
+    nodes = api.get("nodes")
+    # RabbitMQ cannot be downgraded, so a delay that is in force stays while a node is away.
+    is_delaying = any(has_nack_delay(vhost.policies) for vhost in actual_vhosts.values())
     return Actual(
-        vhosts={
-            name: read_vhost(api, name) if name in there else ActualVhost(name, False)
-            for name in ours
-        },
+        vhosts=actual_vhosts,
         users=users,
         other_rights=frozenset(elsewhere),
-        disk_free_bytes=_disk_free_bytes(api),
+        disk_free_bytes=_disk_free_bytes(nodes),
         user_limits=_user_limits(api),
+        can_delay=is_delaying or all_nodes_can_delay(nodes, api.get("feature-flags")),
     )
 
 
@@ -155,10 +163,10 @@ def _user_limits(api: Management) -> dict[str, UserLimits] | None:
     }
 
 
-def _disk_free_bytes(api: Management) -> int | None:
+def _disk_free_bytes(nodes: Iterable[Mapping[str, Any]]) -> int | None:
     free = [
         max(0, node["disk_free"] - node["disk_free_limit"])
-        for node in api.get("nodes")
+        for node in nodes
         if node.get("running")
         and isinstance(node.get("disk_free"), int)
         and isinstance(node.get("disk_free_limit"), int)

@@ -1,6 +1,7 @@
 """Decides whether a RabbitMQ version is too old for the hub. Does no I/O."""
 
-from typing import Final
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
 
 from router.broker.objects import series_of
 from router.names import LOCAL_CLUSTER_NAME
@@ -8,6 +9,8 @@ from router.settings.strict import SettingsFault
 
 OLDEST: Final = (4, 0)
 OLDEST_FOR_PRODUCTION: Final = (4, 3)
+OLDEST_WITH_DELAY: Final = (4, 3)
+FLAG_WITH_DELAY: Final = "rabbitmq_4.3.0"
 WHY: Final = (
     "does not check CC and BCC headers against a client's rights, "
     "so one client can fill the queues of all"
@@ -32,3 +35,25 @@ def version_warnings(version: str, cluster_name: str) -> list[str]:
         f"warning: RabbitMQ {version} can lose confirmed messages after a partition, and one "
         "client can fill its disk: upgrade to 4.3 (docs/how-to/upgrade.md#rabbitmq)"
     ]
+
+
+def all_nodes_can_delay(
+    nodes: Sequence[Mapping[str, Any]], feature_flags: Sequence[Mapping[str, Any]]
+) -> bool:
+    """Return whether all nodes can delay a nacked message, given the management API's lists.
+
+    A node that is down or has just started names no version. The feature flag answers for it, but
+    nothing enables that flag after an upgrade.
+    """
+    if any(
+        flag["name"] == FLAG_WITH_DELAY and flag["state"] == "enabled" for flag in feature_flags
+    ):
+        return True
+    return min(map(_series_of_node, nodes), default=()) >= OLDEST_WITH_DELAY
+
+
+def _series_of_node(node: Mapping[str, Any]) -> tuple[int, ...]:
+    for application in node.get("applications", ()):
+        if application["name"] == "rabbit":
+            return series_of(application["version"])
+    return ()

@@ -70,12 +70,15 @@ class DesiredVhost(Struct, frozen=True):
     shovels: tuple[Shovel, ...]
 
 
-def desired_vhosts(config: Config, version: Version) -> list[DesiredVhost]:
+def desired_vhosts(config: Config, version: Version, can_delay: bool = False) -> list[DesiredVhost]:
     """Return the desired state of the hub's own vhost, then of each vhost in the directory."""
     listed = dict.fromkeys(
         vhost.name for vhost in version.content.vhosts if vhost.name != config.hub.vhost
     )
-    return [_own_vhost(config), *(desired_vhost(config, name, version) for name in listed)]
+    return [
+        _own_vhost(config),
+        *(desired_vhost(config, name, version, can_delay) for name in listed),
+    ]
 
 
 def _own_vhost(config: Config) -> DesiredVhost:
@@ -117,7 +120,9 @@ def _own_vhost(config: Config) -> DesiredVhost:
     )
 
 
-def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
+def desired_vhost(
+    config: Config, name: str, version: Version, can_delay: bool = False
+) -> DesiredVhost:
     """Return the objects that the vhost `name` needs for the clients of this directory version."""
     here = tuple(client for client in version.content.clients if client.is_on(name))
     ids = {client.id for client in here}
@@ -153,7 +158,10 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
                 )
             )
         ),
-        policies=(*overriding_policies(config, vhosts, here), *hub_policies(config, vhosts)),
+        policies=(
+            *overriding_policies(config, vhosts, here),
+            *hub_policies(config, vhosts, can_delay),
+        ),
         rights=(
             Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
             Rights(config.broker.user, NOTHING, ROUTER_WRITE, ROUTER_READ),

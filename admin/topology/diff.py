@@ -93,7 +93,7 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
 
     `before` is the directory version now in force, if there is one.
     """
-    desired = desired_vhosts(config, version)
+    desired = desired_vhosts(config, version, actual.can_delay)
     content = version.content
     faults = [*client_faults(config, content.clients, actual), *monitor_faults(config, actual)]
     for dropped in (each for each in content_of(before).vhosts if content.vhost(each.name) is None):

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from router import names
 from router.broker.objects import Exchange, Policy, Queue
-from router.core.directory.clients import Client
+from router.core.directory.clients import Client, Ordering
 from router.core.limits.quota import PARTNER_SHARE, QueueLimits
 from router.settings.config import Config
 from router.settings.sections import MIB
@@ -24,15 +24,27 @@ Policies that others set must have a lower priority.
 """
 
 DELIVERY_LIMIT: Final = 20
-"""The delivery limit of queues that have a dead-letter exchange.
+"""The delivery limit of dispatch queues and retry queues.
 
 It is above the router's own limit for poison messages (docs/delivery.md#poison-messages).
 """
 NO_DELIVERY_LIMIT: Final = 1_000_000
-"""A delivery limit that is never reached, for queues without a dead-letter exchange.
+"""A delivery limit that is never reached, for the hub's other queues.
 
 By default RabbitMQ 4.x drops a message after 20 deliveries, and browsing a queue counts as one.
 """
+NO_INBOX_DELIVERY_LIMIT: Final = 10**12
+"""A delivery limit that no reader reaches before the message expires.
+
+A reader that requeues in a loop can reach `NO_DELIVERY_LIMIT` within an hour.
+"""
+NACK_DELAY_MS: Final = 10_000
+NACK_DELAY: Final[dict[str, str | int]] = {
+    "delayed-retry-type": "returned",
+    "delayed-retry-min": NACK_DELAY_MS,
+    "delayed-retry-max": NACK_DELAY_MS,
+}
+"""The policy keys that let other messages pass a nacked one. RabbitMQ 4.2 refuses them."""
 PROBE_TTL_MS: Final = 1_000
 PROBE_MAX_BYTES: Final = MIB
 OVERDUE_MAX_BYTES: Final = 16 * MIB
@@ -183,16 +195,17 @@ def entrance_policy() -> Policy:
     )
 
 
-def hub_policies(config: Config, vhosts: int) -> Iterable[Policy]:
-    """Yield the policies that each vhost needs, given the number of vhosts in the hub."""
+def hub_policies(config: Config, vhosts: int, can_delay: bool = False) -> Iterable[Policy]:
+    """Yield the policies that each vhost needs, given the number of vhosts in the hub.
+
+    `can_delay` says that the broker knows the keys of `NACK_DELAY`.
+    """
     dispatch_bytes = dispatch_max_bytes(config, vhosts)
     limits = queue_limits(config, vhosts)
     small_bytes = int(dispatch_bytes * SMALL_SHARE)
     yield entrance_policy()
     yield _dispatch_policy("shard", DISPATCH_PATTERN, dispatch_bytes)
-    yield _dead_lettering(
-        "inbox", INBOX_PATTERN, limits.inbox_bytes, names.DEAD_INBOX, names.KEPT_MAX_MS
-    )
+    yield _inbox_policy("inbox", INBOX_PATTERN, limits.inbox_bytes, delays_nacks=can_delay)
     for delay in names.RETRY_QUEUES:
         name = delay.name.removeprefix("hub.retry.")
         pattern = names.exactly(delay.name)
@@ -234,31 +247,45 @@ def sandbox_policy() -> Policy:
 
 
 def overriding_policies(config: Config, vhosts: int, clients: Iterable[Client]) -> Iterable[Policy]:
-    """Yield the policies that raise a limit of `hub_policies` for some queues.
+    """Yield the policies that replace one of `hub_policies` for some queues.
 
-    A partner hub gets a larger dispatch queue, and inboxes without a delivery limit: a shovel
-    requeues each message that the remote hub nacks, and would use up a limit within moments. Such
-    an inbox and the parking queue can dead-letter a message with any delivery count, so their
-    dead-letter queues must allow for that.
+    Inboxes and the parking queue can dead-letter a message with any delivery count, so their
+    dead-letter queues must allow for that. A partner hub gets a larger dispatch queue. If it has
+    strict ordering, its inboxes delay nothing: a shovel nacks what the remote hub refuses, and
+    later messages would overtake that.
     """
     small_bytes = int(dispatch_max_bytes(config, vhosts) * SMALL_SHARE)
     queues = (names.DEAD_INBOX, names.DEAD_PARKED)
-    policy = _dead_letter_policy("dead-unlimited", queues, small_bytes, NO_DELIVERY_LIMIT)
+    policy = _dead_letter_policy("dead-unlimited", queues, small_bytes, NO_INBOX_DELIVERY_LIMIT)
     yield replace(policy, priority=PRIORITY + 1)
 
     partners = [client for client in clients if client.speaks_for]
     if not partners:
         return
-    inboxes = names.exactly(*(inbox for partner in partners for inbox in partner.inboxes))
-    max_bytes = config.topology.inbox_max_bytes
-    policy = _dead_lettering("partner", inboxes, max_bytes, names.DEAD_INBOX, names.KEPT_MAX_MS)
-    limits = {**policy.definition, "delivery-limit": NO_DELIVERY_LIMIT}
-    yield replace(policy, priority=PRIORITY + 1, definition=limits)
+    if strict := [partner for partner in partners if partner.ordering is Ordering.STRICT]:
+        inboxes = names.exactly(*(inbox for partner in strict for inbox in partner.inboxes))
+        max_bytes = config.topology.inbox_max_bytes
+        policy = _inbox_policy("partner", inboxes, max_bytes, delays_nacks=False)
+        yield replace(policy, priority=PRIORITY + 1)
 
     dispatch_queues = names.exactly(*(partner.dispatch_queue for partner in partners))
     dispatch_bytes = PARTNER_SHARE * dispatch_max_bytes(config, vhosts)
     policy = _dispatch_policy("partner-dispatch", dispatch_queues, dispatch_bytes)
     yield replace(policy, priority=PRIORITY + 1)
+
+
+def has_nack_delay(policies: Iterable[Policy]) -> bool:
+    """Return whether one of the hub's own among a broker's policies delays nacked messages."""
+    own = (policy for policy in policies if policy.name.startswith(POLICY_PREFIX))
+    return any(NACK_DELAY.keys() <= policy.definition.keys() for policy in own)
+
+
+def _inbox_policy(name: str, pattern: str, max_bytes: int, delays_nacks: bool) -> Policy:
+    more = _dead_letters(names.DEAD_INBOX)
+    more |= {"message-ttl": names.KEPT_MAX_MS, "delivery-limit": NO_INBOX_DELIVERY_LIMIT}
+    if delays_nacks:
+        more |= NACK_DELAY
+    return _queue_policy(name, pattern, max_bytes, **more)
 
 
 def _dispatch_policy(name: str, pattern: str, max_bytes: int) -> Policy:

@@ -20,7 +20,13 @@ from router.broker.management import ManagementError
 from router.broker.monitor import Monitor, Revocations
 from router.broker.objects import Queue, policies_in
 from router.broker.queue_consumers import group_by_queue
-from router.broker.queues import DISPATCH_PATTERN, INBOX_PATTERN, hub_policies, hub_queues
+from router.broker.queues import (
+    DISPATCH_PATTERN,
+    INBOX_PATTERN,
+    has_nack_delay,
+    hub_policies,
+    hub_queues,
+)
 from router.directory.release import releases_of_routers
 from router.names import PROBE, UNREADABLE, client_of_dispatch_queue
 from router.settings.config import Config
@@ -240,11 +246,11 @@ class BrokerReader:
     def _read_policies(self, monitor: Monitor, vhost: str) -> list[Part]:
         """Check that the hub's policies are as configured, and no other endangers messages."""
         layout = self._layout()
-        ours = tuple(hub_policies(self._config, len(layout.vhosts)))
         existing, operators = (
             policies_in(monitor.policies(vhost, which))
             for which in ("policies", "operator-policies")
         )
+        ours = tuple(hub_policies(self._config, len(layout.vhosts), has_nack_delay(existing)))
         faults = [
             f"policy {policy.name} is not as this hub's configuration wants it: "
             "`hubex topology apply`"

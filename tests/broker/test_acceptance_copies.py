@@ -103,7 +103,7 @@ def test_forged_hub_headers_do_not_alter_or_redirect_a_dead_letter_report(
     hub.quiet(a, b, s)
 
 
-def test_a_message_that_hits_the_inbox_delivery_limit_is_reported_and_not_parked_as_poison(
+def test_a_message_rejected_after_many_deliveries_is_reported_and_not_parked_as_poison(
     hub: Hub,
 ) -> None:
     """The dead letter comes with the count of its inbox, above the hub's own limit."""
@@ -114,7 +114,8 @@ def test_a_message_that_hits_the_inbox_delivery_limit_is_reported_and_not_parked
         with b.another_connection() as crashing:
             crashing.consume(b.inbox("message"))
             assert crashing.next() is not None
-    a.reported(500, body["distributionID"], "delivery_limit", b.inbox("message"), marked=True)
+    b.take("message", settle="reject")
+    a.reported(500, body["distributionID"], "rejected", b.inbox("message"), marked=True)
     assert hub.admin.depth("hub.parked") == 0
     hub.quiet(a, b)
 

@@ -82,7 +82,7 @@ def test_messages_whose_recipient_keeps_losing_its_connection_are_delivered_or_r
         world.expect_settled()
         world.break_repeatedly(client, 45)
     world.end()
-    assert world.outcomes["500"] >= 3, "only the partner hub's inbox has no delivery limit"
+    assert world.outcomes["500"] == 2, "only the rejected messages are reported"
 
 
 def draw_seeds() -> Iterator[int]:

@@ -61,8 +61,6 @@ class Clients:
         }
         """The inboxes that their client never reads."""
         self.ballast: Counter[Inbox] = Counter()
-        self.breaks: Counter[Inbox] = Counter()
-        """How often the link that read each inbox has broken."""
         self.removed: set[str] = set()
         """The clients that some directory of this story lacked."""
 

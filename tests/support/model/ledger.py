@@ -204,13 +204,6 @@ class Ledger:
     def resumed_reading(self, client: str) -> None:
         self._not_reading.discard(client)
 
-    def gave_back_too_often(self, inbox: Inbox) -> None:
-        """Note that the messages in an inbox may have reached its delivery limit."""
-        for sent in self.open():
-            if inbox in sent.inboxes:
-                sent.codes.add(UNDELIVERED)
-                self._judge(sent)
-
     def restored(self) -> None:
         self.full.clear()
         self._lists_known.clear()

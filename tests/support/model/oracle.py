@@ -93,8 +93,6 @@ PLATFORM = "platform.model.example.org"
 HOSTILE = "fr.health.model.loop"
 """It floods, sends poison, rejects what it gets and reads no report. The operator never touches
 it."""
-DELIVERY_LIMIT = 20
-"""How often a client other than a partner hub may give a message back."""
 KIB = 1024
 INBOX_MAX_BYTES = 4096 * KIB
 QUOTA_BYTES = INBOX_MAX_BYTES // 8

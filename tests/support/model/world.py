@@ -17,7 +17,6 @@ from tests.support.amqp import Properties
 from tests.support.model.clients import BALLAST
 from tests.support.model.ledger import Sent, Violation
 from tests.support.model.oracle import (
-    DELIVERY_LIMIT,
     FIRST,
     GROUP,
     NEXSIS,
@@ -169,11 +168,6 @@ class World(Stage):
         self.stop_reading(client)
         for vhost in member.vhosts:
             inbox = Inbox(client, vhost, "message")
-            if inbox in self.ledger.full:  # its ballast has no sender to go back to
-                continue
-            self.clients.breaks[inbox] += times
-            if self.clients.breaks[inbox] > DELIVERY_LIMIT and not member.speaks_for:
-                self.ledger.gave_back_too_often(inbox)
             self.clients.break_link(inbox, times)
 
     def expect_settled(self) -> None:

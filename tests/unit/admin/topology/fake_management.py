@@ -47,6 +47,8 @@ class FakeManagement(Management):
                 return list(self.users.values())
             case ("nodes",):
                 return self.nodes
+            case ("feature-flags",):
+                return []
             case ("user-limits",):
                 return []
             case ("permissions",):

@@ -89,12 +89,14 @@ def test_every_quorum_queue_has_a_size_limit_a_delivery_limit_and_its_overflow_m
             "drop-head" if queue.name == names.CASES_COPY else "reject-publish"
         )
         assert int(definition["max-length-bytes"]) > 0
-        limit = 20 if _loops(queue.name) or queue.name == names.DEAD_SHARD else 1_000_000
+        limit = _delivery_limit(queue.name)
         assert definition["delivery-limit"] == limit * (2 if queue.name in names.DEAD_QUEUES else 1)
 
 
-def _loops(queue: str) -> bool:
-    return bool(re.search(r"^dispatch\.|^hub\.retry|^(?!hub\.|dispatch\.)", queue))
+def _delivery_limit(queue: str) -> int:
+    if queue.startswith(("dispatch.", "hub.retry", names.DEAD_SHARD)):
+        return 20
+    return 10**6 if queue.startswith("hub.") and queue not in names.DEAD_QUEUES else 10**12
 
 
 def test_every_queue_with_a_dead_letter_exchange_uses_the_at_least_once_strategy(

@@ -8,8 +8,9 @@ from msgspec.structs import replace
 from admin.topology.desired import desired_vhost
 from admin.topology.diff import plan
 from admin.topology.operations import DeleteShovel, PutShovel, SetRights
+from router.broker.foreign_policies import find_strongest
 from router.broker.objects import Shovel
-from router.broker.queues import NO_DELIVERY_LIMIT, PRIORITY
+from router.broker.queues import NO_INBOX_DELIVERY_LIMIT, has_nack_delay
 from router.core.directory.clients import Client, Naming, Ordering
 from router.core.directory.version import Version
 from router.core.directory.vhosts import PartnerLink
@@ -151,19 +152,15 @@ def test_removing_a_link_or_blocking_its_partner_deletes_its_shovels(
     )
 
 
-def test_inboxes_of_partner_hubs_have_no_delivery_limit(config: Config) -> None:
-    """A shovel at once requeues what a full remote hub refuses, which would exhaust any limit.
-
-    This holds whichever of the two hubs runs the shovel.
-    """
-    others = desired_vhost(config, VHOST, linked(A, FIRE)).policies
-    policy = next(each for each in others if each.name == "hub-partner")
-    assert policy.definition["delivery-limit"] == NO_DELIVERY_LIMIT and policy.priority > PRIORITY
-    inbox = next(each for each in others if each.name == "hub-inbox")
-    assert {**policy.definition, "delivery-limit": 20} == inbox.definition
-    assert not any(
-        each.name == "hub-partner" for each in desired_vhost(config, VHOST, linked(A)).policies
-    )
+@pytest.mark.parametrize("ordering", Ordering)
+def test_inboxes_of_a_partner_hub_delay_nacked_messages_unless_its_ordering_is_strict(
+    config: Config, ordering: Ordering
+) -> None:
+    directory = linked(A, replace(FIRE, ordering=ordering))
+    policies = desired_vhost(config, VHOST, directory, can_delay=True).policies
+    (policy,) = find_strongest(policies, FIRE.inbox("message"))
+    assert policy.definition["delivery-limit"] == NO_INBOX_DELIVERY_LIMIT
+    assert has_nack_delay([policy]) == (ordering is not Ordering.STRICT)
 
 
 def test_a_link_uses_the_key_file_and_server_name_that_it_is_given(config: Config) -> None:
