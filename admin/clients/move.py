@@ -4,6 +4,7 @@ from msgspec.structs import replace
 
 from admin.directory.writer import DirectoryWriter
 from admin.topology.apply import Options, Say, change
+from admin.topology.departures import count_messages
 from admin.topology.file import first_content, follow
 from router import names
 from router.broker.management import Management
@@ -82,8 +83,8 @@ def move(
     client = next(each for each in done.version.content.clients if each.id == client_id)
     with DirectoryWriter(config, say, alone=False) as broker:
         for vhost in (name for name in client.vhosts if not client.receives_on(name)):
-            depths = (broker.depth(vhost, inbox) for inbox in client.inboxes)
-            if waiting := sum(depth.ready for depth in depths if depth is not None):
+            counts = (count_messages(api, broker, vhost, inbox) for inbox in client.inboxes)
+            if waiting := sum(counts):
                 say(f"[{vhost}] its old inboxes still hold {waiting} messages: it must read them")
 
 

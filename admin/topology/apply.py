@@ -35,6 +35,7 @@ from admin.topology.departures import (
     count_messages,
     expired_formers,
     kept_clients,
+    may_have_delayed,
     removed_memberships,
     send_back,
     with_kept,
@@ -49,6 +50,7 @@ from admin.topology.summary import SCREEN_LINES, format_operations, listed_clien
 from router import names
 from router.broker.management import Management, ManagementError
 from router.broker.monitor import ADMINISTRATOR_ENDS, Monitor
+from router.broker.queues import NACK_DELAY_MS
 from router.core.directory.clients import Client
 from router.core.directory.routes import changed_routes
 from router.core.directory.sharing import use_case_faults
@@ -80,6 +82,8 @@ Attempts are a second apart, because the management API may cache its lists for 
 """
 SETTLE_SECONDS: Final = 2.0
 """How long to wait for messages and directory versions that are in transit to arrive."""
+DELAYED_SECONDS: Final = NACK_DELAY_MS / 1000 + SETTLE_SECONDS
+"""How long after its reader was disconnected a nacked message is ready again."""
 NOTHING_TO_CHANGE: Final = "nothing to change"
 BEGINS_ANEW: Final = (
     "the directory was lost, and begins anew from the file here: rules, routes and marks that "
@@ -151,6 +155,8 @@ class Planned(Struct, frozen=True):
     that a vhost carries models which may not leave the health services, or that a limit is nearly
     reached.
     """
+    can_delay: bool
+    """Whether the broker delays nacked messages."""
 
     @property
     def is_new(self) -> bool:
@@ -299,6 +305,9 @@ def _carry_out(
     for note in planned.notes:
         say(note)
 
+    going = removed_memberships(content_of(planned.before).clients, version.content)
+    must_wait = planned.can_delay and any(may_have_delayed(api, writer, each) for each in going)
+
     # Revoke permissions, and create the objects that the new version needs.
     _perform(config, api, writer, (*todo.lock_out, *todo.make), say, options.progress)
     if not writer.is_locked:
@@ -334,6 +343,8 @@ def _carry_out(
 
     for fault in _read_back(config, api, version):
         say(str(fault))
+    if must_wait:
+        time.sleep(DELAYED_SECONDS)
     # Look at every client that has ever left a vhost, because an earlier command may have died
     # before this step.
     for member in removed_memberships(
@@ -469,7 +480,17 @@ def _planned(
 
     routes = changed_routes(current.routes(config.hub.id), content.routes(config.hub.id))
     todo = plan(config, version, before, actual)
-    return Planned(before, wanted, version, todo, kept, leaving, tuple(routes), notes)
+    return Planned(
+        before,
+        wanted,
+        version,
+        todo,
+        kept,
+        leaving,
+        tuple(routes),
+        notes=notes,
+        can_delay=actual.can_delay,
+    )
 
 
 def _says_the_same(version: Version, before: Version) -> bool:
@@ -618,7 +639,7 @@ def _close_inboxes(
         [each for client in clients for each in closing(actual, client)],
         lambda _: None,
     )
-    time.sleep(SETTLE_SECONDS)
+    time.sleep(DELAYED_SECONDS if planned.can_delay else SETTLE_SECONDS)
     if faults := tuple(_side_faults(api, writer, actual, clients)):
         _open_inboxes(config, api, writer, before)
         raise TopologyRefused(*faults)

@@ -93,10 +93,10 @@ def kept_clients(
 
 
 def count_messages(api: Management, writer: DirectoryWriter, vhost: str, queue: str) -> int:
-    """Count a queue's messages, including unacknowledged ones.
+    """Count a queue's messages, including unacknowledged and delayed ones.
 
     If the queue has ready messages, only their number is returned. Only the management API counts
-    unacknowledged messages, and it is a few seconds late. So the API is asked until it says 0, up
+    the others, and it is a few seconds late. So the API is asked until it says 0, up
     to `DEPTH_READINGS` times. An unknown count is returned as 1.
     """
     for _ in range(DEPTH_READINGS):
@@ -108,6 +108,20 @@ def count_messages(api: Management, writer: DirectoryWriter, vhost: str, queue: 
             return 0
         time.sleep(1.0)
     return counted or 1
+
+
+def may_have_delayed(api: Management, writer: DirectoryWriter, member: Membership) -> bool:
+    """Return whether a client's inboxes may hold nacked messages that are not ready yet.
+
+    Call this before the client is disconnected: the API does not show what it has just nacked.
+    """
+    for inbox in map(member.client.inbox, (names.MESSAGE, names.ACK)):
+        depth = writer.depth(member.vhost, inbox)
+        if depth is None:
+            continue
+        if depth.consumers or (read_depth(api, member.vhost, inbox) or 0) > depth.ready:
+            return True
+    return False
 
 
 def send_back(writer: DirectoryWriter, member: Membership, say: Callable[[str], None]) -> None:

@@ -178,6 +178,8 @@ class QueueFlow(Struct, frozen=True):
     messages: int | None = None
     """The sum of ready and unacknowledged messages, or None if the broker has not counted them."""
     message_bytes_ready: int = 0
+    messages_delayed: int = 0
+    """The nacked messages that the broker holds back. Only their bytes count as ready."""
     messages_by_priority: dict[str, int] = {}
     """The ready messages that no consumer has had yet, by priority."""
     messages_active_priorities: int | None = None
@@ -207,6 +209,8 @@ class ReadyMessages(Struct, frozen=True):
     normal_messages: int | None = None
     """The number of messages that are not known to be positions."""
     positions: int = 0
+    delayed: int = 0
+    """The nacked messages that the broker holds back. The first two fields include them."""
 
 
 class _Page(Struct, frozen=True):
@@ -314,12 +318,14 @@ class Monitor:
 
         Only the size is filled in if the broker does not count by priority.
         """
-        columns = f"name,message_bytes_ready,messages_ready,{PRIORITY_COLUMNS}"
+        columns = f"name,message_bytes_ready,messages_ready,messages_delayed,{PRIORITY_COLUMNS}"
         (flow,) = _rows(QueueFlow, [self._api.get("queues", vhost, queue, columns=columns)])
         if flow.ready_others is None:
             return ReadyMessages(flow.message_bytes_ready)
-        normal_messages = flow.messages_ready - flow.ready_positions
-        return ReadyMessages(flow.message_bytes_ready, normal_messages, flow.ready_positions)
+        normal_messages = flow.messages_ready + flow.messages_delayed - flow.ready_positions
+        return ReadyMessages(
+            flow.message_bytes_ready, normal_messages, flow.ready_positions, flow.messages_delayed
+        )
 
     def inboxes(self, vhost: str) -> list[QueueFlow]:
         """Return every `message` inbox, with its total, its acks and its counts by priority.

@@ -269,7 +269,7 @@ class Connections:
         flow = self.flow
         here = self.flow.shared.rules.vhost
         for vhost, inbox in dict.fromkeys((output.vhost, output.queue) for output in nacked):
-            is_full = await self._others.is_full(vhost or here, inbox)
+            is_full = await self._others.is_full(vhost or here, inbox, self._measuring.has_delayed)
             if is_full and not vhost:
                 flow.shared.breaker.open.discard(inbox)  # the inbox is responsive, only full
             now = time.monotonic()

@@ -68,7 +68,7 @@ class Measuring:
         self._ask_statistics = ask_statistics
         self._observer = observer
         self._statistics: dict[tuple[str, str], _Statistics] = {}
-        """What is known of each inbox that has a backlog, by vhost and inbox."""
+        """What is known of each inbox that was measured, by vhost and inbox."""
         self._spawn = spawn
         self._warned: set[Use] = set()
         self.used_ratios: dict[Use, float] = {}
@@ -116,6 +116,10 @@ class Measuring:
                 if ready.normal_messages is not None:
                     for account in of_inbox:
                         account.counted_without_positions(earlier[account], ready.normal_messages)
+
+    async def has_delayed(self, vhost: str, inbox: str) -> bool:
+        """Return whether an inbox held back nacked messages a few seconds ago."""
+        return (await self._ask_statistics(vhost, inbox)).delayed > 0
 
     async def _refresh(self) -> None:
         quotas = self._quotas
@@ -165,28 +169,32 @@ class Measuring:
             account.measured(snapshot, depth, time.monotonic())
 
     def _with_statistics(self, vhost: str, inbox: str, depth: QueueMeasurement) -> QueueMeasurement:
-        """Add the size of an inbox and the number of its positions, if it has a backlog.
+        """Add an inbox's delayed messages and, if it has a backlog, its size and its positions.
 
         Only the management API reports them, and it is slow. So the request runs in the
         background, at most once in `REFRESH_SECONDS`, and this method uses the previous answer.
         """
         rules = self._rules()
         now = time.monotonic()
-        most_bytes = depth.messages * rules.max_message_bytes
-        may_be_crowded = most_bytes >= CROWDED_SHARE * rules.limits.inbox_bytes
-        if not may_be_crowded and depth.messages < backpressure.AHEAD_MESSAGES:
-            self._statistics.pop((vhost, inbox), None)
-            return depth
         known = self._statistics.setdefault((vhost, inbox), _Statistics())
-        if now - known.asked_at > STATISTICS_AGE_SECONDS:
+        delayed = known.ready.delayed
+        most_bytes = (depth.messages + delayed) * rules.max_message_bytes
+        may_be_crowded = most_bytes >= CROWDED_SHARE * rules.limits.inbox_bytes
+        has_backlog = may_be_crowded or depth.messages >= backpressure.AHEAD_MESSAGES
+        is_old = now - known.asked_at > STATISTICS_AGE_SECONDS
+        # Even an old count of delayed messages stays, or a slow sender's would pass for read.
+        if not delayed and (is_old or not has_backlog):
             known.ready = ReadyMessages()
         ready = known.ready
-        if not known.is_asking and now - known.asked_at >= REFRESH_SECONDS:
+
+        # An inbox whose consumer nacks everything looks empty.
+        may_hold_messages = has_backlog or delayed or depth.consumers
+        if may_hold_messages and not known.is_asking and now - known.asked_at >= REFRESH_SECONDS:
             known.asked_at = now
             known.is_asking = True
             self._spawn(self._renew(known, vhost, inbox))
         size_bytes = min(ready.size_bytes, most_bytes)
-        return replace(depth, size_bytes=size_bytes, positions=ready.positions)
+        return replace(depth, size_bytes=size_bytes, positions=ready.positions, delayed=delayed)
 
     async def _renew(self, known: "_Statistics", vhost: str, inbox: str) -> None:
         try:

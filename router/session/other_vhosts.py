@@ -6,7 +6,7 @@ is opened only when a message first needs it.
 """
 
 import ssl
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import partial
 
 from yarl import URL
@@ -87,14 +87,19 @@ class OtherVhosts:
             self._asking[vhost] = self._new_asking(vhost)
         return await self._asking[vhost].depth(queue, timeout_seconds)
 
-    async def is_full(self, vhost: str, inbox: str) -> bool:
+    async def is_full(
+        self, vhost: str, inbox: str, has_delayed: Callable[[str, str], Awaitable[bool]]
+    ) -> bool:
         """Return whether an inbox that has just nacked a publish is full.
 
-        The inbox counts as full if the broker answers and reports ready messages in it. For a full
-        inbox in another vhost, the circuit breaker is closed, because that inbox does respond.
+        The inbox counts as full if the broker answers and reports ready or delayed messages in it.
+        For a full inbox in another vhost, the circuit breaker is closed, because it does respond.
         """
         depth = await self.depth(vhost, inbox)
-        is_full = depth is not None and depth.messages > 0
+        if depth is None:
+            return False
+        # The count of delayed messages is old, so a consumer must show that the queue still runs.
+        is_full = depth.messages > 0 or (depth.consumers > 0 and await has_delayed(vhost, inbox))
         if is_full and vhost in self._links:
             self._links[vhost].breaker.open.discard(inbox)  # the inbox is responsive, only full
         return is_full

@@ -2,7 +2,8 @@
 
 This is the test behind the table in docs/protocol.md#libraries. Each program in
 tests/support/conformance/ sends numbered messages to its own inbox, with confirms, and reads and
-acknowledges them. It prints `confirmed N`, `read N`, or `error` with the library's text.
+acknowledges them. It prints `confirmed N`, `read N`, or `error` with the library's text. Its handler
+fails once on the message `FAILS_ON`, and prints `failed N`.
 """
 
 import json
@@ -16,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+import aio_pika
 import pika
 import pytest
 
@@ -30,7 +32,7 @@ from tests.support.waiting import wait_until
 pytestmark = pytest.mark.long
 
 PROGRAMS: Final = CHECKOUT / "tests" / "support" / "conformance"
-LIBRARIES: Final = ("spring", "java", "amqplib", "go", "pika", "php")
+LIBRARIES: Final = ("spring", "java", "amqplib", "go", "pika", "aiopika", "php")
 AMQPLIB_VERSION, GO_VERSION = "0.10.7", "1.10.0"
 RECOVERY_SECONDS: Final = 90.0
 LONGEST_PAUSE_SECONDS: Final = 45
@@ -64,6 +66,7 @@ def commands(tmp_path_factory: pytest.TempPathFactory) -> Commands:
         "amqplib": ["env", f"NODE_PATH={modules}", "node", str(PROGRAMS / "with_amqplib.js")],
         "go": [str(in_go(folder, PROGRAMS / "with_amqp091.go", GO_VERSION))],
         "pika": [sys.executable, str(PROGRAMS / "with_pika.py")],
+        "aiopika": [sys.executable, str(PROGRAMS / "with_aio_pika.py")],
         "php": ["php", str(PROGRAMS / "with_amqplib.php")],
     }
 
@@ -106,7 +109,9 @@ class Program:
 
 
 @contextmanager
-def running(hub: Hub, folder: Path, name: str, command: list[str]) -> Iterator[Program]:
+def running(
+    hub: Hub, folder: Path, name: str, command: list[str], fails_on: str = ""
+) -> Iterator[Program]:
     """Run a program as the client with this name."""
     cluster = hub.cluster
     assert cluster.certificates is not None
@@ -125,6 +130,7 @@ def running(hub: Hub, folder: Path, name: str, command: list[str]) -> Iterator[P
         "KEYSTORE": str(keystore),
         "KEY": party.key("message"),
         "INBOX": party.inbox("message"),
+        "FAILS_ON": fails_on,
         "BODY": json.dumps(body),
     }
     output = folder / f"{name}.txt"
@@ -149,16 +155,19 @@ def is_connected(hub: Hub, users: set[str]) -> bool:
     return users <= set().union(*users_by_node(hub).values())
 
 
-def test_each_library_publishes_reads_and_acknowledges_through_the_loss_of_its_node(
+def test_each_library_goes_on_after_a_failure_of_its_handler_and_after_the_loss_of_its_node(
     hub: Hub, commands: Commands, tmp_path: Path
 ) -> None:
     with ExitStack() as stack:
         programs = {
-            client_id(name): stack.enter_context(running(hub, tmp_path, name, commands[name]))
+            client_id(name): stack.enter_context(
+                running(hub, tmp_path, name, commands[name], fails_on="3")
+            )
             for name in LIBRARIES
         }
         for program in programs.values():
             program.wait_for_progress()
+            assert program.said("failed") == ["3"]
         spared = set(programs)
         while spared:
             wait_until("the broker lists the clients", partial(is_connected, hub, spared))
@@ -221,6 +230,7 @@ def test_the_documentation_lists_the_versions_of_the_amqp_libraries_that_are_tes
         "amqplib": AMQPLIB_VERSION,
         "amqp091-go": GO_VERSION,
         "pika": pika.__version__,
+        "aio-pika": aio_pika.__version__,
         "php-amqplib": subprocess.check_output(["php", "-r", ask_php], text=True),
     }
     text = (CHECKOUT / "docs" / page).read_text()

@@ -317,6 +317,10 @@ class Amqp:
     def reject(self, arrived: Arrived, *, requeue: bool = False) -> None:
         self._send(self._channel.basic_reject, arrived.tag, requeue)
 
+    def nack(self, arrived: Arrived) -> None:
+        """Give a message back as Spring does when its listener throws."""
+        self._send(self._channel.basic_nack, arrived.tag, False, True)
+
     # ---- pika's loop -----------------------------------------------------------------------------
 
     def _open_channel(self) -> None:

@@ -89,14 +89,16 @@ _EVERYBODY: Final = "*"
 class QueueMeasurement(Struct, frozen=True):
     """The broker's count of a queue's ready messages and of its consumers.
 
-    `size_bytes`, and the number of `positions` among the messages, are some seconds older than the
-    count. They are 0 if they were not measured.
+    `size_bytes`, the number of `positions` among the messages, and the number of nacked messages
+    that are `delayed` besides, are some seconds older than the count. They are 0 if they were not
+    measured.
     """
 
     messages: int
     consumers: int
     size_bytes: int = 0
     positions: int = 0
+    delayed: int = 0
 
 
 class Admission(Enum):
@@ -253,12 +255,13 @@ class InboxAccount:
             return
         is_trusted = self._is_trusted(depth, now)
         if is_trusted:
-            self._normal.forget(asked.normal_messages - depth.messages)
-            self._positions.forget(asked.positions - depth.messages)
+            self._normal.forget(asked.normal_messages - depth.messages - depth.delayed)
+            self._positions.forget(asked.positions - depth.messages - depth.delayed)
         # The positions may have left since they were counted. So the messages that have probably
         # overtaken them are left out of this judgement, but are not forgotten.
         probably_read = asked.normal_messages - max(0, depth.messages - depth.positions)
-        self._judge(depth.size_bytes, probably_read if depth.positions else 0)
+        ready_after = probably_read if depth.positions or depth.delayed else 0
+        self._judge(self._count_unread(depth, ready_after), depth.size_bytes)
         if not is_trusted:  # the inbox may really be empty
             self._refused = set()
             self.used_ratios = {}
@@ -284,13 +287,24 @@ class InboxAccount:
             self._doubted_since = now
         return now - self._doubted_since >= DOUBT_SECONDS
 
-    def _judge(self, all_senders_bytes: int, probably_read_messages: int) -> None:
-        """Decide which parties have used up their quota for which kinds of traffic."""
+    def _count_unread(
+        self, depth: QueueMeasurement, probably_read_messages: int
+    ) -> Counter[Source]:
+        """Return the unread bytes of each source, and note the ready ones for backpressure."""
         read_messages = max(self._normal.read_messages, probably_read_messages)
         unread_bytes = self._normal.unread_bytes(read_messages)
         self.unread_bytes = unread_bytes.total()
         self.unread_messages = self._normal.confirmed_messages - read_messages
+        if depth.delayed:
+            # Another sender's many small delayed messages must not count as this one's large ones.
+            held_after = max(self._normal.read_messages, probably_read_messages - depth.delayed)
+            for source, size_bytes in self._normal.unread_bytes(held_after).items():
+                unread_bytes[source] = max(unread_bytes[source], min(size_bytes, depth.size_bytes))
         unread_bytes.update(self._positions.unread_bytes(self._positions.read_messages))
+        return unread_bytes
+
+    def _judge(self, unread_bytes: Counter[Source], all_senders_bytes: int) -> None:
+        """Decide which parties have used up their quota for which kinds of traffic."""
         for (_, traffic), size_bytes in list(unread_bytes.items()):
             unread_bytes[_EVERYBODY, traffic] += size_bytes
 

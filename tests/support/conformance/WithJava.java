@@ -12,6 +12,7 @@ import java.io.FileInputStream;
 import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicBoolean;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
@@ -25,6 +26,7 @@ import org.springframework.amqp.rabbit.listener.SimpleMessageListenerContainer;
 
 public class WithJava {
     static final String EXCHANGE = "hubsante", KEY = getenv("KEY"), JSON = "application/json";
+    static final AtomicBoolean hasFailed = new AtomicBoolean();
 
     public static void main(String[] arguments) throws Exception {
         switch (arguments[0]) {
@@ -40,7 +42,13 @@ public class WithJava {
         channel.confirmSelect();
         channel.basicQos(100);
         channel.basicConsume(getenv("INBOX"), false, (tag, delivery) -> {
-            System.out.println("read " + delivery.getProperties().getMessageId());
+            try {
+                store(delivery.getProperties().getMessageId());
+            } catch (IllegalStateException error) {
+                // An exception that escapes closes the channel, which the library does not recover.
+                channel.basicNack(delivery.getEnvelope().getDeliveryTag(), false, true);
+                return;
+            }
             channel.basicAck(delivery.getEnvelope().getDeliveryTag(), false);
         }, tag -> {});
         for (int number = 0; ; Thread.sleep(200)) {
@@ -89,9 +97,17 @@ public class WithJava {
         var listener = new SimpleMessageListenerContainer(factory);
         listener.setQueueNames(getenv("INBOX"));
         listener.setMissingQueuesFatal(false);
-        listener.setMessageListener(message -> System.out.println("read " + message.getMessageProperties().getMessageId()));
+        listener.setMessageListener(message -> store(message.getMessageProperties().getMessageId()));
         listener.start();
         return new RabbitTemplate(factory);
+    }
+
+    static void store(String id) {
+        if (id.equals(getenv("FAILS_ON")) && !hasFailed.getAndSet(true)) {
+            System.out.println("failed " + id);
+            throw new IllegalStateException("cannot store");
+        }
+        System.out.println("read " + id);
     }
 
     static Message message(int number) {

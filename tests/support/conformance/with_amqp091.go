@@ -15,6 +15,7 @@ import (
 )
 
 var number int
+var hasFailed bool
 
 func work(config *tls.Config) error {
 	connection, err := amqp.DialTLS_ExternalAuth(os.ExpandEnv("amqps://$HOST:$PORT/$VHOST"), config)
@@ -35,6 +36,12 @@ func work(config *tls.Config) error {
 	}
 	go func() {
 		for delivery := range deliveries {
+			if delivery.MessageId == os.Getenv("FAILS_ON") && !hasFailed {
+				hasFailed = true
+				fmt.Println("failed", delivery.MessageId)
+				delivery.Nack(false, true)
+				continue
+			}
 			fmt.Println("read", delivery.MessageId)
 			delivery.Ack(false)
 		}

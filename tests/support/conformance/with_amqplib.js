@@ -3,7 +3,7 @@ const amqp = require("amqplib");
 const { readFileSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 
-const { HOST, PORT, VHOST, AUTHORITY, CERTIFICATE, INBOX, KEY, BODY } = process.env;
+const { HOST, PORT, VHOST, AUTHORITY, CERTIFICATE, INBOX, KEY, BODY, FAILS_ON } = process.env;
 const options = {
   ca: [readFileSync(AUTHORITY)],
   cert: readFileSync(CERTIFICATE),
@@ -11,11 +11,18 @@ const options = {
   credentials: amqp.credentials.external(),
 };
 let number = 0;
+let hasFailed = false;
 
 async function work(connection) {
   const channel = await connection.createConfirmChannel();
   await channel.prefetch(100);
   await channel.consume(INBOX, (message) => {
+    if (message.properties.messageId === FAILS_ON && !hasFailed) {
+      hasFailed = true;
+      console.log("failed", FAILS_ON);
+      channel.nack(message);
+      return;
+    }
     console.log("read", message.properties.messageId);
     channel.ack(message);
   });

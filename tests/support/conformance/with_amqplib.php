@@ -9,6 +9,7 @@ use PhpAmqpLib\Message\AMQPMessage;
 $tls = ['cafile' => getenv('AUTHORITY'), 'local_cert' => getenv('CERTIFICATE')];
 $options = ['login_method' => 'EXTERNAL', 'heartbeat' => 30, 'read_write_timeout' => 60];
 $number = 0;
+$hasFailed = false;
 while (true) {
     try {
         // With EXTERNAL, the user and the password must be empty.
@@ -17,7 +18,13 @@ while (true) {
         $channel->confirm_select();
         $channel->set_nack_handler(fn () => throw new Exception('not confirmed'));
         $channel->basic_qos(0, 100, false);
-        $channel->basic_consume(getenv('INBOX'), '', false, false, false, false, function ($message) {
+        $channel->basic_consume(getenv('INBOX'), '', false, false, false, false, function ($message) use (&$hasFailed) {
+            if ($message->get('message_id') === getenv('FAILS_ON') && !$hasFailed) {
+                $hasFailed = true;
+                echo "failed {$message->get('message_id')}\n";
+                $message->nack(true);
+                return;
+            }
             echo "read {$message->get('message_id')}\n";
             $message->ack();
         });

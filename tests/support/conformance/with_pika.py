@@ -16,9 +16,14 @@ PARAMETERS = pika.ConnectionParameters(
     pika.credentials.ExternalCredentials(),
     ssl_options=pika.SSLOptions(TLS, os.environ["HOST"]),
 )
+fails_on = {os.environ["FAILS_ON"]}
 
 
 def read(channel: Any, delivery: Any, properties: Any, _: bytes) -> None:
+    if properties.message_id in fails_on:
+        fails_on.clear()
+        print("failed", properties.message_id, flush=True)
+        raise OSError("cannot store")  # this leaves the `with` below, and closes the connection
     print("read", properties.message_id, flush=True)
     channel.basic_ack(delivery.delivery_tag)
 

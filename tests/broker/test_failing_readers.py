@@ -1,0 +1,188 @@
+"""An inbox keeps the cases of a reader that fails (docs/delivery.md#a-reader-that-fails)."""
+
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from threading import Event
+
+import pytest
+
+from admin.topology.broker_state import read_depth
+from router.broker.monitor import Monitor
+from router.broker.queues import DELIVERY_LIMIT, NACK_DELAY
+from router.core.directory.clients import Client
+from router.settings.sections import MIB
+from tests.support.hub import Hub
+from tests.support.messages import inner, position
+from tests.support.needs import RABBITMQ_4_3
+from tests.support.party import Party
+from tests.support.policies import Policies
+from tests.support.waiting import wait_until
+
+FLEET, SAMU, ROOM = (f"fr.health.{name}" for name in ("fleet", "samu010", "room"))
+INBOX = f"{ROOM}.message"
+needs_4_3 = pytest.mark.needs(RABBITMQ_4_3)
+
+
+@pytest.fixture
+def hub(make_hub: Callable[..., Hub]) -> Hub:
+    clients = [Client(each) for each in (FLEET, SAMU, ROOM)]
+    hub = make_hub(clients, workers={"count": 1}, topology={"inbox_max_bytes": 8 * MIB})
+    hub.start()
+    return hub
+
+
+def wait_for_ready(hub: Hub, messages: int) -> None:
+    wait_until(f"{messages} messages are ready", lambda: hub.admin.depth(INBOX) == messages)
+
+
+def wait_for_delayed(hub: Hub, queue: str) -> None:
+    monitor = Monitor(hub.management)
+    wait_until("messages are delayed", lambda: monitor.ready_messages(hub.vhost, queue).delayed)
+
+
+def send_cases(hub: Hub, count: int) -> list[bytes]:
+    samu = hub.party(SAMU)
+    cases = [samu.send(samu.message(ROOM)) for _ in range(count)]
+    wait_for_ready(hub, count)
+    return cases
+
+
+def send_positions(hub: Hub, count: int) -> None:
+    fleet = hub.party(FLEET)
+    for _ in range(count):
+        fleet.publish(position(FLEET, ROOM))
+    assert fleet.amqp.confirm()
+    wait_for_ready(hub, count)
+
+
+@contextmanager
+def giving_back(reader: Party, queue: str, by_nack: bool) -> Iterator[list[bytes]]:
+    """Requeue every message in the background. Yield the bodies of the deliveries so far."""
+    bodies: list[bytes] = []
+    done = Event()
+
+    def read() -> None:
+        with reader.another_connection() as amqp:
+            amqp.consume(queue, prefetch=250)
+            while not done.is_set():
+                if arrived := amqp.next(0.1):
+                    bodies.append(arrived.body)
+                    if by_nack:
+                        amqp.nack(arrived)
+                    else:
+                        amqp.reject(arrived, requeue=True)
+
+    with ThreadPoolExecutor() as pool:
+        reading = pool.submit(read)
+        try:
+            yield bodies
+        finally:
+            done.set()
+            reading.result()
+
+
+def test_a_reader_that_restarts_many_times_gets_all_its_cases_in_order(hub: Hub) -> None:
+    """The inbox begins with the policies of 4.0.0, and is upgraded while its cases wait."""
+    old = hub.management.get("policies", hub.vhost, "hub-inbox")
+    kept = {key: value for key, value in old["definition"].items() if key not in NACK_DELAY}
+    old["definition"] = kept | {"delivery-limit": DELIVERY_LIMIT}
+    hub.management.put("policies", hub.vhost, "hub-inbox", body=old)
+    hub.management.put("policies", hub.vhost, "hub-partner", body=old | {"priority": 101})
+    cases = send_cases(hub, 10)
+    assert "hub-partner" in hub.apply()
+
+    room = hub.party(ROOM)
+    for _ in range(2 * DELIVERY_LIMIT):
+        with room.another_connection() as crashing:
+            crashing.consume(INBOX, prefetch=100)
+            assert crashing.next()
+        wait_for_ready(hub, len(cases))
+    assert [each.body for each in room.take_many("message", len(cases))] == cases
+
+
+@needs_4_3
+def test_a_case_passes_the_positions_that_a_listener_keeps_nacking(hub: Hub) -> None:
+    samu = hub.party(SAMU)
+    send_positions(hub, 300)
+    with giving_back(hub.party(ROOM), INBOX, by_nack=True) as bodies:
+        wait_until("the listener has failed on each position", lambda: len(set(bodies)) == 300)
+        case = samu.send(samu.message(ROOM))
+        wait_until("the case arrives", lambda: case in bodies)
+    assert bodies.index(case) <= 2 * 300
+
+
+def test_a_reader_that_sets_no_prefetch_is_given_only_100_positions(hub: Hub) -> None:
+    send_positions(hub, 300)
+    hub.party(ROOM).amqp.call("basic_consume", queue=INBOX, on_message_callback=lambda *_: None)
+    wait_for_ready(hub, 200)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("by_nack", (False, True))
+def test_a_message_requeued_in_a_loop_delays_no_other_client_and_is_reported_at_its_expiry(
+    hub: Hub, by_nack: bool
+) -> None:
+    fleet, samu, room = map(hub.party, (FLEET, SAMU, ROOM))
+    case = samu.message(room)
+    with Policies(hub) as policies, giving_back(room, INBOX, by_nack) as bodies:
+        policies.change(INBOX, "hub-inbox", **{"message-ttl": 8000})
+        samu.send(case)
+        wait_until("the loop runs", lambda: bodies)
+        for _ in range(10):
+            began = time.monotonic()
+            fleet.receives(samu.send(samu.message(fleet)))
+            assert time.monotonic() - began < 2
+        assert case["distributionID"].encode() in samu.take("info").body
+    assert by_nack or len(bodies) > 2 * DELIVERY_LIMIT
+
+
+@needs_4_3
+@pytest.mark.long
+def test_delayed_messages_use_up_the_quota_of_their_sender_and_of_no_other(hub: Hub) -> None:
+    fleet, samu, room = map(hub.party, (FLEET, SAMU, ROOM))
+
+    def send_and_count_reports() -> int:
+        body = fleet.message(room)
+        inner(body)["createCase"]["freetext"] += ["x" * 400] * 30
+        fleet.send(body)
+        time.sleep(0.1)
+        return hub.admin.depth(fleet.inbox("info"))
+
+    with giving_back(room, INBOX, by_nack=True) as bodies:
+        wait_until("the sender is refused", send_and_count_reports, 60)
+        fleet.report(501)
+        case = samu.send(samu.message(room))
+        wait_until("another sender's case arrives", lambda: case in bodies)
+
+
+@needs_4_3
+@pytest.mark.long
+def test_a_forced_removal_reports_a_delayed_case_to_its_sender(hub: Hub) -> None:
+    send_cases(hub, 1)
+    with giving_back(hub.party(ROOM), INBOX, by_nack=True):
+        wait_for_delayed(hub, INBOX)
+        assert read_depth(hub.management, hub.vhost, INBOX) == 1
+        assert "holds 1 messages" in str(hub.hubex("clients", "remove", ROOM))
+    removed = hub.hubex("clients", "remove", ROOM, "--force")
+    assert f"1 messages of {INBOX} go back" in removed.stdout, removed
+    assert b"rejected" in hub.party(SAMU).take("info").body
+
+
+@needs_4_3
+def test_the_runbook_takes_one_message_out_of_an_inbox_and_keeps_the_others_in_order(
+    hub: Hub,
+) -> None:
+    def get(count: int, requeue: str) -> list[bytes]:
+        body = {"count": count, "ackmode": f"reject_requeue_{requeue}", "encoding": "auto"}
+        got = hub.management.post("queues", hub.vhost, INBOX, "get", body=body)
+        return [each["payload"].encode() for each in got]
+
+    cases = send_cases(hub, 5)
+    assert get(1000, "true") == cases
+    get(2, "true")
+    assert get(1, "false") == [cases.pop(2)]
+    get(2, "true")
+    assert b"rejected" in hub.party(SAMU).take("info").body
+    assert [each.body for each in hub.party(ROOM).take_many("message", 4)] == cases
