@@ -2,8 +2,8 @@
 
 This is the test behind the table in docs/protocol.md#libraries. Each program in
 tests/support/conformance/ sends numbered messages to its own inbox, with confirms, and reads and
-acknowledges them. It prints `confirmed N`, `read N`, or `error` with the library's text. Its handler
-fails once on the message `FAILS_ON`, and prints `failed N`.
+acknowledges them. It prints `confirmed N`, `read N`, or `error` with the library's text.
+Its handler fails once on the message `FAILS_ON`, and prints `failed N`.
 """
 
 import json
