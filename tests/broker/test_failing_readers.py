@@ -21,7 +21,7 @@ from tests.support.policies import Policies
 from tests.support.waiting import wait_until
 
 FLEET, SAMU, ROOM = (f"fr.health.{name}" for name in ("fleet", "samu010", "room"))
-INBOX = f"{ROOM}.message"
+INBOX = Client(ROOM).inbox("message")
 needs_4_3 = pytest.mark.needs(RABBITMQ_4_3)
 
 
