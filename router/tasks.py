@@ -8,8 +8,10 @@ raise CancelledError in a task that nobody has cancelled, which the group takes 
 """
 
 import asyncio
+import math
 import time
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from contextlib import contextmanager
 from typing import Any, Final, TypeVar
 
 from router.errors import HubError
@@ -94,13 +96,13 @@ async def until_one_ends(*work: Coroutine[Any, Any, T]) -> T:
 class RestartedParts:
     """The parts of a process whose failure must not stop its other work.
 
-    `log(part, error)` is called for a failure, unless it repeats the part's recent failure.
+    `log(part, error)` is called for a failure, unless the part has recently had the same one.
     """
 
     def __init__(self, log: Callable[[str, BaseException], None]) -> None:
         self._log = log
-        self._failures: dict[str, tuple[str, float]] = {}
-        """The class of each part's last error, and its monotonic time."""
+        self._failed_at: dict[tuple[str, str], float] = {}
+        """The monotonic time of the last failure, by part and class of error."""
 
     async def run(self, part: str, work: Callable[[], Awaitable[object]]) -> None:
         """Await `work()` until cancelled, and start it again after a pause whenever it ends."""
@@ -114,11 +116,21 @@ class RestartedParts:
                 self.failed(part, error)
             await asyncio.sleep(RESTART_SECONDS)
 
+    @contextmanager
+    def contain(self, part: str) -> Iterator[None]:
+        """Record an error of the block as a failure of the part, and do not raise it."""
+        try:
+            yield
+        except Exception as error:
+            self.failed(part, error)
+
     def failed(self, part: str, error: BaseException) -> None:
         """Record a failure of a part."""
-        reported = self.faults().get(part)
-        self._failures[part] = type(error).__name__, time.monotonic()
-        if self.faults()[part] != reported:
+        failure = part, type(error).__name__
+        now = time.monotonic()
+        is_new = now - self._failed_at.get(failure, -math.inf) >= RECENT_SECONDS
+        self._failed_at[failure] = now
+        if is_new:
             self._log(part, error)
 
     def faults(self) -> dict[str, str]:
@@ -126,7 +138,7 @@ class RestartedParts:
         now = time.monotonic()
         return {
             part: f"failed with an internal error ({error}), and is tried again"
-            for part, (error, failed_at) in self._failures.items()
+            for (part, error), failed_at in self._failed_at.items()
             if now - failed_at < RECENT_SECONDS
         }
 

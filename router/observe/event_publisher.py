@@ -81,7 +81,12 @@ class EventLink(PersistentLink):
             writer.content(channel.number, _PROPERTIES, body, link.max_frame_bytes, pieces)
             link.write(b"".join(pieces))
 
-        self._stream.opened(write)
+        def write_or_reopen(number: int, body: bytes) -> None:
+            # Otherwise the stream would wait for the confirm of a batch that was never sent.
+            with self._callback():
+                write(number, body)
+
+        self._stream.opened(write_or_reopen)
         return channel
 
     def _tick(self, now: float) -> None:

@@ -165,9 +165,9 @@ class Worker:
         await self._tasks.cancel_tasks()
 
         # Send the last events, metrics and log lines.
-        self._write_deferred_events(math.inf)
-        self._flush()
-        await events.drain()
+        self._flush(math.inf)
+        with self._parts.contain(EVENTS_PART):
+            await events.drain()
         await publishing.cancel_tasks()
         self._link.finish(self._counts.changes())
         self._log.close(2.0)
@@ -339,10 +339,8 @@ class Worker:
         """Wrap a part's function that routing calls, so that its errors do not reach routing."""
 
         def contained(value: T) -> None:
-            try:
+            with self._parts.contain(part):
                 offer(value)
-            except Exception as error:
-                self._parts.failed(part, error)
 
         return contained
 
@@ -377,10 +375,9 @@ class Worker:
     async def _flush_often(self, events: EventLink) -> None:
         while True:
             await asyncio.sleep(FLUSH_SECONDS)
-            self._write_deferred_events(time.time())
-            self._flush()
-            self._check_streams(events)
+            self._flush(time.time())
             self._check_parts(events)
+            self._check_streams(events)
 
     def _check_parts(self, events: EventLink) -> None:
         """Report the parts that have had an internal error, or whose connection keeps failing.
@@ -422,19 +419,21 @@ class Worker:
         for recorder in self._recorders.values():
             recorder.write_deferred(wall)
 
-    def _flush(self) -> None:
+    def _flush(self, wall: float) -> None:
+        """Hand on the events, metrics and log lines that are due at the epoch time `wall`."""
+        with self._parts.contain(FLUSH_PART):
+            self._write_deferred_events(wall)
+            # After a failure above, the events are not complete, and the watch must not think so.
+            are_ready = [not why for vhost, why in self._why.items() if vhost not in self._joining]
+            self._events.progress.advance(time.monotonic(), are_ready)
         self._send_counts()
-        are_ready = [not why for vhost, why in self._why.items() if vhost not in self._joining]
-        self._events.progress.advance(time.monotonic(), are_ready)
         self._log.flush()
 
     def _send_counts(self) -> None:
         """Send the metrics to the supervisor. An exception is reported, and is not raised."""
-        try:
+        with self._parts.contain(FLUSH_PART):
             self._count()
             self._link.count(self._counts.changes())
-        except Exception as error:
-            self._parts.failed(FLUSH_PART, error)
 
     def _count(self) -> None:
         """Copy the current gauges and totals of the sessions and the log into the metrics."""

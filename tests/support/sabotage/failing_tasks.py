@@ -12,6 +12,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from router.amqp import writer
 from router.broker.connection import PersistentLink
 from router.errors import BrokerError
 from router.process import worker
@@ -72,6 +73,20 @@ def install(process: type, role: str) -> None:
     PersistentLink._use = use_or_fail
 
 
+def _fail_first_batch_of_events() -> None:
+    """Fail once in the publish that the log's flush makes, outside the task of the events."""
+    content = writer.content
+
+    def content_or_fail(channel: int, properties: bytes, body: bytes, *rest: Any) -> None:
+        if b'"event.action"' in body:
+            writer.content = content
+            raise LookupError(SECRET)
+        content(channel, properties, body, *rest)
+
+    writer.content = content_or_fail
+
+
 if __name__ == "__main__":
+    _fail_first_batch_of_events()
     install(worker.Worker, "worker")
     sys.exit(worker.main())

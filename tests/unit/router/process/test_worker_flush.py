@@ -22,6 +22,17 @@ from tests.unit.router.core.making import NOW, EasyPack, body, delivery, rules
 FAILED = "the task for log and metrics failed, and is tried again"
 
 
+def test_a_failure_in_deferred_events_does_not_stop_the_log_from_flushing(tmp_path: Path) -> None:
+    log = tmp_path / "log"
+    worker = Worker(Config(log=LogConfig(target=str(log))), 0)
+    worker._recorders["v"] = Mock(write_deferred=Mock(side_effect=KeyError))
+    worker._flush(time.time())
+    worker._notice("info", "later", "a later line")
+    worker._flush(time.time())
+    wait_until("the line is written", lambda: log.exists() and "a later line" in log.read_text())
+    worker._log.close()
+
+
 def test_a_failure_in_sending_metrics_does_not_stop_the_log_from_flushing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
