@@ -1,118 +1,123 @@
-"""Plots latency by percentile as a self-contained HTML page with an SVG and no scripts.
-
-Each step of the horizontal axis adds a nine (90 %, 99 %, 99.9 %). The vertical axis is logarithmic,
-in milliseconds.
-"""
+"""Has pygal draw the bench's line charts, as SVG that has no script and loads nothing."""
 
 import math
-from collections.abc import Iterable, Mapping
-from html import escape
-from typing import Final
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
 
-from bench.latency import PERCENTILES, Latency, merged
+WIDTH: Final = 500
+"""Narrow enough that the text is still legible when a phone scales the chart down."""
+HEIGHT: Final = 340
+FONT_SIZE: Final = 15
+COLOURS: Final = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9")
+"""From Okabe and Ito's palette, whose colours colour-blind readers can tell apart."""
+REFERENCE_COLOUR: Final = "#555555"
+LOGARITHMIC_MIN: Final = 0.001
 
-WIDTH = 960
-HEIGHT = 520
-LEFT = 80
-RIGHT = 230
-TOP = 30
-BOTTOM = 50
-COLOURS: Final = (
-    "#1f77b4",
-    "#d62728",
-    "#2ca02c",
-    "#ff7f0e",
-    "#9467bd",
-    "#8c564b",
-    "#17becf",
-    "#7f7f7f",
-)
-STEPS_PER_HALVING: Final = 5
-
-_PAGE: Final = """<!doctype html>
-<html lang="en"><head><meta charset="utf-8"><title>{title}</title>
-<style>body{{font:14px sans-serif;margin:2em}}td,th{{padding:.2em .8em;text-align:right}}
-svg text{{font-size:12px}}
-pre{{white-space:pre-wrap}}</style></head>
-<body><h1>{title}</h1>
-{svg}
-<table><tr><th>ms</th><th>count</th><th>mean</th>{heads}<th>max</th></tr>{rows}</table>
-<pre>{notes}</pre></body></html>
-"""
+Point = tuple[float, float | None]
+"""A point whose value is None leaves a gap in its line."""
 
 
-def page(title: str, latencies: Mapping[str, Latency], notes: Iterable[str]) -> str:
-    """Render named latencies as an HTML page. Raises ValueError if there are none."""
-    if not latencies:
-        raise ValueError("there is no latency to draw")
-    return _PAGE.format(
-        title=escape(title),
-        svg=_svg({name: curve(latency) for name, latency in latencies.items()}),
-        heads="".join(f"<th>p{at:g}</th>" for at in PERCENTILES),
-        rows="".join(_row(name, latency) for name, latency in latencies.items()),
-        notes=escape("\n".join(notes)),
+class Line(NamedTuple):
+    name: str
+    points: Sequence[Point]
+    has_dots: bool = False
+    is_reference: bool = False
+    """Whether the line shows an aim or a limit, and not a measurement. It is then dashed."""
+
+
+class Axis(NamedTuple):
+    title: str
+    ticks: Mapping[float, str] = {}
+    """The labels of a horizontal axis by their position, if they are not to be automatic."""
+    is_logarithmic: bool = False
+    """Only for a vertical axis. Every other axis begins at 0."""
+
+
+def chart(title: str, x_axis: Axis, y_axis: Axis, lines: Sequence[Line]) -> str:
+    """Return a chart as an `svg` element, for a page or a file. Some point must have a value."""
+    # Imported late, because commands that draw nothing import the bench too.
+    import pygal  # type: ignore[import-untyped]
+
+    if y_axis.is_logarithmic:
+        # pygal's own logarithmic scale would apply to both axes.
+        lines = [line._replace(points=list(map(_logarithm, line.points))) for line in lines]
+    positions = [x for line in lines for x, _ in line.points]
+    values = [y for line in lines for _, y in line.points if y is not None]
+    style = pygal.style.Style(
+        background="white",
+        plot_background="white",
+        font_family="sans-serif",
+        title_font_size=FONT_SIZE,
+        label_font_size=FONT_SIZE,
+        major_label_font_size=FONT_SIZE,
+        legend_font_size=FONT_SIZE,
+        guide_stroke_color="#cccccc",
+        major_guide_stroke_color="#cccccc",
+        stroke_opacity=1,
+        stroke_width=2,
+        opacity=1,
+        colors=[
+            REFERENCE_COLOUR if line.is_reference else COLOURS[index % len(COLOURS)]
+            for index, line in enumerate(lines)
+        ],
     )
-
-
-def _row(name: str, latency: Latency) -> str:
-    cells = (latency.mean_ms, *latency.percentiles_ms.values(), latency.highest_ms)
-    figures = "".join(f"<td>{value:.2f}</td>" for value in cells)
-    return f"<tr><th>{escape(name)}</th><td>{latency.count}</td>{figures}</tr>"
-
-
-def curve(latency: Latency) -> list[tuple[float, float]]:
-    """Return a latency curve's points as (nines, milliseconds). 1 nine is 90 %, 2 are 99 %."""
-    histogram = merged([latency])
-    points = []
-    iterator = histogram.get_percentile_iterator(STEPS_PER_HALVING)
-    for item in iterator:
-        level = item.percentile_level_iterated_to / 100
-        nines = (
-            math.log10(latency.count)
-            if level >= 1
-            else min(-math.log10(1 - level), math.log10(latency.count))
+    drawing = pygal.XY(
+        title=title,
+        x_title=x_axis.title,
+        y_title=y_axis.title,
+        width=WIDTH,
+        height=HEIGHT,
+        margin=10,
+        margin_right=24,
+        style=style,
+        js=[],
+        legend_at_bottom=True,
+        legend_at_bottom_columns=2,
+        truncate_legend=-1,
+        truncate_label=-1,
+        min_scale=3,
+        max_scale=7,
+        xrange=(0, max([*positions, *x_axis.ticks]) or 1),
+        range=(0, max(values) or 1),
+        value_formatter=grouped,
+        x_value_formatter=grouped,
+    )
+    if x_axis.ticks:
+        drawing.x_labels = [{"value": x, "label": label} for x, label in x_axis.ticks.items()]
+    if y_axis.is_logarithmic:
+        powers = range(math.floor(min(values)), math.floor(max(values)) + 2)
+        drawing.range = (powers[0], powers[-1])
+        drawing.y_labels = [{"value": power, "label": grouped(10**power)} for power in powers]
+    for line in lines:
+        drawing.add(
+            line.name,
+            list(line.points),
+            show_dots=line.has_dots or _has_lone_point(line.points),
+            dots_size=4 if line.has_dots else 1.5,
+            allow_interruptions=True,
+            stroke_style={"dasharray": "5 5" if line.is_reference else "none"},
         )
-        points.append((nines, max(item.value_iterated_to / 1000, 0.001)))
-    return points
+    svg = drawing.render_tree()
+    # Even without `js`, pygal embeds its configuration as a script.
+    definitions = svg.find("defs")
+    for script in definitions.findall("script"):
+        definitions.remove(script)
+    return str(pygal.etree.etree.tostring(svg, encoding="unicode"))
 
 
-def _svg(curves: Mapping[str, list[tuple[float, float]]]) -> str:
-    nines = max(1, math.ceil(max(x for points in curves.values() for x, _ in points)))
-    values = [y for points in curves.values() for _, y in points]
-    low = math.floor(math.log10(min(values)))
-    high = math.ceil(math.log10(max(values)))
-    high = max(high, low + 1)
-
-    def x_at(x: float) -> float:
-        return LEFT + x / nines * (WIDTH - LEFT - RIGHT)
-
-    def y_at(y: float) -> float:
-        return HEIGHT - BOTTOM - (math.log10(y) - low) / (high - low) * (HEIGHT - TOP - BOTTOM)
-
-    parts = [f'<svg width="{WIDTH}" height="{HEIGHT}" role="img">']
-    for nine in range(nines + 1):
-        label = "0 %" if nine == 0 else f"{100 - 100 / 10**nine:.{max(0, nine - 2)}f} %"
-        parts.append(_line(x_at(nine), TOP, x_at(nine), HEIGHT - BOTTOM))
-        parts.append(
-            f'<text x="{x_at(nine):.1f}" y="{HEIGHT - BOTTOM + 20}" '
-            f'text-anchor="middle">{label}</text>'
-        )
-    for power in range(low, high + 1):
-        y = y_at(10.0**power)
-        parts.append(_line(LEFT, y, WIDTH - RIGHT, y))
-        parts.append(
-            f'<text x="{LEFT - 8}" y="{y + 4:.1f}" text-anchor="end">{10.0**power:g} ms</text>'
-        )
-    for index, (name, points) in enumerate(curves.items()):
-        colour = COLOURS[index % len(COLOURS)]
-        path = " ".join(f"{x_at(x):.1f},{y_at(y):.1f}" for x, y in points)
-        parts.append(f'<polyline fill="none" stroke="{colour}" stroke-width="2" points="{path}"/>')
-        y = TOP + 18 * (index + 1)
-        parts.append(
-            f'<text x="{WIDTH - RIGHT + 15}" y="{y}" fill="{colour}">{escape(name)}</text>'
-        )
-    return "\n".join([*parts, "</svg>"])
+def _logarithm(point: Point) -> Point:
+    x, y = point
+    return x, None if y is None else math.log10(max(y, LOGARITHMIC_MIN))
 
 
-def _line(x1: float, y1: float, x2: float, y2: float) -> str:
-    return f'<line x1="{x1:.1f}" y1="{y1:.1f}" x2="{x2:.1f}" y2="{y2:.1f}" stroke="#ddd"/>'
+def _has_lone_point(points: Sequence[Point]) -> bool:
+    """Return whether a value has no neighbour, so that only a dot can show it."""
+    known = {index for index, (_, y) in enumerate(points) if y is not None}
+    return any(known.isdisjoint((index - 1, index + 1)) for index in known)
+
+
+def grouped(number: float) -> str:
+    """Format a number with a space between its thousands, or with three digits if it is small."""
+    if abs(number) < 100:
+        return f"{number:.3g}"
+    return f"{number:,.0f}".replace(",", "\N{NO-BREAK SPACE}")

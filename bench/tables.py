@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from bench.latency import PERCENTILES, by_name
-from bench.plot import page
+from bench.report import percentile_page
 from bench.results import FORWARDERS, ROUTER, UNCONVERTED, Options, Result, Round
 from router.settings.sections import MIB
 
@@ -173,6 +173,9 @@ def write_page(result: Result, path: Path) -> Path | None:
         return None
     page_file = path.with_suffix(".html")
     page_file.write_text(
-        page(f"hubex bench {result.command}, {result.started}", latencies, summary(result)), "utf-8"
+        percentile_page(
+            f"hubex bench {result.command}, {result.started}", latencies, summary(result)
+        ),
+        "utf-8",
     )
     return page_file
