@@ -6,6 +6,7 @@ not by the router's code.
 """
 
 import asyncio
+import secrets
 import time
 from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Final, Generic, TypeVar
@@ -44,12 +45,22 @@ class Address(Struct, frozen=True):
     vhost: str
     ca_file: str = ""
     certificates: str = ""
+    certificate_file: str = ""
+    """The one certificate of all users, in place of `certificates`."""
+    key_file: str = ""
+    alternatives: tuple[tuple[str, int], ...] = ()
+    """More hosts and ports of the same hub. Each attempt to connect picks one of all at random."""
+
+    @property
+    def endpoints(self) -> tuple[tuple[str, int], ...]:
+        return ((self.host, self.port), *self.alternatives)
 
     def url(self, user: str, password: str) -> URL:
         """Return the AMQP URL that logs in as this user."""
+        host, port = secrets.choice(self.endpoints)
         url = amqp_url(
-            self.host,
-            self.port,
+            host,
+            port,
             self.vhost,
             user,
             password,
@@ -60,7 +71,9 @@ class Address(Struct, frozen=True):
         if not self.ca_file:
             return url
         # aiormq reads the files.
-        return url.update_query(cafile=self.ca_file, certfile=f"{self.certificates}/{user}.pem")
+        certificate_file = self.certificate_file or f"{self.certificates}/{user}.pem"
+        url = url.update_query(cafile=self.ca_file, certfile=certificate_file)
+        return url.update_query(keyfile=self.key_file) if self.key_file else url
 
 
 def properties(content_type: str, delivery_mode: int, message_id: str) -> bytes:

@@ -63,6 +63,7 @@ _TO = "@TO@"
 """`_ID`, `_FROM` and `_TO` stand for the id, the sender and the recipient in a template."""
 _ESCAPED_SHARE: Final = 1 / 8
 """The share of bodies written with spaces and escaped non-ASCII letters, as many libraries do."""
+_REFERENCE: Final = re.compile(rb'(reference\b[^>{]*[>{]\s*["<]distributionID(?:": ?"|>))[^"<]*')
 _TAIL_BYTES: Final = 7
 """The length of `}}}}}]}`, which ends every body by closing the content and its wrappers."""
 
@@ -79,6 +80,7 @@ class LoadMessage(Struct, frozen=True):
     content_type: str
     delivery_mode: int
     refusal: int
+    is_case: bool = False
 
 
 class Template(Struct, frozen=True):
@@ -143,8 +145,7 @@ class Bodies:
         seconds. Invalid messages are always JSON.
         """
         original = number if like is None else like
-        # A prime step visits all bodies before it repeats one, and clients start far apart.
-        index = (original * 7919 + client * 104_729) % len(self.templates)
+        index = self._index(client, original)
         # Never make an error report invalid: the hub notifies nobody when it refuses one, so the
         # ledger would count it as lost.
         defect = "" if self.templates[index].kind == INFO else self._way(client, original)
@@ -157,8 +158,19 @@ class Bodies:
             body = body.replace(
                 _date(self._started, hours).encode(), _date(int(sent_at), hours).encode(), 2
             )
-        message = LoadMessage(body, template.kind, XML_TYPE if in_xml else JSON_TYPE, 2, 0)
+        content_type = XML_TYPE if in_xml else JSON_TYPE
+        message = LoadMessage(body, template.kind, content_type, 2, 0, "-EDA" in template.model)
         return spoil(message, defect) if defect else message
+
+    def one_of_each_model(self, client: int) -> list[int]:
+        """Return a value of `like` for each type of message in the mix."""
+        numbers = range(1, len(self.templates) + 1)
+        by_model = {self.templates[self._index(client, each)].model: each for each in numbers}
+        return list(by_model.values())
+
+    def _index(self, client: int, number: int) -> int:
+        # A prime step visits all bodies before it repeats one, and clients start far apart.
+        return (number * 7919 + client * 104_729) % len(self.templates)
 
     def _way(self, client: int, number: int) -> str:
         """Return the message's defect (a key of `INVALID`), or "" if it is valid.
@@ -240,6 +252,12 @@ def _write(document: dict[str, Any], chance: Random) -> bytes:
     if chance.random() < _ESCAPED_SHARE:
         return json.dumps(document).encode()
     return orjson.dumps(document)
+
+
+def acknowledging(message: LoadMessage, distribution_id: str) -> LoadMessage:
+    """Return an acknowledgement (RC-REF), in JSON or XML, with this id as its reference."""
+    body = _REFERENCE.sub(lambda found: found[1] + distribution_id.encode(), message.body, 1)
+    return replace(message, body=body)
 
 
 def spoil(message: LoadMessage, defect: str) -> LoadMessage:

@@ -1,12 +1,16 @@
 """Describes the work of each load process: who sends what to whom, how fast, and the journal."""
 
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 from msgspec import Struct
 
 from bench.amqp import Address
 from router.core.directory.clients import Client, Format
 from router.names import INFO, KINDS
+
+RUN_NUMBERS: Final = 10**10
+"""More numbers than one sender uses in a run."""
 
 
 class SenderRoute(Struct, frozen=True):
@@ -34,9 +38,9 @@ class Target(Struct, frozen=True):
     """
 
     address: Address
-    clients_password: str
-    router_user: str
-    router_password: str
+    clients_password: str = ""
+    router_user: str = ""
+    router_password: str = ""
 
 
 class SendJob(Struct, frozen=True):
@@ -60,12 +64,16 @@ class SendJob(Struct, frozen=True):
     first_number: int = 1
     burst: int = 0
     size_bytes: int = 0
+    steps: tuple[tuple[float, int], ...] = ()
+    arrivals_journal: str = ""
+    """The recipients' journal, from which a load with `steps` learns what to acknowledge."""
 
 
 class ReadJob(Struct, frozen=True):
     """The job of `bench.recipients`.
 
-    A message numbered below `first_number` is left over from an earlier run, and is ignored.
+    A message whose number is not among the `RUN_NUMBERS` from `first_number` on is left over from
+    another run, and is ignored.
     """
 
     target: Target

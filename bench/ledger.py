@@ -8,6 +8,7 @@ and inbox. A vehicle's position is out of order only if a later position arrived
 all other messages are allowed to overtake positions (docs/delivery.md#priority).
 """
 
+from array import array
 from collections import Counter
 from collections.abc import Iterable
 from typing import Final
@@ -124,6 +125,44 @@ class _Publish:
         self.reports_500: tuple[bool, ...] = ()
 
 
+class _Archive:
+    """Keeps each uneventful publish in eight bytes: its inbox and its 32-bit digest.
+
+    Such a publish was confirmed, and delivered once without the duplicate flag.
+    """
+
+    PAGE_NUMBERS: Final = 256
+
+    def __init__(self) -> None:
+        self.count = 0
+        self._pages: dict[tuple[str, int], array[int]] = {}
+        self._inbox_codes: dict[str, int] = {}
+        """A code for each inbox, counted from 1, because 0 marks an empty slot."""
+
+    def add(self, client: str, number: int, publish: _Publish) -> None:
+        page, slot = divmod(number, self.PAGE_NUMBERS)
+        if (client, page) not in self._pages:
+            self._pages[client, page] = array("Q", [0]) * self.PAGE_NUMBERS
+        inbox_code = self._inbox_codes.setdefault(publish.inbox, len(self._inbox_codes) + 1)
+        self._pages[client, page][slot] = inbox_code << 32 | publish.digest
+        self.count += 1
+
+    def pop(self, client: str, number: int) -> _Publish | None:
+        """Take a publish out again; return None if it is not here."""
+        page, slot = divmod(number, self.PAGE_NUMBERS)
+        slots = self._pages.get((client, page))
+        if slots is None or not slots[slot]:
+            return None
+        publish = _Publish()
+        inbox_code, publish.digest = divmod(slots[slot], 1 << 32)
+        publish.inbox = list(self._inbox_codes)[inbox_code - 1]
+        publish.known = publish.confirmed = True
+        publish.deliveries = (False,)
+        slots[slot] = 0
+        self.count -= 1
+        return publish
+
+
 class Ledger:
     """Accounts for every publish of a run.
 
@@ -132,6 +171,7 @@ class Ledger:
 
     def __init__(self) -> None:
         self._publishes: dict[str, dict[int, _Publish]] = {}
+        self._archive = _Archive()
         self._newest: dict[tuple[str, str], int] = {}
         self._counts: Counter[str] = Counter()
         self._codes: Counter[int] = Counter()
@@ -212,6 +252,13 @@ class Ledger:
 
     # ---- the result ------------------------------------------------------------------------------
 
+    def compact(self) -> None:
+        """Free most of the memory of the uneventful publishes. No later result changes by this."""
+        for client, number, publish in list(self._all()):
+            if _is_uneventful(publish):
+                self._archive.add(client, number, publish)
+                del self._publishes[client][number]
+
     def missing(self) -> int:
         """Count the confirmed publishes that have neither arrived nor been reported so far."""
         return sum(_is_lost(publish) for _, _, publish in self._all())
@@ -219,6 +266,7 @@ class Ledger:
     def verdict(self) -> LedgerResult:
         """Return the counts so far. They are final once every inbox has been read to its end."""
         counts = Counter(self._counts)
+        counts.update(dict.fromkeys(("published", "confirmed", "delivered"), self._archive.count))
         examples = {name: list(found) for name, found in self._examples.items()}
         for client, number, publish in self._all():
             for name, amount in _facts(publish):
@@ -244,7 +292,7 @@ class Ledger:
             of_client = self._publishes[client] = {}
         publish = of_client.get(number)
         if publish is None:
-            publish = of_client[number] = _Publish()
+            publish = of_client[number] = self._archive.pop(client, number) or _Publish()
         return publish
 
     def _all(self) -> Iterable[tuple[str, int, _Publish]]:
@@ -265,6 +313,12 @@ class Ledger:
         found = self._examples.setdefault(name, [])
         if len(found) < EXAMPLES_MAX:
             found.append(f"{client}_{number}")
+
+
+def _is_uneventful(publish: _Publish) -> bool:
+    is_delivered_once = publish.known and publish.confirmed and publish.deliveries == (False,)
+    had_trouble = publish.resent or publish.parked or publish.refusals or publish.reports_500
+    return is_delivered_once and not had_trouble
 
 
 def _is_lost(publish: _Publish) -> bool:

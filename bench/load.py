@@ -21,10 +21,10 @@ from typing import Final, NamedTuple, Self
 
 from bench.bodies import BODIES_MIN, HEADLINE
 from bench.failure import BenchFailure, LoadError, incomplete_ledger
-from bench.job import ReadJob, SendJob, Target, inboxes_of, mailboxes_of, routes_of
-from bench.journal import RECORD_BYTES, feed, records
+from bench.job import RUN_NUMBERS, ReadJob, SendJob, Target, inboxes_of, mailboxes_of, routes_of
+from bench.journal import RECORD_BYTES, Record, feed, records
 from bench.ledger import Ledger, LedgerResult
-from bench.processes import BURST, FENCE, STOP, ChildProcess, wait_until
+from bench.processes import BURST, FENCE, NEXT_STEP, PROBE, STOP, ChildProcess, wait_until
 from deploy.local.layout import BRIDGES
 from router.core.directory.clients import Client
 
@@ -71,7 +71,7 @@ class LoadRun:
     """One load. Use it as a context manager, which ends its processes.
 
     Methods raise BenchFailure if one of those processes has failed. The broker must be on loopback
-    or on the bridge of a local cluster.
+    or on the bridge of a local cluster, unless all clients have the ids reserved for the bench.
 
     - `pairs` are (sender, recipient) clients that exist on the broker with the target's password. A
       client may be the sender of only one pair, and nobody else may read the inboxes. Recipients
@@ -82,6 +82,9 @@ class LoadRun:
     - `burst` is the number of extra messages that `publish_burst` sends at once.
     - `size_bytes` and `xml_senders` are explained in `Bodies` and `routes_of`.
     - Without `read_live`, the inboxes are read only at the end.
+    - `steps` replace `rate` and `count` by several of each, which `start_step` sends in turn. Each
+      pair must then be listed in both directions, and acknowledges the cases that it receives.
+    - `on_records` gets the records that the ledger gets.
     """
 
     def __init__(
@@ -101,10 +104,15 @@ class LoadRun:
         burst: int = 0,
         size_bytes: int = 0,
         xml_senders: float = 0.0,
+        steps: tuple[tuple[float, int], ...] = (),
+        prefetch: int = 300,
+        on_records: Callable[[list[Record]], None] = lambda _: None,
     ) -> None:
-        address = ipaddress.IPv4Address(target.address.host)
-        if not (address.is_loopback or address in BRIDGES):
-            raise ValueError(f"{address} is not a loopback address: a load may not go there")
+        if not all(client.is_bench for pair in pairs for client in pair):
+            address = ipaddress.IPv4Address(target.address.host)
+            if not (address.is_loopback or address in BRIDGES):
+                raise ValueError(f"{address} is not a loopback address: a load may not go there")
+        self._on_records = on_records
         folder.mkdir(parents=True, exist_ok=True)
         name = secrets.token_hex(4)
         mailboxes = mailboxes_of(pairs)
@@ -119,8 +127,8 @@ class LoadRun:
         }
         self.formats = tuple(read_as[queue] for queue in self._inboxes)
         """The format of each inbox, `json` or `xml`, indexed by a journal record's `place`."""
-        # Messages that an earlier run left in an inbox have lower numbers.
-        first = int(time.time()) * NUMBERS_PER_SECOND
+        # Another run has other numbers, whatever its machine's clock says. All have 18 digits.
+        first = (10**7 + secrets.randbelow(9 * 10**7)) * RUN_NUMBERS
         self._send = SendJob(
             target,
             routes,
@@ -137,6 +145,8 @@ class LoadRun:
             first,
             burst,
             size_bytes,
+            steps=steps,
+            arrivals_journal=str(folder / f"{name}.read"),
         )
         reports = {route.sender: route.reports for route in routes}
         home = target.address.vhost
@@ -147,7 +157,14 @@ class LoadRun:
             if client.vhosts and home not in client.vhosts
         }
         self._read = ReadJob(
-            target, reports, mailboxes, self._inboxes, str(folder / f"{name}.read"), vhosts, first
+            target,
+            reports,
+            mailboxes,
+            self._inboxes,
+            self._send.arrivals_journal,
+            vhosts,
+            first,
+            prefetch=prefetch,
         )
         self.journals = Path(self._send.journal), Path(self._read.journal)
         """The senders' and the recipients' journals, complete once all inboxes have been read."""
@@ -193,6 +210,25 @@ class LoadRun:
     def publish_burst(self) -> None:
         """Make the senders publish `burst` extra messages at once. This needs a fixed `rate`."""
         self._sender.send(BURST)
+
+    def start_step(self) -> None:
+        """Make the senders publish the next of the `steps`."""
+        self._sender.send(NEXT_STEP)
+
+    def publish_probes(self) -> None:
+        """Make each sender publish one message of each type. This needs `steps`."""
+        self._sender.send(PROBE)
+
+    @property
+    def processes(self) -> tuple[ChildProcess, ChildProcess]:
+        """The senders' and the recipients' process, once both are started."""
+        assert self._reading is not None
+        return self._sender, self._reading
+
+    def ledger_so_far(self) -> LedgerResult:
+        """Return the ledger's counts. Its `lost` includes the messages that are under way."""
+        self._feed()
+        return self._ledger.verdict()
 
     @property
     def connected(self) -> bool:
@@ -358,12 +394,17 @@ class LoadRun:
             raise error(f"{what} in {seconds:.0f} s: {connected}, {progress.why or 'no reason'}")
 
     def _feed(self) -> None:
-        """Pass the journals' new records to the ledger.
+        """Pass the journals' new records to the ledger, and to `on_records`.
 
-        The senders' journal goes first, or an arrival could look as if nobody had published it.
+        The senders' journal is read last and passed first, so each arrival follows its publish.
         """
-        for process, journal in zip((self._sending, self._reading), self.journals, strict=True):
-            if process is not None and journal.exists():
-                found = list(records(journal, self._fed[journal]))
-                feed(self._ledger, self._clients, self._inboxes, iter(found))
-                self._fed[journal] += len(found) * RECORD_BYTES
+        read = self._new_records(self.journals[1])
+        found = self._new_records(self.journals[0]) + read
+        feed(self._ledger, self._clients, self._inboxes, iter(found))
+        self._ledger.compact()
+        self._on_records(found)
+
+    def _new_records(self, journal: Path) -> list[Record]:
+        found = list(records(journal, self._fed[journal])) if journal.exists() else []
+        self._fed[journal] += len(found) * RECORD_BYTES
+        return found

@@ -14,6 +14,7 @@ import asyncio
 import contextlib
 import gc
 import json
+import math
 import subprocess
 import sys
 import threading
@@ -39,6 +40,10 @@ END: Final = "end"
 """The command to exit immediately."""
 BURST: Final = "burst"
 """The command to publish the job's `burst` messages at once."""
+NEXT_STEP: Final = "next-step"
+"""The command to publish the next of the job's `steps`."""
+PROBE: Final = "probe"
+"""The command that each sender publish one message of each type, in a job with `steps`."""
 
 STATUS_SECONDS: Final = 0.2
 END_SECONDS: Final = 10.0
@@ -75,8 +80,12 @@ class ChildProcess:
         """The counters that the child last reported."""
         self.why = ""
         """The reason why one of the child's connections is down, or "" if all are up."""
+        self.last_cause = ""
+        """The cause in the last error report that the child has read."""
         self.done = False
         """Whether the child has finished all its work."""
+        self.longest_stall_seconds = 0.0
+        """The most by which a line of the child's state was late. The caller may reset it."""
         self._listener_error: Exception | None = None
         with self._errors.open("wb") as errors:
             self._process = subprocess.Popen(
@@ -102,9 +111,14 @@ class ChildProcess:
 
     def _read_states(self) -> None:
         assert self._process.stdout is not None
+        expected_at = math.inf
         for line in self._process.stdout:
+            now = time.monotonic()
+            self.longest_stall_seconds = max(self.longest_stall_seconds, now - expected_at)
+            expected_at = now + STATUS_SECONDS
             state = msgspec.json.decode(line, type=dict[str, int | bool | str])
             self.why = str(state.pop("why"))
+            self.last_cause = str(state.pop("last_cause", ""))
             self.done = bool(state.pop("done"))
             self.counts = Counter({name: int(value) for name, value in state.items()})
 

@@ -50,6 +50,18 @@ def cpu_seconds(pid: int) -> float:
     return sum(process.cpu_seconds for process in tree(pid))
 
 
+def busy_seconds(pid: int) -> float:
+    """Return how long a process's main thread has run or has waited for a core.
+
+    A kernel without scheduler statistics gives only the time that the process has run.
+    """
+    try:
+        running_ns, waiting_ns, _ = (PROC / str(pid) / "schedstat").read_text().split()
+    except OSError:
+        return cpu_seconds(pid)
+    return (int(running_ns) + int(waiting_ns)) / 1e9 or cpu_seconds(pid)
+
+
 def peak_rss_bytes(pid: int) -> int:
     """Return a process's peak resident size (psutil lacks it on Linux), or 0 if it has exited."""
     return int((_line(PROC / str(pid) / "status", "VmHWM") or "0").split()[0]) * 1024

@@ -17,6 +17,7 @@ _REFERENCE: Final = re.compile(
     rb'["<]referencedDistributionID(?:": ?"|>)([^"<]{1,300})_(\d{1,18})["<]'
 )
 _STATUS: Final = re.compile(rb'["<]statusCode(?:": ?|>)(\d{1,9})')
+_CAUSE: Final = re.compile(rb'"errorCause": ?"((?:[^"\\]|\\.)*)|<errorCause>([^<]*)')
 _POSITION: Final = re.compile(rb'["<]geo(?:PositionsUpdate|ResourcesDetails)[" >]')
 _I64: Final = Packer(">q").unpack_from
 
@@ -78,6 +79,13 @@ def read(raw_properties: bytes, body: bytes) -> Arrival | None:
         _integer(raw_properties, "x-delivery-count"),
         _POSITION.search(body) is not None,
     )
+
+
+def cause_of(report: bytes) -> str:
+    """Return the cause that an error report gives, on one line, or ""."""
+    found = _CAUSE.search(report)
+    cause = b"".join(found.groups(b"")) if found else b""
+    return " ".join(cause.decode(errors="replace").replace("\\n", " ").split())
 
 
 def _integer(raw_properties: bytes, name: str) -> int:

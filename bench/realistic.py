@@ -16,6 +16,7 @@ PERCENT_BY_SAMPLE: Final = {
     "rs-sr": 20,  # statuses of vehicles
     "geo-pos": 40,  # positions of vehicles
 }
+MIX: Final = ",".join(f"{sample}={percent}" for sample, percent in PERCENT_BY_SAMPLE.items())
 XML_WRITERS_SHARE: Final = 0.1
 XML_READERS_SHARE: Final = 0.1
 OLDER_VERSION_SHARE: Final = 0.1
@@ -30,7 +31,7 @@ def with_realistic_mix(options: Options) -> Options:
     """
     return replace(
         options,
-        mix=",".join(f"{sample}={percent}" for sample, percent in PERCENT_BY_SAMPLE.items()),
+        mix=MIX,
         xml_senders=XML_WRITERS_SHARE,
         xml_share=XML_READERS_SHARE,
         converted_share=OLDER_VERSION_SHARE,

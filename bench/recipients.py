@@ -16,10 +16,10 @@ from msgspec.structs import replace
 
 from bench.amqp import Address, Publisher, Reader, peek, properties
 from bench.failure import run_with_tasks
-from bench.job import ReadJob
+from bench.job import RUN_NUMBERS, ReadJob
 from bench.journal import NOWHERE, JournalWriter, RecordKind
 from bench.processes import END, FENCE, STATUS_SECONDS, Commands, main, report
-from bench.reading import read
+from bench.reading import cause_of, read
 from router.errors import BrokerError
 from router.names import INBOX_EXCHANGE, PARKED
 from router.tasks import TaskScope
@@ -44,7 +44,9 @@ class Recipients:
         self._journal = JournalWriter(Path(job.journal))
         self._clients = {client: index for index, client in enumerate(job.reports)}
         self._places = {queue: index for index, queue in enumerate(job.inboxes)}
-        self._seen: dict[str, set[int]] = {queue: set() for queue in job.inboxes}
+        self._seen = {queue: bytearray() for queue in job.inboxes}
+        """Eight bytes for each queue entry that was read. A set would take ten times as much."""
+        self._last_cause = ""
         self._breaks: Counter[str] = Counter()
         self._fence = FENCE_BODY + os.urandom(8).hex().encode().join((b'"', b'"}'))
         self._fenced: set[str] = set()
@@ -123,16 +125,17 @@ class Recipients:
         if arrival is None:
             self._note(RecordKind.RECEIVED, NOWHERE, 0, place)
             return
-        if arrival.number < self.job.first_number:
+        if not 0 <= arrival.number - self.job.first_number < RUN_NUMBERS:
             self._counts["leftovers"] += 1
             return
         # A broker that missed an acknowledgement delivers the entry again with `redelivered`, a
         # flag that the hub cannot set. This happens when a node dies with the acknowledgement, or
         # when the recipient's node was frozen for too long.
         seen = self._seen[queue]
-        entry = hash(arrival.entry)
-        kind = RecordKind.REREAD if redelivered and entry in seen else RecordKind.RECEIVED
-        seen.add(entry)
+        entry = hash(arrival.entry).to_bytes(8, signed=True)
+        is_reread = redelivered and seen.rfind(entry) >= 0
+        kind = RecordKind.REREAD if is_reread else RecordKind.RECEIVED
+        seen.extend(entry)
         if (
             kind is RecordKind.RECEIVED
             and arrival.status_code
@@ -140,6 +143,9 @@ class Recipients:
         ):
             kind = RecordKind.REPORTED
             place = arrival.status_code
+            self._last_cause = cause_of(body)
+            # The protocol has no status code of its own for a quota.
+            self._counts["over_quota"] += "your quota" in self._last_cause
         self._note(
             kind,
             self._clients.get(arrival.client, NOWHERE),
@@ -230,6 +236,7 @@ class Recipients:
                 "connected": len(self._connected),
                 "fenced": len(self._fenced),
                 "why": self._why if len(self._connected) < len(self.job.mailboxes) else "",
+                "last_cause": self._last_cause,
                 "done": done,
             }
         )

@@ -14,15 +14,25 @@ from typing import Final, NamedTuple
 from zlib import crc32
 
 from bench.amqp import Publisher, properties
-from bench.bodies import Bodies
+from bench.bodies import Bodies, acknowledging
 from bench.failure import run_with_tasks
 from bench.job import SenderRoute, SendJob
-from bench.journal import NOWHERE, JournalWriter, RecordKind
-from bench.processes import BURST, END, STATUS_SECONDS, STOP, Commands, main, report
+from bench.journal import NOWHERE, RECORD_BYTES, JournalWriter, RecordKind, records
+from bench.processes import (
+    BURST,
+    END,
+    NEXT_STEP,
+    PROBE,
+    STATUS_SECONDS,
+    STOP,
+    Commands,
+    main,
+    report,
+)
 from clientlib.send import CONFIRM_TIMEOUT_SECONDS
 from router.broker.backoff import Backoff
 from router.errors import BrokerError
-from router.names import ENTRANCE
+from router.names import ACK, ENTRANCE
 from router.tasks import TaskScope
 
 TICK_SECONDS: Final = 0.001
@@ -32,6 +42,8 @@ BACK_OFF_MOST_SECONDS: Final = 1.0
 """The longest pause before reconnecting. It is short, to measure how soon the hub is back."""
 NACK_PAUSE_SECONDS: Final = 0.2
 CONNECTING_AT_ONCE: Final = 8
+UNANSWERED_MAX: Final = 1000
+"""The most cases that a client remembers to acknowledge. A mix may have too few RC-REF for all."""
 BURST_ROUNDS: Final = 10
 BURST_SECONDS: Final = 0.1
 """A burst is spread over this time, which is less than the hub needs to forward it."""
@@ -63,6 +75,12 @@ class Sender:
         self.remaining = 0
         """The number of messages left to send in a load without a fixed rate."""
         self.again: deque[UnconfirmedPublish] = deque()
+        self.probes: deque[int] = deque()
+        """The `like` of each probe that is still to be sent."""
+        self.cases_under_way: set[int] = set()
+        self.unanswered: deque[str] = deque(maxlen=UNANSWERED_MAX)
+        """The ids of the cases that this client has received and not acknowledged yet."""
+        self._last_answered = ""
         self._publisher: Publisher[UnconfirmedPublish] | None = None
         self._pump_planned = False
         self._paused_until = 0.0
@@ -137,6 +155,8 @@ class Sender:
         free_slots = self._run.job.window - publisher.in_flight
         while free_slots > 0 and publisher.writable and self._next(publisher):
             free_slots -= 1
+        # The ledger must be able to learn of a publish before it learns of the arrival.
+        self._run.journal.flush()
         publisher.flush()
 
     def _next(self, publisher: Publisher[UnconfirmedPublish]) -> bool:
@@ -146,6 +166,9 @@ class Sender:
             self._publish(publisher, RecordKind.RESENT, note.like, note.due)
         elif self.due:
             self._publish(publisher, RecordKind.PUBLISHED, 0, self.due.popleft())
+        elif self.probes:
+            like = self.probes.popleft()
+            self._publish(publisher, RecordKind.PUBLISHED, like, time.monotonic_ns())
         elif self.remaining:
             self.remaining -= 1
             self._publish(publisher, RecordKind.PUBLISHED, 0, time.monotonic_ns())
@@ -168,6 +191,14 @@ class Sender:
         message = run.bodies.message(
             self._index, route.sender, route.recipient, number, note.like, route.xml, time.time()
         )
+        if message.is_case and run.job.steps:
+            self.cases_under_way.add(number)
+        elif message.kind == ACK:
+            # Without a new case, the acknowledgement is a further one for the last case.
+            if self.unanswered:
+                self._last_answered = self.unanswered.popleft()
+            if self._last_answered:
+                message = acknowledging(message, self._last_answered)
         place = NOWHERE if message.refusal else run.places[route.inboxes[message.kind]]
         raw = properties(message.content_type, message.delivery_mode, f"{route.sender}_{number}")
         digest = 0 if route.converted else crc32(message.body)
@@ -199,6 +230,7 @@ class Load:
             job.seed, job.started, job.mix, job.invalid_share, job.bodies, job.size_bytes,
             xml=any(route.xml for route in job.routes),
         )  # fmt: skip
+        self._model_count = len(self.bodies.one_of_each_model(0))
         self.places: Mapping[str, int] = {queue: index for index, queue in enumerate(job.inboxes)}
         self.connecting = asyncio.Semaphore(CONNECTING_AT_ONCE)
         self.all_connected = asyncio.Event()
@@ -217,7 +249,11 @@ class Load:
     async def _send(self, commands: Commands, tasks: TaskScope) -> None:
         for sender in self.senders:
             tasks.spawn_forever(sender.live())
-        tasks.spawn(self._pace(commands, tasks))
+        if self.job.steps:
+            tasks.spawn(self._follow_steps(commands, tasks))
+            tasks.spawn_forever(self._note_arrived_cases())
+        else:
+            tasks.spawn(self._pace(commands, tasks))
         while not commands.has(END):
             self._report()
             if self._finished(commands):
@@ -247,15 +283,50 @@ class Load:
             self._share_out(job.count or ENDLESS)
             return
         await self.all_connected.wait()
+        await self._send_at(job.rate, job.count or ENDLESS, commands, tasks)
+
+    async def _follow_steps(self, commands: Commands, tasks: TaskScope) -> None:
+        """Send each step, and each round of probes, when the parent asks for it."""
+        steps = probes = 0
+        while not commands.has(STOP):
+            if probes < commands.count(PROBE):
+                probes += 1
+                for index, sender in enumerate(self.senders):
+                    sender.probes.extend(self.bodies.one_of_each_model(index))
+                    sender.plan_pump()
+            elif steps < commands.count(NEXT_STEP):
+                rate, count = self.job.steps[steps]
+                steps += 1
+                await self._send_at(rate, count, commands, tasks)
+            else:
+                await commands.wait(STATUS_SECONDS)
+
+    async def _note_arrived_cases(self) -> None:
+        """Tell each client which cases it has received, so that it acknowledges those."""
+        routes = self.job.routes
+        by_id = {route.sender: sender for route, sender in zip(routes, self.senders, strict=True)}
+        read_bytes = 0
+        while True:
+            await asyncio.sleep(STATUS_SECONDS)
+            for record in records(Path(self.job.arrivals_journal), read_bytes):
+                read_bytes += RECORD_BYTES
+                if record.kind != RecordKind.RECEIVED or record.client == NOWHERE:
+                    continue
+                under_way = self.senders[record.client].cases_under_way
+                if record.number in under_way:
+                    under_way.remove(record.number)
+                    route = routes[record.client]
+                    by_id[route.recipient].unanswered.append(f"{route.sender}_{record.number}")
+
+    async def _send_at(self, rate: float, count: int, commands: Commands, tasks: TaskScope) -> None:
+        """Make `count` messages due by the clock, or fewer if the load is stopped."""
         begun = time.monotonic_ns()
         planned = 0
         bursts = 0
-        interval = 1_000_000_000 / job.rate
-        while not commands.has(STOP) and not (job.count and planned >= job.count):
+        interval = 1_000_000_000 / rate
+        while not commands.has(STOP) and planned < count:
             now = time.monotonic_ns()
-            while (due := begun + int(planned * interval)) <= now and not (
-                job.count and planned >= job.count
-            ):
+            while (due := begun + int(planned * interval)) <= now and planned < count:
                 self._make_due(planned, due)
                 planned += 1
             if bursts < commands.count(BURST):
@@ -293,6 +364,7 @@ class Load:
         report(
             {
                 **{kind.name.lower(): count for kind, count in self.counts.items()},
+                "models": self._model_count,
                 "in_flight": sum(sender.in_flight for sender in senders),
                 "waiting": sum(len(sender.due) + len(sender.again) for sender in senders),
                 "connected": sum(sender.connected for sender in senders),

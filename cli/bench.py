@@ -21,8 +21,10 @@ from bench.chaos.victims import victims_of
 from bench.compare import PLAIN, REALISTIC, Comparison, as_load
 from bench.compare import markdown as comparison_table
 from bench.failure import BenchFailure, LoadError, describe
+from bench.load_test import Plan
 from bench.micro.data_path import SCENARIOS
 from bench.micro.instructions import CountError, compare_with_last_release, count_instructions
+from bench.realistic import MIX as REALISTIC_MIX
 from bench.realistic import with_realistic_mix
 from bench.results import (
     DEFAULT_PREFETCH,
@@ -43,7 +45,8 @@ from bench.sweep import combinations, markdown
 from bench.sweep import sweep as sweep_points
 from bench.tables import round_tables, summary, table, write_page
 from cli.app import add_group
-from cli.parts.fail import fail, failing, tell, when_terminated
+from cli.parts import load_test
+from cli.parts.fail import INCOMPLETE, fail, failing, tell, when_terminated
 from cli.parts.terminal import progress_bar, say
 from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, Shape
 from deploy.local.layout import NODES
@@ -56,8 +59,6 @@ from router.settings.strict import SettingsError
 DEFAULT_RESULTS: Final = Path("bench/results")
 DEFAULT_MESSAGES = 50_000
 DRAIN_ROUNDS = 5
-INCOMPLETE: Final = 3
-"""The exit code of `bench chaos` when a kind of fault went untested; 2 is for usage errors."""
 BENCH_FAILED: Final = 4
 """The exit code when the bench crashed or could not observe the hub; 1 is for the hub's failure."""
 EXPECTED_ERRORS: Final = (
@@ -79,10 +80,6 @@ AGAINST: Final = {
 }
 
 Results = Annotated[Path, typer.Option(help="Folder of the result file.")]
-Rate = Annotated[
-    float,
-    typer.Option(min=0, max=1e6, help="Messages a second; 0 means as fast as the broker confirms."),
-]
 Nodes = Annotated[int, typer.Option(help="Nodes of the broker: 1, or 3 behind a balancer.")]
 Messages = Annotated[
     int, typer.Option(min=100, max=2_000_000, help="Messages measured in each round.")
@@ -96,7 +93,7 @@ def register(app: typer.Typer) -> None:
     add_group(
         app,
         "bench",
-        "Measure the hub on a private broker on this machine.",
+        "Measure the hub on a private broker, or load-test a running hub.",
         run,
         compare,
         sweep,
@@ -107,6 +104,7 @@ def register(app: typer.Typer) -> None:
 
 
 def run(
+    context: typer.Context,
     messages: Annotated[
         int, typer.Option(min=0, max=2_000_000, help="Messages in each round; 0 means 50000.")
     ] = 0,
@@ -118,7 +116,15 @@ def run(
             help="Run the load for this many seconds, instead of a number of messages.",
         ),
     ] = 0.0,
-    rate: Rate = 0.0,
+    rates: Annotated[
+        str,
+        typer.Option(
+            "--rate",
+            metavar="RATE",
+            help="Messages a second; 0 means as fast as the broker confirms. With --hub, rising "
+            "rates such as 100,200,400 each last --seconds.",
+        ),
+    ] = "0",
     prefill: Annotated[
         bool, typer.Option("--prefill", help="Drain a backlog instead of a load.")
     ] = False,
@@ -141,9 +147,10 @@ def run(
     mix: Annotated[
         str,
         typer.Option(
-            help="The messages to send: rc-eda (3.3 KB), first, all, or sample=weight,..."
+            help="The messages to send: rc-eda (3.3 KB), first, all, or sample=weight,... By "
+            "default rc-eda, and with --hub a realistic mix."
         ),
-    ] = "rc-eda",
+    ] = "",
     invalid_share: Annotated[
         float, typer.Option(min=0, max=1, help="Share of invalid messages.")
     ] = 0.0,
@@ -171,12 +178,41 @@ def run(
     ] = "",
     results: Results = DEFAULT_RESULTS,
     nodes: Nodes = 1,
+    hub: load_test.Hubs = None,
+    vhost: load_test.Vhosts = None,
+    ca: load_test.Authority = None,
+    certificate: load_test.Certificate = None,
+    key: load_test.Key = None,
+    p99_ms: load_test.LatencyLimit = 1000.0,
+    wait_seconds: load_test.Wait = 90.0,
 ) -> None:
     """Measure the latency under load, or with --prefill how fast a backlog is drained.
 
     The exit code is 1 if a message was lost, arrived twice without the duplicate flag, or arrived
     out of order. It is 4 if the bench itself failed.
+
+    The load goes to a private broker, unless --hub names a running hub. The exit code is then also
+    1 if a message did not arrive or no rate held, and 3 if no rate held for a reason other than the
+    hub's capacity. See docs/how-to/load-test-your-hub.md.
     """
+    load_test.check_options(context)
+    all_rates = load_test.parse_rates(rates)
+    if hub:
+        with failing(*EXPECTED_ERRORS, prefix="bench run: "), _reporting_own_failure("run"):
+            plan = Plan(
+                rates=all_rates,
+                step_seconds=seconds,
+                p99_limit_ms=p99_ms,
+                wait_seconds=wait_seconds,
+                mix=mix or REALISTIC_MIX,
+                seed=seed,
+            )
+            address = load_test.address_of(hub, vhost or [], ca, certificate, key)
+            load_test.run(address, vhost or [], plan, results)
+    if len(all_rates) > 1:
+        fail("bench run: rising rates need --hub")
+    rate = all_rates[0]
+    mix = mix or "rc-eda"
     routers_alone = invalid_share or xml_share or xml_senders or converted_share
     against = against or (
         "unconverted" if converted_share else "both" if prefill and not routers_alone else "none"

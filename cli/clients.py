@@ -21,6 +21,7 @@ from admin.topology.apply import Options, change
 from admin.topology.blocking import block as block_client
 from admin.topology.blocking import unblock as unblock_client
 from admin.topology.file import first_content, follow
+from bench.clients import BENCH_LOGIN, bench_ids, with_bench_clients
 from cli.app import add_group
 from cli.parts.authority import require_authority_machine
 from cli.parts.fail import fail, failing, tell
@@ -48,7 +49,7 @@ ImportVhosts = Annotated[
     ),
 ]
 Id = Annotated[str, typer.Argument(metavar="ID", help="The client's id.")]
-Ids = Annotated[list[str], typer.Argument(metavar="ID...", help="The ids of the clients.")]
+Ids = Annotated[list[str] | None, typer.Argument(metavar="ID...", help="The ids of the clients.")]
 Vhosts = Annotated[
     list[str] | None,
     typer.Option(
@@ -72,7 +73,7 @@ def register(app: typer.Typer) -> None:
 
 
 def add(
-    id: Id,
+    id: Annotated[str, typer.Argument(metavar="ID", help="The client's id.")] = "",
     vhost: Vhosts = None,
     editor: Annotated[str, typer.Option(help="The vendor of the client's software.")] = "",
     format: Annotated[
@@ -107,6 +108,14 @@ def add(
             metavar="DIR", help="Write everything that the client's vendor needs into this folder."
         ),
     ] = None,
+    bench: Annotated[
+        int | None,
+        typer.Option(
+            metavar="N",
+            help="Instead of ID, add N test clients for `hubex bench run --hub`, with one login "
+            f"(by default {BENCH_LOGIN}).",
+        ),
+    ] = None,
     config: ConfigFile = None,
 ) -> None:
     """Add a client to the hub, with its queues, broker user and rights.
@@ -121,6 +130,12 @@ def add(
     naming and the routes stay (see `hubex clients move`). A new client with several vhosts of one
     perimeter receives on the first of them.
     """
+    if bench is not None:
+        if id or editor or format or naming or kit:
+            fail("clients add: --bench goes only with --vhost and --login")
+        return _add_bench_clients(bench, vhost or [], login or [BENCH_LOGIN], config)
+    if not id:
+        fail("clients add: give the client's ID")
     with _failing():
         settings = settings_of(config)
         if kit is not None:
@@ -176,6 +191,24 @@ def add(
             )
 
 
+def _add_bench_clients(
+    count: int, vhosts: list[str], logins: list[str], config: Path | None
+) -> None:
+    with _failing():
+        settings = settings_of(config)
+
+        def changed(before: Version | None) -> Content:
+            content = completed(first_content(settings, before), before)
+            _check_known(content, vhosts)
+            return with_bench_clients(content, count, vhosts, logins, settings.hub.id)
+
+        facts: dict[str, AuditFact] = {"bench": count, "vhosts": vhosts, "logins": logins}
+        options = Options("clients add", facts)
+        done = change(settings, management_of(settings), changed, options, say)
+        follow(settings, done, bench_ids(done.version.content), tell)
+    say(f"`hubex bench run --hub` can use {count} clients, with the certificate of {logins[0]}.")
+
+
 def move(
     id: Id,
     to: Annotated[
@@ -211,7 +244,17 @@ def move(
         move_client(settings, management_of(settings), id, to, away_from, force, say)
 
 
-def remove(ids: Ids, force: Force = False, config: ConfigFile = None) -> None:
+def remove(
+    ids: Ids = None,
+    force: Force = False,
+    bench: Annotated[
+        bool,
+        typer.Option(
+            "--bench", help="Instead of ID, remove the bench's clients and their messages."
+        ),
+    ] = False,
+    config: ConfigFile = None,
+) -> None:
     """Remove clients from the hub at once.
 
     The clients lose their rights and connections, and nothing new is sent to them. Messages that
@@ -221,18 +264,21 @@ def remove(ids: Ids, force: Force = False, config: ConfigFile = None) -> None:
     If one id is unknown, no client is removed. A client whose inboxes hold messages is kept, and
     the exit code is then 2.
     """
+    if bench == bool(ids):
+        fail("clients remove: give either the clients' ids or --bench")
     with _failing():
         settings = settings_of(config)
+        leaving = ids or bench_ids(asyncio.run(directory_in_force(settings)).content)
 
         def changed(before: Version | None) -> Content:
             content = first_content(settings, before)
             gone = before.removed_at if before else {}
-            return replace(content, clients=without_clients(content.clients, ids, gone))
+            return replace(content, clients=without_clients(content.clients, leaving, gone))
 
-        facts: dict[str, AuditFact] = {"client": ids}
+        facts: dict[str, AuditFact] = {"client": leaving}
         api = management_of(settings)
-        done = change(settings, api, changed, Options("clients remove", facts, force), say)
-        follow(settings, done, ids, tell)
+        done = change(settings, api, changed, Options("clients remove", facts, force or bench), say)
+        follow(settings, done, leaving, tell)
         if done.kept:
             fail(f"{'; '.join(map(str, done.kept))}; `--force` sends them back")
 

@@ -32,7 +32,7 @@ def directory_faults(
     """
     ids = {client.id for client in content.clients}
     removed = {
-        each.client.id: replace(each.client, speaks_for=())
+        each.client.id: replace(each.client, speaks_for=(), logins=())
         for each in former
         if each.client.id not in ids
     }

@@ -16,6 +16,7 @@ from router.broker.queues import (
     DIRECTORY_STREAM,
     EVENTS_STREAM,
     FANOUT_QUEUES,
+    bench_policy,
     directory_copy_policy,
     hub_exchanges,
     hub_policies,
@@ -139,6 +140,7 @@ def desired_vhost(
     # A removed client keeps its dispatch queue, so that the messages that it has sent are still
     # delivered or reported.
     dispatch_queues = tuple(client.dispatch_queue for client in (*here, *removed))
+    has_bench = any(client.is_bench for client in (*here, *removed))
     vhosts = len(version.content.vhosts)
     inboxes = (inbox for client in (*here, *former) for inbox in client.inboxes)
     return DesiredVhost(
@@ -159,6 +161,7 @@ def desired_vhost(
             )
         ),
         policies=(
+            *([bench_policy(config)] if has_bench else []),
             *overriding_policies(config, vhosts, here),
             *hub_policies(config, vhosts, can_delay),
         ),

@@ -11,6 +11,8 @@ import typer
 from cli.parts.terminal import say
 from router.settings.strict import SettingsError
 
+INCOMPLETE = 3
+"""The exit code of a bench that found no fault, but could not test all that it was asked to."""
 INTERRUPTED = 130
 
 

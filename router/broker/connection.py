@@ -46,6 +46,7 @@ RPC_TIMEOUT_SECONDS: Final = 10.0
 """The time allowed for a call such as opening a channel. A healthy node needs milliseconds."""
 STEADY_SECONDS: Final = 2.0
 """A connection that has failed counts as working again when it has stayed open for this long."""
+VHOST_REFUSED: Final = "the broker refuses the vhost: not there, or the user may not enter it"
 MAX_WHY_CHARACTERS: Final = 200
 """The length to which the description of a connection error is cut."""
 
@@ -157,9 +158,7 @@ class Link:
             raise BrokerError(f"the broker takes no login by {how}") from error
         except InvalidFrameError as error:
             # While connecting, aiormq checks the type of the answer to `connection.open` only.
-            raise BrokerError(
-                "the broker refuses the vhost: not there, or the user may not enter it"
-            ) from error
+            raise BrokerError(VHOST_REFUSED) from error
         except AMQPConnectionError as error:
             where = host_and_port(self._url.host or "", self._url.port or 0)
             tls_failure = tls_reason(error)

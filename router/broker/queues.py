@@ -274,6 +274,18 @@ def overriding_policies(config: Config, vhosts: int, clients: Iterable[Client]) 
     yield replace(policy, priority=PRIORITY + 1)
 
 
+def bench_policy(config: Config) -> Policy:
+    """Return the policy of the dispatch queues and inboxes of the bench's clients.
+
+    What a load test leaves behind is dropped. As dead letters, it would delay the reports about
+    real messages.
+    """
+    pattern = rf"^(dispatch\.)?{names.escape(names.BENCH_PREFIX)}"
+    expiry = {"message-ttl": names.BENCH_TTL_MS}
+    policy = _queue_policy("bench", pattern, config.topology.inbox_max_bytes, **expiry)
+    return replace(policy, priority=PRIORITY + 1)
+
+
 def has_nack_delay(policies: Iterable[Policy]) -> bool:
     """Return whether one of the hub's own among a broker's policies delays nacked messages."""
     own = (policy for policy in policies if policy.name.startswith(POLICY_PREFIX))

@@ -15,6 +15,7 @@ from datetime import UTC, datetime
 
 import msgspec
 
+from router.names import BENCH_PREFIX
 from router.observe.crash_output import traceback_of
 from router.observe.events import Event, MessageEvent, Notice, constants
 from router.observe.sink import Sink
@@ -121,11 +122,14 @@ class EventLog:
         pending = self._pending.copy()
         del self._pending[: len(pending)]  # another thread may have added to them meanwhile
         lines = self._encoded(pending)
+        # A load test's events would push those of real clients out of the stream and the watch.
         self._tee(
             [
                 line
                 for line, event in zip(lines, pending, strict=True)
-                if line and type(event) is MessageEvent
+                if line
+                and type(event) is MessageEvent
+                and not event.client.startswith(BENCH_PREFIX)
             ]
         )
         chunk = b"".join(lines)

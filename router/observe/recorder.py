@@ -128,7 +128,8 @@ class Recorder:
         """Set the clients of the whole hub. Call this whenever the directory changes."""
         clients = tuple(clients)
         self._tallies.know(clients)
-        self._test_clients = {client.id for client in clients if client.test}
+        # The copies of a load test would push those of the vendors' tests out of their queue.
+        self._test_clients = {each.id for each in clients if each.test and not each.is_bench}
 
     def received(self, delivery: Delivery, wall: float) -> None:
         """Count a delivery that was just decided, and write or defer its `received` event.

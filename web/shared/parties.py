@@ -175,7 +175,10 @@ class Parties:
                 client,
                 vhost.name,
                 vhost.pack,
-                client.test and vhost.name in ihm.vhosts and client_id not in ihm.robots,
+                client.test
+                and not client.is_bench
+                and vhost.name in ihm.vhosts
+                and client_id not in ihm.robots,
             )
             for client in content.clients
             for vhost in content.vhosts

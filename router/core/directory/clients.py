@@ -130,6 +130,11 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     def is_health(self) -> bool:
         return self.is_of(names.HEALTH_PREFIX)
 
+    @cached_property
+    def is_bench(self) -> bool:
+        """Whether this is a client of `hubex bench run --hub`."""
+        return self.id.startswith(names.BENCH_PREFIX)
+
     def is_of(self, force: str) -> bool:
         """Return whether the client belongs to the force with this id prefix (`fr.health.`)."""
         return f"{self.force}." == force if self.force else self.id.startswith(force)
@@ -167,8 +172,11 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     def may_exchange_with(self, other: "Client") -> bool:
         """Return whether messages may pass between the two clients (docs/protocol.md#test-clients).
 
-        A test client and a real client may exchange messages only if `real_peers` allows it.
+        A test client and a real client may exchange messages only if `real_peers` allows it. The
+        bench's clients exchange messages only with each other.
         """
+        if self.is_bench != other.is_bench:
+            return False
         if self.test == other.test:
             return True
         return other.id in self.real_peers if self.test else self.id in other.real_peers
@@ -292,15 +300,17 @@ def faults_of(clients: Iterable[Client], ids: IdRules = USUAL_IDS) -> tuple[Dire
         *_shared_prefixes(clients),
         *_faults_of_real_peers(clients),
         *_faults_of_logins(clients),
+        *_faults_of_bench_clients(clients),
     )
 
 
 def _faults_of_id(client_id: str, ids: IdRules) -> Iterable[DirectoryFault]:
+    is_well_formed = ID_PATTERN.fullmatch(client_id.removeprefix(names.BENCH_PREFIX))
     if not client_id or _CONTROL.search(client_id):
         yield DirectoryFault(
             client_id, Rule.CHARACTERS, "an id is not empty and has no blank or control character"
         )
-    elif not ID_PATTERN.fullmatch(client_id) and client_id not in ids.extra_ids:
+    elif not is_well_formed and client_id not in ids.extra_ids:
         yield DirectoryFault(
             client_id,
             Rule.CHARACTERS,
@@ -392,6 +402,29 @@ def _faults_of_real_peers(clients: tuple[Client, ...]) -> Iterable[DirectoryFaul
                 yield DirectoryFault(
                     client.id, Rule.REAL_PEERS, f"real_peers has {peer!r}, which is no client"
                 )
+
+
+def _faults_of_bench_clients(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
+    """Yield an error for each way in which a load test could touch another client.
+
+    The broker limits and disconnects a login as a whole, so the bench shares none with real clients.
+    """
+    real_logins = {login for client in clients if not client.test for login in client.users}
+    for client in clients:
+        other_names = (client.key, *client.speaks_for, *client.real_peers)
+        if client.is_bench:
+            is_allowed = client.test and not any(other_names)
+        else:
+            is_allowed = not any(f"{name}.".startswith(names.BENCH_PREFIX) for name in other_names)
+        if not is_allowed:
+            detail = (
+                f"the names {names.BENCH_PREFIX}* are only for the ids of the bench's test "
+                "clients, which have no key, speaks_for or real_peers"
+            )
+            yield DirectoryFault(client.id, Rule.RESERVED, detail)
+        elif client.is_bench and real_logins.intersection(client.users):
+            detail = "its login is also a real client's: the bench needs a certificate of its own"
+            yield DirectoryFault(client.id, Rule.LOGIN, detail)
 
 
 def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:

@@ -191,6 +191,10 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "or ask the operator to allow this"
         " pair (real_peers).",
     ),
+    "bench_only": (
+        "Les clients d'un test de charge n'échangent qu'entre eux : vérifiez le destinataire.",
+        "The clients of a load test exchange messages only with each other: check the recipient.",
+    ),
     "no_inbox": (
         "Le destinataire n'a pas de file {queue} sur ce hub.",
         "The recipient has no queue {queue} on this hub.",

@@ -628,6 +628,8 @@ def refused_sandbox(client: Client, reader: Client) -> Refusal | None:
     """Return a refusal if a test client and a real client may not exchange this message."""
     if client.may_exchange_with(reader):
         return None
+    if client.is_bench or reader.is_bench:
+        return Refusal(Code.UNROUTABLE_MESSAGE, cause("bench_only"))
     if client.test:
         return Refusal(
             Code.UNROUTABLE_MESSAGE, cause("test_to_real", client=client.id, reader=reader.id)

@@ -64,7 +64,11 @@ class Following:
         clients = {client for guest in self._access.guests() for client in guest.clients}
         for vhost in self._parties.config.ihm.vhosts:
             directory = await self._parties.directory(vhost)
-            clients |= {client.id for client in directory.by_id.values() if client.test}
+            clients |= {
+                client.id
+                for client in directory.by_id.values()
+                if client.test and not client.is_bench
+            }
         return clients
 
     def _set_error(self, reason: str) -> None:

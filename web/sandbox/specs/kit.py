@@ -150,7 +150,11 @@ def robot_for(config: Config, directory: Directory, client: Client) -> str:
     client must be allowed to write to the robot. A robot on the client's own vhost is preferred.
     """
     routes = filter(None, map(directory.route, config.ihm.robots))
-    played = (route for route in routes if route.reader.test and route.vhost in config.ihm.vhosts)
+    played = (
+        route
+        for route in routes
+        if route.reader.test and not route.reader.is_bench and route.vhost in config.ihm.vhosts
+    )
     usable = [
         route
         for route in played

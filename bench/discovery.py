@@ -1,0 +1,71 @@
+"""Checks the way into a running hub, and finds the bench's clients there, with a client's rights."""
+
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from aiormq.exceptions import ChannelAccessRefused, ChannelNotFoundEntity
+from cryptography.x509 import NameOID
+from msgspec.structs import replace
+
+from bench.amqp import Address
+from bench.clients import CLIENTS_MAX, bench_client, reads_second_vhost
+from bench.failure import LoadError
+from clientlib.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, Login, connected, refusals
+from router.core.directory.clients import Client
+from router.names import INFO
+from router.settings.tls import PkiError, TlsFiles, read_certificates
+
+
+async def find_clients(address: Address, vhosts: Sequence[str]) -> list[Client]:
+    """Return the bench's clients, each with the one vhost in which it receives.
+
+    Every address is tried. Raises LoadError or SettingsError, with one sentence for the operator.
+    """
+    try:
+        login = _login(address)
+        for host, port in address.alternatives:
+            async with connected(replace(login, host=host, port=port)):
+                pass
+        indices = await _present(login, range(CLIENTS_MAX), at_least=2)
+        vhost_of = dict.fromkeys(indices, address.vhost)
+        for vhost in vhosts[1:]:
+            readers = list(filter(reads_second_vhost, indices))
+            await _present(replace(login, vhost=vhost), readers, at_least=len(readers))
+            vhost_of |= dict.fromkeys(readers, vhost)
+    except (BrokerRefusal, PkiError) as error:
+        raise LoadError(str(error)) from None
+    return [replace(bench_client(index), vhosts=(vhost,)) for index, vhost in vhost_of.items()]
+
+
+def _login(address: Address) -> Login:
+    read_certificates(Path(address.ca_file))  # `TlsFiles` would blame a setting for this file
+    tls = TlsFiles("--certificate", address.ca_file, address.certificate_file, address.key_file)
+    subject = read_certificates(Path(address.certificate_file))[0].subject
+    user = ",".join(str(name.value) for name in subject.get_attributes_for_oid(NameOID.COMMON_NAME))
+    return Login(address.host, address.port, address.vhost, user, "", name="hubex bench", tls=tls)
+
+
+async def _present(login: Login, indices: Iterable[int], at_least: int) -> list[int]:
+    """Return the indices up to the first client whose inboxes the login may not read."""
+    found = []
+    async with connected(login) as connection, refusals(login):
+        channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS)
+        for index in indices:
+            inbox = bench_client(index).inbox(INFO)
+            try:
+                queue = await channel.queue_declare(
+                    inbox, passive=True, timeout=RPC_TIMEOUT_SECONDS
+                )
+                if queue.consumer_count:
+                    raise LoadError(f"{inbox} already has a reader: is another load test running?")
+                # Before RabbitMQ 4.2.7, a passive declaration needs no permission.
+                await channel.basic_get(inbox, no_ack=True, timeout=RPC_TIMEOUT_SECONDS)
+            except (ChannelAccessRefused, ChannelNotFoundEntity):
+                break
+            found.append(index)
+    if len(found) < at_least:
+        raise LoadError(
+            f"vhost {login.vhost!r} lacks the bench's clients for the certificate of {login.user!r}: "
+            "add them with `hubex clients add --bench`, and name the vhosts in the same order here"
+        )
+    return found
