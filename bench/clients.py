@@ -16,7 +16,7 @@ from router.names import BENCH_PREFIX
 BENCH_LOGIN: Final = "hubex-bench"
 BENCH_GROUP: Final = "hubex-bench"
 CLIENTS_MAX: Final = 100
-"""With this many, the login's permissions and its bytes in flight stay within the broker's limits."""
+"""With this many, the login's permissions and bytes in flight stay within the broker's limits."""
 ONE_IN: Final = 10
 """One client in ten reads XML, and another reads the second vhost, as in `bench.realistic`."""
 

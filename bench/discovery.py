@@ -1,4 +1,4 @@
-"""Checks the way into a running hub, and finds the bench's clients there, with a client's rights."""
+"""Checks the way into a running hub, and finds the bench's clients, with a client's rights."""
 
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -65,7 +65,7 @@ async def _present(login: Login, indices: Iterable[int], at_least: int) -> list[
             found.append(index)
     if len(found) < at_least:
         raise LoadError(
-            f"vhost {login.vhost!r} lacks the bench's clients for the certificate of {login.user!r}: "
+            f"vhost {login.vhost!r} lacks the bench's clients for the login {login.user!r}: "
             "add them with `hubex clients add --bench`, and name the vhosts in the same order here"
         )
     return found

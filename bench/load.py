@@ -34,7 +34,6 @@ IDLE_SECONDS: Final = 1.2
 """The pause between two idle checks: longer than the statistics interval of a local broker."""
 LEDGER_SECONDS: Final = 0.5
 """The pause between two readings of the journals, each of which walks over all publishes."""
-NUMBERS_PER_SECOND: Final = 1_000_000
 
 
 class Progress(NamedTuple):
@@ -181,7 +180,7 @@ class LoadRun:
         for process in (self._sending, self._reading):
             if process is not None:
                 process.end()
-        if isinstance(error, Exception):
+        if error is not None:
             self._feed()
             error.add_note(incomplete_ledger(self._ledger.verdict()))
 

@@ -20,7 +20,6 @@ from bench.amqp import Publisher, Reader, properties
 from bench.bodies import Bodies
 from bench.failure import BenchFailure, LoadError
 from bench.job import SenderRoute, Target
-from bench.load import NUMBERS_PER_SECOND
 from bench.reading import read
 from router.errors import BrokerError
 from router.names import ENTRANCE, KINDS, MESSAGE, SHARD_EXCHANGE, dispatch_queue
@@ -34,8 +33,8 @@ BACK: Final = 1
 STORE_SECONDS: Final = 60.0
 BATCH: Final = 200
 """The number of run-up messages in flight on one connection: 660 KB of 3.3 KB bodies."""
-EARLIER_SECONDS: Final = 86_400
-"""Markers are numbered as if sent this much earlier, so their ids differ from the load's."""
+NUMBERS_PER_SECOND: Final = 1_000_000
+"""Markers are numbered by the clock, which gives them fewer digits than the load's messages."""
 
 
 class Moment(NamedTuple):
@@ -85,7 +84,7 @@ class Markers:
         self._routes = routes
         self._bodies = bodies
         self._run_up = run_up // len(routes)
-        self._first = (int(time.time()) - EARLIER_SECONDS) * NUMBERS_PER_SECOND
+        self._first = int(time.time()) * NUMBERS_PER_SECOND
         self._fronts: set[str] = set()
         self._backs: set[str] = set()
         self._arrived = self._arrived_before = 0

@@ -43,6 +43,7 @@ class Recipients:
         self.job = job
         self._journal = JournalWriter(Path(job.journal))
         self._clients = {client: index for index, client in enumerate(job.reports)}
+        self._numbers = range(job.first_number, job.first_number + RUN_NUMBERS)
         self._places = {queue: index for index, queue in enumerate(job.inboxes)}
         self._seen = {queue: bytearray() for queue in job.inboxes}
         """Eight bytes for each queue entry that was read. A set would take ten times as much."""
@@ -125,7 +126,7 @@ class Recipients:
         if arrival is None:
             self._note(RecordKind.RECEIVED, NOWHERE, 0, place)
             return
-        if not 0 <= arrival.number - self.job.first_number < RUN_NUMBERS:
+        if arrival.number not in self._numbers:
             self._counts["leftovers"] += 1
             return
         # A broker that missed an acknowledgement delivers the entry again with `redelivered`, a
@@ -224,7 +225,7 @@ class Recipients:
             if (
                 arrival is not None
                 and arrival.client in self._clients
-                and arrival.number >= self.job.first_number
+                and arrival.number in self._numbers
             ):
                 self._note(RecordKind.PARKED, self._clients[arrival.client], arrival.number, 0)
 

@@ -70,6 +70,8 @@ class Bench:
     def __init__(self, cluster: LocalCluster, folder: Path, options: Options, say: Say) -> None:
         self.folder = folder
         self.options = options
+        self.so_far: list[Result] = []
+        """The results with the rounds that have finished, for a run that is interrupted."""
         self._say = say
         self._finished_rounds = 0
         self._broker_pids = tuple(cluster.status().pids.values())
@@ -141,18 +143,21 @@ class Bench:
     def _result(self, command: str, rounds: Callable[[], Iterable[Round]]) -> Result:
         load_before = load_average()
         started = time.strftime("%Y-%m-%dT%H:%M:%S%z")
-        found = tuple(rounds())
         machine = describe_machine(self.hub.versions())
         count = len(self._bodies.templates)
-        return Result(
+        result = Result(
             command=command,
             started=started,
             options=self.options,
             body_bytes_mean=sum(len(self._body(number)) for number in range(count)) / count,
             machine=machine,
             load_before=load_before,
-            rounds=found,
+            rounds=(),
         )
+        self.so_far.append(result)
+        for each in rounds():
+            result = self.so_far[-1] = replace(result, rounds=(*result.rounds, each))
+        return result
 
     def _rounds(self, finished: Finished) -> Iterator[Round]:
         forwarders = [self._forwarder(name) for name in self.options.forwarders]

@@ -1,6 +1,6 @@
 """Follows each message of a running load from when it was due until it arrives. Does no I/O.
 
-Only the messages under way take memory. A message that was resent counts once, by its first arrival.
+Only the messages under way take memory. A resent message counts once, by its first arrival.
 """
 
 from collections.abc import Iterable

@@ -10,7 +10,7 @@ from bench.ledger import DEAD_LETTERED, FAULTS, LedgerResult
 from bench.load_result import Bound, Step
 
 BUSY_SHARE: Final = 0.85
-"""A process that runs or waits for a core for this share of the time builds up queues of its own."""
+"""A process that runs or waits for a core for this share of the time builds up its own queues."""
 _FAULT_WORDS: Final = {
     "lost": "lost",
     "unmarked_duplicates": "duplicated without the duplicate flag",

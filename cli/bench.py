@@ -46,7 +46,7 @@ from bench.sweep import sweep as sweep_points
 from bench.tables import round_tables, summary, table, write_page
 from cli.app import add_group
 from cli.parts import load_test
-from cli.parts.fail import INCOMPLETE, fail, failing, tell, when_terminated
+from cli.parts.fail import INCOMPLETE, INTERRUPTED, fail, failing, tell, when_terminated
 from cli.parts.terminal import progress_bar, say
 from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, Shape
 from deploy.local.layout import NODES
@@ -255,8 +255,13 @@ def run(
         size_bytes=size,
         nodes=nodes,
     )
-    with _broker("run", _shape("run", options)) as (broker, folder, console):
-        found = Bench(broker, folder, options, console).run(console.finished)
+    with (
+        _result_if_interrupted("run", results) as benches,
+        _broker("run", _shape("run", options)) as (broker, folder, console),
+    ):
+        bench = Bench(broker, folder, options, console)
+        benches.append(bench)
+        found = bench.run(console.finished)
         path = write(found, results)
         page = write_page(found, path)
     written = f"written: {path}" + (f" and {page}" if page else "")
@@ -297,9 +302,11 @@ def compare(
         nodes=nodes,
     )
     comparisons = []
-    if ROUTER in chosen:
-        comparisons.append(_compare_on(REALISTIC, with_realistic_mix(plain), rate, seconds))
-    comparisons.append(_compare_on(PLAIN, plain, rate, seconds))
+    with _result_if_interrupted("compare", results) as benches:
+        if ROUTER in chosen:
+            realistic = with_realistic_mix(plain)
+            comparisons.append(_compare_on(REALISTIC, realistic, rate, seconds, benches))
+        comparisons.append(_compare_on(PLAIN, plain, rate, seconds, benches))
 
     measured = tuple(result for each in comparisons for result in (each.drains, each.load))
     found = ResultSet(command="compare", started=measured[0].started, results=measured)
@@ -312,12 +319,15 @@ def compare(
     _end(lines, 1 if found.faults else 0)
 
 
-def _compare_on(traffic: str, options: Options, rate: float, seconds: float) -> Comparison:
+def _compare_on(
+    traffic: str, options: Options, rate: float, seconds: float, benches: list[Bench]
+) -> Comparison:
     """Start a broker for one kind of traffic, and measure a backlog and a steady load on it."""
     with _broker("compare", _shape("compare", options)) as (broker, folder, console):
         say(f"{traffic} traffic", err=True)
         variants = (options, as_load(options, rate, seconds))
         bench = Bench(broker, folder, options, console)
+        benches.append(bench)
         drains, load = bench.run_each(variants, console.finished, "compare")
     return Comparison(traffic, drains, load)
 
@@ -534,20 +544,39 @@ def _broker(
 
 
 @contextmanager
+def _result_if_interrupted(command: str, folder: Path) -> Iterator[list[Bench]]:
+    """Yield a list for the command's benches. On a signal, give the rounds that they finished."""
+    benches: list[Bench] = []
+    try:
+        yield benches
+    except (SystemExit, typer.Exit) as end:
+        if isinstance(end, SystemExit) or end.exit_code == INTERRUPTED:
+            measured = tuple(each for bench in benches for each in bench.so_far if each.rounds)
+            say(f"interrupted; finished rounds: {sum(len(each.rounds) for each in measured)}")
+            for result in measured:
+                say("\n".join((*round_tables(result), *summary(result))))
+            if measured:
+                name = f"{command}-interrupted"
+                found = ResultSet(command=name, started=measured[0].started, results=measured)
+                say(f"written: {write(found, folder)}")
+        raise
+
+
+@contextmanager
 def _reporting_own_failure(command: str) -> Iterator[None]:
     """Print the ledger that an error carries, and end the command if the bench is to blame."""
     try:
         yield
     except typer.Exit:
         raise
-    except Exception as error:
+    except BaseException as error:
         for note in getattr(error, "__notes__", ()):
             say(note)
         if isinstance(error, BenchFailure):
             tell(f"bench {command}: the bench itself failed: {error}")
             if error.hub_faults:
                 _end([f"BROKEN before that: {'; '.join(error.hub_faults)}"], 1)
-        elif isinstance(error, EXPECTED_ERRORS):
+        elif isinstance(error, (*EXPECTED_ERRORS, KeyboardInterrupt, SystemExit)):
             raise
         else:
             traceback.print_exc()

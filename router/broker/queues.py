@@ -18,7 +18,7 @@ from router.settings.sections import MIB
 
 POLICY_PREFIX: Final = "hub-"
 PRIORITY: Final = 100
-"""The priority of the hub's policies. Only `overriding_policies` have a higher priority.
+"""The priority of the hub's policies. Only `overriding_policies` and `bench_policy` are higher.
 
 Policies that others set must have a lower priority.
 """

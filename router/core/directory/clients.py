@@ -407,7 +407,7 @@ def _faults_of_real_peers(clients: tuple[Client, ...]) -> Iterable[DirectoryFaul
 def _faults_of_bench_clients(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
     """Yield an error for each way in which a load test could touch another client.
 
-    The broker limits and disconnects a login as a whole, so the bench shares none with real clients.
+    The broker limits and disconnects a login as a whole, so real clients may not share the bench's.
     """
     real_logins = {login for client in clients if not client.test for login in client.users}
     for client in clients:

@@ -195,6 +195,15 @@ def test_the_launcher_reports_a_missing_rabbitmq_for_commands_that_start_a_broke
     assert done.stderr.splitlines()[-1] == "hubex: RabbitMQ is not installed"
 
 
+@pytest.mark.parametrize("hub", ["--hub a", "--hub=a"])
+def test_the_launcher_needs_no_rabbitmq_and_no_tools_to_load_a_running_hub(
+    run: Run, hub: str
+) -> None:
+    done = run("bench", "run", *hub.split(), NO_BROKER="1")
+    assert done.returncode == 0
+    assert "tests and benches" not in done.stderr
+
+
 def test_the_launcher_suggests_a_docker_command_when_rabbitmq_is_missing(
     run: Run, checkout: Path
 ) -> None:
