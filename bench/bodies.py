@@ -18,6 +18,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from bench.templates import Sample, fill, grow, load_samples
+from router.conversions.convert import Conversion, Side
+from router.conversions.refusals import NotConvertible
+from router.conversions.rules import load_rules
 from router.names import INFO, KIND_OF_DISTRIBUTION
 from router.settings.pack_folders import shipped_packs
 from validators import load_pack
@@ -107,7 +110,8 @@ class Bodies:
 
     `started` (epoch seconds) is the default dateTimeSent. A body smaller than `size_bytes` is
     padded in a free-text field, if it has one. With `xml`, each message is also available as XML.
-    Raises ValueError for a mix with an unknown sample.
+    `pack` is the shipped version of the models in which they are written. Raises ValueError for a
+    mix with a sample that is unknown, or that this version lacks.
     """
 
     def __init__(
@@ -119,14 +123,17 @@ class Bodies:
         count: int = BODIES_MIN,
         size_bytes: int = 0,
         xml: bool = False,
+        pack: str = PACK.name,
     ) -> None:
         self._seed = seed
         self._started = int(started)
         self._invalid_share = invalid_share
         self.templates = make_templates(seed, started, mix, count, size_bytes)
+        if pack != PACK.name:
+            self.templates = _converted(self.templates, pack)
         self._as_xml: list[Template] = []
         if xml:
-            write = load_pack(PACK).xml.write_message
+            write = load_pack(shipped_packs() / pack).xml.write_message
             self._as_xml = [replace(each, body=write(each.body)) for each in self.templates]
 
     def message(
@@ -194,6 +201,20 @@ def make_templates(
     names = chance.choices(list(weights), list(weights.values()), k=count)
     seen: set[bytes] = set()
     return tuple(_distinct(samples[name], started, chance, seen, size_bytes) for name in names)
+
+
+def _converted(templates: Iterable[Template], pack: str) -> tuple[Template, ...]:
+    """Rewrite the templates for an older version of the models. Raises ValueError."""
+    rules = load_rules(shipped_packs())
+    target = load_pack(shipped_packs() / pack)
+    convert = Conversion(rules, Side(PACK.name), Side(pack), target, load_pack(PACK)).convert
+    converted = []
+    for template in templates:
+        try:
+            converted.append(replace(template, body=convert(template.body).messages[0]))
+        except NotConvertible:
+            raise ValueError(f"the mix's {template.model} cannot be written in {pack}") from None
+    return tuple(converted)
 
 
 def _distinct(

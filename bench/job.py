@@ -6,6 +6,7 @@ from typing import Final
 from msgspec import Struct
 
 from bench.amqp import Address
+from bench.bodies import PACK
 from router.core.directory.clients import Client, Format
 from router.names import INFO, KINDS
 
@@ -64,6 +65,7 @@ class SendJob(Struct, frozen=True):
     first_number: int = 1
     burst: int = 0
     size_bytes: int = 0
+    pack: str = PACK.name
     steps: tuple[tuple[float, int], ...] = ()
     arrivals_journal: str = ""
     """The recipients' journal, from which a load with `steps` learns what to acknowledge."""

@@ -19,7 +19,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple, Self
 
-from bench.bodies import BODIES_MIN, HEADLINE
+from bench.bodies import BODIES_MIN, HEADLINE, PACK
 from bench.failure import BenchFailure, LoadError, incomplete_ledger
 from bench.job import RUN_NUMBERS, ReadJob, SendJob, Target, inboxes_of, mailboxes_of, routes_of
 from bench.journal import RECORD_BYTES, Record, feed, records
@@ -79,7 +79,7 @@ class LoadRun:
       fast as confirms come, with `window` messages in flight.
     - `count` is the total number of messages. With 0, sending goes on until `finish`.
     - `burst` is the number of extra messages that `publish_burst` sends at once.
-    - `size_bytes` and `xml_senders` are explained in `Bodies` and `routes_of`.
+    - `size_bytes`, `pack` and `xml_senders` are explained in `Bodies` and `routes_of`.
     - Without `read_live`, the inboxes are read only at the end.
     - `steps` replace `rate` and `count` by several of each, which `start_step` sends in turn. Each
       pair must then be listed in both directions, and acknowledges the cases that it receives.
@@ -103,6 +103,7 @@ class LoadRun:
         burst: int = 0,
         size_bytes: int = 0,
         xml_senders: float = 0.0,
+        pack: str = PACK.name,
         steps: tuple[tuple[float, int], ...] = (),
         prefetch: int = 300,
         on_records: Callable[[list[Record]], None] = lambda _: None,
@@ -144,6 +145,7 @@ class LoadRun:
             first,
             burst,
             size_bytes,
+            pack=pack,
             steps=steps,
             arrivals_journal=str(folder / f"{name}.read"),
         )

@@ -15,7 +15,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from bench.amqp import Address
-from bench.bodies import parse_mix
+from bench.bodies import Bodies, parse_mix
 from bench.clients import in_pairs
 from bench.failure import BenchFailure, LoadError
 from bench.job import Target
@@ -48,7 +48,7 @@ PREFETCH: Final = 100
 
 
 class Plan(Struct, frozen=True, kw_only=True):
-    """What to send, and how to judge it. Raises ValueError unless the load is bounded."""
+    """What to send, and how to judge it. Raises ValueError for an endless load or a wrong mix."""
 
     rates: tuple[float, ...]
     step_seconds: float
@@ -56,13 +56,16 @@ class Plan(Struct, frozen=True, kw_only=True):
     wait_seconds: float
     """The time without any arrival after which the bench stops waiting, at the end."""
     mix: str
-    seed: int = 1
+    pack: str
+    seed: int
 
     def __post_init__(self) -> None:
         if not (all(self.rates) and self.step_seconds > 0):
             raise ValueError("--hub needs --rate and --seconds")
         if len(self.rates) * self.step_seconds > RUN_MAX_HOURS * 3600:
             raise ValueError(f"a load on a running hub lasts at most {RUN_MAX_HOURS} hours")
+        # A wrong mix must fail here, and not in the senders' process.
+        Bodies(self.seed, time.time(), parse_mix(self.mix), count=100, pack=self.pack)
 
     @property
     def steps(self) -> tuple[tuple[float, int], ...]:
@@ -106,6 +109,7 @@ class LoadTest:
             seed=plan.seed,
             mix=dict(parse_mix(plan.mix)),
             xml_senders=XML_WRITERS_SHARE,
+            pack=plan.pack,
             steps=plan.steps,
             prefetch=PREFETCH,
             on_records=self._timeline.add,
@@ -159,7 +163,7 @@ class LoadTest:
         sending, reading = self._load.processes
         if probes.reported:
             return (
-                f"the hub refuses the bench's messages (models v3, see --mix): {reading.last_cause}"
+                f"the hub refuses the bench's messages (see --pack and --mix): {reading.last_cause}"
             )
         if not sending.counts["confirmed"]:
             return f"the broker confirmed no message in {PROBE_SECONDS:g} s: ask `hubex health` why"

@@ -228,7 +228,7 @@ class Load:
         self.job = job
         self.bodies = Bodies(
             job.seed, job.started, job.mix, job.invalid_share, job.bodies, job.size_bytes,
-            xml=any(route.xml for route in job.routes),
+            xml=any(route.xml for route in job.routes), pack=job.pack,
         )  # fmt: skip
         self._model_count = len(self.bodies.one_of_each_model(0))
         self.places: Mapping[str, int] = {queue: index for index, queue in enumerate(job.inboxes)}

@@ -183,6 +183,7 @@ def run(
     ca: load_test.Authority = None,
     certificate: load_test.Certificate = None,
     key: load_test.Key = None,
+    pack: load_test.PackName = "v3",
     p99_ms: load_test.LatencyLimit = 1000.0,
     wait_seconds: load_test.Wait = 90.0,
 ) -> None:
@@ -205,6 +206,7 @@ def run(
                 p99_limit_ms=p99_ms,
                 wait_seconds=wait_seconds,
                 mix=mix or REALISTIC_MIX,
+                pack=pack,
                 seed=seed,
             )
             address = load_test.address_of(hub, vhost or [], ca, certificate, key)

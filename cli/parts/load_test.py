@@ -5,7 +5,7 @@ import signal
 from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Annotated, Final, NoReturn
+from typing import Annotated, Final, Literal, NoReturn
 from urllib.parse import urlsplit
 
 import typer
@@ -23,7 +23,7 @@ from cli.parts.terminal import say
 
 AMQPS_PORT: Final = 5671
 RATE_MAX: Final = 1_000_000
-HUB_OPTIONS: Final = ("hub", "vhost", "ca", "certificate", "key", "p99_ms", "wait_seconds")
+HUB_OPTIONS: Final = ("hub", "vhost", "ca", "certificate", "key", "pack", "p99_ms", "wait_seconds")
 SHARED_OPTIONS: Final = ("rates", "seconds", "mix", "seed", "results")
 STEP_HEADING: Final = ("msg/s", "due", "arrived", "p50 ms", "p99 ms", "generator busy", "held")
 
@@ -49,6 +49,9 @@ Certificate = Annotated[
 Key = Annotated[
     Path | None,
     typer.Option(metavar="FILE", help="With --hub: the key, if the certificate's file lacks it."),
+]
+PackName = Annotated[
+    Literal["v1", "v2", "v3"], typer.Option(help="With --hub: the models of the first vhost.")
 ]
 LatencyLimit = Annotated[
     float,

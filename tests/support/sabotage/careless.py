@@ -1,4 +1,4 @@
-"""A router that repeats, reorders and drops: messages 10 to 13 of an inbox come as 10, 10, 12, 11."""
+"""A router that repeats, reorders and drops: messages 10 to 13 come as 10, 10, 12, 11."""
 
 import sys
 from collections import defaultdict

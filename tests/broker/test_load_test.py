@@ -1,0 +1,217 @@
+"""`hubex bench run --hub` against a running hub, from a folder with only a client's files."""
+
+import os
+import shutil
+import signal
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import msgspec
+import psutil
+import pytest
+
+from bench.clients import BENCH_LOGIN, bench_client
+from bench.load_result import Bound, LoadResult
+from deploy.local import LocalCluster
+from router.core.directory.clients import Client
+from tests.support.hub import HUBEX, TWIN, A, Hub, removed_afterwards
+from tests.support.watch import Watch
+from watch.api import Query
+
+VHOSTS = "--vhost load --vhost load-v2"
+PATIENT = "--p99-ms 30000"
+"""These tests are not about the speed of their machine."""
+
+
+@pytest.fixture(scope="module")
+def installed(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+    hub = Hub(
+        tls_cluster,
+        tmp_path_factory.mktemp("hub"),
+        [Client(each, vhosts=("load",)) for each in (A, TWIN)],
+        vhost="load",
+        other_vhosts=[{"name": "load-v2", "pack": "v2"}],
+        deadlines=(),
+        workers={"count": 1},
+    )
+    with removed_afterwards(hub):
+        command(hub, f"clients add --bench 6 {VHOSTS}")
+        yield hub
+
+
+@pytest.fixture
+def hub(installed: Hub, tmp_path: Path) -> Iterator[Hub]:
+    """The hub without a router. The client's files are in `tmp_path`."""
+    address = installed.bench.target.address
+    shutil.copy(address.ca_file, tmp_path / "ca.pem")
+    for login in (BENCH_LOGIN, A):
+        installed.cluster.certificates.client(login)
+        shutil.copy(f"{address.certificates}/{login}.pem", tmp_path)
+    with installed:
+        yield installed
+
+
+def command(hub: Hub, words: str) -> str:
+    done = hub.hubex(*words.split(), "--config", str(hub.config))
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+@contextmanager
+def bench(
+    hub: Hub, folder: Path, options: str, vhosts: str = VHOSTS
+) -> Iterator[subprocess.Popen[str]]:
+    words = (
+        f"bench run --hub {hub.cluster.address}:{hub.cluster.amqp_port} {vhosts} --ca ca.pem "
+        f"--certificate {BENCH_LOGIN}.pem --results . {options}"
+    )
+    with subprocess.Popen(
+        [*HUBEX, *words.split()],
+        cwd=folder,
+        env=os.environ | {"HUBEX_CONFIG": "/nowhere"},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+    ) as running:
+        try:
+            yield running
+        finally:
+            running.kill()
+
+
+def wait_for_load(running: subprocess.Popen[str]) -> None:
+    line = running.stdout.readline()
+    assert "outstanding" in line, line + running.stdout.read()
+
+
+def result_of(running: subprocess.Popen[str], folder: Path, exit_code: int) -> LoadResult:
+    output, _ = running.communicate(timeout=200)
+    assert running.returncode == exit_code, output
+    file = max(folder.glob("*.json"))
+    result = msgspec.json.decode(file.read_bytes(), type=LoadResult)
+    assert result.verdict in output and file.with_suffix(".html").exists()
+    return result
+
+
+def test_a_load_test_passes_and_leaves_real_clients_and_the_watch_alone(
+    hub: Hub, tmp_path: Path
+) -> None:
+    hub.start()
+    sender, recipient = hub.party(A), hub.party(TWIN)
+    with (
+        Watch(hub) as watch,
+        bench(hub, tmp_path, f"--rate 50,100 --seconds 2 {PATIENT}") as running,
+    ):
+        watch.start()
+        wait_for_load(running)
+        case = sender.message(recipient)
+        payload = sender.send(case)
+        stray = sender.message(bench_client(0).id)
+        sender.send(stray)
+        result = result_of(running, tmp_path, 0)
+
+        recipient.receives(payload)
+        sender.reported(501, stray["distributionID"], "load test")
+        assert watch.api.events(Query(id=case["distributionID"]))
+        forwarded = hub.events("forwarded")
+        assert not watch.api.events(Query(sender=bench_client(0).id))
+
+    assert [(step.due, step.arrived) for step in result.steps] == [(100, 100), (200, 200)]
+    assert (result.highest_held_rate, result.circumstances.converted_clients) == (100, 1)
+    assert result.ledger.confirmed == result.ledger.delivered == len(forwarded) - 1
+    first_case = next(each for each in forwarded if each["use_case"] == "RS-EDA")
+    assert "acknowledged (" in command(hub, f"trace {first_case['distribution_id']}")
+
+
+def test_a_hub_that_drops_duplicates_and_reorders_fails_the_load_test(
+    hub: Hub, tmp_path: Path
+) -> None:
+    hub.start(sabotage="careless")
+    with bench(hub, tmp_path, "--rate 200 --seconds 2 --wait-seconds 3") as running:
+        result = result_of(running, tmp_path, 1)
+    assert result.ledger.unmarked_duplicates and result.ledger.disorder
+    assert result.not_arrived and not result.ledger.lost
+
+
+@pytest.mark.long
+def test_a_dropped_message_is_called_lost_after_the_time_of_all_retries(
+    hub: Hub, tmp_path: Path
+) -> None:
+    hub.start(sabotage="careless")
+    with bench(hub, tmp_path, "--rate 200 --seconds 4") as running:
+        result = result_of(running, tmp_path, 1)
+    assert result.ledger.lost and not result.not_arrived
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("options", "vhosts", "words"),
+    [
+        ("--hub 127.0.0.1:1", VHOSTS, "no broker answers at 127.0.0.1:1"),
+        ("--certificate ca.pem", VHOSTS, "--certificate"),
+        (f"--ca {A}.pem", VHOSTS, "no TLS"),
+        (f"--certificate {A}.pem", VHOSTS, "lacks the bench's clients"),
+        ("", "--vhost other", "vhost 'other' is not on the broker"),
+        ("", VHOSTS, "is a router running"),
+    ],
+)
+def test_a_load_test_that_cannot_start_says_why_in_one_line(
+    hub: Hub, tmp_path: Path, options: str, vhosts: str, words: str
+) -> None:
+    with bench(hub, tmp_path, f"--rate 10 --seconds 1 {options}", vhosts) as running:
+        (line,) = running.communicate(timeout=100)[0].splitlines()
+    assert running.returncode == 2 and words in line
+
+
+@pytest.mark.long
+def test_an_interrupted_load_test_gives_its_result_and_does_not_count_in_the_next(
+    hub: Hub, tmp_path: Path
+) -> None:
+    hub.start()
+    with bench(hub, tmp_path, "--rate 50 --seconds 100") as running:
+        wait_for_load(running)
+        hub.stop()
+        time.sleep(1)
+        running.send_signal(signal.SIGTERM)
+        result = result_of(running, tmp_path, 130)
+    assert result.not_arrived and not result.ledger.lost and result.bound is Bound.NONE
+    for queue in (bench_client(0).dispatch_queue, *bench_client(0).inboxes):
+        policy = hub.management.get("queues", "load", queue)["effective_policy_definition"]
+        assert policy["message-ttl"] == 300_000 and "dead-letter-exchange" not in policy
+
+    hub.start()
+    with bench(hub, tmp_path, f"--rate 50 --seconds 1 {PATIENT}") as running:
+        assert result_of(running, tmp_path, 0).steps[0].arrived == 50
+
+
+@pytest.mark.long
+def test_a_load_test_reconnects_when_its_connections_are_closed(hub: Hub, tmp_path: Path) -> None:
+    hub.start()
+    with bench(hub, tmp_path, f"--rate 50 --seconds 6 {PATIENT}") as running:
+        wait_for_load(running)
+        hub.management.delete("connections", "username", BENCH_LOGIN)
+        assert result_of(running, tmp_path, 0).steps[0].arrived == 300
+
+
+@pytest.mark.long
+def test_a_generator_that_stands_still_is_named_as_the_bound(hub: Hub, tmp_path: Path) -> None:
+    hub.start()
+    with bench(hub, tmp_path, "--rate 50,100 --seconds 8") as running:
+        wait_for_load(running)
+        child = psutil.Process(running.pid).children()[0]
+        child.suspend()
+        time.sleep(4)
+        child.resume()
+        result = result_of(running, tmp_path, 3)
+    assert [step.bound for step in result.steps] == [Bound.GENERATOR]
+
+
+@pytest.mark.long
+def test_the_benchs_clients_are_removed_and_added_again_with_one_command_each(hub: Hub) -> None:
+    command(hub, "clients remove --bench")
+    listed = command(hub, "clients list")
+    assert A in listed and "hubex_bench" not in listed
+    command(hub, f"clients add --bench 6 {VHOSTS}")
