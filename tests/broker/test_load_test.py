@@ -115,9 +115,9 @@ def test_a_load_test_passes_and_leaves_real_clients_and_the_watch_alone(
 
         recipient.receives(payload)
         sender.reported(501, stray["distributionID"], "load test")
-        assert watch.api.events(Query(id=case["distributionID"]))
+        assert watch.api.find([case["distributionID"]])
         forwarded = hub.events("forwarded")
-        assert not watch.api.events(Query(sender=bench_client(0).id))
+        assert not watch.api.events(Query(sender=bench_client(0).id)).events
 
     assert [(step.due, step.arrived) for step in result.steps] == [(100, 100), (200, 200)]
     assert (result.highest_held_rate, result.circumstances.converted_clients) == (100, 1)
