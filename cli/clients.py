@@ -202,7 +202,7 @@ def _add_bench_clients(
             _check_known(content, vhosts)
             return with_bench_clients(content, count, vhosts, logins, settings.hub.id)
 
-        facts: dict[str, AuditFact] = {"bench": count, "vhosts": vhosts, "logins": logins}
+        facts: dict[str, AuditFact] = {"bench": str(count), "vhosts": vhosts, "logins": logins}
         options = Options("clients add", facts)
         done = change(settings, management_of(settings), changed, options, say)
         follow(settings, done, bench_ids(done.version.content), tell)

@@ -387,7 +387,7 @@ def test_the_loss_check_module_imports_no_io_and_no_router_code() -> None:
             imported.update(alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
             imported.add(node.module or "")
-    assert imported <= {"collections", "collections.abc", "typing", "msgspec"}
+    assert imported <= {"array", "collections", "collections.abc", "typing", "msgspec"}
 
 
 def test_the_loss_check_accepts_a_report_about_an_unconfirmed_publish() -> None:

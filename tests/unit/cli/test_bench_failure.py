@@ -13,6 +13,7 @@ from bench.job import Target, ring
 from bench.journal import JournalWriter, RecordKind
 from bench.load import LoadRun
 from cli import bench as command
+from tests.support.bench_results import a_result, a_round
 from tests.support.shell import Shell
 
 TARGET = Target(amqp.Address("127.0.0.1", 1, "v"), "", "", "")
@@ -53,3 +54,40 @@ def test_a_run_that_ends_early_says_why_and_prints_a_ledger_without_losses(
     code, (ledger,), err = shell("bench", "run")
     assert code == expected_code and text in err
     assert "1 confirmed" in ledger and "not observed 1" in ledger and "lost" not in ledger
+
+
+@pytest.mark.parametrize(
+    ("end", "expected_code"), [(KeyboardInterrupt(), 130), (SystemExit(143), 143)]
+)
+def test_an_interrupted_comparison_prints_and_writes_its_finished_rounds(
+    shell: Shell,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    end: BaseException,
+    expected_code: int,
+) -> None:
+    bench = Mock(so_far=[a_result(a_round(1, "router", 2.0))], run_each=Mock(side_effect=end))
+    monkeypatch.setattr(command, "when_terminated", Mock())
+    monkeypatch.setattr(command, "temporary_cluster", lambda *_: nullcontext(Mock(folder=tmp_path)))
+    monkeypatch.setattr(command, "Bench", lambda *_: bench)
+    code, lines, _ = shell("bench", "compare", "--results", str(tmp_path))
+    assert code == expected_code and "router: median 500 msg/s (500–500)" in lines
+    assert list(tmp_path.glob("*-compare-interrupted.json"))
+
+
+@pytest.mark.parametrize(
+    ("options", "text"),
+    [
+        ("--hub h --rate 1", "needs --rate and --seconds"),
+        ("--hub h --seconds 1", "needs --rate and --seconds"),
+        ("--hub h --seconds 1 --rate 2,1", "rising"),
+        ("--hub h --seconds 1 --rate 1", "needs --ca"),
+        ("--hub h --prefill", "is for a private broker"),
+        ("--vhost v", "--vhost needs --hub"),
+    ],
+)
+def test_a_load_test_with_unfit_options_does_not_start(
+    shell: Shell, options: str, text: str
+) -> None:
+    code, _, err = shell("bench", "run", *options.split())
+    assert code == 2 and text in err

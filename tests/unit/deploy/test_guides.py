@@ -65,7 +65,7 @@ def unknown_words(text: str) -> list[str]:
                 name for each in command.params for name in (*each.opts, *each.secondary_opts)
             } | {"--help"}
             unknown += [
-                line for option in re.findall(r"(?<!\S)--[a-z-]+", line) if option not in known
+                line for option in re.findall(r"(?<!\S)--[a-z0-9-]+", line) if option not in known
             ]
     return unknown
 
@@ -91,7 +91,7 @@ def test_the_guides_name_only_settings_that_the_playbook_has() -> None:
     known = set(yaml.safe_load((ansible / "hubex" / "defaults" / "main.yml").read_text()))
     known |= set(re.findall(r"hubex_\w+", (ansible / "inventory.yml").read_text()))
     guides = "".join(page.read_text() for page in (ROOT / "docs" / "how-to").glob("*.md"))
-    named = set(re.findall(r"\bhubex_[a-z_]+", guides))
+    named = set(re.findall(r"(?<![\w.])hubex_[a-z_]+", guides))
     metrics = set(
         re.findall(r"hubex_\w+", (ROOT / "router" / "observe" / "catalogue.py").read_text())
     )
