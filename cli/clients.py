@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from admin.clients.changes import Wanted, with_client, without_clients
 from admin.clients.move import move as move_client
+from admin.clients.reject import reject_message
 from admin.clients.sheet import sheet_with_sample
 from admin.clients.state import HEADING, read_states
 from admin.national.choices import Choices
@@ -69,7 +70,8 @@ def register(app: typer.Typer) -> None:
         "Add, move, block and remove clients. Each change is logged in `audit.log`, "
         "beside the directory's file (`directory.file`)."
     )
-    add_group(app, "clients", about, add, move, remove, block, unblock, list_, import_)
+    commands = (add, move, remove, block, unblock, reject, list_, import_)
+    add_group(app, "clients", about, *commands)
 
 
 def add(
@@ -255,7 +257,7 @@ def remove(
     ] = False,
     config: ConfigFile = None,
 ) -> None:
-    """Remove clients from the hub at once.
+    """Remove clients from the hub.
 
     The clients lose their rights and connections, and nothing new is sent to them. Messages that
     they have already sent are still delivered or reported. Their empty queues are deleted by the
@@ -303,6 +305,23 @@ def unblock(id: Id, config: ConfigFile = None) -> None:
     with _failing():
         settings = settings_of(config)
         unblock_client(settings, management_of(settings), id, say)
+
+
+def reject(
+    id: Id,
+    message: Annotated[
+        str, typer.Argument(metavar="MESSAGE", help="The message's distributionID.")
+    ],
+    config: ConfigFile = None,
+) -> None:
+    """Take a message that crashes a client's software out of its inbox.
+
+    Stop that software first. The message's sender gets an error report, and the other messages keep
+    their order.
+    """
+    with _failing():
+        settings = settings_of(config)
+        reject_message(settings, management_of(settings), id, message, say)
 
 
 def list_(config: ConfigFile = None) -> None:

@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from admin.directory.writer import DirectoryWriter
 from admin.topology.apply import Options, Say, change
-from admin.topology.departures import count_messages
+from admin.topology.departures import Membership, count_messages, may_have_delayed
 from admin.topology.file import first_content, follow
 from router import names
 from router.broker.management import Management
@@ -86,6 +86,8 @@ def move(
             counts = (count_messages(api, broker, vhost, inbox) for inbox in client.inboxes)
             if waiting := sum(counts):
                 say(f"[{vhost}] its old inboxes still hold {waiting} messages: it must read them")
+            elif may_have_delayed(api, broker, Membership(client, vhost)):
+                say(f"[{vhost}] its old inboxes may still hold messages of the last seconds")
 
 
 def _check_consumers(config: Config, client: Client, vhost: str) -> None:

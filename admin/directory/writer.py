@@ -20,6 +20,7 @@ from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors, i
 from router.broker.management import ManagementError
 from router.broker.objects import Queue
 from router.core.directory.version import Version
+from router.core.protocol.traffic import POSITION_PRIORITY
 from router.directory.reader import (
     ANSWER_SECONDS,
     copied_version,
@@ -142,6 +143,14 @@ class DirectoryWriter:
         """
         return self._do(self._reject_all(vhost, queue))
 
+    def reject_matching(self, vhost: str, queue: str, is_wanted: Callable[[bytes], bool]) -> bool:
+        """Reject the wanted message of an inbox, and return whether it was found.
+
+        `is_wanted` is given a body. The other messages keep their order if nobody else reads.
+        Of the positions that were never delivered, only the first is looked at.
+        """
+        return self._do(self._reject_matching(vhost, queue, is_wanted))
+
     # ---- on the loop of the thread ---------------------------------------------------------------
 
     def _do(self, work: Coroutine[Any, Any, T]) -> T:
@@ -261,6 +270,34 @@ class DirectoryWriter:
                 return None
             return QueueCounts(found.message_count or 0, found.consumer_count or 0)
 
+    async def _reject_matching(
+        self, vhost: str, queue: str, is_wanted: Callable[[bytes], bool]
+    ) -> bool:
+        channel = await self._channel(vhost)
+        is_found = False
+        other_tags = []
+        async with broker_errors():
+            while True:
+                message = await channel.basic_get(queue, timeout=ANSWER_SECONDS)
+                got = message.delivery
+                if not isinstance(got, Basic.GetOk):
+                    break
+                assert got.delivery_tag is not None
+                if is_wanted(message.body):
+                    await channel.basic_reject(got.delivery_tag, requeue=False)
+                    is_found = True
+                else:
+                    other_tags.append(got.delivery_tag)
+                # A requeued message goes behind those that were requeued earlier, so all of these
+                # must be taken. It also goes before every new case, so new positions must not be.
+                is_position = message.header.properties.priority == POSITION_PRIORITY
+                if not got.redelivered and (is_found or is_position):
+                    break
+            for tag in other_tags:
+                await channel.basic_reject(tag, requeue=True)
+            await _wait_for_rejections(channel)
+        return is_found
+
     async def _reject_all(self, vhost: str, queue: str) -> int:
         channel = await self._channel(vhost)
         count = 0
@@ -272,7 +309,11 @@ class DirectoryWriter:
                 assert got.delivery_tag is not None
                 await channel.basic_reject(got.delivery_tag, requeue=False)
                 count += 1
-            # The broker does not reply to a rejection. But a channel works in order, so all
-            # rejections are done when this call returns.
-            await channel.basic_qos(prefetch_count=0, timeout=RPC_TIMEOUT_SECONDS)
+            await _wait_for_rejections(channel)
         return count
+
+
+async def _wait_for_rejections(channel: AbstractChannel) -> None:
+    # The broker does not reply to a rejection. But a channel works in order, so all rejections are
+    # done when this call returns.
+    await channel.basic_qos(prefetch_count=0, timeout=RPC_TIMEOUT_SECONDS)

@@ -83,7 +83,7 @@ Attempts are a second apart, because the management API may cache its lists for 
 SETTLE_SECONDS: Final = 2.0
 """How long to wait for messages and directory versions that are in transit to arrive."""
 DELAYED_SECONDS: Final = NACK_DELAY_MS / 1000 + SETTLE_SECONDS
-"""How long after its reader was disconnected a nacked message is ready again."""
+"""After this time a nacked message is ready again or, if nacked anew, counted by the API."""
 NOTHING_TO_CHANGE: Final = "nothing to change"
 BEGINS_ANEW: Final = (
     "the directory was lost, and begins anew from the file here: rules, routes and marks that "
@@ -305,6 +305,7 @@ def _carry_out(
     for note in planned.notes:
         say(note)
 
+    # Ask before the clients are disconnected.
     going = removed_memberships(content_of(planned.before).clients, version.content)
     must_wait = planned.can_delay and any(may_have_delayed(api, writer, each) for each in going)
 
@@ -438,14 +439,17 @@ def _planned(
     )
     # An error report has no sender to return to. So a client that stays on the hub is kept in a
     # vhost where it has unread reports, even with `force`.
-    to_check = (
+    to_check = tuple(
         candidate
         for candidate in going
         if candidate not in leaving and (not options.force or candidate.client.id in staying)
     )
-    kept = tuple(
-        kept_clients(api, writer, to_check, (names.INFO,) if options.force else names.KINDS)
-    )
+    kinds = (names.INFO,) if options.force else names.KINDS
+    kept = tuple(kept_clients(api, writer, to_check, kinds))
+    seem_empty = [each for each in to_check if all(each != known.membership for known in kept)]
+    if actual.can_delay and any(may_have_delayed(api, writer, each) for each in seem_empty):
+        time.sleep(DELAYED_SECONDS)
+        kept += tuple(kept_clients(api, writer, seem_empty, kinds))
     if faults := tuple(
         kept_faults(current, wanted, (candidate.membership.client for candidate in kept))
     ):

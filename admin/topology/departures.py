@@ -113,9 +113,13 @@ def count_messages(api: Management, writer: DirectoryWriter, vhost: str, queue: 
 def may_have_delayed(api: Management, writer: DirectoryWriter, member: Membership) -> bool:
     """Return whether a client's inboxes may hold nacked messages that are not ready yet.
 
-    Call this before the client is disconnected: the API does not show what it has just nacked.
+    No count shows a message that arrived and was nacked in the last seconds. So the answer is yes
+    whenever a router or the client's consumer is connected.
     """
-    for inbox in map(member.client.inbox, (names.MESSAGE, names.ACK)):
+    dead_letters = writer.depth(member.vhost, names.DEAD_INBOX)
+    if dead_letters is not None and dead_letters.consumers:
+        return True
+    for inbox in member.client.inboxes:
         depth = writer.depth(member.vhost, inbox)
         if depth is None:
             continue

@@ -36,6 +36,7 @@ EXAMPLES: Final = {
     "hubex clients remove": "hubex clients remove fr.health.samu500",
     "hubex clients block": "hubex clients block fr.health.samu500",
     "hubex clients unblock": "hubex clients unblock fr.health.samu500",
+    "hubex clients reject": "hubex clients reject fr.health.samu500 fr.health.samu010_42",
     "hubex clients list": "hubex clients list --config hubex.toml",
     "hubex clients import": "hubex clients import values.yaml supported.messages.csv",
     "hubex pki": "hubex pki list",

@@ -12,7 +12,7 @@ from typing import Final
 from msgspec import Struct
 
 from router.broker.objects import Policy, Queue
-from router.broker.queues import POLICY_PREFIX, PRIORITY, hub_exchanges
+from router.broker.queues import NO_DELIVERY_LIMIT, POLICY_PREFIX, PRIORITY, hub_exchanges
 from router.settings.strict import SettingsFault
 
 LOSING: Final = frozenset(
@@ -131,6 +131,9 @@ def _changes(where: str, policy: Policy, ruled: Iterable[_Object]) -> Iterable[S
             value = policy.definition[key]
             wanted = target.wanted.get(key)
             if isinstance(value, int) and isinstance(wanted, int):
+                if key == "delivery-limit":
+                    # Only a message that is itself requeued in a loop gets that far.
+                    wanted = min(wanted, NO_DELIVERY_LIMIT)
                 value = min(value, wanted)
             if value != wanted:
                 changed.setdefault(f"{key}={policy.definition[key]}", []).append(target.name)

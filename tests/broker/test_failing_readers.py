@@ -1,5 +1,6 @@
 """An inbox keeps the cases of a reader that fails (docs/delivery.md#a-reader-that-fails)."""
 
+import json
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -8,7 +9,6 @@ from threading import Event
 
 import pytest
 
-from admin.topology.broker_state import read_depth
 from router.broker.monitor import Monitor
 from router.broker.queues import DELIVERY_LIMIT, NACK_DELAY
 from router.core.directory.clients import Client
@@ -159,30 +159,84 @@ def test_delayed_messages_use_up_the_quota_of_their_sender_and_of_no_other(hub: 
 
 @needs_4_3
 @pytest.mark.long
-def test_a_forced_removal_reports_a_delayed_case_to_its_sender(hub: Hub) -> None:
+def test_a_report_for_an_inbox_that_is_full_of_delayed_messages_is_logged_as_undeliverable(
+    hub: Hub,
+) -> None:
+    samu = hub.party(SAMU)
+    info = samu.inbox("info")
+
+    def send_and_find_unreported() -> bool:
+        samu.send(samu.message("fr.health.nobody"))
+        time.sleep(0.5)
+        return bool(hub.events("refused", unreported="inbox_full", unreported_to=SAMU))
+
+    long_delay = {"delayed-retry-min": 600_000, "delayed-retry-max": 600_000}
+    with Policies(hub) as policies, giving_back(samu, info, by_nack=True):
+        policies.change(info, "hub-inbox", **long_delay, **{"max-length-bytes": 1})
+        samu.send(samu.message("fr.health.nobody"))
+        wait_for_delayed(hub, info)
+        wait_until("a report is given up", send_and_find_unreported)
+        assert hub.admin.depth(info) == 0
+
+
+def nack_and_disconnect(hub: Hub) -> None:
+    with hub.party(ROOM).another_connection() as polling:
+        polling.nack(wait_until("the case is ready", lambda: polling.get(INBOX)))
+
+
+@needs_4_3
+@pytest.mark.long
+def test_a_removal_keeps_a_client_that_has_just_nacked_a_case_unless_it_is_forced(hub: Hub) -> None:
+    send_cases(hub, 1)
+    nack_and_disconnect(hub)
+    refused = hub.hubex("clients", "remove", ROOM, "--config", str(hub.config))
+    assert f"{INBOX} holds 1 messages" in refused.stderr, refused
+
+    nack_and_disconnect(hub)
+    removed = hub.hubex("clients", "remove", ROOM, "--force", "--config", str(hub.config))
+    assert f"1 messages of {INBOX} go back" in removed.stdout, removed
+    assert b"rejected" in hub.party(SAMU).take("info").body
+
+
+@needs_4_3
+@pytest.mark.long
+def test_a_move_counts_the_delayed_case_in_the_old_inbox(make_hub: Callable[..., Hub]) -> None:
+    new_vhost = "failing-readers-new"
+    others = [{"name": new_vhost, "pack": "v3"}]
+    hub = make_hub([Client(SAMU), Client(ROOM)], workers={"count": 1}, other_vhosts=others)
+    hub.start()
     send_cases(hub, 1)
     with giving_back(hub.party(ROOM), INBOX, by_nack=True):
         wait_for_delayed(hub, INBOX)
-        assert read_depth(hub.management, hub.vhost, INBOX) == 1
-        assert "holds 1 messages" in str(hub.hubex("clients", "remove", ROOM))
-    removed = hub.hubex("clients", "remove", ROOM, "--force")
-    assert f"1 messages of {INBOX} go back" in removed.stdout, removed
-    assert b"rejected" in hub.party(SAMU).take("info").body
+        options = ("--to", new_vhost, "--force", "--config", str(hub.config))
+        moved = hub.hubex("clients", "move", ROOM, *options)
+    assert "its old inboxes still hold 1 messages" in moved.stdout, moved
 
 
 @needs_4_3
 def test_the_runbook_takes_one_message_out_of_an_inbox_and_keeps_the_others_in_order(
     hub: Hub,
 ) -> None:
-    def get(count: int, requeue: str) -> list[bytes]:
-        body = {"count": count, "ackmode": f"reject_requeue_{requeue}", "encoding": "auto"}
-        got = hub.management.post("queues", hub.vhost, INBOX, "get", body=body)
-        return [each["payload"].encode() for each in got]
+    def reject(distribution_id: str) -> str:
+        done = hub.hubex("clients", "reject", ROOM, distribution_id, "--config", str(hub.config))
+        return done.stdout + done.stderr
 
-    cases = send_cases(hub, 5)
-    assert get(1000, "true") == cases
-    get(2, "true")
-    assert get(1, "false") == [cases.pop(2)]
-    get(2, "true")
-    assert b"rejected" in hub.party(SAMU).take("info").body
-    assert [each.body for each in hub.party(ROOM).take_many("message", 4)] == cases
+    samu, room = hub.party(SAMU), hub.party(ROOM)
+    send_positions(hub, 20)
+    cases = [samu.send(samu.message(ROOM)) for _ in range(8)]
+    wait_for_ready(hub, 28)
+    with room.another_connection() as crashing:
+        crashing.consume(INBOX, prefetch=5)
+        wait_for_ready(hub, 23)
+    wait_for_ready(hub, 28)
+
+    fatal_id = json.loads(cases.pop(2))["distributionID"]
+    assert f"is taken out of {INBOX}" in reject(fatal_id)
+    assert fatal_id.encode() in samu.take("info").body
+    assert "was not found" in reject(fatal_id)
+
+    later_case = samu.send(samu.message(ROOM))
+    wait_for_ready(hub, 28)
+    bodies = [each.body for each in room.take_many("message", 28)]
+    assert bodies[:7] == cases
+    assert later_case in bodies[7:9], "the search puts at most one position before later cases"

@@ -11,6 +11,7 @@ from tests.support.shell import Shell
         ("add", "fr.health.x", "--vhost", "v"),
         ("remove", "x"),
         ("block", "x"),
+        ("reject", "x", "y_1"),
         ("list",),
         ("move", "x", "--to", "v"),
     ],

@@ -84,13 +84,19 @@ def test_a_policy_that_sets_an_alternate_exchange_is_reported_as_harmful() -> No
         {"max-length-bytes": 1 << 50},
         {"message-ttl": 1 << 40, "max-length-bytes": 1 << 50},
         {"max-in-memory-length": 1},
+        {"delivery-limit": 1_000_000},
     ],
 )
-def test_an_operator_policy_with_higher_limits_than_the_hub_is_not_reported(
+def test_an_operator_policy_with_harmless_limits_is_not_reported(
     definition: dict[str, str | int],
 ) -> None:
     pattern = "^hub\\.(parked|retry)" if "message-ttl" in definition else ".*"
     assert told(operators=(Policy("roomy", pattern, "queues", 0, definition),)) == []
+
+
+def test_an_operator_policy_with_a_delivery_limit_that_restarts_can_reach_is_reported() -> None:
+    (fault,) = told(operators=(Policy("low", "message$", "queues", 0, {"delivery-limit": 1000}),))
+    assert f"delivery-limit=1000 for {A.inbox('message')}" in fault
 
 
 def test_a_policy_of_lower_priority_than_the_hub_policies_is_not_reported() -> None:

@@ -100,6 +100,19 @@ def test_a_sender_is_refused_only_beyond_its_quota_in_an_unread_inbox(traffic: T
     assert inbox.account().used_ratios[""] >= 1
 
 
+@pytest.mark.parametrize(
+    ("delayed_bytes", "admission"), [(200 * MIB, Admission.REFUSE), (200 * KIB, Admission.PASS)]
+)
+def test_delayed_messages_count_against_a_sender_only_up_to_their_own_size(
+    spent: Inbox, delayed_bytes: int, admission: Admission
+) -> None:
+    account = spent.account()
+    depth = QueueMeasurement(0, 1, size_bytes=delayed_bytes, delayed=200)
+    account.measured(account.snapshot(), depth, spent.now)
+    assert account.admit("", Traffic.CASE, MIB, spent.now, was_measured=True) is admission
+    assert account.unread_messages == 0, "they cause no backpressure"
+
+
 def test_small_messages_cause_one_query_of_the_inbox_depth_per_batch() -> None:
     account = Inbox().account()
     admissions = [
