@@ -19,8 +19,8 @@ from pamqp.commands import Basic
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors, ignore, own_url
 from router.broker.management import ManagementError
 from router.broker.objects import Queue
+from router.broker.transport import is_position
 from router.core.directory.version import Version
-from router.core.protocol.traffic import POSITION_PRIORITY
 from router.directory.reader import (
     ANSWER_SECONDS,
     copied_version,
@@ -290,8 +290,7 @@ class DirectoryWriter:
                     other_tags.append(got.delivery_tag)
                 # A requeued message goes behind those that were requeued earlier, so all of these
                 # must be taken. It also goes before every new case, so new positions must not be.
-                is_position = message.header.properties.priority == POSITION_PRIORITY
-                if not got.redelivered and (is_found or is_position):
+                if not got.redelivered and (is_found or is_position(message)):
                     break
             for tag in other_tags:
                 await channel.basic_reject(tag, requeue=True)

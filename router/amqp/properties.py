@@ -219,6 +219,11 @@ def encode_halves(
     return first, second
 
 
+def has_priority(raw: bytes) -> bool:
+    """Return whether encoded properties have a priority, even that of 0."""
+    return bool(int.from_bytes(raw[:2]) & _PRIORITY)
+
+
 def publish_number(raw: bytes) -> int:
     """Read the publish number from the properties of a message that the broker returned.
 

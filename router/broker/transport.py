@@ -16,6 +16,7 @@ from aiormq.connection import TransportFactory
 from aiormq.exceptions import AMQPConnectionError
 from yarl import URL
 
+from router.amqp.properties import has_priority
 from router.amqp.reader import HEARTBEAT_FRAME, RAW_HEADER, Event, Inbound
 from router.errors import FrameError
 
@@ -25,6 +26,11 @@ KEEPALIVE_SECONDS: Final = 1.0
 Without them aiormq would consider a busy connection dead: it does not see the deliveries and
 confirms, and a broker that is sending those sends no heartbeats.
 """
+
+
+def is_position(message: DeliveredMessage) -> bool:
+    """Return whether a message of an inbox ranks as a position: only those have a priority."""
+    return has_priority(raw_properties(message))
 
 
 def raw_properties(message: DeliveredMessage) -> bytes:
