@@ -155,13 +155,17 @@ class ClientStatus(Struct, frozen=True):
     earlier: int = 0
     positions: int = 0
     """How many of the `messages` are positions."""
+    rejected: int = 0
+    """How many cases in a row the client has rejected, if more than one."""
 
     @property
     def waiting(self) -> int:
         """How many messages other than positions wait because the client is not served."""
         if self.reason is Reason.SERVED:
             return 0
-        return max((self.messages or 0) - self.positions, self.overdue - self.earlier)
+        return max(
+            (self.messages or 0) - self.positions, self.overdue - self.earlier, self.rejected
+        )
 
 
 class Summary(Struct, frozen=True):

@@ -20,6 +20,8 @@ from router.core.directory.version import Content
 from router.core.protocol.overdue import Overdue, Reason, deadline_seconds
 from router.core.protocol.traffic import TRAFFIC_OF_USE_CASE, Traffic
 from watch.api import ClientStatus
+from watch.failures import Failure
+from watch.outages import SETTLING_SECONDS, Fault, InboxFacts, Pending, failing_runs
 from watch.waiting import WaitingMessage
 
 UNREAD_SECONDS: Final = 10.0
@@ -33,6 +35,15 @@ HUNG_SECONDS: Final = 60.0
 """After a stall of this length the client is "not reading", even if no message has a deadline."""
 COUNTED_SECONDS: Final = 10.0
 """The broker's queue length includes a message at most this long after its arrival."""
+READING_SECONDS: Final = 15.0
+"""A client counts as reading for this long after it has taken a message."""
+RETURNING_SECONDS: Final = 45.0
+"""A client counts as giving messages back for this long after a redelivery.
+
+It is longer than the broker delays a nacked message.
+"""
+BACKLOG_MESSAGES: Final = 10
+"""A client that reads is busy if its inbox holds so many messages."""
 PARTNER_SECONDS: Final = 5.0
 """Extra time for a message to a partner hub, so that the partner's own notice arrives first.
 
@@ -63,13 +74,15 @@ ClientKey = tuple[str, str]
 class ClientObservation(Struct, frozen=True):
     """What the broker reports about a client and its `message` inbox in one vhost.
 
-    `messages` is the inbox's length, or None if the broker has not counted it. `settled` is a
-    counter that changes when the client settles a delivery. A sending link to a partner hub counts
-    as both a connection and a consumer.
+    `messages` is the inbox's length, or None if the broker has not counted it. It includes messages
+    that a consumer holds or has nacked. The counter `settled` rises when the client takes a
+    message, and `redelivered` when it gets one again. A sending link to a partner hub counts as
+    both a connection and a consumer.
 
     Of the `messages`, the broker knows that `ready_positions` are positions and `ready_others` are
     not. It does not know the priority of a message that a consumer has had, and RabbitMQ 4.2 does
-    not count by priority at all: `ready_others` is then None.
+    not count by priority at all: `ready_others` is then None. The broker takes these counts and
+    `messages` at different moments, so their difference proves nothing.
 
     The three durations say for how long the client has been disconnected (`absent_seconds`), the
     inbox has had no consumer (`unread_seconds`), and no message has left it (`still_seconds`).
@@ -84,22 +97,29 @@ class ClientObservation(Struct, frozen=True):
     still_seconds: float = 0.0
     ready_positions: int = 0
     ready_others: int | None = None
+    has_broken_link: bool = False
+    """Whether a link is broken in either direction, so that no answer can come."""
+    redelivered: int = 0
+    since_settled_seconds: float = inf
+    since_redelivered_seconds: float = inf
+    returning_seconds: float = 0.0
+    """For how long the client has been giving messages back."""
 
     @property
-    def most_others(self) -> int:
-        """The most messages in the inbox that may be something else than positions."""
-        return (self.messages or 0) - self.ready_positions
+    def is_reading(self) -> bool:
+        return self.since_settled_seconds < READING_SECONDS
 
     @property
-    def reads_positions(self) -> bool:
-        """Whether the client is working through a backlog that has only positions."""
-        has_only_positions = self.ready_positions > 0 and self.ready_others == 0
-        return has_only_positions and self.has_consumer and not self.still_seconds
+    def is_returning(self) -> bool:
+        return self.since_redelivered_seconds < RETURNING_SECONDS
 
     def after(self, before: "ClientObservation", seconds: float) -> "ClientObservation":
         """Return this observation, with durations continued from one taken `seconds` earlier."""
-        # Positions are left out, because they expire even behind a message that nobody reads.
-        is_still = 0 < before.most_others <= self.most_others and self.settled == before.settled
+        # A shorter inbox is no proof of reading, because messages also expire.
+        is_comparable = before.messages is not None
+        has_settled = is_comparable and self.settled > before.settled
+        has_returned = is_comparable and self.redelivered > before.redelivered
+        is_still = bool(before.messages and self.messages) and not has_settled
         is_absent = not (self.is_connected or before.is_connected)
         is_unread = not (self.has_consumer or before.has_consumer)
         return replace(
@@ -107,6 +127,11 @@ class ClientObservation(Struct, frozen=True):
             absent_seconds=before.absent_seconds + seconds if is_absent else 0.0,
             unread_seconds=before.unread_seconds + seconds if is_unread else 0.0,
             still_seconds=before.still_seconds + seconds if is_still else 0.0,
+            since_settled_seconds=0.0 if has_settled else before.since_settled_seconds + seconds,
+            since_redelivered_seconds=(
+                0.0 if has_returned else before.since_redelivered_seconds + seconds
+            ),
+            returning_seconds=before.returning_seconds + seconds if before.is_returning else 0.0,
         )
 
 
@@ -122,6 +147,8 @@ class Judgement(Struct):
     late: list[int] = []
     requests: list[tuple[WaitingMessage, Overdue]] = []
     gone: list[int] = []
+    inboxes: list[InboxFacts] = []
+    """The facts from which `watch.outages` decides on pages."""
 
 
 def judge(
@@ -131,6 +158,7 @@ def judge(
     acknowledged_at: Mapping[ClientKey, float],
     now: float,
     wall: float,
+    failures: Iterable[Failure] = (),
 ) -> Judgement:
     """Find the late messages, the reports that are due, and the status of every client.
 
@@ -152,6 +180,9 @@ def judge(
         is_linked = key in linked or bool(client.speaks_for)
         return _Inbox(client, seen.get(key), is_linked, acknowledged_at.get(key, -inf), now, wall)
 
+    for failure in failures:
+        inbox_of(failure.vhost, failure.reader).failures.append(failure)
+
     due = defaultdict[tuple[str, ...], deque[WaitingMessage]](partial(deque, maxlen=DUE_MAX))
     for message in waiting:
         if message.reader:
@@ -170,6 +201,7 @@ def judge(
         judgement.requests.append((message, request))
 
     for client in content.clients:
+        judgement.inboxes += [inbox_of(vhost, client.id).facts(vhost) for vhost in client.vhosts]
         vhost_statuses = (inbox_of(vhost, client.id).status(vhost) for vhost in client.vhosts)
         # After a client has moved, messages may still wait in a vhost where it no longer receives.
         judgement.statuses += _merge(
@@ -223,11 +255,14 @@ class _Inbox:
         self._is_unread = (
             seen is not None and self._is_stopped and seen.unread_seconds >= UNREAD_SECONDS
         )
-        self._reads_positions = seen is not None and seen.reads_positions
-        self._positions_left = self._others_left = inf
-        if seen is not None and seen.messages is not None:
-            self._positions_left = seen.messages
-            self._others_left = seen.most_others
+        self._length = inf if seen is None or seen.messages is None else seen.messages
+        self._counted_positions = 0
+        self._counted_others = 0
+        self._tracked_others = 0
+        self._acknowledged_at = acknowledged_at
+        self._pending: list[Pending] = []
+        self._is_busy = False
+        self.failures: list[Failure] = []
         self._others_in_inbox = 0
         self._case_hashes: set[int] = set()
         self._earlier_until = acknowledged_at - RECOVERED_SECONDS
@@ -245,16 +280,14 @@ class _Inbox:
         # priority keep their order, so those that are still in it are the newest.
         is_counted = age_seconds >= COUNTED_SECONDS
         if TRAFFIC_OF_USE_CASE.get(message.use_case) is Traffic.POSITION:
-            self._positions_left -= is_counted
-            if self._positions_left < 0:
+            self._counted_positions += is_counted
+            if self._counted_positions > self._length:
                 judgement.gone.append(message.rowid)
             return False
-        self._others_left -= is_counted
-        # The positions that a consumer has prefetched count in `_others_left`. But they cannot
-        # have overtaken a message that came long before.
-        is_overtaken = self._reads_positions and age_seconds >= HUNG_SECONDS
-        has_left_inbox = self._others_left < 0 or (is_overtaken and not deadline_seconds)
-        may_be_in_inbox = not has_left_inbox and (self._seen is None or self._seen.messages != 0)
+        self._counted_others += is_counted
+        self._tracked_others += 1
+        has_left_inbox = self._has_left_inbox(age_seconds, bool(deadline_seconds))
+        may_be_in_inbox = not has_left_inbox and self._length > 0
         self._others_in_inbox += may_be_in_inbox
         expects_ack = (
             bool(deadline_seconds) and self._client.acknowledges and not message.is_doubtful
@@ -270,11 +303,28 @@ class _Inbox:
         if has_left_inbox and not expects_ack:
             judgement.gone.append(message.rowid)
             return False
+
+        is_skipped = expects_ack and self._acknowledged_at > message.stamp + COUNTED_SECONDS
+        is_in_backlog = self._is_in_backlog(is_skipped)
+        is_returning = self._seen is not None and self._seen.is_returning
+        # Without an acknowledgement to wait for, only the broker's counts speak against a client.
+        can_be_judged = age_seconds >= SETTLING_SECONDS and (expects_ack or self._length < inf)
+        if message.is_real and can_be_judged:
+            is_passed_over = is_skipped and is_returning
+            pending = Pending(
+                message.rowid,
+                message.recipient,
+                age_seconds,
+                is_unread=is_in_backlog or (may_be_in_inbox and not is_passed_over),
+                is_late=age_seconds >= deadline_seconds and message.stamp > self._earlier_until,
+                is_skipped=is_skipped,
+            )
+            self._pending.append(pending)
         if not deadline_seconds or not (expects_ack or may_be_in_inbox):
             return False
 
         self._case_hashes.add(hash(message.case_id or message.id))
-        if not (expects_ack or self._is_stopped):
+        if not (expects_ack or self._is_stopped or is_returning):
             return False
         allowed_seconds = self._allowed_seconds(deadline_seconds, may_be_in_inbox)
         expired_seconds = (message.life_seconds or inf) + EXPIRY_SECONDS
@@ -287,8 +337,54 @@ class _Inbox:
         elif age_seconds >= allowed_seconds:
             # An expiry before the deadline is the sender's choice, not the recipient's failure.
             self._late_seconds = age_seconds
+            self._is_busy |= is_in_backlog
         judgement.late.append(message.rowid)
         return True
+
+    def _has_left_inbox(self, age_seconds: float, has_deadline: bool) -> bool:
+        """Return whether the client has taken the message that was counted last."""
+        seen = self._seen
+        if self._counted_others > self._length:
+            return True
+        if seen is None or not seen.is_reading or age_seconds < SETTLING_SECONDS:
+            return False
+        # The broker does not say which messages come back. One without a deadline is not suspected
+        # if that began before it came, or a client that fails on positions would be paged for.
+        if seen.is_returning and (has_deadline or seen.returning_seconds < age_seconds):
+            return False
+        if seen.ready_others is None:  # this broker keeps positions in line with the others
+            return self._counted_others + self._counted_positions > self._length
+        return self._counted_others > seen.ready_others
+
+    def _is_in_backlog(self, is_skipped: bool) -> bool:
+        """Return whether the client may be working its way to the message that was counted last."""
+        seen = self._seen
+        if seen is None or not seen.is_reading or seen.is_returning:
+            return False
+        if is_skipped and seen.ready_positions and not seen.ready_others:
+            return False  # cases overtake a backlog of positions
+        return self._length >= max(BACKLOG_MESSAGES, self._counted_others)
+
+    def _rejections(self) -> list[Failure]:
+        runs = failing_runs(self.failures, self._now)
+        return [each for blame in runs if blame.fault is Fault.REJECTED for each in runs[blame]]
+
+    def facts(self, vhost: str) -> InboxFacts:
+        """Return what decides on pages, given the messages that were added."""
+        seen = self._seen
+        untracked = 0
+        if seen is not None and seen.still_seconds:
+            untracked = max(0, (seen.ready_others or 0) - self._tracked_others)
+        reason, _ = self._cause()
+        return InboxFacts(
+            self._client,
+            vhost,
+            reason,
+            pending=self._pending[::-1],
+            failures=self.failures,
+            untracked=untracked,
+            has_broken_link=seen is not None and (seen.has_broken_link or not seen.is_connected),
+        )
 
     def _allowed_seconds(self, deadline_seconds: int, may_be_in_inbox: bool) -> float:
         """Return the age at which a message with this deadline is late for this client."""
@@ -315,6 +411,11 @@ class _Inbox:
                 Reason.LINK_DOWN if self._is_linked else Reason.NOT_CONNECTED,
                 seen.absent_seconds,
             )
+        rejections = self._rejections()
+        if rejections and not late_seconds:
+            return Reason.REJECTING, self._now - min(each.first_stamp for each in rejections)
+        if self._is_busy:
+            return Reason.BUSY, late_seconds
         is_awaited = self._overdue > self._earlier or self._is_unread
         if seen.still_seconds >= (STILL_SECONDS if is_awaited else HUNG_SECONDS):
             return Reason.LINK_DOWN if self._is_linked else Reason.NOT_READING, seen.still_seconds
@@ -336,6 +437,7 @@ class _Inbox:
             *about_client,
             self._earlier,
             self._positions(),
+            rejected=sum(each.messages for each in self._rejections()),
         )
 
     def _positions(self) -> int:
@@ -347,7 +449,7 @@ class _Inbox:
         seen = self._seen
         if seen is None or seen.messages is None or seen.ready_others is None:
             return 0
-        others = min(seen.most_others, max(seen.ready_others, self._others_in_inbox))
+        others = min(seen.messages, max(seen.ready_others, self._others_in_inbox))
         return seen.messages - others
 
     def request(self, message: WaitingMessage) -> Overdue:
@@ -357,9 +459,13 @@ class _Inbox:
                 _request(message, Reason.ACK_REFUSED), ack_refusal_code=message.ack_refusal_code
             )
         (reason, seconds) = self._cause()
+        if reason in (Reason.SERVED, Reason.REJECTING):
+            reason = Reason.NOT_ACKNOWLEDGING
+        elif reason is Reason.BUSY:
+            reason = Reason.UNKNOWN  # that notice blames nobody, and workers of 4.0 can read it
         age_seconds = self._now - message.stamp
         return replace(
-            _request(message, Reason.NOT_ACKNOWLEDGING if reason is Reason.SERVED else reason),
+            _request(message, reason),
             since=int(self._wall - seconds),
             has_expired=0 < message.life_seconds <= age_seconds,
             has_left=self._seen is not None
@@ -376,6 +482,7 @@ def _request(message: WaitingMessage, reason: Reason) -> Overdue:
         use_case=message.use_case,
         case_id=message.case_id,
         delivered_at=int(message.at),
+        is_exercise=bool(message.is_exercise),
     )
 
 
@@ -399,6 +506,7 @@ def _merge(vhost_statuses: Sequence[ClientStatus]) -> list[ClientStatus]:
             cases=sum(status.cases for status in group),
             overdue=sum(status.overdue for status in group),
             earlier=sum(status.earlier for status in group),
+            rejected=sum(status.rejected for status in group),
             positions=sum(status.positions for status in group),
         )
         for group in by_reason.values()

@@ -15,6 +15,7 @@ from router.observe.catalogue import METRICS, Home, Metric, MetricType
 from watch.api import ClientStatus
 from watch.client_status import Judgement
 from watch.listening import Listener
+from watch.outages import Outage
 
 ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 """The histogram buckets of acknowledgement times: software takes seconds, people minutes."""
@@ -42,6 +43,7 @@ class Findings:
         self.content: Content | None = None
         self.listener: Listener | None = None
         self.judgement = Judgement()
+        self.outages: list[Outage] = []
         self.heard_at = -inf
         self.last_number = 0
         self.damage = ""
@@ -94,6 +96,10 @@ class Findings:
                     str(status.is_test).lower(),
                 )
                 yield "hubex_client_waiting", labels, status.waiting
+        for outage in self.outages if self.hears else ():
+            identity = outage.client.id, outage.blame.party, outage.vhost, outage.blame.fault
+            details = outage.reason, outage.client.phone, ", ".join(outage.recipients)
+            yield "hubex_watch_stuck_messages", (*identity, *details), outage.messages
 
 
 class Registry(CollectorRegistry):

@@ -28,8 +28,11 @@ def observe_clients(monitor: Monitor, content: Content) -> dict[ClientKey, Clien
         if each.channel_details.user
     }
     logged_in = {(each.vhost, each.user) for each in monitor.connections()}
-    links = [each for each in link_states(content.shovels, monitor) if each.link.sends]
-    is_sending = {(each.link.vhost, each.link.client): each.is_sending for each in links}
+    links = list(link_states(content.shovels, monitor))
+    is_sending = {
+        (each.link.vhost, each.link.client): each.is_sending for each in links if each.link.sends
+    }
+    broken_links = {(each.link.vhost, each.link.client) for each in links if each.why}
     observations = {}
     for client in content.clients:
         for vhost in client.vhosts:
@@ -43,9 +46,11 @@ def observe_clients(monitor: Monitor, content: Content) -> dict[ClientKey, Clien
                 is_connected,
                 has_consumer,
                 flow.messages,
-                flow.message_stats.ack,
+                flow.message_stats.taken,
+                redelivered=flow.message_stats.redeliver,
                 ready_positions=flow.ready_positions,
                 ready_others=flow.ready_others,
+                has_broken_link=key in broken_links,
             )
     return observations
 

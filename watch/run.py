@@ -40,6 +40,7 @@ from watch.database import transaction
 from watch.listening import Listener, StreamEntry, announce
 from watch.metrics import Findings
 from watch.notices import publish_requests
+from watch.outages import OutageFinder
 from watch.pages import WatchPages, require_token
 from watch.readings import Readings
 from watch.store import FILE_ERRORS, Unusable, is_damage, open_store
@@ -126,6 +127,7 @@ class Watch:
         self._event_time = -inf
         self._sends_from = inf
         self._trimmed_at = -inf
+        self._outages = OutageFinder()
         self.findings = Findings()
 
     def close(self) -> None:
@@ -210,6 +212,7 @@ class Watch:
                     self._store.close()
                     self._store = open_store(self._settings.file, _print_status, findings.damage)
                     self._event_time = -inf
+                    self._outages = OutageFinder()
                     findings.damage = ""
                     findings.judgement = Judgement()
                     findings.heard_at = -inf
@@ -331,7 +334,16 @@ class Watch:
         """
         findings = self.findings
         table = self._store.waiting
-        judgement = judge(content, table.all(), seen, table.acknowledged_at(), now, time.time())
+        judgement = judge(
+            content,
+            table.all(),
+            seen,
+            table.acknowledged_at(),
+            now,
+            time.time(),
+            table.failures.all(),
+        )
+        findings.outages = self._outages.find(judgement.inboxes, now)
         findings.judgement = Judgement(
             judgement.statuses, judgement.late
         )  # all that the pages need

@@ -16,13 +16,17 @@ from msgspec import Struct
 
 from router.core.directory.clients import ClientOf
 from router.observe.events import MessageEvent, decode_events
-from watch import daily, index, waiting
+from watch import daily, failures, index, waiting
 from watch.database import connect, transaction
 from watch.event_time import EventTime, Stamp
 from watch.listening import BARRIER_PREFIX, StreamEntry
 from watch.rate_limit import RateLimiter
 
-_SCHEMA: Final = f"{index.SCHEMA}{daily.SCHEMA}{waiting.SCHEMA}CREATE TABLE position (json);"
+_SCHEMA_4_0: Final = f"{index.SCHEMA}{daily.SCHEMA}{waiting.SCHEMA}CREATE TABLE position (json);"
+_VERSION_4_0: Final = 360274533
+ADDITIONS: Final = f"ALTER TABLE waiting ADD COLUMN is_exercise DEFAULT 0;{failures.SCHEMA}"
+"""What a file of release 4.0 lacks. It is upgraded, because it may know more than the stream."""
+_SCHEMA: Final = _SCHEMA_4_0 + ADDITIONS
 VERSION: Final = crc32(f"2{_SCHEMA}{MessageEvent.__struct_fields__}".encode()) >> 1
 """The version of the file format: a checksum of the schema and of an event's field names.
 
@@ -94,7 +98,12 @@ class Store:
         try:
             if may_create and not self.database.execute("SELECT 1 FROM sqlite_schema").fetchone():
                 self._create()
-            if self.database.execute("PRAGMA user_version").fetchone() != (VERSION,):
+            (version,) = self.database.execute("PRAGMA user_version").fetchone()
+            if may_create and version == _VERSION_4_0:
+                self.database.executescript(
+                    f"BEGIN IMMEDIATE; {ADDITIONS} PRAGMA user_version = {VERSION}; COMMIT;"
+                )
+            elif version != VERSION:
                 raise Unusable("it is of another version")
         except FILE_ERRORS:
             self.close()

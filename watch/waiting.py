@@ -11,7 +11,7 @@ a wait is processed, so a flood never makes a recipient that acknowledges look l
 """
 
 import sqlite3
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import starmap
 from typing import Any, Final
 
@@ -20,9 +20,10 @@ from msgspec import Struct
 
 from router import names
 from router.conversions.context import own_id
-from router.core.protocol.traffic import Traffic, traffic_of
+from router.core.protocol.traffic import HARMLESS_USE_CASES, Traffic, traffic_of
 from router.names import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
+from watch.failures import DeliveredCase, FailureTable
 from watch.state import State, ending_after, is_answer
 
 WAITING_SECONDS: Final = 86_400.0
@@ -66,19 +67,21 @@ Any change to this text, even of spaces, makes every watch rebuild its file (`st
 _KEY: Final = "key = ? AND recipient = ? AND sender = ?"
 _WAITS: Final = (
     "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, 0, 0, "
-    "NULL)"
+    "NULL, ?)"
 )
 _ENDS: Final = """
 INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
 ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, stamp = excluded.stamp
 """
-_ANSWERED: Final = """
+_CASE: Final = "key, inbox_vhost, reader, recipient, use_case, stamp, is_exercise"
+"""The columns from which `_real_cases` reads."""
+_ANSWERED: Final = f"""
 DELETE FROM waiting WHERE rowid IN (
     SELECT rowid FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND sender = ?4
     UNION ALL SELECT rowid FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND client = ?4
 )
-RETURNING recipient, sender, inbox_vhost, reader, at, id, client, use_case
-"""
+RETURNING recipient, sender, inbox_vhost, reader, at, id, client, use_case, {_CASE}
+"""  # noqa: S608
 _LEAVES: Final = """
 INSERT OR IGNORE INTO ended SELECT key, recipient, sender, ?, at, ?, id, client, use_case
 FROM waiting WHERE rowid = ?
@@ -131,6 +134,12 @@ class WaitingMessage(Struct, frozen=True, gc=False):
     """Whether the broker has lost its data. If so, `stamp` is when the watch noticed the loss."""
     ack_refusal_code: int = 0
     """The error code with which the hub refused the recipient's answer, or 0."""
+    is_exercise: bool = False
+
+    @property
+    def is_real(self) -> bool:
+        """Whether the message is worth a page if it does not get through."""
+        return not self.is_exercise and self.use_case not in HARMLESS_USE_CASES
 
 
 class AcknowledgementWait(Struct, frozen=True, gc=False):
@@ -156,7 +165,7 @@ class Followed(Struct):
 
 
 class WaitingTable:
-    """Tracks the waiting messages, on a connection whose database has `SCHEMA`.
+    """Tracks the waiting messages, on a connection whose database has the schema of `Store`.
 
     Call the writing methods inside a transaction. All methods can raise sqlite3.Error.
     """
@@ -164,6 +173,7 @@ class WaitingTable:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
         self._execute = database.execute
+        self.failures = FailureTable(database)
 
     def take(
         self,
@@ -234,6 +244,8 @@ class WaitingTable:
             case _ if event.dead_in and event.recipient and self._follow_later_copy(key, event):
                 pass
             case _ if event.dead_in and event.recipient:
+                for case in self._waiting_cases(_KEY, key):
+                    self.failures.add(case, now, has_expired=event.reason == "expired")
                 query = f"DELETE FROM waiting WHERE {_KEY} RETURNING id, client, use_case"  # noqa: S608
                 self._end(key, event, now, self._execute(query, key).fetchone())
             case _ if event.dead_in or event.action == Action.EXPIRED:  # it was not decoded
@@ -270,6 +282,8 @@ class WaitingTable:
                 about = event.distribution_id, event.client, event.use_case
                 query = f"UPDATE ended SET id = ?, client = ?, use_case = ? WHERE {_KEY}"  # noqa: S608
                 self._execute(query, (*about, *key))
+                row = key[0], vhost, reader, event.recipient, event.use_case, now, event.exercise
+                self._note_ending(row, state, now)
                 if state == State.ACKNOWLEDGED:
                     return [AcknowledgementWait(vhost, reader, ended_at, max(0.0, ended_at - at))]
                 return []
@@ -292,8 +306,20 @@ class WaitingTable:
         is_told = bool(by_partner and by_partner[0] == State.FAILED)
         route = *key[1:], event.client, event.vhost, vhost, reader
         facts = event.use_case, event.case_id, at, now, event.life_ms / 1000, is_told
-        self._execute(_WAITS, (key[0], event.distribution_id, *route, *facts))
+        self._execute(_WAITS, (key[0], event.distribution_id, *route, *facts, event.exercise))
         return []
+
+    def _waiting_cases(self, condition: str, values: Sequence[object]) -> list[DeliveredCase]:
+        query = f"SELECT {_CASE} FROM waiting WHERE {condition}"  # noqa: S608
+        return _real_cases(self._execute(query, values))
+
+    def _note_ending(self, row: Sequence[Any], ending: State, now: float) -> None:
+        """Tell the table of failures whether a recipient has taken a message, if it is a case."""
+        for case in _real_cases([row]):
+            if ending == State.ACKNOWLEDGED:
+                self.failures.end_before(case, is_acknowledged=True)
+            else:
+                self.failures.add(case, now)
 
     def _follow_later_copy(self, key: tuple[str, str, str], dead_letter: MessageEvent) -> bool:
         """Return whether a copy of the message was delivered after this dead-lettering.
@@ -352,8 +378,11 @@ class WaitingTable:
             rows = self._execute(
                 _ANSWERED, (key, answer.sender, answer.client, answer.recipient)
             ).fetchall()
-        for recipient, sender, vhost, reader, delivered_at, *about in rows:
+        for recipient, sender, vhost, reader, delivered_at, *columns in rows:
+            about, case = columns[:3], columns[3:]
             ending = self._end((key, recipient, sender), answer, now, about)
+            # A control room that declines a case in its acknowledgement has received that case.
+            self._note_ending(case, State.ACKNOWLEDGED if answer.ack_refused else ending, now)
             if ending is State.ACKNOWLEDGED and vhost:
                 waits.append(AcknowledgementWait(vhost, reader, at, max(0.0, at - delivered_at)))
         state = (
@@ -362,10 +391,13 @@ class WaitingTable:
         if state is State.FAILED and answer.sender == answer.client and not answer.unreported:
             # A partner hub's own report about a party behind it takes the place of the notice.
             query = (
-                "DELETE FROM waiting WHERE key = ? AND reader = ? AND sender = ? AND "
-                "reader != recipient"
+                "DELETE FROM waiting WHERE key = ? AND reader = ? AND sender = ? AND "  # noqa: S608
+                f"reader != recipient RETURNING {_CASE}"
             )
-            self._execute(query, (key, answer.client, answer.recipient))
+            for row in self._execute(query, (key, answer.client, answer.recipient)).fetchall():
+                self._note_ending(row, state, now)
+        elif state is State.ACKNOWLEDGED:
+            self.failures.withdraw(answer.vhost, answer.client, answer.sender, key)
         return bool(rows)
 
     def _note_refused_answer(self, refusal: MessageEvent) -> None:
@@ -404,6 +436,9 @@ class WaitingTable:
 
         They move to `ended`, because the recipient may still send an error report.
         """
+        listed = "rowid IN (SELECT value FROM json_each(?))"
+        for case in self._waiting_cases(listed, (str(rowids),)):
+            self.failures.end_before(case, is_acknowledged=False)
         self._database.executemany(_LEAVES, ((State.DELIVERED, now, each) for each in rowids))
         self._database.executemany(
             "DELETE FROM waiting WHERE rowid = ?", ((each,) for each in rowids)
@@ -425,6 +460,7 @@ class WaitingTable:
 
         Return how many waiting messages were dropped early to free space.
         """
+        self.failures.trim(now)
         self._execute(_DROP_OLD_ENDED, (now,))
         for pool in _ENDED_POOLS:
             last_dropped = (
@@ -463,6 +499,18 @@ class WaitingTable:
         """
         columns = "id, sender, client, recipient, use_case, at"
         return self._execute(f"SELECT {columns} FROM ended WHERE {_HAS_FAILED} ORDER BY rowid DESC")  # noqa: S608
+
+
+def _real_cases(rows: Iterable[Sequence[Any]]) -> list[DeliveredCase]:
+    """Return the real cases that have reached an inbox, among rows with the columns `_CASE`."""
+    actual = (DeliveredCase(*columns) for *columns, is_exercise in rows if not is_exercise)
+    return [
+        case
+        for case in actual
+        if case.vhost
+        and case.use_case not in HARMLESS_USE_CASES
+        and traffic_of("", case.use_case) is Traffic.CASE
+    ]
 
 
 def _is_accepted_answer(event: MessageEvent) -> bool:

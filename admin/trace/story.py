@@ -28,6 +28,8 @@ CLIENT_STATUS_TEXTS: Final[dict[str, str]] = {
     Reason.LINK_DOWN: "has its link down",
     Reason.NOT_READING: "is connected and does not read",
     Reason.NOT_ACKNOWLEDGING: "does not acknowledge",
+    Reason.BUSY: "is working through a backlog",
+    Reason.REJECTING: "rejects its cases",
     Reason.UNKNOWN: "cause unknown, the broker cannot be asked",
 }
 """The English words for each client status that the watch reports."""
@@ -424,6 +426,7 @@ def client_status_text(status: ClientStatus) -> str:
     where = (*(f"vhost {vhost}" for vhost in status.vhosts), since or "")
     counts = (
         (status.overdue, "{} message{} overdue"),
+        (status.rejected, "{} case{} rejected"),
         (status.cases, "{} case{} not acknowledged"),
         (status.messages, "{} message{} in its inbox"),
     )

@@ -25,7 +25,16 @@ route:
     # An old backup delays no message, so it wakes nobody.
     - matchers: [alertname = HubUnhealthy, kind = backup]
       receiver: hub
-    - matchers: [severity = critical]
+    # One page for each client or party whose cases do not get through, so that an open page hides no other.
+    # These times are part of the three minutes of docs/delivery.md#outages.
+    - matchers: [severity = critical, 'client != ""']
+      receiver: pager
+      group_by: [client, party, queue]
+      group_wait: 5s
+      group_interval: 10s
+      repeat_interval: 1h
+      continue: true
+    - matchers: [severity = critical, 'client = ""']
       receiver: pager
       # One page for all vhosts, and for all parts of health that one cause has hit.
       group_by: [alertname]

@@ -163,9 +163,17 @@ class ListedNode(Struct, frozen=True):
 
 
 class Counters(Struct, frozen=True):
-    """The part of a queue's `message_stats` that the hub uses: the number of acknowledgements."""
+    """The part of a queue's `message_stats` that the hub uses."""
 
     ack: int = 0
+    deliver_no_ack: int = 0
+    get_no_ack: int = 0
+    redeliver: int = 0
+
+    @property
+    def taken(self) -> int:
+        """How many messages readers have acknowledged, by hand or automatically."""
+        return self.ack + self.deliver_no_ack + self.get_no_ack
 
 
 class QueueFlow(Struct, frozen=True):
@@ -328,11 +336,12 @@ class Monitor:
         )
 
     def inboxes(self, vhost: str) -> list[QueueFlow]:
-        """Return every `message` inbox, with its total, its acks and its counts by priority.
+        """Return every `message` inbox, with its total, its counters and its counts by priority.
 
         The other fields, such as `messages_ready`, are not requested and stay 0.
         """
-        columns = f"name,messages,message_stats.ack,{PRIORITY_COLUMNS}"
+        counters = ",".join(f"message_stats.{name}" for name in Counters.__struct_fields__)
+        columns = f"name,messages,{counters},{PRIORITY_COLUMNS}"
         return self._flows(vhost, MESSAGE_INBOXES, columns)
 
     def all_queues(self, vhost: str) -> list[QueueDepth]:

@@ -317,6 +317,13 @@ METRICS: Final = (
         "wait for it",
         _WATCH,
     ),
+    Metric(
+        "hubex_watch_stuck_messages",
+        _G,
+        ("client", "party", "vhost", "fault", "reason", "phone", "recipients"),
+        "The real messages of each outage that have not got through for over two minutes",
+        _WATCH,
+    ),
     Metric("hubex_watch_active", _G, (), "1 for the watch that sends the notices", _WATCH),
     Metric(
         "hubex_watch_behind_seconds",

@@ -169,7 +169,8 @@ class MessageEvent(Event):
     An outcome has the time of its `received` event, and `duration_ns` runs from the delivery to the
     last confirm. So an event always has a later time than the event that caused it.
 
-    The recorder passes the fields up to `life_ms` by position, for speed: keep their order.
+    The recorder passes the fields up to `life_ms` by position, for speed: keep their order. The
+    watch stores all fields by position: add new ones at the end.
     """
 
     distribution_id: str = ""
@@ -250,6 +251,8 @@ class MessageEvent(Event):
     """
     host: str = ""
     """The machine's name. Set only in decoded events, because the log appends it to each line."""
+    exercise: bool = False
+    """Whether the distributionStatus is Exercise. Only outcomes have this field."""
 
     @property
     def ids(self) -> set[str]:

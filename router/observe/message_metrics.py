@@ -11,7 +11,7 @@ from router.core.directory.clients import Client, client_finder
 from router.core.message.envelope import is_error_report, quotes_a_position
 from router.core.protocol.error_codes import Code
 from router.core.protocol.overdue import Reason
-from router.core.protocol.traffic import Traffic
+from router.core.protocol.traffic import HARMLESS_USE_CASES, Traffic
 from router.core.routing.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry
 from router.core.routing.delivery import Delivery, Role
 from router.names import (
@@ -175,7 +175,11 @@ class MessageMetrics:
         is_about_a_position = is_answer and quotes_a_position(delivery.body)
         is_position = delivery.traffic is Traffic.POSITION or is_about_a_position
         is_declined = outcome_of(delivery.decision) == DECLINED
-        if is_position or is_acknowledgement or is_declined:
+        facts = delivery.decision.facts
+        is_harmless = (
+            facts.is_exercise or facts.use_case in HARMLESS_USE_CASES or delivery.looks_harmless
+        )
+        if is_position or is_harmless or is_acknowledgement or is_declined:
             return None
         name = client_id if client_id in self._by_id else OTHER
         recipient = self._failing_recipient(delivery, client_id)

@@ -259,6 +259,8 @@ class Recorder:
             _traceparent(delivery),
             decision.expiration_ms or 0,
         )
+        if facts.is_exercise:
+            event.exercise = True
         if facts.more_references:
             event.more_references = facts.more_references
         if isinstance(decision, Relay) and decision.left_out is not None:
@@ -377,6 +379,7 @@ class Recorder:
             queue,
         )
         event.outcome = outcome
+        event.exercise = facts.is_exercise
         event.reason = reason
         event.body_bytes = len(delivery.body)
         event.possible_duplicate = delivery.possible_duplicate

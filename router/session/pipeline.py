@@ -20,8 +20,8 @@ from aiormq.abc import AbstractChannel
 from router import names
 from router.core.directory.clients import Client
 from router.core.limits.quota import Admission, InboxAccount, Use
-from router.core.message.envelope import scan_sender, scan_traffic
-from router.core.protocol.traffic import traffic_of
+from router.core.message.envelope import scan_harmless, scan_sender, scan_traffic
+from router.core.protocol.traffic import Traffic, traffic_of
 from router.core.publishing import outputs
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.ledger import Inputs, UnconfirmedOutputs
@@ -238,6 +238,8 @@ class Pipeline:
             delivery.traffic = traffic_of(facts.kind, facts.use_case)
         else:
             delivery.traffic = scan_traffic(delivery.body, rules.pack)
+            if delivery.traffic is Traffic.CASE:
+                delivery.looks_harmless = scan_harmless(delivery.body, rules.pack)
         sender = facts.sender or scan_sender(delivery.body)
         if sender != decision.client_id:
             parties = self._shared.quotas.parties

@@ -32,9 +32,9 @@ export async function show(main) {
 
 const partiesOf = ({ clients, calls, sender_calls }) =>
   [...clients.map(({ id }) => id), ...[...calls ?? [], ...sender_calls].flatMap((call) => [call.client, call.recipient])];
-const isCutOff = (call) => !["not_acknowledging", "unknown"].includes(call.reason);
+const isCutOff = (call) => !["not_acknowledging", "busy", "unknown"].includes(call.reason);
 // Test clients come and go: one gets a row only when something waits for it. So does a client of which nothing is known.
-const isIdle = (call) => (call.is_test || call.reason === "unknown") && !call.messages && !call.overdue;
+const isIdle = (call) => (call.is_test || call.reason === "unknown") && !call.messages && !call.overdue && !call.rejected;
 const recipientOf = (call) => (call.recipient ? short(call.recipient) : text("aRecipient"));
 
 function firstScreen(figures, isFresh) {

@@ -111,6 +111,7 @@ const TEXTS = {
   "call served": ["est connecté", "is connected"], "call unknown": ["cause inconnue", "cause unknown"],
   "call not_connected": ["n'est pas connecté", "is not connected"], "call not_reading": ["est connecté mais ne lit pas", "is connected and does not read"],
   "call link_down": ["a sa liaison coupée", "has its link down"], "call blocked": ["est bloqué par un exploitant", "is blocked by an operator"],
+  "call busy": ["rattrape son retard", "is working through a backlog"], "call rejecting": ["rejette ses dossiers", "rejects its cases"],
   "call not_acknowledging": ["n'acquitte pas", "does not acknowledge"], atLeastSince: ["au moins depuis", "at least since"],
   "call over_quota": ["a dépassé son quota vers {}, qui ne lit pas", "is over its quota to {}, which does not read"],
   "call unread_answers": ["ne lit pas les réponses à ses messages", "does not read the answers to its messages"],

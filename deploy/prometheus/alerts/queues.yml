@@ -13,6 +13,32 @@ groups:
             {{- with printf "dispatch:consumers_unmuted:zero{vhost=%q}" $labels.vhost | query }}, such as
             {{ . | sortByLabel "queue" | first | label "queue" }}{{ end }}: the messages of these clients wait
           runbook_url: '{{ $externalLabels.runbooks }}#hubshardwithoutconsumer'
+      # A backlog that has lasted two minutes, and takes over 30 s to pass. Nobody knows what a dispatch queue holds, so it
+      # is taken to hold cases if its client is known to send any, or is a partner hub.
+      - alert: HubShardBacklog
+        expr: |
+          label_replace(
+            max by (vhost, sender, queue) (label_replace(
+              max_over_time(rabbitmq_detailed_queue_messages_ready{queue=~"dispatch[.].+"}[2m])
+                and min_over_time(rabbitmq_detailed_queue_messages_ready{queue=~"dispatch[.].+"}[2m]) > 1000
+                and rabbitmq_detailed_queue_messages_ready{queue=~"dispatch[.].+"} offset 2m > 1000,
+              "sender", "$1", "queue", "dispatch[.](.+)"))
+            > on (vhost, sender) group_left 30 * sum by (vhost, sender) (sender:hubex_messages:rate45s)
+            and on (vhost, sender) (
+              max_over_time(hubex_sender_messages_total{traffic="case"}[1d:1h]) > 0
+              or hubex_sender_messages_total{traffic="case"} > 0
+              or hubex_sender_messages_total{party!=""})
+            unless on (sender) last_over_time(hubex_muted[5m]) > 0,
+            "client", "$1", "sender", "(.+)")
+        keep_firing_for: 1m
+        labels: {severity: critical, team: hub}
+        annotations:
+          summary: >-
+            Any case that {{ $labels.sender }} sends on {{ $labels.vhost }} waits behind up to
+            {{ printf "%.0f" $value }} messages in its dispatch queue
+            {{- range printf "topk(1, sender:hubex_messages:rate45s{vhost=%q,sender=%q} > 0)" $labels.vhost $labels.sender | query }}.
+            The most frequent are {{ .Labels.traffic }} messages of {{ or .Labels.party .Labels.sender }}{{ end }}
+          runbook_url: '{{ $externalLabels.runbooks }}#hubshardbacklog'
       - alert: HubShardBacklog
         expr: min_over_time(queue:messages_ready:max{queue=~"dispatch[.].+"}[5m]) > 1000
         labels: {severity: warning, team: hub}

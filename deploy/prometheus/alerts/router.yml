@@ -12,9 +12,12 @@ groups:
           runbook_url: '{{ $externalLabels.runbooks }}#hubdown'
       # All routers see the same broker, and make one alert of each part. A part that is bad now and then counts as bad
       # throughout. One minute of it wakes nobody: a restart takes less, and so does a message held in strict order.
+      # The label `client` puts a broken link into one page with the cases that wait for it.
       - alert: HubUnhealthy
         expr: |
-          max by (kind, name) (max_over_time(hubex_health[30s])) > 0
+          (max by (kind, name) (max_over_time(hubex_health{kind!="link"}[30s]))
+            or label_replace(
+              max by (kind, name) (max_over_time(hubex_health{kind="link"}[30s])), "client", "$1", "name", "(.+?) [(].+")) > 0
           unless on (kind, name) (
             label_replace(hubex_health{kind="link"}, "sender", "$1", "name", "(.+?) [(].+")
             and on (sender) hubex_muted > 0)

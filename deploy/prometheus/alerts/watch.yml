@@ -2,35 +2,35 @@
 groups:
   - name: hub-watch
     rules:
-      # Its only label is the client, so a new reason, vhost or watch does not start its time anew. The last verdict
-      # holds for up to two minutes while no watch has been up to date for 45 s, or the broker does not answer it.
-      # A client that is back within a minute wakes nobody: `for` adds the range, and the time to reconnect.
+      # The watch has already waited, so there is no `for` (docs/delivery.md#outages). Each outage is one alert, whichever
+      # watch reports it and however the client's status changes. It holds while no watch has been up to date for 45 s.
       - alert: HubClientWaiting
         expr: |
-          max by (client) (
-            max_over_time(hubex_client_waiting{test="false",reason!="blocked"}[30s]) > 0
-            or last_over_time(hubex_client_waiting{test="false",reason!="blocked"}[2m]) > 0
-              and on () (
-                absent(count_over_time((hubex_watch_behind_seconds < 10)[45s:15s]) >= 3)
-                or hubex_client_waiting{reason="unknown"}))
-        for: 105s
-        keep_firing_for: 2m
+          max by (client, party, vhost, fault) (
+            hubex_watch_stuck_messages
+            or last_over_time(hubex_watch_stuck_messages[2m])
+              and on () absent(count_over_time((hubex_watch_behind_seconds < 10)[45s:15s]) >= 3)) > 0
+        keep_firing_for: 90s
         labels: {severity: critical, team: partners}
         annotations:
           summary: >-
-            {{ $its := printf "hubex_client_waiting{client=%q,reason!='blocked'}" $labels.client }}
-            {{- $each := "max by (reason, vhost, phone)" }}{{ $phone := "" }}
-            {{- $found := printf "%s (%s > 0) or on () %[1]s (last_over_time(%[2]s[2m]) > 0)" $each $its | query }}
-            {{- range sortByLabel "vhost" $found }}
-            {{- $labels.client }}
-            {{ if eq .Labels.reason "not_connected" }}is not connected
-            {{- else if eq .Labels.reason "link_down" }}is behind a link that is down or blocked
-            {{- else if eq .Labels.reason "not_reading" }}is connected and does not read its messages
-            {{- else if eq .Labels.reason "not_acknowledging" }}is connected and does not acknowledge its messages
-            {{- else }}is late, and the broker does not say why{{ end }}:
-            {{ printf "%.0f" .Value }} {{ if eq .Value 1.0 }}message waits{{ else }}messages wait{{ end }}
-            on {{ .Labels.vhost }}. {{ $phone = .Labels.phone }}{{ end }}
-            {{- with $phone }}Telephone: {{ . }}{{ else }}The directory has no telephone number for it{{ end }}
+            {{ $its := printf "hubex_watch_stuck_messages{client=%q,party=%q,vhost=%q,fault=%q}"
+            $labels.client $labels.party $labels.vhost $labels.fault }}
+            {{- $details := (printf "%s or on () last_over_time(%[1]s[5m])" $its | query | first).Labels }}
+            {{- with $labels.party }}{{ . }} behind {{ end }}{{ $labels.client }}
+            {{ if eq $labels.fault "rejected" }}rejects its cases
+            {{- else if eq $labels.fault "skipped" }}has left messages unacknowledged
+            {{- else if eq $labels.fault "unacknowledged" }}does not acknowledge its messages
+            {{- else if eq $details.reason "not_connected" }}is not connected
+            {{- else if eq $details.reason "link_down" }}is behind a link that is down or blocked
+            {{- else if eq $details.reason "not_reading" }}is connected and does not read its messages
+            {{- else if eq $details.reason "busy" }}is working through a backlog
+            {{- else if eq $details.reason "unknown" }}is late, and the broker does not say why
+            {{- else }}is connected and has not taken some messages{{ end }}:
+            {{ printf "%.0f" $value }} did not get through on {{ $labels.vhost }}
+            {{- with $details.recipients }}, including those for {{ . }}{{ end }}.
+            {{ with $details.phone }}Telephone{{ if $labels.party }} of the partner hub{{ end }}: {{ . }}
+            {{- else }}The directory has no telephone number for it{{ end }}
           runbook_url: '{{ $externalLabels.runbooks }}#hubclientwaiting'
       # What no case waits for. A client that only sends, or reads now and then, is not missed.
       - alert: HubClientNotListening

@@ -23,7 +23,7 @@ from msgspec import Raw, Struct, structs
 
 from router.core.directory.clients import Format
 from router.core.protocol.error_codes import Code, cause, cause_of, cut
-from router.core.protocol.traffic import Traffic, traffic_of
+from router.core.protocol.traffic import HARMLESS_USE_CASES, Traffic, traffic_of
 from router.names import KIND_OF_DISTRIBUTION, NO_REFERENCE
 from validators import CROWDED, ContentFaults, Fault, Pack, is_crowded_json
 from validators.dates import parse_date_time
@@ -107,14 +107,18 @@ _KIND_IN_BYTES: Final = re.compile(
     rb'"distributionKind"\s{0,99}:\s{0,99}"(\w{1,99})"'
     rb"|<(?:[\w.-]{1,99}:)?distributionKind[^<>]{0,999}>\s{0,99}(\w{1,99})\s{0,99}<"
 )
+_STATUS_IN_BYTES: Final = re.compile(_KIND_IN_BYTES.pattern.replace(b"Kind", b"Status"))
 _SENDER_IN_BYTES: Final = re.compile(
     rb'"senderID"\s{0,99}:\s{0,99}"([^"\\\x00-\x1f]{1,255})"'
     rb"|<(?:[\w.-]{1,99}:)?senderID[^<>]{0,999}>\s{0,99}([^<\s\x00-\x1f]{1,255})\s{0,99}<"
 )
 _HOLDS_ERROR: Final = re.compile(rb'"error"\s{0,99}:|<(?:[\w.-]{1,99}:)?error[\s/>]')
-_QUOTES_POSITION: Final = re.compile(rb'geo(?:PositionsUpdate|ResourcesDetails)[">]')
+_QUOTES_POSITION: Final = re.compile(rb'geo(?:PositionsUpdate|ResourcesDetails|ResourcesRequest)[">]')
 _SCANNED_POSITION_MAX_BYTES: Final = 256 * 1024
 """A larger body is not searched for root elements, because that could take 80 ms a MiB."""
+_POSITION_USE_CASES: Final = frozenset(
+    each for each in HARMLESS_USE_CASES if traffic_of("", each) is Traffic.POSITION
+)
 _CLOSING_TAG: Final = re.compile(rb"\s*</")
 
 
@@ -254,27 +258,39 @@ def scan_traffic(body: bytes, pack: Pack) -> Traffic:
     message, even a status, counts as a case.
     """
     traffic = traffic_of(scan_kind(body), "")
-    if traffic is Traffic.ANSWER or len(body) > _SCANNED_POSITION_MAX_BYTES:
-        return traffic
-    of_positions, of_others = _roots_of(pack)
-    is_position = of_positions.search(body) and not of_others.search(body)
-    return Traffic.POSITION if is_position else traffic
+    if traffic is not Traffic.ANSWER and _has_only(_POSITION_USE_CASES, body, pack):
+        return Traffic.POSITION
+    return traffic
 
 
-@lru_cache(maxsize=16)
-def _roots_of(pack: Pack) -> tuple[re.Pattern[bytes], re.Pattern[bytes]]:
-    """Return patterns for the root elements of a pack's positions, and of its other use cases."""
-    positions: list[str] = []
+def scan_harmless(body: bytes, pack: Pack) -> bool:
+    """Return whether the raw bytes are an exercise, or only positions and requests for them."""
+    status = _STATUS_IN_BYTES.search(body)
+    is_exercise = status is not None and b"Exercise" in status.groups()
+    return is_exercise or _has_only(HARMLESS_USE_CASES, body, pack)
+
+
+def _has_only(use_cases: frozenset[str], body: bytes, pack: Pack) -> bool:
+    """Return whether a body has the root element of one of these use cases, and of no other."""
+    if len(body) > _SCANNED_POSITION_MAX_BYTES:
+        return False
+    of_wanted, of_others = _roots_of(use_cases, pack)
+    return bool(of_wanted.search(body)) and not of_others.search(body)
+
+
+@lru_cache(maxsize=32)
+def _roots_of(use_cases: frozenset[str], pack: Pack) -> tuple[re.Pattern[bytes], re.Pattern[bytes]]:
+    """Return patterns for the root elements of these use cases, and of the pack's other ones."""
+    wanted: list[str] = []
     others: list[str] = []
     for each in pack.manifest.use_cases:
-        is_position = traffic_of("", each.model) is Traffic.POSITION
-        (positions if is_position else others).append(re.escape(each.root))
+        (wanted if each.model in use_cases else others).append(re.escape(each.root))
 
     def pattern(roots: list[str]) -> re.Pattern[bytes]:
         # A name ends with a quote in JSON, and with a bracket in XML. `(?!)` matches nothing.
         return re.compile(f'(?:{"|".join(roots) or "(?!)"})[">]'.encode())
 
-    return pattern(positions), pattern(others)
+    return pattern(wanted), pattern(others)
 
 
 def is_error_report(body: bytes) -> bool:
@@ -286,7 +302,7 @@ def is_error_report(body: bytes) -> bool:
 
 
 def quotes_a_position(error_report: bytes) -> bool:
-    """Return whether the raw bytes of a client's error report quote a position as their subject."""
+    """Return whether the raw bytes of a client's error report quote a position or a request for one."""
     return _QUOTES_POSITION.search(error_report) is not None
 
 

@@ -16,7 +16,7 @@ from msgspec import Meta, Struct
 from router.cause import Cause
 from router.core.protocol.error_codes import utc_text
 from router.core.protocol.message_ids import DIGEST
-from router.core.protocol.traffic import TRAFFIC_OF_USE_CASE, Traffic
+from router.core.protocol.traffic import HARMLESS_USE_CASES, TRAFFIC_OF_USE_CASE, Traffic
 
 DEADLINE_MAX_SECONDS: Final = 3600
 ANSWERS: Final = ("RC-REF", "RS-ERROR")
@@ -60,9 +60,13 @@ def most_urgent(own: tuple[Deadline, ...], use_cases: tuple[str, ...]) -> str:
     if len(use_cases) == 1:
         return use_cases[0]
 
-    def urgency(use_case: str) -> tuple[float, Traffic]:
+    def urgency(use_case: str) -> tuple[float, bool, Traffic]:
         seconds = deadline_seconds(own, use_case) or inf
-        return seconds, TRAFFIC_OF_USE_CASE.get(use_case, Traffic.CASE)
+        return (
+            seconds,
+            use_case in HARMLESS_USE_CASES,
+            TRAFFIC_OF_USE_CASE.get(use_case, Traffic.CASE),
+        )
 
     return min(dict.fromkeys(use_cases), key=urgency)
 
@@ -84,6 +88,9 @@ class Reason(StrEnum):
     LINK_DOWN = "link_down"
     NOT_READING = "not_reading"
     NOT_ACKNOWLEDGING = "not_acknowledging"
+    BUSY = "busy"
+    """The client reads, and late messages wait in its backlog."""
+    REJECTING = "rejecting"
     UNKNOWN = "unknown"
     """The broker gives no information about the client."""
     LOST = "lost"
@@ -120,6 +127,7 @@ class Overdue(Struct, frozen=True):
     This does not prove reception: somebody may have purged the inbox.
     """
     ack_refusal_code: int = 0
+    is_exercise: bool = False
 
 
 _NOT_CONNECTED: Final = (

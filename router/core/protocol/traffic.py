@@ -26,6 +26,8 @@ TRAFFIC_OF_USE_CASE: Final = {
     "GEO-POS": Traffic.POSITION,
     "GEO-RES": Traffic.POSITION,
 }
+HARMLESS_USE_CASES: Final = frozenset(("GEO-POS", "GEO-RES", "GEO-REQ"))
+"""Positions and requests for them. Like exercises, they page nobody if they do not arrive."""
 POSITION_PRIORITY: Final = 0
 """The AMQP priority of positions in an inbox (docs/delivery.md#priority).
 

@@ -123,7 +123,12 @@ def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
     recipient = overdue.recipient
     is_lost = overdue.reason is Reason.LOST
     facts = Facts(
-        reference, overdue.senderID, recipient, use_case=overdue.use_case, case_id=overdue.case_id
+        reference,
+        overdue.senderID,
+        recipient,
+        use_case=overdue.use_case,
+        case_id=overdue.case_id,
+        is_exercise=overdue.is_exercise,
     )
 
     # For a recipient behind a partner hub, the watch only knows that the partner hub is connected.

@@ -103,6 +103,7 @@ class Facts(Struct, frozen=True, gc=False):
     """The message's `dateTimeSent`, in epoch seconds."""
     more_references: tuple[Reference, ...] = ()
     """The answered messages after the first, if the envelope contains several answers."""
+    is_exercise: bool = False
 
 
 NO_FACTS: Final = Facts()
@@ -145,6 +146,7 @@ def read_facts(
         first.code,
         envelope.sent_at,
         tuple(answers[1:]),
+        envelope.distributionStatus == "Exercise",
     )
 
 

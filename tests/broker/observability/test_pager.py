@@ -1,6 +1,7 @@
 """Control rooms that fail reach the pager through a real Prometheus and Alertmanager, at the
 shipped times."""
 
+import re
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -23,10 +24,21 @@ pytestmark = [
 ]
 VHOST: Final = "pager"
 CASES: Final = 3
-PATIENCE_SECONDS: Final = 600
-"""The shipped deadline and delays take minutes. tests/unit/deploy/monitoring holds their length."""
+PAGED_WITHIN_SECONDS: Final = 180
+PATIENCE_SECONDS: Final = 240
+
+
+def reject_all(party: Party) -> None:
+    party.amqp.consume(party.inbox("message"), prefetch=CASES)
+    for _ in range(CASES):
+        arrived = party.amqp.next()
+        assert arrived is not None
+        party.amqp.reject(arrived)
+
+
 FAULTS: Final[dict[str, tuple[Callable[[Party], object], Reason, str]]] = {
     "absent": (Party.close, Reason.NOT_CONNECTED, "is not connected"),
+    "rejecting": (reject_all, Reason.REJECTING, "rejects its cases"),
     "hung": (
         lambda party: party.amqp.consume(party.inbox("message"), prefetch=10),
         Reason.NOT_READING,
@@ -38,7 +50,7 @@ FAULTS: Final[dict[str, tuple[Callable[[Party], object], Reason, str]]] = {
             party.amqp.consume(party.inbox("message")),
         ),
         Reason.NOT_ACKNOWLEDGING,
-        "is connected and does not acknowledge its messages",
+        "does not acknowledge its messages",
     ),
 }
 """Name -> what the client does with its cases, the verdict, and the page's words."""
@@ -69,12 +81,13 @@ def test_failing_real_clients_reach_the_pager_and_test_clients_do_not(
         with monitoring(
             folder, hub.http_port, cluster.ports.prometheus, watch_port=watch.port, is_hurried=False
         ) as told:
-            began = time.monotonic()
+            began: dict[str, float] = {}
             # Test clients first: a page for one would not come later than that for its real twin.
             for is_test in (True, False):
                 sender = hub.party(client("sender", is_test).id)
                 for name, (fail, _, _) in FAULTS.items():
                     recipient = hub.party(client(name, is_test).id)
+                    began[name] = time.monotonic()
                     for _ in range(CASES):
                         sender.send(sender.message(recipient))
                     fail(recipient)
@@ -84,10 +97,13 @@ def test_failing_real_clients_reach_the_pager_and_test_clients_do_not(
                 page = told.wait(
                     "pager", "HubClientWaiting", "firing", PATIENCE_SECONDS, client=real.id
                 )
-                text, seconds = page["annotations"]["summary"], page["at"] - began
+                text, seconds = page["annotations"]["summary"], page["at"] - began[name]
                 print(f"paged after {seconds:.0f} s: {text}")
-                assert text == (
-                    f"{real.id} {words}: {CASES} messages wait on {VHOST}. Telephone: {real.phone}"
+                assert seconds < PAGED_WITHIN_SECONDS
+                # The first call may come before the last of the cases is old enough to count.
+                assert re.sub(r": \d ", f": {CASES} ", text, count=1) == (
+                    f"{real.id} {words}: {CASES} did not get through on {VHOST}. "
+                    f"Telephone: {real.phone}"
                 )
                 assert watch.wait_verdict(client(name, True).id, reason).waiting == CASES
 
