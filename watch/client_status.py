@@ -260,7 +260,10 @@ class _Inbox:
         self._counted_others = 0
         self._tracked_others = 0
         self._acknowledged_at = acknowledged_at
-        self._pending: list[Pending] = []
+        # Only the oldest of each sort are kept, so a flood takes little memory and hides nothing.
+        self._pending = defaultdict[tuple[object, ...], deque[Pending]](
+            partial(deque, maxlen=DUE_MAX)
+        )
         self._is_busy = False
         self.failures: list[Failure] = []
         self._others_in_inbox = 0
@@ -319,7 +322,8 @@ class _Inbox:
                 is_late=age_seconds >= deadline_seconds and message.stamp > self._earlier_until,
                 is_skipped=is_skipped,
             )
-            self._pending.append(pending)
+            sort = pending.recipient, pending.is_unread, pending.is_late, is_skipped
+            self._pending[sort].append(pending)
         if not deadline_seconds or not (expects_ack or may_be_in_inbox):
             return False
 
@@ -380,7 +384,7 @@ class _Inbox:
             self._client,
             vhost,
             reason,
-            pending=self._pending[::-1],
+            pending=sorted(chain(*self._pending.values()), key=lambda each: each.rowid),
             failures=self.failures,
             untracked=untracked,
             has_broken_link=seen is not None and (seen.has_broken_link or not seen.is_connected),

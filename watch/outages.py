@@ -72,6 +72,10 @@ class InboxFacts(Struct, frozen=True):
     """How many messages in a stalled inbox are no positions, and are unknown to the watch."""
     has_broken_link: bool
 
+    @property
+    def key(self) -> tuple[str, str]:
+        return self.vhost, self.client.id
+
 
 class Outage(Struct, frozen=True):
     """One page. `recipients` has the first few parties concerned, if a whole partner hub fails."""
@@ -92,6 +96,10 @@ class _History(Struct, gc=False):
     has_left: bool = False
     blame: Blame | None = None
 
+    @property
+    def names_party(self) -> bool:
+        return self.blame is not None and bool(self.blame.party)
+
 
 class OutageFinder:
     """Finds the outages of each round.
@@ -103,6 +111,7 @@ class OutageFinder:
     def __init__(self) -> None:
         self._histories: dict[int, _History] = {}
         self._untracked_since: dict[tuple[str, str], float] = {}
+        self._hub_silent_at: dict[tuple[str, str], float] = {}
 
     def find(self, inboxes: Sequence[InboxFacts], now: float) -> list[Outage]:
         """Return the outages of all clients, except test clients and blocked ones."""
@@ -112,7 +121,7 @@ class OutageFinder:
             for inbox in inboxes
             for message in inbox.pending
         }
-        untracked = [(each.vhost, each.client.id) for each in inboxes if each.untracked]
+        untracked = [each.key for each in inboxes if each.untracked]
         self._untracked_since = {key: self._untracked_since.get(key, now) for key in untracked}
         return [outage for inbox in inboxes for outage in self._outages_of(inbox, now)]
 
@@ -140,35 +149,35 @@ class OutageFinder:
     def _stuck(self, inbox: InboxFacts, now: float) -> Iterator[tuple[Blame, str, int]]:
         """Yield the blame, the recipient and the number of messages that have not got through."""
         silent = {
-            each.recipient
-            for each in inbox.pending
-            if not (each.is_skipped or each.is_unread)
+            each.recipient for each in inbox.pending if not (each.is_skipped or each.is_unread)
         }
         is_hub_silent = inbox.has_broken_link or len(silent) >= WHOLE_HUB_PARTIES
         for message in inbox.pending:
+            history = self._histories[message.rowid]
             if message.age_seconds < STUCK_SECONDS:
                 continue
-            history = self._histories[message.rowid]
             if now - history.unread_at < SETTLING_SECONDS:
                 yield Blame(Fault.UNREAD), message.recipient, 1
             elif history.has_left and message.is_late:
-                history.blame = history.blame or _blame_for_silence(message, is_hub_silent)
+                # A silent partner hub also answers for the cases that were young when it recovered.
+                if is_hub_silent and not (message.is_skipped or history.names_party):
+                    self._hub_silent_at[inbox.key] = now
+                history.blame = history.blame or self._blame_for_silence(inbox, message, now)
                 yield history.blame, message.recipient, 1
 
         for blame, run in failing_runs(inbox.failures, now).items():
             if now - min(each.first_stamp for each in run) >= STUCK_SECONDS:
                 yield from ((blame, each.recipient, each.messages) for each in run)
 
-        if now - self._untracked_since.get((inbox.vhost, inbox.client.id), now) >= STUCK_SECONDS:
+        if now - self._untracked_since.get(inbox.key, now) >= STUCK_SECONDS:
             yield Blame(Fault.UNREAD), inbox.client.id, inbox.untracked
 
-
-def _blame_for_silence(message: Pending, is_hub_silent: bool) -> Blame:
-    if message.is_skipped:
-        return Blame(Fault.SKIPPED, message.recipient)
-    if is_hub_silent:
-        return Blame(Fault.UNACKNOWLEDGED)
-    return Blame(Fault.UNACKNOWLEDGED, message.recipient)
+    def _blame_for_silence(self, inbox: InboxFacts, message: Pending, now: float) -> Blame:
+        came_at = now - message.age_seconds
+        if came_at <= self._hub_silent_at.get(inbox.key, -inf):
+            return Blame(Fault.UNACKNOWLEDGED)
+        fault = Fault.SKIPPED if message.is_skipped else Fault.UNACKNOWLEDGED
+        return Blame(fault, message.recipient)
 
 
 def failing_runs(failures: Sequence[Failure], now: float) -> dict[Blame, list[Failure]]:

@@ -100,7 +100,8 @@ const bothPhones = (call) => html`<p class="phone"><span class="quiet">${short(c
 
 function callRow(call, now) {
   const cases = isCutOff(call) && call.cases ? counted(call.cases, "casesWait") : "";
-  const [lead = text("nothingWaiting"), ...more] = [cases, !cases && call.overdue && counted(call.overdue, "overdueMessages"),
+  const [lead = text("nothingWaiting"), ...more] = [call.rejected && counted(call.rejected, "casesRejected"),
+    cases, !cases && call.overdue && counted(call.overdue, "overdueMessages"),
     call.messages && counted(call.messages, "inInbox")].filter(Boolean);
   const areAllOverdue = call.overdue && (!cases || call.overdue >= call.cases);
   const traces = messagesAt({ to: call.client, state: areAllOverdue ? "overdue" : "delivered", since: 86400 });

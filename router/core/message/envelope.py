@@ -113,7 +113,9 @@ _SENDER_IN_BYTES: Final = re.compile(
     rb"|<(?:[\w.-]{1,99}:)?senderID[^<>]{0,999}>\s{0,99}([^<\s\x00-\x1f]{1,255})\s{0,99}<"
 )
 _HOLDS_ERROR: Final = re.compile(rb'"error"\s{0,99}:|<(?:[\w.-]{1,99}:)?error[\s/>]')
-_QUOTES_POSITION: Final = re.compile(rb'geo(?:PositionsUpdate|ResourcesDetails|ResourcesRequest)[">]')
+_QUOTES_POSITION: Final = re.compile(
+    rb'geo(?:PositionsUpdate|ResourcesDetails|ResourcesRequest)[">]'
+)
 _SCANNED_POSITION_MAX_BYTES: Final = 256 * 1024
 """A larger body is not searched for root elements, because that could take 80 ms a MiB."""
 _POSITION_USE_CASES: Final = frozenset(
@@ -302,7 +304,7 @@ def is_error_report(body: bytes) -> bool:
 
 
 def quotes_a_position(error_report: bytes) -> bool:
-    """Return whether the raw bytes of a client's error report quote a position or a request for one."""
+    """Return whether a client's raw error report quotes a position or a request for one."""
     return _QUOTES_POSITION.search(error_report) is not None
 
 

@@ -18,6 +18,7 @@ from tests.support.messages import encoded
 from tests.support.monitoring import PAGE_SECONDS, Alert, Receivers, monitoring
 from tests.support.watch import Watch
 from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load, needs_monitoring
+from watch.outages import STUCK_SECONDS
 
 pytestmark = [
     needs_monitoring,
@@ -66,7 +67,7 @@ def test_a_stopped_recipient_fires_an_alert_that_resolves_once_it_reads_again(
     s.close()  # it was there, and is gone
     payload = a.send(a.message(s))
     for receiver in ("pager", "partners"):
-        alert = receivers.wait(receiver, name, "firing", client=S)
+        alert = receivers.wait(receiver, name, "firing", STUCK_SECONDS + PAGE_SECONDS, client=S)
         check(alert, name, "critical", client=S)
     s.receives(payload)
     receivers.wait("pager", name, "resolved", client=S)

@@ -256,6 +256,8 @@ class Words:
                 self._was_connected(places, since) and self._was_not_reading(places, since)
             ),
             "not_acknowledging": lambda: self._was_connected(places, since) and overdue > 0,
+            "busy": lambda: self._was_connected(places, since) and overdue > 0,
+            "rejecting": lambda: self._was_connected(places, since),
             "link_down": lambda: self._was_cut_off(places, since),
             "unknown": lambda: True,
         }

@@ -16,6 +16,7 @@ from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, SDIS
 from watch.api import ClientStatus
 from watch.client_status import DUE_MAX, RECOVERED_SECONDS, ClientObservation, Judgement, judge
 from watch.notices import TURN_MAX_REQUESTS, in_turns
+from watch.outages import Fault, OutageFinder
 from watch.readings import observe_clients
 from watch.waiting import WaitingMessage
 
@@ -475,6 +476,30 @@ def test_clients_are_listed_with_the_most_urgent_first() -> None:
     assert [each.client for each in found.statuses] == list(seen)
 
 
+def faults_in_two_rounds(finder: OutageFinder, found: Judgement, now: float) -> list[Fault]:
+    finder.find(found.inboxes, now)
+    return [outage.blame.fault for outage in finder.find(found.inboxes, now + 130)]
+
+
+@pytest.mark.parametrize("setting", ("test", "blocked"))
+def test_a_test_client_or_a_blocked_client_has_no_outage(setting: str) -> None:
+    found = judged(ABSENT, message(200), client=replace(SAMU, **{setting: True}))
+    assert faults_in_two_rounds(OutageFinder(), found, 0) == []
+
+
+def test_a_room_with_an_open_page_gets_another_only_when_a_new_case_lies_unread() -> None:
+    finder, old, away = OutageFinder(), message(500), replace(ABSENT, messages=9)
+    assert faults_in_two_rounds(finder, judged(READS, old), 0) == [Fault.UNACKNOWLEDGED]
+    assert faults_in_two_rounds(finder, judged(away, old), 200) == [Fault.UNACKNOWLEDGED]
+    both = faults_in_two_rounds(finder, judged(away, message(130), old), 400)
+    assert both == [Fault.UNACKNOWLEDGED, Fault.UNREAD]
+
+
+def test_an_unread_message_whose_event_was_lost_is_an_outage() -> None:
+    found = judged(replace(ABSENT, ready_others=1))
+    assert faults_in_two_rounds(OutageFinder(), found, 0) == [Fault.UNREAD]
+
+
 # ---- positions -----------------------------------------------------------------------------------
 
 OFF_AT_NIGHT = replace(ABSENT, messages=5003, ready_positions=5000, ready_others=0)
@@ -500,7 +525,9 @@ def test_a_case_is_not_taken_for_read_because_newer_positions_have_expired() -> 
 
 
 def test_a_case_that_has_overtaken_a_backlog_of_positions_is_taken_for_read() -> None:
-    seen = replace(HUNG, messages=5000, ready_positions=5000, ready_others=0)
+    hung = replace(HUNG, messages=5000, ready_positions=5028, ready_others=0)
+    assert judged(hung, message(70), client=NEVER_ACKNOWLEDGES).gone == [], "a dip proves nothing"
+    seen = replace(hung, settled=1).after(hung, 2)
     assert judged(seen, message(70), client=NEVER_ACKNOWLEDGES).gone == [message(70).rowid]
 
 
@@ -508,9 +535,11 @@ def test_an_old_vehicle_status_counts_as_read_behind_positions_unless_the_inbox_
     None
 ):
     status = message(70, use_case="RS-SR")
-    reading = replace(READS, messages=5000, ready_positions=4900, ready_others=0)
+    reading = replace(
+        READS, messages=5000, ready_positions=4900, ready_others=0, since_settled_seconds=0
+    )
     assert judged(reading, status).gone == [status.rowid]
-    assert judged(replace(reading, still_seconds=30), status).gone == []
+    assert judged(reading.after(reading, 30), status).gone == []
 
 
 def test_an_inbox_stays_stalled_while_only_its_positions_expire() -> None:

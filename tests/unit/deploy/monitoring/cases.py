@@ -324,10 +324,14 @@ def verdict(reason: str, client: str = "fr.health.essai", **labels: str) -> str:
     return "hubex_client_waiting{" + ",".join(f'{name}="{value}"' for name, value in pairs) + "}"
 
 
+def stuck(reason: str, fault: str = "unread", **labels: str) -> str:
+    """Return the series of an outage of a client with this status."""
+    series = verdict(reason, fault=fault, **labels)
+    return series.replace("hubex_client_waiting", "hubex_watch_stuck_messages")
+
+
 WATCHING: Final = (
-    Case(
-        "HubClientWaiting", {verdict("not_connected"): "0x9 2x19 stale", BEHIND: "0x60"}, 9, 12, 34
-    ),
+    Case("HubClientWaiting", {stuck("not_connected"): "0x9 2x19 stale", BEHIND: "0x60"}, 9, 12, 34),
     # Beside it an inbox that is read, one of a test client, and one for messages, which has its
     # verdict.
     *(

@@ -8,6 +8,7 @@ import sqlite3
 from collections import defaultdict, deque
 from collections.abc import Iterator
 from datetime import UTC, datetime
+from enum import Enum, auto
 from itertools import count, groupby
 from math import inf
 from types import SimpleNamespace
@@ -34,12 +35,28 @@ from tests.unit.router.session.stage import Publish, Stage
 from watch import waiting
 from watch.client_status import ClientObservation, judge
 from watch.metrics import Findings
+from watch.outages import OutageFinder
 from watch.rate_limit import RateLimiter
+from watch.store import ADDITIONS
 
 VHOST: Final = "test"
 STEP_SECONDS: Final = 15
 READ_BETWEEN_MESSAGES: Final = 100
 """A client that keeps up reads its inbox each time that so many messages of a burst have passed."""
+
+
+PREFETCH: Final = 10
+
+
+class Failing(Enum):
+    """How a client's software fails. The last three concern cases, and positions are still read."""
+
+    ABSENT = auto()
+    HUNG = auto()
+    RESTARTING = auto()
+    REJECTING = auto()
+    NACKING = auto()
+    NOT_ACKNOWLEDGING = auto()
 
 
 class Stored(NamedTuple):
@@ -53,11 +70,14 @@ class Queue:
     def __init__(self) -> None:
         self.others: deque[Stored] = deque()
         self.positions: deque[Stored] = deque()
+        self.held: deque[Stored] = deque()
+        """What a consumer holds or has given back. The broker does not count it by priority."""
+        self.redelivered = 0
         self.consumers = 0
         self.settled = 0
 
     def __len__(self) -> int:
-        return len(self.others) + len(self.positions)
+        return len(self.others) + len(self.positions) + len(self.held)
 
     def store(self, *_: object, **__: object) -> None:
         """Ignore the stage, which knows only sizes."""
@@ -70,11 +90,15 @@ class Queue:
     def ready(self) -> ReadyMessages:
         return ReadyMessages(normal_messages=len(self.others), positions=len(self.positions))
 
-    def take(self, most: float) -> Iterator[Publish]:
-        while len(self) and most > 0:
-            most -= 1
-            self.settled += 1
-            yield (self.others or self.positions).popleft().publish
+    def deliver(self, most: float) -> list[Stored]:
+        """Remove and return the next messages, beginning with those that were given back."""
+        amount = int(min(most, len(self)))
+        self.redelivered += min(amount, len(self.held))
+        return [(self.held or self.others or self.positions).popleft() for _ in range(amount)]
+
+    def fill_prefetch(self) -> None:
+        while len(self.held) < min(PREFETCH, len(self)):
+            self.held.append((self.others or self.positions).popleft())
 
     def take_expired(self, now: float) -> Iterator[Publish]:
         for of_priority in (self.others, self.positions):
@@ -90,6 +114,8 @@ class SimulatedHub:
 
     def __init__(self, clients: tuple[Client, ...]) -> None:
         self.absent: set[str] = set()
+        self.failing: dict[str, Failing] = {}
+        """How each client, or party behind a partner hub, fails."""
         self.read_per_step: dict[str, float] = defaultdict(lambda: inf)
         self.events: list[MessageEvent] = []
         """The events that the watch has not read yet."""
@@ -110,10 +136,12 @@ class SimulatedHub:
         self._numbers = count()
 
         self._database = sqlite3.connect(":memory:")
-        self._database.executescript(waiting.SCHEMA)
+        self._database.executescript(waiting.SCHEMA + ADDITIONS)
         self._waiting = waiting.WaitingTable(self._database)
         self._limiter = RateLimiter()
         self._seen: dict[tuple[str, str], ClientObservation] = {}
+        self._totals: dict[str, tuple[int, int, int]] = {}
+        self._outages = OutageFinder()
         self._findings = Findings()
         self._findings.listener = SimpleNamespace(is_active=True, behind_seconds=0)  # type: ignore[assignment]
         self._findings.heard_at = inf
@@ -153,14 +181,39 @@ class SimulatedHub:
     def _read(self, only_if_keeping_up: bool = False) -> None:
         for client in self._clients.values():
             most = self.read_per_step[client.id]
-            if client.id in self.absent or (only_if_keeping_up and most < inf):
+            if self._is_absent(client) or (only_if_keeping_up and most < inf):
                 continue
-            for publish in self._inbox(client).take(most):
-                if b'"createCase"' in publish.body:
-                    case = orjson.loads(publish.body)
-                    recipient = case["descriptor"]["explicitAddress"]["explicitAddressValue"]
-                    about = case["distributionID"]
-                    self.send(message(recipient, case["senderID"], "Ack", about=about))
+            inbox = self._inbox(client)
+            failing = self.failing.get(client.id)
+            if failing is Failing.RESTARTING:
+                inbox.redelivered += len(inbox.held)
+            if failing in (Failing.HUNG, Failing.RESTARTING):
+                inbox.fill_prefetch()
+                continue
+            for stored in inbox.deliver(most):
+                self._handle(client, stored)
+
+    def _is_absent(self, client: Client) -> bool:
+        failing = self.failing.get(client.id)
+        is_restarting = failing is Failing.RESTARTING and self.steps % 3 == 0
+        return client.id in self.absent or failing is Failing.ABSENT or is_restarting
+
+    def _handle(self, client: Client, stored: Stored) -> None:
+        inbox = self._inbox(client)
+        if b'"createCase"' not in stored.publish.body:
+            inbox.settled += 1
+            return
+        case = orjson.loads(stored.publish.body)
+        recipient = case["descriptor"]["explicitAddress"]["explicitAddressValue"]
+        failing = self.failing.get(client.id) or self.failing.get(recipient)
+        if failing is Failing.REJECTING:
+            self._dead_letter(stored.publish, "rejected")
+        elif failing is Failing.NACKING:
+            inbox.held.append(stored)
+        else:  # a partner hub also takes the cases of a party that is absent or hangs
+            inbox.settled += 1
+        if failing is None and client.acknowledges:
+            self.send(message(recipient, case["senderID"], "Ack", about=case["distributionID"]))
 
     # ---- the broker ------------------------------------------------------------------------------
 
@@ -182,12 +235,15 @@ class SimulatedHub:
             noted.clear()
 
     def _expire(self) -> None:
-        for (_, name), queue in list(self._queues.items()):
+        for queue in list(self._queues.values()):
             for publish in queue.take_expired(self._stage.now):
-                headers = publish.headers | {"x-death": [{"reason": "expired", "queue": name}]}
-                self._stage.deliver(
-                    self._dead, publish.body, key=name, exchange=names.DEAD_INBOX, headers=headers
-                )
+                self._dead_letter(publish, "expired")
+
+    def _dead_letter(self, publish: Publish, reason: str) -> None:
+        headers = publish.headers | {"x-death": [{"reason": reason, "queue": publish.key}]}
+        self._stage.deliver(
+            self._dead, publish.body, key=publish.key, exchange=names.DEAD_INBOX, headers=headers
+        )
 
     # ---- the watch -------------------------------------------------------------------------------
 
@@ -199,12 +255,16 @@ class SimulatedHub:
         for client in self._clients.values():
             inbox = self._inbox(client)
             # The broker's figures are some seconds old, so the watch sees a return one step late.
-            is_there = client.id not in self.absent | self._was_absent
+            is_there = not (self._is_absent(client) or client.id in self._was_absent)
+            # The totals lag too, and the counts by priority are taken at another moment.
+            length, settled, redelivered = self._totals.get(client.id, (0, 0, 0))
+            self._totals[client.id] = len(inbox), inbox.settled, inbox.redelivered
             seen = ClientObservation(
                 is_there,
                 is_there,
-                len(inbox),
-                inbox.settled,
+                length,
+                settled,
+                redelivered=redelivered,
                 ready_positions=len(inbox.positions),
                 ready_others=len(inbox.others),
             )
@@ -213,8 +273,15 @@ class SimulatedHub:
 
         answered_at = table.acknowledged_at()
         judgement = judge(
-            self._content, table.all(), self._seen, answered_at, now, self._stage.wall
+            self._content,
+            table.all(),
+            self._seen,
+            answered_at,
+            now,
+            self._stage.wall,
+            table.failures.all(),
         )
+        self._findings.outages = self._outages.find(judgement.inboxes, now)
         self._findings.judgement = judgement
         table.drop(judgement.gone, now)
         for late, request in judgement.requests:
@@ -228,7 +295,7 @@ class SimulatedHub:
     def step(self) -> None:
         """Let the clients read, the broker expire, the watch judge, and Prometheus scrape."""
         for client in self._clients.values():
-            self._inbox(client).consumers = int(client.id not in self.absent)
+            self._inbox(client).consumers = int(not self._is_absent(client))
         self._store_publishes()
         self._read()
         self._expire()

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import pytest
 
-from tests.unit.deploy.monitoring.cases import CONSUMERS, HUB, QUOTA, SENT, VHOST
+from tests.unit.deploy.monitoring.cases import CONSUMERS, HUB, QUOTA, READY, SENT, VHOST
 from tests.unit.deploy.monitoring.deployed import needs_monitoring
 from tests.unit.deploy.monitoring.stories import Series, run
 
@@ -84,6 +84,37 @@ def fires_alone(alert: str, labels: dict[str, str], summary: str) -> dict[str, A
     annotations = {"summary": summary, "runbook_url": f"#{alert.lower()}"}
     expected = {"exp_labels": {"vhost": "15-18"} | labels, "exp_annotations": annotations}
     return {"eval_time": "5m", "alertname": alert, "exp_alerts": [expected]}
+
+
+@pytest.mark.parametrize(
+    ("depths", "party", "is_paged"),
+    [
+        ("0x3 90000x100", "fr.fire.sdis76", True),
+        ("0x3 90000x7 0x100", "fr.fire.sdis76", False),
+        ("0x3 2000x100", "fr.fire.sdis76", False),
+        ("0x3 90000x100", "", False),
+    ],
+    ids=("cases wait", "gone in two minutes", "passes in seconds", "a sender of positions only"),
+)
+def test_positions_that_hold_up_cases_in_a_dispatch_queue_page_and_name_their_sender(
+    depths: str, party: str, is_paged: bool, tmp_path: Path
+) -> None:
+    queue = f"dispatch.{FLOODER}"
+    of_party = f',party="{party}"' if party else ""
+    series = {
+        f'{READY}{{{VHOST},queue="{queue}"}}': depths,
+        f'{SENT}{{{VHOST},sender="{FLOODER}",traffic="position"{of_party}}}': counter(1000),
+    }
+    labels = {"sender": FLOODER, "client": FLOODER, "queue": queue}
+    summary = (
+        f"Any case that {FLOODER} sends on 15-18 waits behind up to 90000 messages in its dispatch"
+        f" queue. The most frequent are position messages of {party}"
+    )
+    check = fires_alone(
+        "HubShardBacklog", labels | {"severity": "critical", "team": "hub"}, summary
+    )
+    check["eval_time"] = "3m"
+    run(tmp_path, series, alert_rule_test=[check if is_paged else check | {"exp_alerts": []}])
 
 
 def test_the_quota_warning_names_the_sender_and_the_inbox(tmp_path: Path) -> None:

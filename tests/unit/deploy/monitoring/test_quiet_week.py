@@ -6,6 +6,7 @@ promtool runs the shipped rules on the metrics of a simulated hub (docs/alerts.m
 import json
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from itertools import product
 from pathlib import Path
 from typing import Final
 
@@ -13,8 +14,15 @@ import pytest
 
 from router.core.directory.clients import Client, Format
 from tests.support.messages import Body, inner, message, position
-from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load, needs_monitoring, tool
-from tests.unit.deploy.monitoring.simulated_hub import STEP_SECONDS, VHOST, SimulatedHub
+from tests.unit.deploy.monitoring.deployed import (
+    ALERTMANAGER,
+    PROMETHEUS,
+    load,
+    needs_monitoring,
+    tool,
+)
+from tests.unit.deploy.monitoring.simulated_hub import STEP_SECONDS, VHOST, Failing, SimulatedHub
+from watch.outages import PARTIES_MAX
 
 pytestmark = needs_monitoring
 
@@ -53,6 +61,17 @@ def invalid(body: Body) -> Body:
     return body
 
 
+def exercise(sender: str, recipient: str) -> Body:
+    return message(sender, recipient) | {"distributionStatus": "Exercise"}
+
+
+def position_request(sender: str, recipient: str) -> Body:
+    body = position(sender, recipient)
+    del inner(body)["geoPositionsUpdate"]
+    inner(body)["geoResourcesRequest"] = {"resourceId": [f"{recipient}.resource.V1"]}
+    return body
+
+
 def play_habits(hub: SimulatedHub, step: int) -> None:
     """Send what honest clients send at this step. A day begins at 20:00."""
     time = step % DAY
@@ -74,6 +93,10 @@ def play_habits(hub: SimulatedHub, step: int) -> None:
         hub.send(invalid(message(LARGE, ROOM)))
         hub.send(invalid(position(SDIS, ROOM)))
         hub.send(invalid(message(SDIS, LARGE, "Ack")))
+    if time == 2 * MINUTE:  # these wait all night, or expire while NexSIS is not told
+        for body in (position_request(SDIS, MAP), exercise(SDIS, MAP)):
+            hub.send(body, times=2, life_seconds=90)
+            hub.send(body)
     if time == 30 * MINUTE:
         hub.send(position(RESTARTS, ROOM), times=3000)
         hub.send(message(RESTARTS, ROOM), times=30)
@@ -174,7 +197,10 @@ FAULTS: Final[dict[Callable[[SimulatedHub, int], None], list[dict[str, str]]]] =
     room_is_switched_off: [waits(ROOM)],
     room_hangs: [waits(ROOM)],
     case_waits_for_the_viewer: [waits(VIEWER)],
-    link_stays_down: [waits(NEXSIS), {"alertname": "HubUnhealthy", "kind": "link"}],
+    link_stays_down: [
+        waits(NEXSIS),
+        {"alertname": "HubUnhealthy", "kind": "link", "client": NEXSIS},
+    ],
     fire_service_sends_an_invalid_case: [UNTOLD | {"party": SDIS}],
     case_of_a_fire_service_expires_unread: [UNTOLD | {"recipient": VIEWER}],
     fire_service_floods_a_slow_room: [FLOODS],
@@ -191,3 +217,133 @@ def test_a_real_fault_amid_harmless_traffic_pages_and_names_the_party_concerned(
         fault(hub, step)
         hub.step()
     expect_pages(hub, tmp_path, *FAULTS[fault])
+
+
+# ---- the table of failures -----------------------------------------------------------------------
+
+FIRING_STEPS: Final = 10
+"""An alert must fire at the last of so many steps, if a case came at the first."""
+SILENT_ROOM: Final = "fr.health.silent"
+"""A control room whose software sends no acknowledgements."""
+SERVICES: Final = tuple(f"fr.fire.sdis{number}" for number in range(10, 15))
+FAILING_PARTS: Final = {
+    ROOM: ((ROOM,), waits(ROOM)),
+    SILENT_ROOM: ((SILENT_ROOM,), waits(SILENT_ROOM)),
+    SDIS: ((SDIS, *SERVICES), waits(NEXSIS) | {"party": SDIS}),
+    NEXSIS: (SERVICES, waits(NEXSIS)),
+}
+"""For each part that fails: the recipients of cases, and the page."""
+ROWS: Final = [
+    (part, failing)
+    for part, failing in product(FAILING_PARTS, Failing)
+    if (part, failing) != (SILENT_ROOM, Failing.NOT_ACKNOWLEDGING)
+]
+
+
+@pytest.fixture
+def small_hub() -> Iterator[SimulatedHub]:
+    clients = [client for client in CLIENTS if client.id in (LARGE, ROOM, NEXSIS)]
+    silent = Client(SILENT_ROOM, vhosts=(VHOST,), acknowledges=False)
+    with closing(SimulatedHub((*clients, silent))) as simulated:
+        simulated.step()
+        yield simulated
+
+
+def play(hub: SimulatedHub, steps: int, *recipients: str, has_positions: bool = False) -> None:
+    """Send each recipient a case at each step, and perhaps a varying number of positions."""
+    for step in range(steps):
+        for recipient in recipients:
+            hub.send(message(LARGE, recipient))
+        if has_positions:
+            hub.send(position(LARGE, recipients[0]), times=1 + 7 * step % 12)
+        hub.step()
+
+
+def test_the_delays_of_the_watch_prometheus_and_alertmanager_stay_within_three_minutes() -> None:
+    intervals = load(PROMETHEUS / "prometheus.yml")["global"]
+    routes = load(ALERTMANAGER)["route"]["routes"]
+    (route,) = (each for each in routes if "party" in each.get("group_by", ()))
+    for grouping in (route["group_wait"], route["group_interval"]):
+        delays = intervals["scrape_interval"], intervals["evaluation_interval"], grouping
+        seconds = sum(int(each.removesuffix("s")) for each in delays)
+        assert (FIRING_STEPS - 1) * STEP_SECONDS + seconds < 180
+
+
+@pytest.mark.parametrize("has_open_page", (pytest.param(False, marks=pytest.mark.long), True))
+@pytest.mark.parametrize("has_positions", (False, True))
+@pytest.mark.parametrize(("part", "failing"), ROWS)
+def test_each_failure_of_a_recipient_raises_one_page_in_time_that_names_it(
+    small_hub: SimulatedHub,
+    tmp_path: Path,
+    part: str,
+    failing: Failing,
+    has_positions: bool,
+    has_open_page: bool,
+) -> None:
+    recipients, page = FAILING_PARTS[part]
+    pages = [page]
+    if has_open_page:
+        small_hub.failing[OTHER_SDIS] = Failing.NOT_ACKNOWLEDGING
+        play(small_hub, FIRING_STEPS, OTHER_SDIS)
+        play(small_hub, FIRING_STEPS)
+        pages.append(waits(NEXSIS) | {"party": OTHER_SDIS})
+    small_hub.failing[part] = failing
+    play(small_hub, FIRING_STEPS, *recipients, has_positions=has_positions)
+    expect_pages(small_hub, tmp_path, *pages)
+
+
+@pytest.mark.parametrize("part", FAILING_PARTS)
+def test_single_rejections_polling_and_a_backlog_of_two_minutes_page_nobody(
+    small_hub: SimulatedHub, tmp_path: Path, part: str
+) -> None:
+    recipient = FAILING_PARTS[part][0][0]
+    rejections = [(Failing.REJECTING, 1, 3 * MINUTE)] * 2
+    polls = [(Failing.ABSENT, 1, 1)] * (2 * MINUTE)
+    backlog = (Failing.HUNG, 2 * MINUTE, 3 * MINUTE)
+    for failing, failing_steps, working_steps in (*rejections, *polls, backlog):
+        small_hub.failing[part] = failing
+        play(small_hub, failing_steps, recipient, has_positions=True)
+        small_hub.failing.clear()
+        play(small_hub, working_steps, recipient, has_positions=True)
+    expect_pages(small_hub, tmp_path)
+
+
+@pytest.mark.parametrize("failing", Failing)
+def test_a_partner_hub_that_recovers_raises_no_page_for_the_services_behind_it(
+    small_hub: SimulatedHub, tmp_path: Path, failing: Failing
+) -> None:
+    small_hub.failing[NEXSIS] = failing
+    play(small_hub, 4 * MINUTE, *SERVICES)
+    small_hub.failing.clear()
+    play(small_hub, 4 * MINUTE, SDIS)
+    expect_pages(small_hub, tmp_path, waits(NEXSIS))
+
+
+def test_a_room_that_works_through_a_flood_is_busy_and_not_said_to_withhold_acknowledgements(
+    small_hub: SimulatedHub,
+) -> None:
+    small_hub.read_per_step[ROOM] = 20
+    small_hub.send(message(SDIS, ROOM), times=300)
+    play(small_hub, 5 * MINUTE, ROOM)
+    assert small_hub.total("hubex_watch_stuck_messages", "unread", "busy")
+    assert not [name for name in small_hub.series() if "acknowledg" in name or "skipped" in name]
+
+
+def test_a_room_whose_cases_keep_expiring_within_a_minute_is_paged_for(
+    small_hub: SimulatedHub, tmp_path: Path
+) -> None:
+    small_hub.absent.add(ROOM)
+    for _ in range(FIRING_STEPS):
+        small_hub.send(message(LARGE, ROOM), life_seconds=45)
+        small_hub.step()
+    expect_pages(small_hub, tmp_path, waits(ROOM))
+
+
+def test_invented_recipients_behind_a_partner_hub_make_a_bounded_number_of_series(
+    small_hub: SimulatedHub,
+) -> None:
+    invented = [f"fr.fire.invented{number}" for number in range(2 * PARTIES_MAX)]
+    small_hub.failing = dict.fromkeys(invented, Failing.ABSENT)
+    play(small_hub, 1, *invented)
+    play(small_hub, FIRING_STEPS, SDIS)
+    assert sum("stuck" in name for name in small_hub.series()) == PARTIES_MAX + 1

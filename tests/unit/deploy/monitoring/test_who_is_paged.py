@@ -16,6 +16,7 @@ from tests.unit.deploy.monitoring.cases import (
     SENT,
     SHARD,
     VHOST,
+    stuck,
     verdict,
 )
 from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, needs_monitoring, tool
@@ -29,16 +30,18 @@ WORDS: Final = {
     Reason.NOT_CONNECTED: "is not connected",
     Reason.LINK_DOWN: "is behind a link that is down or blocked",
     Reason.NOT_READING: "is connected and does not read its messages",
-    Reason.NOT_ACKNOWLEDGING: "is connected and does not acknowledge its messages",
+    Reason.NOT_ACKNOWLEDGING: "is connected and has not taken some messages",
+    Reason.REJECTING: "is connected and has not taken some messages",
+    Reason.BUSY: "is working through a backlog",
     Reason.UNKNOWN: "is late, and the broker does not say why",
 }
 
 
-def pages(seconds: int, summary: str) -> dict[str, Any]:
+def pages(seconds: int, summary: str, **more: str) -> dict[str, Any]:
     """Return the check that exactly one client is paged for at this time, in these words."""
     labels = {"client": CLIENT, "severity": "critical", "team": "partners"}
     alert = {
-        "exp_labels": labels,
+        "exp_labels": labels | {"vhost": "15-18", "fault": "unread"} | more,
         "exp_annotations": {"summary": summary, "runbook_url": "#hubclientwaiting"},
     }
     return {"eval_time": f"{seconds}s", "alertname": "HubClientWaiting", "exp_alerts": [alert]}
@@ -64,48 +67,51 @@ def test_each_reason_for_a_waiting_client_has_an_expected_alert_text() -> None:
 
 
 @pytest.mark.parametrize("reason", WORDS)
-def test_a_client_with_three_waiting_emergency_cases_alerts_the_on_call_after_105_seconds(
+def test_a_client_with_three_stuck_emergency_cases_alerts_the_on_call_at_once(
     reason: Reason, tmp_path: Path
 ) -> None:
-    text = f"{CLIENT} {WORDS[reason]}: 3 messages wait{END}"
+    text = f"{CLIENT} {WORDS[reason]}: 3 did not get through{END}"
     run(
         tmp_path,
-        {verdict(reason): "3x200"},
-        alert_rule_test=[pages(105, text), pages(1800, text)],
+        {stuck(reason): "3x200"},
+        alert_rule_test=[pages(0, text), pages(1800, text)],
         promql_expr_test=[ever_paged("HubClientWaiting")],
     )
-    labels = ("alertname=HubClientWaiting", "severity=critical", "team=partners")
+    labels = ("alertname=HubClientWaiting", "severity=critical", "team=partners", "client=a")
     assert "pager" in tool(
         "amtool", "config", "routes", "test", "--config.file", ALERTMANAGER, *labels
     )
 
 
-def test_the_waiting_client_alert_names_each_reason_and_a_missing_phone_number(
-    tmp_path: Path,
+@pytest.mark.parametrize(
+    ("fault", "words"),
+    [
+        ("rejected", "rejects its cases"),
+        ("skipped", "has left messages unacknowledged"),
+        ("unacknowledged", "does not acknowledge its messages"),
+    ],
+)
+def test_the_waiting_client_alert_names_the_party_its_fault_and_a_missing_phone_number(
+    fault: str, words: str, tmp_path: Path
 ) -> None:
-    series = {
-        verdict("not_connected", phone="", vhost="15-15, 15-smur"): "1x200",
-        verdict("not_reading", phone=""): "2x200",
-        verdict("link_down", phone="", vhost="nothing-waits"): "0x200",
-    }
+    series = {stuck("link_down", fault, party="fr.x", phone=""): "2x200"}
     text = (
-        f"{CLIENT} is not connected: 1 message waits on 15-15, 15-smur."
-        f" {CLIENT} is connected and does not read its messages: 2 messages wait on 15-18."
+        f"fr.x behind {CLIENT} {words}: 2 did not get through on 15-18."
         " The directory has no telephone number for it"
     )
-    run(tmp_path, series, alert_rule_test=[pages(105, text)])
+    run(tmp_path, series, alert_rule_test=[pages(0, text, fault=fault, party="fr.x")])
 
 
-ABSENT: Final = verdict("not_connected")
+ABSENT: Final = stuck("not_connected")
 UNSTEADY: Final[dict[str, Series]] = {
-    "two watches": {ABSENT: "3x200", verdict("not_connected", instance="hub-2:9439"): "3x200"},
+    "two watches": {ABSENT: "3x200", stuck("not_connected", instance="hub-2:9439"): "3x200"},
     "the reason changes": {
         ABSENT: "stale stale 3 3 " * 50,
-        verdict("not_reading"): "3 3 stale stale " * 50,
+        stuck("not_reading"): "3 3 stale stale " * 50,
     },
     "another watch takes over": {
         ABSENT: "3x2 stale",
-        verdict("not_connected", instance="hub-2:9439"): "_x3 3x200",
+        stuck("not_connected", instance="hub-2:9439"): "_x3 3x200",
     },
     "the watch is away again and again": {
         ABSENT: "3 stale _x4 3 3 " * 25,
@@ -130,28 +136,15 @@ UNSTEADY: Final[dict[str, Series]] = {
 def test_the_waiting_client_alert_fires_continuously_despite_unsteady_metrics(
     story: str, tmp_path: Path
 ) -> None:
-    # Each evaluation from 105 s to 30 minutes.
-    always = [{"labels": f'{{client="{CLIENT}"}}', "value": 114}]
+    # Each evaluation of 30 minutes.
+    always = [{"labels": f'{{client="{CLIENT}"}}', "value": 121}]
     count = f'sum by (client) (count_over_time({PAGING[:-1]},alertname="HubClientWaiting"}}[1h]))'
     run(
         tmp_path,
         UNSTEADY[story],
-        alert_rule_test=[pages(105, f"{CLIENT} is not connected: 3 messages wait{END}")],
+        alert_rule_test=[pages(105, f"{CLIENT} is not connected: 3 did not get through{END}")],
         promql_expr_test=[{"expr": count, "eval_time": "30m", "exp_samples": always}],
     )
-
-
-HARMLESS: Final[dict[str, Series]] = {
-    "test clients": {verdict(reason, reason, test="true"): "3x200" for reason in WORDS},
-    "a blocked client": {verdict("blocked"): "3x200"},
-    "nothing waits": {ABSENT: "0x200"},
-    "it is back within a minute, again and again": {ABSENT: "3x4 stale _x6 " * 15},
-}
-
-
-@pytest.mark.parametrize("story", HARMLESS)
-def test_harmless_client_states_do_not_alert_the_on_call(story: str, tmp_path: Path) -> None:
-    run(tmp_path, HARMLESS[story], promql_expr_test=[ever_paged()])
 
 
 BY_ITS_SENDER: Final = f'{VHOST},sender="{CLIENT}"'
