@@ -310,9 +310,7 @@ class _Inbox:
         is_skipped = expects_ack and self._acknowledged_at > message.stamp + COUNTED_SECONDS
         is_in_backlog = self._is_in_backlog(is_skipped)
         is_returning = self._seen is not None and self._seen.is_returning
-        # Without an acknowledgement to wait for, only the broker's counts speak against a client.
-        can_be_judged = age_seconds >= SETTLING_SECONDS and (expects_ack or self._length < inf)
-        if message.is_real and can_be_judged:
+        if message.is_real and age_seconds >= SETTLING_SECONDS:
             is_passed_over = is_skipped and is_returning
             pending = Pending(
                 message.rowid,
@@ -321,6 +319,7 @@ class _Inbox:
                 is_unread=is_in_backlog or (may_be_in_inbox and not is_passed_over),
                 is_late=age_seconds >= deadline_seconds and message.stamp > self._earlier_until,
                 is_skipped=is_skipped,
+                has_evidence=expects_ack or self._length < inf,
             )
             sort = pending.recipient, pending.is_unread, pending.is_late, is_skipped
             self._pending[sort].append(pending)

@@ -58,6 +58,8 @@ class Pending(Struct, frozen=True, gc=False):
     is_unread: bool
     is_late: bool
     is_skipped: bool
+    has_evidence: bool
+    """False if no acknowledgement is expected, and the broker has not counted the inbox."""
 
 
 class InboxFacts(Struct, frozen=True):
@@ -91,7 +93,7 @@ class Outage(Struct, frozen=True):
 class _History(Struct, gc=False):
     """What earlier rounds have seen of a pending message."""
 
-    first_seen_at: float
+    first_seen_at: float = inf
     unread_at: float = -inf
     has_left: bool = False
     blame: Blame | None = None
@@ -126,7 +128,10 @@ class OutageFinder:
         return [outage for inbox in inboxes for outage in self._outages_of(inbox, now)]
 
     def _history_of(self, message: Pending, now: float) -> _History:
-        history = self._histories.get(message.rowid) or _History(now)
+        history = self._histories.get(message.rowid) or _History()
+        # A message that was seen unread stays so while the broker does not answer.
+        if message.has_evidence:
+            history.first_seen_at = min(history.first_seen_at, now)
         history.has_left |= not message.is_unread
         if not history.has_left and now - history.first_seen_at >= SETTLING_SECONDS:
             history.unread_at = now

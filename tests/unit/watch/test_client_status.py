@@ -495,6 +495,13 @@ def test_a_room_with_an_open_page_gets_another_only_when_a_new_case_lies_unread(
     assert both == [Fault.UNACKNOWLEDGED, Fault.UNREAD]
 
 
+def test_while_the_broker_does_not_answer_only_an_update_that_was_seen_unread_pages() -> None:
+    finder, update = OutageFinder(), message(200, use_case="RS-EDA-MAJ")
+    assert faults_in_two_rounds(finder, judged(None, update), 0) == []
+    finder.find(judged(HUNG, update).inboxes, 200)
+    assert faults_in_two_rounds(finder, judged(None, update), 210) == [Fault.UNREAD]
+
+
 def test_an_unread_message_whose_event_was_lost_is_an_outage() -> None:
     found = judged(replace(ABSENT, ready_others=1))
     assert faults_in_two_rounds(OutageFinder(), found, 0) == [Fault.UNREAD]
