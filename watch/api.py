@@ -157,6 +157,8 @@ class ClientStatus(Struct, frozen=True):
     """How many of the `messages` are positions."""
     rejected: int = 0
     """How many cases in a row the client has rejected, if more than one."""
+    parties: tuple[str, ...] = ()
+    """The first few parties behind a partner hub whose messages are late or were rejected."""
 
     @property
     def waiting(self) -> int:

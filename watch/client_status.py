@@ -6,7 +6,7 @@ docs/delivery.md#client-status.
 """
 
 from collections import defaultdict, deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from functools import cache, partial
 from itertools import chain
 from math import inf
@@ -21,7 +21,14 @@ from router.core.protocol.overdue import Overdue, Reason, deadline_seconds
 from router.core.protocol.traffic import TRAFFIC_OF_USE_CASE, Traffic
 from watch.api import ClientStatus
 from watch.failures import Failure
-from watch.outages import SETTLING_SECONDS, Fault, InboxFacts, Pending, failing_runs
+from watch.outages import (
+    RECIPIENTS_SHOWN,
+    SETTLING_SECONDS,
+    Fault,
+    InboxFacts,
+    Pending,
+    failing_runs,
+)
 from watch.waiting import WaitingMessage
 
 UNREAD_SECONDS: Final = 10.0
@@ -149,6 +156,8 @@ class Judgement(Struct):
     gone: list[int] = []
     inboxes: list[InboxFacts] = []
     """The facts from which `watch.outages` decides on pages."""
+    returning_cases: set[ClientKey] = set()
+    """The inboxes whose reader has been giving messages back ever since a case came."""
 
 
 def judge(
@@ -159,18 +168,21 @@ def judge(
     now: float,
     wall: float,
     failures: Iterable[Failure] = (),
+    *,
+    returning_cases: Container[ClientKey] = (),
 ) -> Judgement:
     """Find the late messages, the reports that are due, and the status of every client.
 
     `waiting` must list the newest message first. `seen` has no entry for a client about which the
     broker has reported nothing. `now`, and the time of each client's last acknowledgement in
     `acknowledged_at`, are event time (see `watch.event_time`). `wall` is the epoch time, and is
-    only used for the dates in the result.
+    only used for the dates in the result. `returning_cases` is from the previous result.
     """
     judgement = Judgement()
     clients = {client.id: client for client in content.clients}
     linked = {(link.vhost, link.client) for link in content.links if link.sends}
     deadline_of = cache(partial(deadline_seconds, content.deadlines))
+    listening = {client.id for client in content.clients if client.notices and client.reports}
     vhosts = {vhost.name for vhost in content.vhosts}
 
     @cache
@@ -178,7 +190,9 @@ def judge(
         client = clients.get(reader) or Client(reader)
         key = (vhost, reader)
         is_linked = key in linked or bool(client.speaks_for)
-        return _Inbox(client, seen.get(key), is_linked, acknowledged_at.get(key, -inf), now, wall)
+        inbox = _Inbox(client, seen.get(key), is_linked, acknowledged_at.get(key, -inf), now, wall)
+        inbox.returns_cases = key in returning_cases and (key not in seen or inbox.is_returning)
+        return inbox
 
     for failure in failures:
         inbox_of(failure.vhost, failure.reader).failures.append(failure)
@@ -189,7 +203,8 @@ def judge(
             # A sender that was removed from the directory can get no acknowledgement, so its
             # messages have no deadline.
             seconds = deadline_of(message.use_case) if message.client in clients else 0
-            is_due = inbox_of(message.inbox_vhost, message.reader).add(message, seconds, judgement)
+            inbox = inbox_of(message.inbox_vhost, message.reader)
+            is_due = inbox.add(message, seconds, message.client in listening, judgement)
         else:
             is_due = message.is_lost and now >= message.stamp + LOST_SECONDS
         if is_due and message.vhost in vhosts and _is_wanted(message, clients):
@@ -202,6 +217,8 @@ def judge(
 
     for client in content.clients:
         judgement.inboxes += [inbox_of(vhost, client.id).facts(vhost) for vhost in client.vhosts]
+        keys = ((vhost, client.id) for vhost in client.vhosts)
+        judgement.returning_cases.update(key for key in keys if inbox_of(*key).returns_cases)
         vhost_statuses = (inbox_of(vhost, client.id).status(vhost) for vhost in client.vhosts)
         # After a client has moved, messages may still wait in a vhost where it no longer receives.
         judgement.statuses += _merge(
@@ -265,6 +282,9 @@ class _Inbox:
             partial(deque, maxlen=DUE_MAX)
         )
         self._is_busy = False
+        self.is_returning = seen is not None and seen.is_returning
+        self.returns_cases = False
+        self._late_recipients: set[str] = set()
         self.failures: list[Failure] = []
         self._others_in_inbox = 0
         self._case_hashes: set[int] = set()
@@ -273,7 +293,13 @@ class _Inbox:
         self._earlier = 0
         self._late_seconds = 0.0
 
-    def add(self, message: WaitingMessage, deadline_seconds: int, judgement: Judgement) -> bool:
+    def add(
+        self,
+        message: WaitingMessage,
+        deadline_seconds: int,
+        sender_listens: bool,
+        judgement: Judgement,
+    ) -> bool:
         """Count a message, and return whether it is late. List it in `judgement` if late or gone.
 
         `deadline_seconds` is 0 for a message without a deadline. A position is never late.
@@ -289,6 +315,9 @@ class _Inbox:
             return False
         self._counted_others += is_counted
         self._tracked_others += 1
+        began_returns = self._may_have_begun_returns(age_seconds)
+        if began_returns and is_counted and deadline_seconds and message.is_real:
+            self.returns_cases = True
         has_left_inbox = self._has_left_inbox(age_seconds, bool(deadline_seconds))
         may_be_in_inbox = not has_left_inbox and self._length > 0
         self._others_in_inbox += may_be_in_inbox
@@ -309,9 +338,11 @@ class _Inbox:
 
         is_skipped = expects_ack and self._acknowledged_at > message.stamp + COUNTED_SECONDS
         is_in_backlog = self._is_in_backlog(is_skipped)
-        is_returning = self._seen is not None and self._seen.is_returning
         if message.is_real and age_seconds >= SETTLING_SECONDS:
-            is_passed_over = is_skipped and is_returning
+            is_passed_over = is_skipped and self.is_returning
+            # Without acknowledgements, the newest case stands in for the one that comes back.
+            stands_in = self.returns_cases and not (expects_ack or began_returns)
+            takes_others = stands_in or self._acknowledged_at >= message.stamp
             pending = Pending(
                 message.rowid,
                 message.recipient,
@@ -320,6 +351,8 @@ class _Inbox:
                 is_late=age_seconds >= deadline_seconds and message.stamp > self._earlier_until,
                 is_skipped=is_skipped,
                 has_evidence=expects_ack or self._length < inf,
+                is_given_back=began_returns or stands_in,
+                is_excusable=self.is_returning and takes_others and sender_listens,
             )
             sort = pending.recipient, pending.is_unread, pending.is_late, is_skipped
             self._pending[sort].append(pending)
@@ -327,7 +360,7 @@ class _Inbox:
             return False
 
         self._case_hashes.add(hash(message.case_id or message.id))
-        if not (expects_ack or self._is_stopped or is_returning):
+        if not (expects_ack or self._is_stopped or self.is_returning):
             return False
         allowed_seconds = self._allowed_seconds(deadline_seconds, may_be_in_inbox)
         expired_seconds = (message.life_seconds or inf) + EXPIRY_SECONDS
@@ -341,19 +374,30 @@ class _Inbox:
             # An expiry before the deadline is the sender's choice, not the recipient's failure.
             self._late_seconds = age_seconds
             self._is_busy |= is_in_backlog
+            self._late_recipients.add(message.recipient)
         judgement.late.append(message.rowid)
         return True
+
+    def _may_have_begun_returns(self, age_seconds: float) -> bool:
+        """Return whether the client gives messages back, and did not before one of this age."""
+        seen = self._seen
+        if seen is None or not seen.is_returning:
+            return False
+        return seen.returning_seconds < age_seconds + STILL_SECONDS
 
     def _has_left_inbox(self, age_seconds: float, has_deadline: bool) -> bool:
         """Return whether the client has taken the message that was counted last."""
         seen = self._seen
         if self._counted_others > self._length:
             return True
-        if seen is None or not seen.is_reading or age_seconds < SETTLING_SECONDS:
+        if seen is None or age_seconds < SETTLING_SECONDS:
             return False
-        # The broker does not say which messages come back. One without a deadline is not suspected
-        # if that began before it came, or a client that fails on positions would be paged for.
-        if seen.is_returning and (has_deadline or seen.returning_seconds < age_seconds):
+        # The broker does not say which messages come back, so those with which it began are
+        # suspected. Otherwise a client that fails only on positions would be paged for.
+        if self._may_have_begun_returns(age_seconds) or (has_deadline and self.returns_cases):
+            return False
+        has_taken_any_since = seen.since_settled_seconds < age_seconds + STILL_SECONDS
+        if not (seen.is_reading or (seen.is_returning and has_taken_any_since)):
             return False
         if seen.ready_others is None:  # this broker keeps positions in line with the others
             return self._counted_others + self._counted_positions > self._length
@@ -431,6 +475,8 @@ class _Inbox:
         since = None if reason is Reason.SERVED else self._wall - seconds
         waits = self._seen.messages if self._seen else None, len(self._case_hashes), self._overdue
         about_client = client.phone, client.test
+        rejections = self._rejections()
+        recipients = self._late_recipients | {each.recipient for each in rejections}
         return ClientStatus(
             client.id,
             reason,
@@ -440,7 +486,8 @@ class _Inbox:
             *about_client,
             self._earlier,
             self._positions(),
-            rejected=sum(each.messages for each in self._rejections()),
+            rejected=sum(each.messages for each in rejections),
+            parties=_first_few(recipients - {client.id}) if client.speaks_for else (),
         )
 
     def _positions(self) -> int:
@@ -477,6 +524,10 @@ class _Inbox:
         )
 
 
+def _first_few(parties: set[str]) -> tuple[str, ...]:
+    return tuple(sorted(parties)[:RECIPIENTS_SHOWN])
+
+
 def _request(message: WaitingMessage, reason: Reason) -> Overdue:
     parties = message.id, message.sender, message.recipient
     return Overdue(
@@ -510,6 +561,7 @@ def _merge(vhost_statuses: Sequence[ClientStatus]) -> list[ClientStatus]:
             overdue=sum(status.overdue for status in group),
             earlier=sum(status.earlier for status in group),
             rejected=sum(status.rejected for status in group),
+            parties=_first_few({party for status in group for party in status.parties}),
             positions=sum(status.positions for status in group),
         )
         for group in by_reason.values()

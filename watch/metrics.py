@@ -11,7 +11,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
 from router.core.directory.version import Content
 from router.core.protocol.overdue import Reason
-from router.observe.catalogue import METRICS, Home, Metric, MetricType
+from router.observe.catalogue import BY_NAME, METRICS, Home, Metric, MetricType
 from watch.api import ClientStatus
 from watch.client_status import Judgement
 from watch.listening import Listener
@@ -19,6 +19,7 @@ from watch.outages import Outage
 
 ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 """The histogram buckets of acknowledgement times: software takes seconds, people minutes."""
+_STUCK: Final = BY_NAME["hubex_watch_stuck_messages"]
 BLIND_SECONDS: Final = 60.0
 """Client statuses are hidden as stale if event time has not advanced for this long."""
 
@@ -96,10 +97,12 @@ class Findings:
                     str(status.is_test).lower(),
                 )
                 yield "hubex_client_waiting", labels, status.waiting
+        # This tells the alert rules that the watch finds outages, which one of 4.0 does not.
+        yield _STUCK.name, ("",) * len(_STUCK.labels), 0
         for outage in self.outages if self.hears else ():
             identity = outage.client.id, outage.blame.party, outage.vhost, outage.blame.fault
             details = outage.reason, outage.client.phone, ", ".join(outage.recipients)
-            yield "hubex_watch_stuck_messages", (*identity, *details), outage.messages
+            yield _STUCK.name, (*identity, *details), outage.messages
 
 
 class Registry(CollectorRegistry):

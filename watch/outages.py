@@ -2,10 +2,11 @@
 
 A real message that has not got through after `STUCK_SECONDS` belongs to an outage. An outage is one
 kind of fault of one client, or of one party behind a partner hub. Each is an alert of its own, so
-an open page hides no other (docs/delivery.md#outages). All times are event time.
+an open page hides no other (docs/delivery.md#outages). Times are event time, except those
+named `monotonic`.
 """
 
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from math import inf
@@ -60,6 +61,10 @@ class Pending(Struct, frozen=True, gc=False):
     is_skipped: bool
     has_evidence: bool
     """False if no acknowledgement is expected, and the broker has not counted the inbox."""
+    is_given_back: bool
+    """Whether it may be the message that the reader keeps giving back."""
+    is_excusable: bool
+    """Whether such a reader takes other cases, and the sender hears what becomes of this one."""
 
 
 class InboxFacts(Struct, frozen=True):
@@ -93,9 +98,10 @@ class Outage(Struct, frozen=True):
 class _History(Struct, gc=False):
     """What earlier rounds have seen of a pending message."""
 
-    first_seen_at: float = inf
+    first_seen_monotonic: float = inf
     unread_at: float = -inf
     has_left: bool = False
+    is_given_back: bool = False
     blame: Blame | None = None
 
     @property
@@ -114,12 +120,21 @@ class OutageFinder:
         self._histories: dict[int, _History] = {}
         self._untracked_since: dict[tuple[str, str], float] = {}
         self._hub_silent_at: dict[tuple[str, str], float] = {}
+        self._rounds: deque[tuple[float, float]] = deque()
+        """The monotonic time and the event time of each round of the last `STUCK_SECONDS`."""
+        self._unread_too_long_before = -inf
 
-    def find(self, inboxes: Sequence[InboxFacts], now: float) -> list[Outage]:
+    def find(self, inboxes: Sequence[InboxFacts], now: float, monotonic: float) -> list[Outage]:
         """Return the outages of all clients, except test clients and blocked ones."""
+        # Event time runs slow on an overloaded hub. That excuses a late acknowledgement, but not an
+        # unread message, because a client needs no worker to read its inbox.
+        self._rounds.append((monotonic, now))
+        while monotonic - self._rounds[0][0] >= STUCK_SECONDS:
+            _, self._unread_too_long_before = self._rounds.popleft()
+
         inboxes = [each for each in inboxes if not (each.client.test or each.client.blocked)]
         self._histories = {
-            message.rowid: self._history_of(message, now)
+            message.rowid: self._history_of(message, now, monotonic)
             for inbox in inboxes
             for message in inbox.pending
         }
@@ -127,13 +142,14 @@ class OutageFinder:
         self._untracked_since = {key: self._untracked_since.get(key, now) for key in untracked}
         return [outage for inbox in inboxes for outage in self._outages_of(inbox, now)]
 
-    def _history_of(self, message: Pending, now: float) -> _History:
+    def _history_of(self, message: Pending, now: float, monotonic: float) -> _History:
         history = self._histories.get(message.rowid) or _History()
         # A message that was seen unread stays so while the broker does not answer.
         if message.has_evidence:
-            history.first_seen_at = min(history.first_seen_at, now)
+            history.first_seen_monotonic = min(history.first_seen_monotonic, monotonic)
+        history.is_given_back |= message.is_given_back and history.blame is None
         history.has_left |= not message.is_unread
-        if not history.has_left and now - history.first_seen_at >= SETTLING_SECONDS:
+        if not history.has_left and monotonic - history.first_seen_monotonic >= SETTLING_SECONDS:
             history.unread_at = now
         return history
 
@@ -157,9 +173,12 @@ class OutageFinder:
             each.recipient for each in inbox.pending if not (each.is_skipped or each.is_unread)
         }
         is_hub_silent = inbox.has_broken_link or len(silent) >= WHOLE_HUB_PARTIES
+        excused = self._single_bad_case(inbox)
         for message in inbox.pending:
             history = self._histories[message.rowid]
-            if message.age_seconds < STUCK_SECONDS:
+            came_at = now - message.age_seconds
+            is_long_unread = came_at < self._unread_too_long_before and not history.has_left
+            if message is excused or not (is_long_unread or message.age_seconds >= STUCK_SECONDS):
                 continue
             if now - history.unread_at < SETTLING_SECONDS:
                 yield Blame(Fault.UNREAD), message.recipient, 1
@@ -176,6 +195,15 @@ class OutageFinder:
 
         if now - self._untracked_since.get(inbox.key, now) >= STUCK_SECONDS:
             yield Blame(Fault.UNREAD), inbox.client.id, inbox.untracked
+
+    def _single_bad_case(self, inbox: InboxFacts) -> Pending | None:
+        """Return the one message that a reader keeps giving back while it takes the others."""
+        given_back = [each for each in inbox.pending if self._histories[each.rowid].is_given_back]
+        if len(given_back) != 1 or not given_back[0].is_excusable:
+            return None
+        (case,) = given_back
+        late = (each for each in inbox.pending if each.is_late and each is not case)
+        return None if any(each.recipient == case.recipient for each in late) else case
 
     def _blame_for_silence(self, inbox: InboxFacts, message: Pending, now: float) -> Blame:
         came_at = now - message.age_seconds

@@ -342,11 +342,12 @@ class Watch:
             now,
             time.time(),
             table.failures.all(),
+            returning_cases=findings.judgement.returning_cases,
         )
-        findings.outages = self._outages.find(judgement.inboxes, now)
+        findings.outages = self._outages.find(judgement.inboxes, now, time.monotonic())
         findings.judgement = Judgement(
-            judgement.statuses, judgement.late
-        )  # all that the pages need
+            judgement.statuses, judgement.late, returning_cases=judgement.returning_cases
+        )  # all that the pages and the next round need
         if now > self._event_time:
             self._event_time = now
             findings.heard_at = time.monotonic()

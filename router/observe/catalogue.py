@@ -100,7 +100,8 @@ METRICS: Final = (
         _C,
         ("vhost", "sender", "party", "editor", "traffic", "outcome"),
         "Inputs settled, by the client whose key they came with, the sender behind it if it is a "
-        "partner hub (`party`), their kind (case, status, position, answer) and what became of "
+        "partner hub (`party`), their kind (case, status, position, answer, or harmless for "
+        "exercises and requests for positions) and what became of "
         "them (forwarded, refused,"
         " declined, over_quota, dead_letter, retried, parked, discarded, expired)",
     ),
@@ -321,7 +322,8 @@ METRICS: Final = (
         "hubex_watch_stuck_messages",
         _G,
         ("client", "party", "vhost", "fault", "reason", "phone", "recipients"),
-        "The real messages of each outage that have not got through for over two minutes",
+        "The real messages of each outage that have not got through for over two minutes. "
+        "The series without labels is always 0",
         _WATCH,
     ),
     Metric("hubex_watch_active", _G, (), "1 for the watch that sends the notices", _WATCH),

@@ -11,7 +11,7 @@ from router.core.directory.clients import Client, client_finder
 from router.core.message.envelope import is_error_report, quotes_a_position
 from router.core.protocol.error_codes import Code
 from router.core.protocol.overdue import Reason
-from router.core.protocol.traffic import HARMLESS_USE_CASES, Traffic
+from router.core.protocol.traffic import Traffic
 from router.core.routing.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry
 from router.core.routing.delivery import Delivery, Role
 from router.names import (
@@ -60,13 +60,20 @@ def outcome_of(decision: Decision) -> str:
     return _OUTCOMES[type(decision)]
 
 
+def _traffic_label(delivery: Delivery) -> str:
+    """Return the value of the label `traffic`. Only `case` and `status` can page."""
+    if delivery.is_harmless and delivery.traffic in (Traffic.CASE, Traffic.STATUS):
+        return "harmless"
+    return delivery.traffic.name.lower()
+
+
 class MessageMetrics:
     """The message metrics of one vhost in one worker. Call `know` when the directory changes."""
 
     def __init__(self, counts: Counts, vhost: str, clients: Iterable[Client]) -> None:
         self._counts = counts
         self._vhost = vhost
-        self._forwards: dict[tuple[str, str, str, Traffic, str], tuple[Cell, Cell]] = {}
+        self._forwards: dict[tuple[str, str, str, Traffic, bool, str], tuple[Cell, Cell]] = {}
         self._by_id: dict[str, Client] = {}
         self._client_of = client_finder(())
         self._dead: dict[str, Cell] = {}
@@ -100,7 +107,7 @@ class MessageMetrics:
         }
         for client in clients:
             for outcome in _FOR_ALERTS:
-                self._sender(client, "", Traffic.CASE, outcome)
+                self._sender(client, "", Traffic.CASE.name.lower(), outcome)
         self._mute(all_clients)
 
     def _mute(self, all_clients: tuple[Client, ...]) -> None:
@@ -141,13 +148,20 @@ class MessageMetrics:
         """Count a message that was confirmed in its inbox."""
         client = decision.client
         facts = decision.facts
-        key = (client.id, delivery.party, client.editor, delivery.traffic, facts.use_case)
+        key = (
+            client.id,
+            delivery.party,
+            client.editor,
+            delivery.traffic,
+            delivery.is_harmless,
+            facts.use_case,
+        )
         cells = self._forwards.get(key)
         if cells is None:
             if len(self._forwards) >= CACHE_ENTRIES:
                 self._forwards.clear()
             use_case = self._use_case(facts.use_case, FORWARDED)
-            sender = self._sender(client, delivery.party, delivery.traffic, FORWARDED)
+            sender = self._sender(client, delivery.party, _traffic_label(delivery), FORWARDED)
             cells = self._forwards[key] = (sender, use_case)
         sender, use_case = cells
         sender.n += 1
@@ -161,7 +175,7 @@ class MessageMetrics:
         decision = delivery.decision
         outcome = outcome_of(decision)
         client = self._by_id.get(decision.client_id)
-        self._sender(client, delivery.party, delivery.traffic, outcome).n += 1
+        self._sender(client, delivery.party, _traffic_label(delivery), outcome).n += 1
         self._use_case(decision.facts.use_case, outcome).n += 1
 
     def unreported(self, delivery: Delivery, client_id: str) -> Cell | None:
@@ -175,11 +189,7 @@ class MessageMetrics:
         is_about_a_position = is_answer and quotes_a_position(delivery.body)
         is_position = delivery.traffic is Traffic.POSITION or is_about_a_position
         is_declined = outcome_of(delivery.decision) == DECLINED
-        facts = delivery.decision.facts
-        is_harmless = (
-            facts.is_exercise or facts.use_case in HARMLESS_USE_CASES or delivery.looks_harmless
-        )
-        if is_position or is_harmless or is_acknowledgement or is_declined:
+        if is_position or delivery.is_harmless or is_acknowledgement or is_declined:
             return None
         name = client_id if client_id in self._by_id else OTHER
         recipient = self._failing_recipient(delivery, client_id)
@@ -209,9 +219,9 @@ class MessageMetrics:
         )
         cell.n += 1
 
-    def _sender(self, client: Client | None, party: str, traffic: Traffic, outcome: str) -> Cell:
+    def _sender(self, client: Client | None, party: str, traffic: str, outcome: str) -> Cell:
         sender, editor = (OTHER, OTHER) if client is None else (client.id, client.editor or OTHER)
-        labels = (self._vhost, sender, party, editor, traffic.name.lower(), outcome)
+        labels = (self._vhost, sender, party, editor, traffic, outcome)
         return self._counts.cell("hubex_sender_messages_total", *labels)
 
     def _use_case(self, use_case: str, outcome: str) -> Cell:

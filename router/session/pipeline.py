@@ -21,7 +21,7 @@ from router import names
 from router.core.directory.clients import Client
 from router.core.limits.quota import Admission, InboxAccount, Use
 from router.core.message.envelope import scan_harmless, scan_sender, scan_traffic
-from router.core.protocol.traffic import Traffic, traffic_of
+from router.core.protocol.traffic import HARMLESS_USE_CASES, Traffic, traffic_of
 from router.core.publishing import outputs
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.ledger import Inputs, UnconfirmedOutputs
@@ -236,10 +236,12 @@ class Pipeline:
         facts = decision.facts
         if facts.use_case:
             delivery.traffic = traffic_of(facts.kind, facts.use_case)
+            delivery.is_harmless = facts.is_exercise or facts.use_case in HARMLESS_USE_CASES
         else:
             delivery.traffic = scan_traffic(delivery.body, rules.pack)
-            if delivery.traffic is Traffic.CASE:
-                delivery.looks_harmless = scan_harmless(delivery.body, rules.pack)
+            delivery.is_harmless = facts.is_exercise or (
+                delivery.traffic is Traffic.CASE and scan_harmless(delivery.body, rules.pack)
+            )
         sender = facts.sender or scan_sender(delivery.body)
         if sender != decision.client_id:
             parties = self._shared.quotas.parties
@@ -281,6 +283,7 @@ class Pipeline:
             now,
             delivery.was_measured,
             decision.facts.recipient,
+            is_harmless=delivery.is_harmless,
         )
         delivery.was_measured = False
         if admission is _PASS:

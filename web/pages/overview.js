@@ -31,7 +31,7 @@ export async function show(main) {
 }
 
 const partiesOf = ({ clients, calls, sender_calls }) =>
-  [...clients.map(({ id }) => id), ...[...calls ?? [], ...sender_calls].flatMap((call) => [call.client, call.recipient])];
+  [...clients.map(({ id }) => id), ...[...calls ?? [], ...sender_calls].flatMap((call) => [call.client, call.recipient, ...call.parties ?? []])];
 const isCutOff = (call) => !["not_acknowledging", "busy", "unknown"].includes(call.reason);
 // Test clients come and go: one gets a row only when something waits for it. So does a client of which nothing is known.
 const isIdle = (call) => (call.is_test || call.reason === "unknown") && !call.messages && !call.overdue && !call.rejected;
@@ -107,6 +107,7 @@ function callRow(call, now) {
   const traces = messagesAt({ to: call.client, state: areAllOverdue ? "overdue" : "delivered", since: 86400 });
   return html`<li class=${isCutOff(call) ? "cut" : "late"}>
     <p>${who(call, isCutOff(call) ? "bad" : "warn")}<br>
+      ${call.parties?.length ? html`${text("concerns")}<b>${call.parties.map((party) => short(party)).join(", ")}</b><br>` : ""}
       ${call.since ? `${text("atLeastSince")} ${hour(call.since)} (${span(now - call.since)})` : ""}
       <span class="quiet">vhost\u00a0${call.vhosts.join(", ")}</span></p>
     <div><b>${cases || call.overdue || call.messages ? html`<a href=${traces}>${lead}</a>` : lead}</b><p class="quiet">${more}</p></div>

@@ -101,6 +101,7 @@ const TEXTS = {
   "passing unproven": ["Rien ne prouve que les messages passent", "Nothing proves that messages pass"],
   lastDelivery: ["Dernier message transmis il y a {}", "Last message forwarded {} ago"], noDelivery: ["Aucun message transmis depuis un jour", "No message forwarded for a day"],
   exceptTo: [", sauf vers ", ", except to "], rooms: ["centre|centres", "control room|control rooms"], nothingWaiting: ["rien en attente", "nothing waits"],
+  concerns: ["Concerne notamment ", "Those concerned include "],
   casesRejected: ["dossier rejeté|dossiers rejetés", "case rejected|cases rejected"],
   butLate: [", mais ", ", but "], areOverdue: ["message est en retard|messages sont en retard", "message is overdue|messages are overdue"],
   exceptFrom: [", sauf ceux de ", ", except those of "], andFrom: [" et ceux de ", " and those of "], senders: ["client|clients", "client|clients"],

@@ -12,7 +12,7 @@ groups:
           runbook_url: '{{ $externalLabels.runbooks }}#hubdown'
       # All routers see the same broker, and make one alert of each part. A part that is bad now and then counts as bad
       # throughout. One minute of it wakes nobody: a restart takes less, and so does a message held in strict order.
-      # The label `client` puts a broken link into one page with the cases that wait for it.
+      # The page for a broken link has the label `client`, and also stands for the cases that wait for that link.
       - alert: HubUnhealthy
         expr: |
           (max by (kind, name) (max_over_time(hubex_health{kind!="link"}[30s]))
@@ -28,6 +28,8 @@ groups:
             {{ $labels.kind }} {{ $labels.name }} is {{ if ge $value 2.0 }}DOWN{{ else }}DEGRADED{{ end }}
             {{- with printf "hubex_health_reason_info{kind=%q,name=%q}" $labels.kind $labels.name | query }}:
             {{ . | first | label "why" }} (says {{ . | first | label "instance" }}){{ end }}
+            {{- with printf "hubex_watch_stuck_messages{client=%q,recipients!=''}" $labels.client | query }}.
+            Messages wait, including those for {{ . | first | label "recipients" }}{{ end }}
           runbook_url: '{{ $externalLabels.runbooks }}#{{ $labels.kind | reReplaceAll " " "-" }}'
       - alert: HubRouterDown
         expr: up{job="hubex"} == 0

@@ -197,11 +197,14 @@ class InboxAccount:
         now: float,
         was_measured: bool,
         recipient: str = "",
+        *,
+        is_harmless: bool = False,
     ) -> Admission:
         """Return what to do with the client's next message, and count it unless that is MEASURE.
 
         `was_measured` means that the inbox was just measured for this message. The result is then
-        never MEASURE. `recipient` tells apart the services that share a partner hub's inbox.
+        never MEASURE. `recipient` tells apart the services that share a partner hub's inbox. A
+        harmless message counts for the quota, but not as a flood, which would page.
         """
         batch = self.batch
         refused = self._refused
@@ -213,7 +216,8 @@ class InboxAccount:
                 return Admission.MEASURE
 
         self.used_at = now
-        self.floods.count(party, recipient, traffic, size_bytes, now)
+        if not is_harmless:
+            self.floods.count(party, recipient, traffic, size_bytes, now)
         if is_refused:
             return Admission.REFUSE
         batch.messages += 1

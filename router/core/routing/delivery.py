@@ -176,8 +176,8 @@ class Delivery(Struct, eq=False):
 
     # Written by the pipeline, and by its relay to another vhost.
     decision: Decision = UNDECIDED
-    looks_harmless: bool = False
-    """Whether a body that was not validated looks like an exercise or a request for positions."""
+    is_harmless: bool = False
+    """Whether it is an exercise, or about positions. Such a message pages nobody."""
     traffic: Traffic = Traffic.CASE
     party: str = ""
     """The sender behind a partner hub that the message counts against, or "" for its client.

@@ -477,8 +477,8 @@ def test_clients_are_listed_with_the_most_urgent_first() -> None:
 
 
 def faults_in_two_rounds(finder: OutageFinder, found: Judgement, now: float) -> list[Fault]:
-    finder.find(found.inboxes, now)
-    return [outage.blame.fault for outage in finder.find(found.inboxes, now + 130)]
+    finder.find(found.inboxes, now, now)
+    return [outage.blame.fault for outage in finder.find(found.inboxes, now + 130, now + 130)]
 
 
 @pytest.mark.parametrize("setting", ("test", "blocked"))
@@ -498,8 +498,18 @@ def test_a_room_with_an_open_page_gets_another_only_when_a_new_case_lies_unread(
 def test_while_the_broker_does_not_answer_only_an_update_that_was_seen_unread_pages() -> None:
     finder, update = OutageFinder(), message(200, use_case="RS-EDA-MAJ")
     assert faults_in_two_rounds(finder, judged(None, update), 0) == []
-    finder.find(judged(HUNG, update).inboxes, 200)
+    finder.find(judged(HUNG, update).inboxes, 200, 200)
     assert faults_in_two_rounds(finder, judged(None, update), 210) == [Fault.UNREAD]
+
+
+@pytest.mark.parametrize(("seen", "faults"), [(HUNG, [Fault.UNREAD]), (READS, [])])
+def test_slow_event_time_delays_the_page_for_an_acknowledgement_but_not_for_an_unread_case(
+    seen: ClientObservation, faults: list[Fault]
+) -> None:
+    finder = OutageFinder()
+    for now in range(70):
+        outages = finder.find(judged(seen, message(now)).inboxes, now, monotonic=2 * now)
+    assert [outage.blame.fault for outage in outages] == faults
 
 
 def test_an_unread_message_whose_event_was_lost_is_an_outage() -> None:

@@ -6,7 +6,7 @@ simulated, in steps of one scrape interval.
 
 import sqlite3
 from collections import defaultdict, deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 from enum import Enum, auto
 from itertools import count, groupby
@@ -116,6 +116,8 @@ class SimulatedHub:
         self.absent: set[str] = set()
         self.failing: dict[str, Failing] = {}
         """How each client, or party behind a partner hub, fails."""
+        self.nacks: Callable[[bytes], bool] = lambda _: False
+        """Chooses the bodies that every reader gives back."""
         self.read_per_step: dict[str, float] = defaultdict(lambda: inf)
         self.events: list[MessageEvent] = []
         """The events that the watch has not read yet."""
@@ -200,6 +202,9 @@ class SimulatedHub:
 
     def _handle(self, client: Client, stored: Stored) -> None:
         inbox = self._inbox(client)
+        if self.nacks(stored.publish.body):
+            inbox.held.append(stored)
+            return
         if b'"createCase"' not in stored.publish.body:
             inbox.settled += 1
             return
@@ -225,7 +230,9 @@ class SimulatedHub:
         stage = self._stage
         stage.confirm_all()
         for publish in stage.published:
-            assert publish.exchange == names.INBOX_EXCHANGE, "retries and parking are not simulated"
+            assert publish.exchange == names.INBOX_EXCHANGE, (
+                f"{publish.exchange} is not simulated: {publish.headers}"
+            )
             life_seconds = int(publish.properties.expiration or 1000 * DAY_SECONDS) / 1000
             queue = self._queues[VHOST, publish.key]
             is_position = publish.properties.priority == POSITION_PRIORITY
@@ -280,8 +287,9 @@ class SimulatedHub:
             now,
             self._stage.wall,
             table.failures.all(),
+            returning_cases=self._findings.judgement.returning_cases,
         )
-        self._findings.outages = self._outages.find(judgement.inboxes, now)
+        self._findings.outages = self._outages.find(judgement.inboxes, now, now)
         self._findings.judgement = judgement
         table.drop(judgement.gone, now)
         for late, request in judgement.requests:

@@ -197,10 +197,7 @@ FAULTS: Final[dict[Callable[[SimulatedHub, int], None], list[dict[str, str]]]] =
     room_is_switched_off: [waits(ROOM)],
     room_hangs: [waits(ROOM)],
     case_waits_for_the_viewer: [waits(VIEWER)],
-    link_stays_down: [
-        waits(NEXSIS),
-        {"alertname": "HubUnhealthy", "kind": "link", "client": NEXSIS},
-    ],
+    link_stays_down: [{"alertname": "HubUnhealthy", "kind": "link", "client": NEXSIS}],
     fire_service_sends_an_invalid_case: [UNTOLD | {"party": SDIS}],
     case_of_a_fire_service_expires_unread: [UNTOLD | {"recipient": VIEWER}],
     fire_service_floods_a_slow_room: [FLOODS],
@@ -233,10 +230,18 @@ FAILING_PARTS: Final = {
     NEXSIS: (SERVICES, waits(NEXSIS)),
 }
 """For each part that fails: the recipients of cases, and the page."""
+QUICK_ROWS: Final = (
+    (NEXSIS, Failing.ABSENT, True, True),
+    (SILENT_ROOM, Failing.HUNG, True, False),
+    (ROOM, Failing.RESTARTING, False, False),
+    (ROOM, Failing.REJECTING, True, False),
+    (SILENT_ROOM, Failing.NACKING, True, False),
+    (SDIS, Failing.NOT_ACKNOWLEDGING, False, True),
+)
 ROWS: Final = [
-    (part, failing)
-    for part, failing in product(FAILING_PARTS, Failing)
-    if (part, failing) != (SILENT_ROOM, Failing.NOT_ACKNOWLEDGING)
+    pytest.param(*row, marks=() if row in QUICK_ROWS else pytest.mark.long)
+    for row in product(FAILING_PARTS, Failing, (False, True), (False, True))
+    if row[:2] != (SILENT_ROOM, Failing.NOT_ACKNOWLEDGING)
 ]
 
 
@@ -269,9 +274,7 @@ def test_the_delays_of_the_watch_prometheus_and_alertmanager_stay_within_three_m
         assert (FIRING_STEPS - 1) * STEP_SECONDS + seconds < 180
 
 
-@pytest.mark.parametrize("has_open_page", (pytest.param(False, marks=pytest.mark.long), True))
-@pytest.mark.parametrize("has_positions", (False, True))
-@pytest.mark.parametrize(("part", "failing"), ROWS)
+@pytest.mark.parametrize(("part", "failing", "has_positions", "has_open_page"), ROWS)
 def test_each_failure_of_a_recipient_raises_one_page_in_time_that_names_it(
     small_hub: SimulatedHub,
     tmp_path: Path,
@@ -306,6 +309,65 @@ def test_single_rejections_polling_and_a_backlog_of_two_minutes_page_nobody(
         small_hub.failing.clear()
         play(small_hub, working_steps, recipient, has_positions=True)
     expect_pages(small_hub, tmp_path)
+
+
+@pytest.mark.parametrize("recipient", (ROOM, SILENT_ROOM, SDIS))
+def test_one_case_that_is_given_back_for_ever_is_no_outage_until_the_next_fails_too(
+    small_hub: SimulatedHub, recipient: str
+) -> None:
+    small_hub.nacks = lambda body: f'"{LARGE}_0"'.encode() in body
+    for _ in range(3):
+        play(small_hub, 4, recipient, has_positions=True)
+        play(small_hub, 4 * MINUTE)
+    assert not small_hub.total("hubex_watch_stuck_messages")
+
+    small_hub.failing[recipient] = Failing.NACKING
+    play(small_hub, FIRING_STEPS, recipient, has_positions=True)
+    assert small_hub.total("hubex_watch_stuck_messages")
+
+
+def test_one_case_that_is_given_back_is_an_outage_if_its_sender_gets_no_notice(
+    small_hub: SimulatedHub,
+) -> None:
+    small_hub.nacks = lambda body: SDIS.encode() in body
+    small_hub.send(message(SDIS, ROOM))
+    play(small_hub, FIRING_STEPS, ROOM)
+    assert small_hub.total("hubex_watch_stuck_messages", ROOM)
+
+
+@pytest.mark.parametrize("recipient", (ROOM, SILENT_ROOM, SDIS))
+def test_a_reader_that_nacks_only_positions_has_no_outage_until_it_nacks_cases_too(
+    small_hub: SimulatedHub, recipient: str
+) -> None:
+    small_hub.nacks = lambda body: b"geoPositionsUpdate" in body
+    small_hub.send(position(LARGE, recipient), times=20)
+    play(small_hub, MINUTE)
+    play(small_hub, 3, recipient, has_positions=True)
+    play(small_hub, 4 * MINUTE)
+    assert not small_hub.total("hubex_watch_stuck_messages")
+
+    small_hub.failing[recipient] = Failing.NACKING
+    play(small_hub, FIRING_STEPS, recipient, has_positions=True)
+    assert small_hub.total("hubex_watch_stuck_messages")
+
+
+@pytest.mark.parametrize("make", (exercise, position_request))
+def test_a_flood_of_harmless_messages_is_counted_in_no_series_that_pages(
+    small_hub: SimulatedHub, make: Callable[[str, str], Body]
+) -> None:
+    small_hub.absent.add(ROOM)
+    small_hub.send(make(SDIS, ROOM), times=1200)
+    play(small_hub, 2)
+    assert small_hub.total("hubex_sender_messages_total", SDIS, "harmless") == 1200
+    assert not small_hub.total("hubex_flooding")
+
+
+def test_the_status_of_a_partner_hub_names_only_the_service_that_fails(
+    small_hub: SimulatedHub,
+) -> None:
+    small_hub.failing[SDIS] = Failing.NOT_ACKNOWLEDGING
+    play(small_hub, FIRING_STEPS, SDIS, OTHER_SDIS)
+    assert small_hub._findings.statuses[0].parties == (SDIS,)
 
 
 @pytest.mark.parametrize("failing", Failing)
@@ -346,4 +408,4 @@ def test_invented_recipients_behind_a_partner_hub_make_a_bounded_number_of_serie
     small_hub.failing = dict.fromkeys(invented, Failing.ABSENT)
     play(small_hub, 1, *invented)
     play(small_hub, FIRING_STEPS, SDIS)
-    assert sum("stuck" in name for name in small_hub.series()) == PARTIES_MAX + 1
+    assert sum("stuck_messages{client" in name for name in small_hub.series()) == PARTIES_MAX + 1
