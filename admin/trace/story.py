@@ -431,6 +431,8 @@ def client_status_text(status: ClientStatus) -> str:
         (status.messages, "{} message{} in its inbox"),
     )
     waits = ", ".join(words.format(count, "s" * (count > 1)) for count, words in counts if count)
+    if status.parties:
+        waits += f"; those concerned include {', '.join(status.parties)}"
     phone = f"telephone {status.phone}" if status.phone else "no telephone number in the directory"
     return "\n".join(
         [*_filled(who, " ", ""), *_filled(where, "  ", "  "), *_indented(waits), *_indented(phone)]
