@@ -508,7 +508,8 @@ def test_slow_event_time_delays_the_page_for_an_acknowledgement_but_not_for_an_u
 ) -> None:
     finder = OutageFinder()
     for now in range(70):
-        outages = finder.find(judged(seen, message(now)).inboxes, now, monotonic=2 * now)
+        case = replace(message(now), rowid=1)
+        outages = finder.find(judged(seen, case).inboxes, now, monotonic=2 * now)
     assert [outage.blame.fault for outage in outages] == faults
 
 
