@@ -136,6 +136,8 @@ class SimulatedHub:
         self._dead = self._stage.pipeline(names.DEAD_INBOX, Role.DEAD_INBOX)
         self._overdue = self._stage.pipeline(names.OVERDUE, Role.OVERDUE)
         self._numbers = count()
+        self._owed_answers = defaultdict[str, list[Body]](list)
+        """What each party behind a partner hub will acknowledge when it is back."""
 
         self._database = sqlite3.connect(":memory:")
         self._database.executescript(waiting.SCHEMA + ADDITIONS)
@@ -181,6 +183,9 @@ class SimulatedHub:
                 self._read(only_if_keeping_up=True)
 
     def _read(self, only_if_keeping_up: bool = False) -> None:
+        for party in self._owed_answers.keys() - self.failing.keys():
+            for answer in self._owed_answers.pop(party):
+                self.send(answer)
         for client in self._clients.values():
             most = self.read_per_step[client.id]
             if self._is_absent(client) or (only_if_keeping_up and most < inf):
@@ -217,8 +222,11 @@ class SimulatedHub:
             inbox.held.append(stored)
         else:  # a partner hub also takes the cases of a party that is absent or hangs
             inbox.settled += 1
+        answer = message(recipient, case["senderID"], "Ack", about=case["distributionID"])
         if failing is None and client.acknowledges:
-            self.send(message(recipient, case["senderID"], "Ack", about=case["distributionID"]))
+            self.send(answer)
+        elif failing in (Failing.ABSENT, Failing.HUNG, Failing.RESTARTING):
+            self._owed_answers[recipient].append(answer)
 
     # ---- the broker ------------------------------------------------------------------------------
 
