@@ -23,6 +23,7 @@ LINES: dict[str, events.Event] = {
     "HubWorkerRestarts": events.Notice(at=COMMON["at"], action="worker_hangs"),
     "HubShardStalled": events.Notice(at=COMMON["at"], action="held"),
     "HubPoison": events.Notice(at=COMMON["at"], action="internal_error"),
+    "task": events.Notice(at=COMMON["at"], action="internal_error"),
     "HubRetryLadder": events.message_event("retried", **COMMON, reason="nacked"),
     "HubDeadLetters": events.message_event(
         "refused", **COMMON, status_code=Code.DEAD_LETTER_QUEUED, reason="expired", dead_in=QUEUE
