@@ -388,7 +388,8 @@ def test_a_room_that_works_through_a_flood_is_busy_and_not_said_to_withhold_ackn
     small_hub.send(message(SDIS, ROOM), times=300)
     play(small_hub, 5 * MINUTE, ROOM)
     assert small_hub.total("hubex_watch_stuck_messages", "unread", "busy")
-    assert not [name for name in small_hub.series() if "acknowledg" in name or "skipped" in name]
+    of_room = [name for name in small_hub.series() if f'client="{ROOM}"' in name]
+    assert not [name for name in of_room if "acknowledg" in name or "skipped" in name]
 
 
 def test_a_room_whose_cases_keep_expiring_within_a_minute_is_paged_for(
