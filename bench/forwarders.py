@@ -69,9 +69,13 @@ class Forwarder(ABC):
         """Return the forwarder's top-level pids; none if it runs inside the broker."""
         return ()
 
+    def worker_pids(self) -> tuple[int, ...]:
+        """Return the pids of the processes that handle messages."""
+        return self.pids()
+
     def rss_bytes(self) -> tuple[int, ...]:
         """Return the peak resident size of each worker process."""
-        return tuple(peak_rss_bytes(pid) for pid in self.pids())
+        return tuple(peak_rss_bytes(pid) for pid in self.worker_pids())
 
     def cpu_seconds(self) -> float:
         """Return the user and system time of the forwarder's processes and their children."""
@@ -170,8 +174,8 @@ class RouterForwarder(Forwarder):
     def pids(self) -> tuple[int, ...]:
         return tuple(process.pid for process in self._processes)
 
-    def rss_bytes(self) -> tuple[int, ...]:
-        return tuple(peak_rss_bytes(worker.pid) for pid in self.pids() for worker in tree(pid)[1:])
+    def worker_pids(self) -> tuple[int, ...]:
+        return tuple(worker.pid for pid in self.pids() for worker in tree(pid)[1:])
 
     def forwarded_by_worker(self) -> tuple[tuple[int, ...], ...]:
         routers = enumerate(self._worker_counts)

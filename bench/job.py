@@ -69,6 +69,7 @@ class SendJob(Struct, frozen=True):
     steps: tuple[tuple[float, int], ...] = ()
     arrivals_journal: str = ""
     """The recipients' journal, from which a load with `steps` learns what to acknowledge."""
+    dominant_share: float = 0.0
 
 
 class ReadJob(Struct, frozen=True):
@@ -130,6 +131,22 @@ def routes_of(
         )
         for index, (sender, recipient) in enumerate(pairs)
     )
+
+
+def sender_of(message: int, senders: int, dominant_share: float) -> int:
+    """Return the index of the sender of a load's message. Messages are counted from 0.
+
+    Senders take turns, except that the middle one sends `dominant_share` of all, if that is not 0.
+    The first would not be typical, because `routes_of` lets it write XML.
+    """
+    if not dominant_share:
+        return message % senders
+    dominant = senders // 2
+    sent_by_dominant = int(message * dominant_share)
+    if int((message + 1) * dominant_share) > sent_by_dominant:
+        return dominant
+    turn = (message - sent_by_dominant) % (senders - 1)
+    return turn if turn < dominant else turn + 1
 
 
 def ring(clients: Sequence[Client]) -> list[tuple[Client, Client]]:

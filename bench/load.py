@@ -80,6 +80,7 @@ class LoadRun:
     - `count` is the total number of messages. With 0, sending goes on until `finish`.
     - `burst` is the number of extra messages that `publish_burst` sends at once.
     - `size_bytes`, `pack` and `xml_senders` are explained in `Bodies` and `routes_of`.
+    - `dominant_share` is explained in `sender_of`, and needs a `rate`.
     - Without `read_live`, the inboxes are read only at the end.
     - `steps` replace `rate` and `count` by several of each, which `start_step` sends in turn. Each
       pair must then be listed in both directions, and acknowledges the cases that it receives.
@@ -107,6 +108,7 @@ class LoadRun:
         steps: tuple[tuple[float, int], ...] = (),
         prefetch: int = 300,
         on_records: Callable[[list[Record]], None] = lambda _: None,
+        dominant_share: float = 0.0,
     ) -> None:
         if not all(client.is_bench for pair in pairs for client in pair):
             address = ipaddress.IPv4Address(target.address.host)
@@ -148,6 +150,7 @@ class LoadRun:
             pack=pack,
             steps=steps,
             arrivals_journal=str(folder / f"{name}.read"),
+            dominant_share=dominant_share,
         )
         reports = {route.sender: route.reports for route in routes}
         home = target.address.vhost

@@ -10,7 +10,7 @@ number of run-up messages within the measured time is known exactly.
 import asyncio
 import contextlib
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -43,6 +43,8 @@ class Moment(NamedTuple):
     seconds: float
     broker_cpu_seconds: float
     forwarder_cpu_seconds: float
+    cpu_seconds_by_worker: Mapping[int, float] = {}
+    """The keys are the workers' pids."""
 
     @property
     def nanoseconds(self) -> int:

@@ -48,6 +48,10 @@ class Options(Struct, frozen=True, kw_only=True):
     """The number of workers of all routers together, or 0 for one on each core."""
     routers: int = 1
     """The number of routers that share the workers. More than one needs `live`."""
+    worker_cores: float = 0.0
+    """The share of a core to which `bench.scaling` limits each worker, or 0 for no limit."""
+    dominant_share: float = 0.0
+    """The share of a load at a fixed rate that one sender sends, or 0 if all send equally."""
     prefetch: int = DEFAULT_PREFETCH
     seed: int = 1
     mix: str = "rc-eda"
@@ -104,6 +108,8 @@ class Round(Struct, frozen=True, kw_only=True):
     """The time that the forwarder took to become ready, or 0 if it was already running."""
     forwarded_by_worker: tuple[tuple[int, ...], ...] = ()
     """For each router, the messages that each of its workers forwarded, run-up included."""
+    workers_cpu_seconds: tuple[float, ...] = ()
+    """The CPU time of each router's workers, without their supervisors."""
 
     @property
     def rate(self) -> float:

@@ -15,6 +15,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from bench.bodies import Bodies, parse_mix
+from bench.cpu_limit import precise_cpu_seconds
 from bench.failure import LoadError
 from bench.forwarders import Forwarder, RivalForwarder, RouterForwarder, ShovelForwarder
 from bench.hub import (
@@ -309,6 +310,7 @@ class Bench:
             invalid_share=options.invalid_share,
             size_bytes=options.size_bytes,
             xml_senders=options.xml_senders,
+            dominant_share=options.dominant_share,
             **more,
         )
 
@@ -327,7 +329,8 @@ class Bench:
     def _moment(self, forwarder: Forwarder) -> Moment:
         """Return the current time and the CPU time used so far by the broker and the forwarder."""
         broker = sum(cpu_seconds(pid) for pid in self._broker_pids)
-        return Moment(time.monotonic(), broker, forwarder.cpu_seconds())
+        workers = {pid: precise_cpu_seconds(pid) for pid in forwarder.worker_pids()}
+        return Moment(time.monotonic(), broker, forwarder.cpu_seconds(), workers)
 
     def _yardstick_us(self) -> float:
         return yardstick_us(self._body(1))
@@ -350,4 +353,8 @@ def _used(begin: Moment, end: Moment) -> dict[str, Any]:
         "seconds": end.seconds - begin.seconds,
         "cpu_seconds": end.forwarder_cpu_seconds - begin.forwarder_cpu_seconds,
         "broker_cpu_seconds": end.broker_cpu_seconds - begin.broker_cpu_seconds,
+        "workers_cpu_seconds": tuple(
+            seconds - begin.cpu_seconds_by_worker.get(pid, 0.0)
+            for pid, seconds in end.cpu_seconds_by_worker.items()
+        ),
     }

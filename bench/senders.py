@@ -16,7 +16,7 @@ from zlib import crc32
 from bench.amqp import Publisher, properties
 from bench.bodies import Bodies, acknowledging
 from bench.failure import run_with_tasks
-from bench.job import SenderRoute, SendJob
+from bench.job import SenderRoute, SendJob, sender_of
 from bench.journal import NOWHERE, RECORD_BYTES, JournalWriter, RecordKind, records
 from bench.processes import (
     BURST,
@@ -348,7 +348,7 @@ class Load:
             await asyncio.sleep(BURST_SECONDS / BURST_ROUNDS)
 
     def _make_due(self, index: int, nanoseconds: int) -> None:
-        sender = self.senders[index % len(self.senders)]
+        sender = self.senders[sender_of(index, len(self.senders), self.job.dominant_share)]
         sender.due.append(nanoseconds)
         sender.plan_pump()
 

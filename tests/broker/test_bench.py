@@ -8,6 +8,7 @@ import pytest
 from bench.latency import REPORT
 from bench.results import NULL, RIVALS, ROUTER, SHOVEL, Options, Round
 from bench.run import Bench
+from bench.scaling import measure_scaling
 from deploy.local import LocalCluster
 from router.directory.file import read_directory_file
 from router.settings.pack_folders import pack_folders
@@ -117,3 +118,18 @@ def test_each_forwarder_in_the_comparison_benchmark_delivers_the_same_messages(
         assert all(size > 10e6 for size in each.workers_rss_bytes)
         assert len(each.workers_rss_bytes) == 2
     assert chosen[0] == NULL and result.rounds[0].verdict.in_order, "the null forwarder keeps order"
+
+
+def test_the_scaling_sweep_loads_separate_limited_routers_with_both_kinds_of_traffic(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
+    found = measure_scaling(
+        cluster, tmp_path, Options(clients=6, worker_cores=0.05), router_counts=[2], seconds=5,
+        say=lambda *_: None, finished=lambda _: None,
+    )  # fmt: skip
+    assert found.faults == () and len(found.results) == 2
+    for result in found.results:
+        (each,) = result.rounds
+        assert each.verdict.delivered == result.options.messages and each.verdict.in_order
+        assert len(each.workers_cpu_seconds) == 2
+        assert all(0 < used < 0.1 * each.seconds for used in each.workers_cpu_seconds)

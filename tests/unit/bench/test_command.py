@@ -46,6 +46,10 @@ HUBEX = (sys.executable, "-c", "from cli.app import main; main()", "bench")
             "hubex: bench sweep: --workers is a list of numbers from 1 to 64",
         ),
         (["sweep", "--routers", "2"], "hubex: bench sweep: several routers need --rate"),
+        (
+            ["sweep", "--worker-cores", "0.1", "--rate", "9"],
+            "hubex: bench sweep: --worker-cores takes no --rate",
+        ),
         (["compare", "--nodes", "2"], "hubex: bench compare: --nodes is 1 or 3"),
     ],
 )
