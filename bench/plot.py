@@ -69,6 +69,8 @@ def chart(title: str, x_axis: Axis, y_axis: Axis, lines: Sequence[Line]) -> str:
         height=HEIGHT,
         margin=10,
         margin_right=24,
+        # pygal leaves no room for a row of the legend that is not full.
+        margin_bottom=34 if len(lines) % 2 else 10,
         style=style,
         js=[],
         legend_at_bottom=True,
