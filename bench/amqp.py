@@ -19,6 +19,7 @@ from yarl import URL
 from router.amqp import writer
 from router.amqp.reader import Confirm, Event, ReceivedMessage
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, amqp_url, broker_errors
+from router.broker.transport import ADDRESS_TIMEOUT
 from router.errors import BrokerError
 from router.tasks import until_one_ends
 
@@ -27,6 +28,11 @@ OPEN_SECONDS: Final = 60.0
 """The time allowed for a whole opening, in case aiormq swallows the timeout of one step."""
 EXPLAIN_SECONDS: Final = 0.5
 """The time that aiormq gets to say why an opening was cut, such as for a refused login."""
+FAILOVER_QUERY: Final = {"heartbeat": "4", ADDRESS_TIMEOUT: "1.5"}
+"""Lets a client leave a machine that was switched off (docs/protocol.md#when-a-machine-dies).
+
+The timeout allows for one lost packet. It is short, because the clients connect a few at a time.
+"""
 _CONTENT_TYPE = 0x8000
 _DELIVERY_MODE = 0x1000
 _MESSAGE_ID = 0x0080
@@ -50,6 +56,8 @@ class Address(Struct, frozen=True):
     key_file: str = ""
     alternatives: tuple[tuple[str, int], ...] = ()
     """More hosts and ports of the same hub. Each attempt to connect picks one of all at random."""
+    fails_over: bool = False
+    """Whether the machine at an address may vanish, which that of a private broker cannot."""
 
     @property
     def endpoints(self) -> tuple[tuple[str, int], ...]:
@@ -68,6 +76,8 @@ class Address(Struct, frozen=True):
             heartbeat_seconds=30,
             name=f"hubex bench {user}",
         )
+        if self.fails_over:
+            url = url.update_query(FAILOVER_QUERY)
         if not self.ca_file:
             return url
         # aiormq reads the files.

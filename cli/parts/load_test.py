@@ -9,12 +9,12 @@ from typing import Annotated, Final, Literal, NoReturn
 from urllib.parse import urlsplit
 
 import typer
-from bench.report import html_report
 
 from bench.amqp import Address
 from bench.discovery import find_clients
 from bench.load_result import Bound, LoadResult, Sample, Step
 from bench.load_test import TTL_SECONDS, LoadTest, Plan
+from bench.report import html_report
 from bench.results import write
 from bench.tables import table
 from bench.verdict import failures
@@ -113,6 +113,7 @@ def address_of(
         certificate_file=str(certificate),
         key_file=str(key or ""),
         alternatives=tuple(alternatives),
+        fails_over=True,
     )
 
 

@@ -6,6 +6,7 @@ in the same call that received their bytes, before the event loop does anything 
 
 import asyncio
 import contextlib
+import socket
 import ssl as tls
 import time
 from collections.abc import Callable
@@ -25,6 +26,11 @@ KEEPALIVE_SECONDS: Final = 1.0
 
 Without them aiormq would consider a busy connection dead: it does not see the deliveries and
 confirms, and a broker that is sending those sends no heartbeats.
+"""
+ADDRESS_TIMEOUT: Final = "address_timeout"
+"""The URL's parameter for the seconds after which the next address of the host's name is tried.
+
+Without it, a machine that is switched off uses up the whole time of each attempt to connect.
 """
 
 
@@ -156,12 +162,40 @@ class FrameTransport(TransportFactory):
             context = await provider.get_context()
         assert url.host is not None and url.port is not None  # built by the worker with both
         reader = asyncio.StreamReader()
+        where: dict[str, Any] = {"host": url.host, "port": url.port}
         try:
+            if ADDRESS_TIMEOUT in url.query:
+                seconds = float(url.query[ADDRESS_TIMEOUT])
+                connected = await _connect_to_any_address(url.host, url.port, seconds)
+                where = {"sock": connected, "server_hostname": url.host if context else None}
             transport, protocol = await loop.create_connection(
-                lambda: FrameProtocol(reader, *self._arguments), url.host, url.port, ssl=context
+                lambda: FrameProtocol(reader, *self._arguments), ssl=context, **where
             )
         except OSError as error:
             raise AMQPConnectionError(*error.args) from error
         self.transport = transport
         self.protocol = protocol
         return reader, asyncio.StreamWriter(transport, protocol, reader, loop)
+
+
+async def _connect_to_any_address(host: str, port: int, seconds: float) -> socket.socket:
+    """Try each address of a name for `seconds`, and the last without a limit. Raises OSError."""
+    found = await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    *others, last = [(family, address) for family, _, _, _, address in found]
+    for family, address in others:
+        with contextlib.suppress(OSError):
+            async with asyncio.timeout(seconds):
+                return await _connect(family, address)
+    return await _connect(*last)
+
+
+async def _connect(family: int, address: tuple[Any, ...]) -> socket.socket:
+    # asyncio turns Nagle's algorithm off only for a socket that names its protocol.
+    connection = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
+    try:
+        connection.setblocking(False)
+        await asyncio.get_running_loop().sock_connect(connection, address)
+    except BaseException:
+        connection.close()
+        raise
+    return connection
