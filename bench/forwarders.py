@@ -113,9 +113,10 @@ class RouterForwarder(Forwarder):
         self._processes.clear()
 
     def start(self) -> None:
+        # One at a time: routers that start together share the cores, and may pick the same port.
         for index, workers in enumerate(self._worker_counts):
-            self._processes.append(self._start_router(index, workers))
-        for process in self._processes:
+            process = self._start_router(index, workers)
+            self._processes.append(process)
             process.wait_ready(READY_SECONDS)
         self._scraped_at = time.monotonic()
 

@@ -26,7 +26,7 @@ TRAFFIC: Final = {EQUAL: "equal senders", 1 / 3: "one sends a third"}
 """The name of each kind of traffic, by the share of its dominant sender."""
 AT_ONCE_RATE: Final = 1e6
 """Makes all messages due at once. With no rate, some senders would begin before others connect."""
-ASSUMED_RATE_PER_CORE: Final = 2000
+ASSUMED_RATE_PER_CORE: Final = 1000
 """Only decides how many messages are sent, so that all loads last about equally long."""
 HEADING: Final = (
     "traffic",
