@@ -4,12 +4,12 @@ import re
 from xml.etree import ElementTree
 
 import pytest
-from bench.load_result import Bound, Circumstances, LoadResult, Sample, Step
 from msgspec.structs import replace
 
 from bench.journal import RecordKind
 from bench.latency import Latency, measure
 from bench.ledger import FAULTS
+from bench.load_result import Bound, Circumstances, LoadResult, Sample, Step
 from bench.report import LEDGER_LABELS, POINTS_MAX, curve, html_report, percentile_page, thinned
 from tests.support.bench_results import FORMATS, MACHINE, MS, record, verdict
 
