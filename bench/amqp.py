@@ -6,13 +6,15 @@ not by the router's code.
 """
 
 import asyncio
-import secrets
+import random
 import time
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Iterable, Iterator
+from itertools import cycle
 from typing import Any, Final, Generic, TypeVar
 
 import aiormq
 from msgspec import Struct
+from msgspec.structs import replace
 from pamqp.commands import Basic
 from yarl import URL
 
@@ -55,7 +57,7 @@ class Address(Struct, frozen=True):
     """The one certificate of all users, in place of `certificates`."""
     key_file: str = ""
     alternatives: tuple[tuple[str, int], ...] = ()
-    """More hosts and ports of the same hub. Each attempt to connect picks one of all at random."""
+    """More hosts and ports of the same hub."""
     fails_over: bool = False
     """Whether the machine at an address may vanish, which that of a private broker cannot."""
 
@@ -63,12 +65,21 @@ class Address(Struct, frozen=True):
     def endpoints(self) -> tuple[tuple[str, int], ...]:
         return ((self.host, self.port), *self.alternatives)
 
+    def urls_in_turn(self, user: str, password: str) -> Iterator[URL]:
+        """Return a URL for each attempt to connect, without end.
+
+        The endpoints take turns, so that a client leaves a dead one. The first is a random one,
+        which spreads the clients.
+        """
+        addresses = [replace(self, host=host, port=port) for host, port in self.endpoints]
+        random.shuffle(addresses)
+        return cycle(address.url(user, password) for address in addresses)
+
     def url(self, user: str, password: str) -> URL:
-        """Return the AMQP URL that logs in as this user."""
-        host, port = secrets.choice(self.endpoints)
+        """Return the AMQP URL that logs in as this user at the first endpoint."""
         url = amqp_url(
-            host,
-            port,
+            self.host,
+            self.port,
             self.vhost,
             user,
             password,

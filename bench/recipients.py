@@ -85,14 +85,14 @@ class Recipients:
         """Read one client's inboxes until cancelled, reconnecting as needed."""
         address = self._address(self._vhost(user))
         password = self.job.target.clients_password
-        while True:
+        for url in address.urls_in_turn(user, password):
             lost = asyncio.Event()
 
             def on_lost(reason: str, lost: asyncio.Event = lost) -> None:
                 self._why = reason
                 lost.set()
 
-            reader = Reader(address.url(user, password), self._take, on_lost)
+            reader = Reader(url, self._take, on_lost)
             try:
                 async with self._connecting:
                     await reader.open(inboxes, self.job.prefetch)

@@ -103,11 +103,9 @@ class Sender:
     async def live(self) -> None:
         """Publish until cancelled, reconnecting as needed."""
         backoff = Backoff(BACK_OFF_MOST_SECONDS)
-        while True:
+        target = self._run.job.target
+        for url in target.address.urls_in_turn(self._route.sender, target.clients_password):
             lost: asyncio.Future[str] = asyncio.get_running_loop().create_future()
-            user = self._route.sender
-            password = self._run.job.target.clients_password
-            url = self._run.job.target.address.url(user, password)
             publisher: Publisher[UnconfirmedPublish] = Publisher(url, self._answered, _once(lost))
             try:
                 async with self._run.connecting:

@@ -122,6 +122,7 @@ def _endpoint(text: str) -> tuple[str, int]:
     try:
         parts = urlsplit(f"//{text}")
         port = parts.port or AMQPS_PORT
+        (parts.hostname or "").encode("idna")  # the resolver's own error would not name the option
     except ValueError:
         fail(wrong)
     if not parts.hostname or parts.netloc != text:

@@ -1,7 +1,8 @@
-"""Tests how the load generator reaches a hub whose name has several addresses."""
+"""Tests how the load generator reaches a hub that has several addresses."""
 
 import asyncio
 import socket
+from itertools import islice
 
 import pytest
 
@@ -34,3 +35,10 @@ def test_the_generator_connects_to_the_second_address_when_the_first_is_silent(
         monkeypatch.setattr(socket, "getaddrinfo", lambda *_: found)
         hub = Address("mq.example.org", 5672, "vhost", fails_over=True)
         assert asyncio.run(peer_of(hub)) == alive.getsockname()
+
+
+def test_a_client_tries_every_other_balancer_before_it_returns_to_one() -> None:
+    hub = Address("a", 1, "vhost", alternatives=(("b", 2), ("c", 3)))
+    tried = [(url.host, url.port) for url in islice(hub.urls_in_turn("user", ""), 30)]
+    assert set(tried[:3]) == set(hub.endpoints)
+    assert tried == tried[:3] * 10
