@@ -18,6 +18,8 @@ from bench.load_result import Bound, LoadResult
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from tests.support.hub import HUBEX, TWIN, A, Hub, removed_afterwards
+from tests.support.monitoring import monitoring
+from tests.support.needs import MONITORING
 from tests.support.watch import Watch
 from watch.api import Query
 
@@ -124,6 +126,48 @@ def test_a_load_test_passes_and_leaves_real_clients_and_the_watch_alone(
     assert result.ledger.confirmed == result.ledger.delivered == len(forwarded) - 1
     first_case = next(each for each in forwarded if each["use_case"] == "RS-EDA")
     assert "acknowledged (" in command(hub, f"trace {first_case['distribution_id']}")
+
+
+@pytest.mark.long
+@pytest.mark.needs(MONITORING)
+def test_real_cases_are_on_time_and_nobody_is_paged_at_half_the_rate_that_held(
+    hub: Hub, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    hub.start()
+    sender, recipient = hub.party(A), hub.party(TWIN)
+    folder = tmp_path_factory.mktemp("monitoring")
+    ports = hub.http_port, hub.cluster.ports.prometheus
+    waited_seconds: dict[str, float] = {}
+
+    def exchange_a_case() -> None:
+        case = sender.message(recipient)
+        began = time.monotonic()
+        recipient.receives(sender.send(case))
+        answer = recipient.message(sender, "Ack", about=case["distributionID"])
+        sender.receives(recipient.send(answer), "ack")
+        waited_seconds[case["distributionID"]] = time.monotonic() - began
+
+    with Watch(hub) as watch:
+        watch.start()
+        with monitoring(folder, *ports, watch_port=watch.port, is_hurried=False) as told:
+            with bench(hub, tmp_path, "--rate 20,100,200,400,800,1600 --seconds 4") as running:
+                rising = result_of(running, tmp_path, 0)
+            rate = round(rising.highest_held_rate / 2)
+            # A page for cases may take three minutes.
+            with bench(hub, tmp_path, f"--rate {rate} --seconds 180 {PATIENT}") as running:
+                wait_for_load(running)
+                while running.poll() is None:
+                    exchange_a_case()
+                    time.sleep(2)
+                steady = result_of(running, tmp_path, 0)
+            assert [each for each in told.alerts if each["receiver"] == "pager"] == []
+        assert all(watch.api.find([each]) for each in waited_seconds)
+        assert "acknowledged (" in command(hub, f"trace {next(iter(waited_seconds))}")
+
+    longest_seconds = max(waited_seconds.values())
+    print(rising.verdict, steady.verdict, sep="\n")
+    print(f"{len(waited_seconds)} real cases, acknowledged within {longest_seconds:.2f} s")
+    assert longest_seconds < 60 and hub.events("noticed") == []
 
 
 def test_a_hub_that_drops_duplicates_and_reorders_fails_the_load_test(
