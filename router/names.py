@@ -20,10 +20,10 @@ DEFAULT_HUB_ID: Final = "fr.health.hub"
 HUB_VHOST: Final = "hubex"
 """The default of `hub.vhost`, the vhost for the directory and the events, closed to clients."""
 
-BENCH_PREFIX: Final = "fr.health.hubex_bench."
+BENCH_PREFIX: Final = "fr.health.hubex-bench."
 """The start of the ids of a load test's clients (docs/how-to/load-test-your-hub.md).
 
-An ordinary id has no underscore, so no other client has such an id, on a hub of any release.
+The directory refuses it for all other clients. The ids are valid in 4.0.0, so a site can go back.
 """
 BENCH_TTL_MS: Final = 300_000
 """How long a load test's message stays in a dispatch queue or an inbox, before it is dropped."""

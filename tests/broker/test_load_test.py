@@ -185,7 +185,7 @@ def test_a_dropped_message_is_called_lost_after_the_time_of_all_retries(
     hub: Hub, tmp_path: Path
 ) -> None:
     hub.start(sabotage="careless")
-    with bench(hub, tmp_path, "--rate 200 --seconds 4") as running:
+    with bench(hub, tmp_path, f"--rate 200 --seconds 4 {PATIENT}") as running:
         result = result_of(running, tmp_path, 1)
     assert result.ledger.lost and not result.not_arrived
 
@@ -257,5 +257,5 @@ def test_a_generator_that_stands_still_is_named_as_the_bound(hub: Hub, tmp_path:
 def test_the_benchs_clients_are_removed_and_added_again_with_one_command_each(hub: Hub) -> None:
     command(hub, "clients remove --bench")
     listed = command(hub, "clients list")
-    assert A in listed and "hubex_bench" not in listed
+    assert A in listed and "hubex-bench" not in listed
     command(hub, f"clients add --bench 6 {VHOSTS}")

@@ -91,4 +91,4 @@ def test_a_load_test_finds_a_rate_and_loses_nothing_while_a_machine_dies_and_a_r
     print(f"the added router forwarded {forwarded:.0f} messages")
     assert forwarded > 0
     hub.on("mq2", commands("hubex clients remove --bench"))
-    assert "hubex_bench" not in hub.on("mq2", "hubex clients list")
+    assert "hubex-bench" not in hub.on("mq2", "hubex clients list")

@@ -305,12 +305,11 @@ def faults_of(clients: Iterable[Client], ids: IdRules = USUAL_IDS) -> tuple[Dire
 
 
 def _faults_of_id(client_id: str, ids: IdRules) -> Iterable[DirectoryFault]:
-    is_well_formed = ID_PATTERN.fullmatch(client_id.removeprefix(names.BENCH_PREFIX))
     if not client_id or _CONTROL.search(client_id):
         yield DirectoryFault(
             client_id, Rule.CHARACTERS, "an id is not empty and has no blank or control character"
         )
-    elif not is_well_formed and client_id not in ids.extra_ids:
+    elif not ID_PATTERN.fullmatch(client_id) and client_id not in ids.extra_ids:
         yield DirectoryFault(
             client_id,
             Rule.CHARACTERS,

@@ -5,7 +5,9 @@ import aiormq
 import pytest
 from aiormq.exceptions import (
     AMQPConnectionError,
+    AMQPError,
     ChannelAccessRefused,
+    ChannelInvalidStateError,
     ChannelNotFoundEntity,
     ConnectionClosed,
     ConnectionNotAllowed,
@@ -41,7 +43,8 @@ LOGIN = Login("127.0.0.1", 1, "v", "fr.health.a", "se/cr@t")
         (TimeoutError(), "does not answer", 0),
         (ChannelAccessRefused("x"), "does not let 'fr.health.a'", 403),
         (ChannelNotFoundEntity("x"), "has the topology been applied", 404),
-        (RuntimeError("x"), "ended the conversation (RuntimeError)", 0),
+        (AMQPError("x"), "ended the conversation (AMQPError)", 0),
+        (ChannelInvalidStateError("x"), "was lost", 0),
         (Exception(), "was lost", 0),
     ],
 )
