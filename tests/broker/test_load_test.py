@@ -162,7 +162,7 @@ def test_real_cases_are_on_time_and_nobody_is_paged_at_half_the_rate_that_held(
                 steady = result_of(running, tmp_path, 0)
             assert [each for each in told.alerts if each["receiver"] == "pager"] == []
         assert all(watch.api.find([each]) for each in waited_seconds)
-        assert "acknowledged (" in command(hub, f"trace {next(iter(waited_seconds))}")
+        assert "delivered and acknowledged" in command(hub, f"trace {next(iter(waited_seconds))}")
 
     longest_seconds = max(waited_seconds.values())
     print(rising.verdict, steady.verdict, sep="\n")

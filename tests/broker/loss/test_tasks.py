@@ -13,12 +13,14 @@ import uvloop
 from msgspec.structs import replace
 
 from router import names
+from router.amqp.properties import encode_halves, own
 from router.broker.connection import own_url
 from router.broker.half_open_probe import ProbeLink
 from router.broker.inbox_link import InboxLink
 from router.core.directory.clients import Client, Format
 from router.core.protocol.overdue import Deadline
-from router.core.publishing.outcomes import Outcome
+from router.core.publishing.outcomes import Outcome, OutputKind
+from router.core.publishing.outputs import Output
 from router.settings.tls import broker_tls, next_context
 from tests.support.amqp import Amqp
 from tests.support.conversions import SAMPLES, holding
@@ -29,7 +31,7 @@ from tests.support.sabotage import cut_connections, failing_tasks
 from tests.support.tls import secret_of
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch, health_of
-from tests.unit.router.broker.test_half_open_probe import output
+from tests.unit.router.core.making import delivery
 
 HEALTH = "tasks"
 FIRE = "tasks-15-18"
@@ -171,7 +173,11 @@ def test_connections_that_open_on_demand_do_their_job_after_each_cut_of_their_op
         return await counting.depth(inbox) is not None
 
     async def probes() -> bool:
-        return await probing.attempt(replace(output(), queue=inbox)) is Outcome.CONFIRMED
+        halves = encode_halves(own("application/json"), b"", None)
+        probe = Output(
+            OutputKind.FORWARD, delivery(b""), names.INBOX_EXCHANGE, inbox, *halves, b"{}"
+        )
+        return await probing.attempt(probe) is Outcome.CONFIRMED
 
     async def cut_and_try(link: InboxLink | ProbeLink, works: Callable[[], Any]) -> None:
         failures = 0
