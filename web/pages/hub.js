@@ -41,6 +41,8 @@ const FRENCH = [
   [/^its recipient has its link down$/, "son destinataire a sa liaison coupée"],
   [/^its recipient is connected and does not read$/, "son destinataire est connecté mais ne lit pas"],
   [/^its recipient does not acknowledge$/, "son destinataire n'acquitte pas"],
+  [/^its recipient is working through a backlog$/, "son destinataire rattrape son retard"],
+  [/^its recipient rejects its cases$/, "son destinataire rejette ses dossiers"],
   // Who was not told, and why.
   [/^(\S+) was not told( \(\d+\))?: (.*)$/, "$1 n'a pas été prévenu$2 : $3"],
   [/^(\S+) was not told that it is overdue( \(\d+\))?: (.*)$/, "$1 n'a pas été prévenu du retard$2 : $3"],
