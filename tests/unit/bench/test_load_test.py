@@ -26,8 +26,8 @@ REAL = Client("fr.health.a")
 CLEAN = Ledger().verdict()
 
 
-def test_the_benchs_ids_are_valid_and_take_no_ordinary_id_away() -> None:
-    assert not ID_PATTERN.fullmatch(BENCH.id)
+def test_the_benchs_ids_are_valid_even_for_a_release_that_does_not_know_the_bench() -> None:
+    assert ID_PATTERN.fullmatch(BENCH.id)
     assert not faults_of([BENCH, REAL, Client("fr.health.bench.c000")])
 
 
