@@ -147,6 +147,8 @@ def test_each_connection_does_its_job_after_cuts_at_many_points_of_its_opening(
         wait_for_cuts("publish")
         jobs.send_vehicles()
         jobs.is_copied_to_sandbox()
+        # The watch sends no notice until it can read the events.
+        wait_for_cuts("watch events")
         wait_for_cuts("watch notices", jobs.send_case)
         for kind in cut_connections.POINTS:
             wait_for_cuts(kind)

@@ -19,6 +19,8 @@ def _find_absent(inbox: verdict._Inbox) -> tuple[Reason, float]:
 
 
 def _cut_connections() -> None:
+    # Each cut of the connection for notices takes a round, so the watch must not rest in between.
+    run.REST_FACTOR = 0
     run.ROUND_SECONDS = listening.ANNOUNCE_SECONDS = 0.1
     cut_connections.install(cut_connections.kind_in_watch)
 
