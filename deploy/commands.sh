@@ -39,12 +39,13 @@ systemd)
 compose)
     _service() { case $1 in watch | lists) echo administration ;; ihm) echo test-interface ;; *) echo "$1" ;; esac; }
     on() { docker compose exec -T "$(_service "$1")" "${@:2}"; }
-    state() { docker compose ps --all "$(_service "$1")"; }
+    _lacks() { [ "$1" = backup ] && echo "Compose is for an evaluation, and makes no backup."; }
+    state() { _lacks "$1" || docker compose ps --all "$(_service "$1")"; }
     # Compose has an authority of its own, and no list to fetch.
     start() { if [ "$1" = lists ]; then hubex pki renew --lists; else docker compose start "$(_service "$1")"; fi; }
     stop() { docker compose stop "$(_service "$1")"; }
     restart() { docker compose restart "$(_service "$1")"; }
-    logs() { docker compose logs --no-log-prefix --tail 100000 "$(_service "$1")"; }
+    logs() { _lacks "$1" || docker compose logs --no-log-prefix --tail 100000 "$(_service "$1")"; }
     hubex() { on watch env HUBEX_OPERATOR="$(id -un)" hubex "$@"; }
     ;;
 kubernetes)

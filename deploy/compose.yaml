@@ -10,8 +10,8 @@
 name: hubex
 
 x-hubex: &hubex
-  image: hubex:4.0.0
-  build: ..
+  image: hubex:4.1.0
+  pull_policy: never # `certificates` builds it
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -41,6 +41,8 @@ services:
   # Passwords, certificates and the first directory, once. The certificates last a year.
   certificates:
     <<: *hubex
+    # Only here, because builds of one tag race each other. The hub's other services all wait for this one.
+    build: ..
     environment: {}
     tmpfs: [/tmp] # for the key that cluster.sh throws away
     volumes:

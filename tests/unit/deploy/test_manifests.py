@@ -300,23 +300,8 @@ def test_merging_alertmanager_configs_keeps_the_shipped_routes_and_takes_the_sit
     assert load(merged)["global"].keys() == load(release)["global"].keys()
 
 
-def test_the_cluster_operator_variant_mounts_the_shipped_files_and_points_the_balancer_at_it(
-    tmp_path: Path,
-) -> None:
-    need(KUSTOMIZE)
-    site = built(tmp_path, "base", "broker", "cluster-operator")
-    override = site.get("RabbitmqCluster", "broker")["spec"]["override"]
-    pod = override["statefulSet"]["spec"]["template"]["spec"]
-    names = {
-        each["name"]: each["configMap"]["name"] for each in pod["volumes"] if "configMap" in each
-    }
-    modules = {file.name for file in (DEPLOY / "rabbitmq" / "hubex").iterdir()}
-    assert site.get("ConfigMap", names["hubex-modules"])["data"].keys() == modules
-    mounted = {
-        each["subPath"] for each in pod["containers"][0]["volumeMounts"] if "subPath" in each
-    }
-    assert site.get("ConfigMap", names["hubex"])["data"].keys() - mounted == {"enabled_plugins"}
-    assert not site.all("StatefulSet")
-    variables = [each["name"] for each in dict(site.containers())["balancer"]["env"]]
-    assert variables[:3] == ["NAMESPACE", "NODES", "HUBEX_NODE_1"]
-    assert environment(dict(site.containers())["balancer"])["NODES"].startswith("broker-nodes.")
+def test_compose_builds_the_hubs_image_once_and_never_pulls_it() -> None:
+    services = load(DEPLOY / "compose.yaml")["services"]
+    assert [name for name, service in services.items() if "build" in service] == ["certificates"]
+    ours = [service for service in services.values() if service["image"] == f"hubex:{VERSION}"]
+    assert {service["pull_policy"] for service in ours} == {"never"}

@@ -67,6 +67,11 @@ def test_every_runbook_diagnostic_command_exists_on_each_platform(platform: str)
     ), begun
 
 
+def test_the_runbook_commands_about_the_backup_say_that_compose_makes_none() -> None:
+    script = f". {DEPLOY}/commands.sh compose && logs backup && state backup"
+    assert subprocess.check_output(["bash", "-c", script], text=True).count("no backup") == 2
+
+
 def test_no_runbook_entry_uses_a_platform_specific_command() -> None:
     entries = RUNBOOKS.partition("## HubDown")[2]
     assert not re.findall(
