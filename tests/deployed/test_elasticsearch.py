@@ -18,6 +18,7 @@ from router.observe.person import NameOrigin, Person
 from router.observe.shipping import newest_shipped
 from router.settings.sections import ElasticsearchConfig
 from tests.deployed.box import CACHE, IN_RIG, outside
+from tests.deployed.documents import commands
 from tests.deployed.elasticsearch import ELK, Elasticsearch, running
 from tests.support.relay import Relay
 from tests.support.waiting import wait_until
@@ -188,6 +189,25 @@ def test_elasticsearch_queries_find_both_flat_and_nested_log_lines(
     assert store.documents({"term": {"user.name": "jo"}}) == [form(lines[-1])]
     newest = max(datetime.fromisoformat(each["@timestamp"]) for each in lines)
     assert newest_shipped(settings, host) == newest
+
+
+def test_new_indices_and_mended_old_ones_have_all_their_copies_on_a_single_node(
+    store: Elasticsearch,
+) -> None:
+    """The lifecycle's warm phase waits for that. This server lacks the lifecycle's module."""
+
+    def colours() -> list[str]:
+        indices = store.ask("GET", "_cat/indices/hubex-logs-*?format=json&s=index")
+        return [index["health"] for index in indices]
+
+    mend = f'cd "{ELK}"; ES={store.url}\n{commands("replicas.json")}'
+    outside(mend)  # The pod also does this at its first start, without any index.
+    store.ask("PUT", "hubex-logs-2026.01.01", {"settings": {"auto_expand_replicas": False}})
+    store.ask("PUT", "hubex-logs-2026.01.01/_block/write")
+    store.ask("PUT", "hubex-logs-2026.01.02")
+    wait_until("only the old index lacks a copy", lambda: colours() == ["yellow", "green"])
+    outside(mend)
+    wait_until("neither lacks a copy", lambda: colours() == ["green", "green"])
 
 
 def test_rsyslog_ships_hub_log_lines_unchanged_and_ignores_other_lines(

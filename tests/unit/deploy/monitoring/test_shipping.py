@@ -41,6 +41,13 @@ def test_the_elasticsearch_index_template_maps_exactly_the_fields_of_the_log() -
     assert lifecycle == "hubex-logs" and "delete" in policy["delete"]["actions"]
 
 
+def test_new_and_old_indices_ask_for_no_replica_on_a_single_elasticsearch_node() -> None:
+    """The lifecycle would wait for it, and never delete the index."""
+    new = load(ELK / "index-template.json")["template"]["settings"]
+    old = load(ELK / "replicas.json")
+    assert new["index.auto_expand_replicas"] == old["index.auto_expand_replicas"] == "0-1"
+
+
 def test_kibana_saved_objects_reference_only_existing_objects_and_fields() -> None:
     objects = [
         json.loads(line) for line in (ELK / "kibana" / "hubex.ndjson").read_text().splitlines()
