@@ -1,6 +1,7 @@
 """deploy/compose.yaml on a real Docker engine."""
 
 import json
+import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -8,8 +9,9 @@ import pytest
 
 from tests.deployed import images
 from tests.deployed.box import RIG, Box, fresh_box
-from tests.deployed.documents import VERSION, VHOST, first_looks
+from tests.deployed.documents import VHOST, first_looks
 from tests.deployed.site import eventually
+from tests.unit.deploy.monitoring.deployed import tile_queries
 
 EXEC = "docker compose exec -T administration"
 CLIENT = "fr.health.hub.samu052"
@@ -19,11 +21,25 @@ def is_up(box: Box) -> bool:
     return box.run(f"{EXEC} hubex health || true").startswith("UP\n")
 
 
+def shown_by_tiles(box: Box) -> dict[str, str]:
+    """Return the number of each tile of the dashboards that has one."""
+    shown = {}
+    for title, query in tile_queries().items():
+        ask = f"curl -fsS 127.0.0.1:9090/api/v1/query --data-urlencode query={shlex.quote(query)}"
+        for sample in json.loads(box.run(ask))["data"]["result"]:
+            shown[title] = sample["value"][1]
+    print(shown)
+    return shown
+
+
 @pytest.fixture(scope="module")
 def box(image: Path) -> Iterator[Box]:
-    hub, others = images.archive("hub", {f"hubex:{VERSION}": image}), images.stand_ins()
+    hub, others = images.archive("hub", {"prebuilt:1": image}), images.stand_ins()
     with fresh_box() as made:
         made.environment["COMPOSE_FILE"] = "deploy/compose.yaml"
+        # Compose must build the tag itself, but the box has no network and no BuildKit.
+        (made.checkout / "Dockerfile").write_text("FROM prebuilt:1\n")
+        made.environment["DOCKER_BUILDKIT"] = "0"
         made.run(
             f'"{RIG}/docker.sh" "{others}" "{hub}"; docker compose --profile monitoring up --detach'
         )
@@ -43,6 +59,17 @@ def test_docker_compose_serves_the_web_ui_and_prometheus_scrapes_all_targets(box
         "all are read",
         lambda: {(job, "up") for job in ("hubex", "hubex-watch", "rabbitmq")} <= jobs(),
     )
+
+
+def test_the_dashboards_tiles_show_an_idle_hub_as_ready_and_empty(box: Box) -> None:
+    # A rate needs two scrapes.
+    eventually("all have a number", lambda: shown_by_tiles(box).keys() == tile_queries().keys())
+    shown = shown_by_tiles(box)
+    assert int(shown.pop("Workers ready")) > 0
+    assert int(shown.pop("Connections")) > 0
+    assert shown.pop("Nodes up") == "1"
+    assert shown.pop("Refused, 15 minutes") == shown.pop("p99 through the router") == "NaN"
+    assert set(shown.values()) == {"0"}
 
 
 def test_docker_compose_runs_no_container_as_root_and_the_broker_has_tls_and_no_guest(
@@ -87,3 +114,15 @@ def test_docker_compose_restarts_a_killed_broker_with_the_right_memory_watermark
         box.run("docker compose exec -T broker rabbitmq-diagnostics status --formatter json")
     )
     assert status["vm_memory_high_watermark_limit"] == int(0.6 * 4 * 2**30)
+
+
+def test_the_dashboards_tiles_show_nothing_good_about_a_dead_hub(box: Box) -> None:
+    """This test comes last."""
+
+    def show_the_outage() -> bool:
+        shown = shown_by_tiles(box)
+        has_alerts = int(shown.pop("Alerts firing")) > 0
+        return has_alerts and shown == {"Workers ready": "0", "Nodes up": "0"}
+
+    box.run("docker compose stop --timeout 0 broker router administration test-interface")
+    eventually("the tiles show the outage", show_the_outage)

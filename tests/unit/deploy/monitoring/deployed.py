@@ -1,5 +1,6 @@
 """What stands in deploy/, as data, and the tools that check it."""
 
+import re
 import subprocess
 from pathlib import Path
 from typing import Any, Final
@@ -38,6 +39,20 @@ def queries(dashboard: Path) -> list[str]:
     """Every query of a dashboard, with Grafana's own variable for a range filled in."""
     targets = [target for panel in load(dashboard)["panels"] for target in panel.get("targets", ())]
     return [target["expr"].replace("$__rate_interval", "5m") for target in targets]
+
+
+def tiles() -> list[dict[str, Any]]:
+    """Return the panels of both dashboards that show one number."""
+    panels = [panel for file in DASHBOARDS for panel in load(file)["panels"]]
+    return [panel for panel in panels if panel["type"] == "stat"]
+
+
+def tile_queries() -> dict[str, str]:
+    """Return each tile's query by its title, with "All" chosen for the dashboard's variables."""
+    return {
+        tile["title"]: re.sub(r"\$(vhost|instance)", ".+", tile["targets"][0]["expr"])
+        for tile in tiles()
+    }
 
 
 def tool(*command: str | Path, timeout_seconds: float = 60) -> str:

@@ -9,7 +9,16 @@ from typing import Any
 import pytest
 
 from router.observe.catalogue import BY_NAME
-from tests.unit.deploy.monitoring.deployed import DASHBOARDS, load, needs_monitoring, queries, tool
+from tests.unit.deploy.monitoring.deployed import (
+    DASHBOARDS,
+    PROMETHEUS,
+    load,
+    needs_monitoring,
+    queries,
+    tile_queries,
+    tiles,
+    tool,
+)
 
 WIDTH = 24
 
@@ -67,3 +76,60 @@ def test_dashboards_show_hub_counters_only_through_the_rate_or_increase_function
     for query in (query for file in DASHBOARDS for query in queries(file)):
         for name in (name for name in BY_NAME if name.endswith("_total") and name in query):
             assert f"rate({name}" in query or f"increase({name}" in query, query
+
+
+def test_every_tile_shows_the_present_and_is_not_green_without_data() -> None:
+    """Over a range, Grafana would show the last value from before an outage."""
+    for tile in tiles():
+        assert [target["instant"] for target in tile["targets"]] == [True], tile["title"]
+        mapping = tile["fieldConfig"]["defaults"]["mappings"][0]["options"]
+        assert (mapping["match"], mapping["result"]["color"]) == ("null", "orange")
+
+
+@needs_monitoring
+def test_tiles_count_no_stream_and_keep_no_value_once_the_hub_is_dead(tmp_path: Path) -> None:
+    """tests/deployed/test_compose.py asks the same queries about a real hub."""
+    for_ten_minutes = {
+        'up{job="hubex"}': "1",
+        'up{job="rabbitmq",instance="a"}': "1",
+        'ALERTS{alertname="Watchdog",alertstate="firing",severity="none"}': "1",
+        "hubex_workers_ready": "2",
+        'hubex_messages_received_total{vhost="v"}': "0+60",
+        'hubex_messages_refused_total{vhost="v",code="300"}': "0",
+        'hubex_messages_refused_total{vhost="v",code="500"}': "0",
+        'hubex_delivery_seconds_bucket{vhost="v",le="1"}': "0+60",
+        'hubex_delivery_seconds_bucket{vhost="v",le="+Inf"}': "0+60",
+        'rabbitmq_alarms_memory_used_watermark{instance="a"}': "0",
+        'rabbitmq_alarms_free_disk_space_watermark{instance="a"}': "0",
+        'rabbitmq_connections{instance="a"}': "9",
+        'rabbitmq_global_messages_unroutable_dropped_total{instance="a"}': "0",
+    }
+    depths = {"hub.events": "4685", "hub.directory.copy": "1", "hub.parked": "0", "a.message": "3"}
+    for queue, state in itertools.product(depths, ("ready", "unacked")):
+        labels = f'{{instance="a",vhost="v",queue="{queue}"}}'
+        for_ten_minutes[f"rabbitmq_detailed_queue_messages_{state}{labels}"] = depths[queue]
+    alive = dict.fromkeys(tile_queries(), 0.0) | {
+        "Workers ready": 2,
+        "Messages per second": 1,
+        "p99 through the router": 0.99,
+        "Nodes up": 1,
+        "Connections": 9,
+        "Messages ready": 3,
+        "Messages unsettled": 3,
+    }
+    dead = {"Workers ready": 0.0, "Nodes up": 0.0}
+
+    checks = []
+    for title, query in tile_queries().items():
+        for moment, shown in (("10m", alive), ("12m", dead)):
+            samples = [{"labels": "{}", "value": shown[title]}] if title in shown else []
+            checks.append({"expr": query, "eval_time": moment, "exp_samples": samples})
+    series = [
+        {"series": name, "values": f"{values}x10 stale"} for name, values in for_ten_minutes.items()
+    ]
+    test = {"interval": "1m", "input_series": series, "promql_expr_test": checks}
+    file = tmp_path / "tiles.yml"
+    file.write_text(
+        json.dumps({"rule_files": [str(PROMETHEUS / "recording.yml")], "tests": [test]})
+    )
+    tool("promtool", "test", "rules", file)
