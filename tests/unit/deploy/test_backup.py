@@ -29,6 +29,8 @@ class Machine:
 
     def __init__(self, folder: Path, restic_folder: Path) -> None:
         self.etc, self.share = folder / "etc", folder / "share"
+        self._restic = restic_folder / "restic"
+        self.books = self.etc / "tls" / "books.json"
         self.stamp = self.etc / "last-backup"
         (self.etc / "tls").mkdir(parents=True)
         (self.etc / "admin.password").write_text("invented")
@@ -49,6 +51,15 @@ class Machine:
         return subprocess.call(
             ["sh", "-c", text, script, *options], env=self.environment | variables
         )
+
+    def change_books_after(self, command: str) -> None:
+        """Let the authority change just when this command of restic has ended."""
+        wrapper = self.etc.with_name("restic")
+        wrapper.write_text(
+            f'#!/bin/sh\n{self._restic} "$@" || exit\n'
+            f'[ "$1" != {command} ] || printf changed >{self.books}\n'
+        )
+        wrapper.chmod(0o755)
 
     def restic(self, *arguments: str) -> str:
         return subprocess.check_output(["restic", *arguments], env=self.environment, text=True)
@@ -124,3 +135,53 @@ def test_only_the_first_backup_of_a_day_on_the_chosen_machine_prunes(machine: Ma
     assert count_old() == 6
     assert machine.run("backup.sh", RESTIC_HOST="mq1", HUBEX_BACKUP_PRUNES="yes") == 0
     assert count_old() < 6
+
+
+@pytest.mark.parametrize(
+    ("command", "export_status"), [("backup", 0), ("forget", 0), ("backup", 1)]
+)
+def test_a_running_backup_saves_a_change_of_the_authority_even_without_the_broker(
+    machine: Machine, command: str, export_status: int
+) -> None:
+    machine.books.write_text("first")
+    machine.etc.with_name("hubex").write_text(f"#!/bin/sh\nexit {export_status}\n")
+    machine.change_books_after(command)
+    assert machine.run("backup.sh", HUBEX_BACKUP_PRUNES="yes") == export_status
+    assert machine.restic("dump", "latest", str(machine.books)) == "changed"
+
+
+def test_a_restore_prints_the_times_of_the_keys_and_of_the_directory(
+    machine: Machine, capfd: pytest.CaptureFixture[str]
+) -> None:
+    machine.environment["TZ"] = "UTC"
+    (machine.etc / "directory-backup.toml").touch()
+    machine.restic("init")
+    for day, tags in enumerate(("authority", "authority", "machine,directory", "machine"), 1):
+        taken_at = f"2020-01-0{day} 10:00:00"
+        machine.restic("backup", f"--tag={tags}", f"--time={taken_at}", str(machine.etc))
+    assert machine.run("restore.sh") == 0
+    said = capfd.readouterr().out
+    assert re.search("keys .* 2020-01-02 10:00:00 UTC.* directory.* 2020-01-03 10:00:00 UTC", said)
+
+
+def test_a_restore_that_cannot_put_a_file_back_fails_and_the_next_one_adds_what_is_missing(
+    machine: Machine, capfd: pytest.CaptureFixture[str]
+) -> None:
+    key, settings = machine.etc / "tls" / "ca" / "key.pem", machine.etc / "hubex.toml"
+    key.parent.mkdir()
+    for file in (key, settings, machine.books):
+        file.write_text("saved")
+    assert machine.run("backup.sh") == 0
+    shutil.rmtree(machine.etc)
+    machine.books.parent.mkdir(parents=True)
+    settings.write_text("newer")
+    key.parent.write_text("a file in the place of the folder")
+
+    assert machine.run("restore.sh") != 0
+    assert "restored" not in capfd.readouterr().out
+    assert not machine.books.exists() and not (machine.etc / "admin.password").exists()
+
+    key.parent.unlink()
+    assert machine.run("restore.sh") == 0
+    assert key.read_text() == machine.books.read_text() == "saved"
+    assert settings.read_text() == "newer"

@@ -24,6 +24,11 @@
       register: restored
       changed_when: restored.stdout != ''
 
+    # The last lines repeat this, but a run may stop before them, and the next one restores nothing.
+    - name: Say when the backup was made
+      ansible.builtin.debug: {msg: "{{ restored.stdout }}"}
+      when: restored is changed
+
     - name: Look for a restored authority
       ansible.builtin.stat: {path: /etc/hubex/tls/books.json, get_checksum: false}
       register: books
