@@ -22,7 +22,7 @@ def programs() -> Iterator[None]:
     if why := obstacle():
         pytest.exit(f"these tests cannot run here: {why}", 2)
     with own_cache():
-        outside(f'"{RIG}/install.sh" unpack conda backups base')
+        outside(f'"{RIG}/install.sh" unpack conda backups ingress base')
         outside(f'sh "{ROOT}/tests/support/unstable.sh" "{images.UNSTABLE}"')
         yield
 

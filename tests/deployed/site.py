@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -11,13 +12,14 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
-from tests.deployed.box import ROOT, STATE, Box
+from tests.deployed.box import RIG, ROOT, STATE, Box
 from tests.deployed.documents import VERSION, commands
 from tests.deployed.traffic import Outcome
 from tests.support.waiting import wait_until
 
 PATIENCE_SECONDS: Final = 420.0
 ADDRESS: Final = "mq.example.org"
+PAGES: Final = "test.hub.example.org"
 REGISTRY: Final = "registry.example.org/hubex"
 MESSAGES: Final = 20
 _T = TypeVar("_T")
@@ -35,29 +37,33 @@ def eventually(what: str, test: Callable[[], _T | None]) -> _T:
 
 
 class Site:
-    def __init__(self, box: Box, folder: Path = STATE / "site") -> None:
+    def __init__(self, box: Box) -> None:
         self.box = box
-        self.folder = folder
+        self.folder = STATE / "site"
 
     def run(self, script: str) -> str:
         """Run commands in the site's folder, in a shell that has read commands.sh."""
-        # Release 3.0.0 had the site's folder inside deploy/kubernetes.
-        deploy = "release" if (self.folder / "release").exists() else "../.."
-        return self.box.run(f'cd "{self.folder}"; . {deploy}/commands.sh kubernetes\n{script}')
+        return self.box.run(f'cd "{self.folder}"; . release/commands.sh kubernetes\n{script}')
 
-    def install(self) -> None:
-        """Install as a pilot, on a platform that collects logs itself."""
-        self.box.run(commands("cp -r deploy"))
-        self.leave_out_logs("pilot", "release/kubernetes/components/logs")
-        self.box.run(f'cd "{self.folder}"\n{commands("pilot.sh")}')
-        self.run(commands("create secret generic test-clients"))
-        self.run("kubectl label namespace hubex pod-security.kubernetes.io/enforce=restricted")
-        self.run(commands("# the first start"))
-
-    def leave_out_logs(self, pilot: str, logs: str) -> None:
-        """List the component `pilot` in the place of the component `logs`."""
-        self.edit("kustomization.yaml", logs, pilot)
+    def install(self, older_checkout: Path | None = None) -> None:
+        """Install as a pilot, on a platform that has Traefik and collects logs itself."""
+        guides = older_checkout or ROOT
+        checkout = older_checkout or self.box.checkout
+        self.box.run(f'cd "{checkout}"\n{commands("cp -r deploy", guides)}')
+        self.edit("kustomization.yaml", "release/kubernetes/components/logs", "pilot")
         self.edit("hubex.toml", r"\[elasticsearch\]\n.*\n", "")
+        self.edit("test-interface.yaml", "nginx", "traefik")
+        self.box.run(f'cd "{self.folder}"\n{commands("pilot.sh", guides)}')
+        self.run(commands("create secret generic test-clients", guides))
+        self.run("kubectl label namespace hubex pod-security.kubernetes.io/enforce=restricted")
+        self.run(commands("# the first start", guides))
+
+    def open_ingress(self) -> None:
+        """Give the Ingress its certificate, and start its controller."""
+        self.run(f"""openssl req -x509 -newkey rsa:2048 -nodes -keyout pages.key -out pages.crt \\
+                -subj /CN={PAGES} -addext subjectAltName=DNS:{PAGES}
+            kubectl create secret tls pages --cert pages.crt --key pages.key
+            "{RIG}/traefik.sh" """)
 
     def checkout_of(self, version: str) -> Path:
         """Return a copy of the checkout whose manifests name this version of the image."""
@@ -90,13 +96,14 @@ class Site:
             in ((each["type"], each["status"]) for each in pod["status"].get("conditions", ()))
         }
 
+    def curl(self, path: str, options: str = "") -> str:
+        """Ask the pages through the Ingress, with the cookies of earlier calls."""
+        return self.run(f"""curl -sS --cookie jar --cookie-jar jar --cacert pages.crt {options} \\
+            --connect-to ::127.0.0.1:443 https://{PAGES}{path}""")
+
     def page(self, path: str, options: str = "") -> Any:
-        """Ask the pages where the Ingress would, with the cookies of earlier calls."""
-        script = f"""address=$(kubectl get service test-interface \
-            --output 'jsonpath={{.spec.clusterIP}}')
-            curl -fsS --retry 5 --retry-connrefused --cookie jar --cookie-jar jar {options} \\
-                --connect-to ::$address:9449 http://localhost{path}"""
-        return json.loads(self.run(script))
+        """Return the JSON of a page. The controller needs a moment to learn of a new pod."""
+        return json.loads(self.curl(path, f"--fail --retry 5 {options}"))
 
     def wait_whole(self) -> None:
         """Wait until health says UP. The broker must then agree: each queue has its three members,
@@ -122,19 +129,21 @@ class Site:
             ]
             assert short == [], "health says UP"
 
-    @contextmanager
-    def traffic(self) -> Iterator[Callable[[], None]]:
-        """Send under the ledger during the block. Yield a function that waits for more messages to
-        arrive."""
+    def start_clients(self, options: str = "") -> subprocess.Popen[str]:
+        """Start traffic.py against the clients' address."""
         self.run(f"""address=$(kubectl get service broker-clients \
             --output 'jsonpath={{.spec.clusterIP}}')
             rm /etc/hosts; printf '127.0.0.1 localhost\\n%s {ADDRESS}\\n' $address >/etc/hosts""")
         tls = self.folder / "pilot" / "tls"
-        if not tls.exists():
-            tls = self.folder.parent / "components" / "pilot" / "made" / "tls"
-        with self.box.start(
-            f'cd "{ROOT}"; exec python -m tests.deployed.traffic {ADDRESS} "{tls}"'
-        ) as process:
+        return self.box.start(
+            f'cd "{ROOT}"; exec python -m tests.deployed.traffic {ADDRESS} "{tls}" {options}'
+        )
+
+    @contextmanager
+    def traffic(self) -> Iterator[Callable[[], None]]:
+        """Send under the ledger during the block. Yield a function that waits for more messages to
+        arrive."""
+        with self.start_clients() as process:
 
             def arrived() -> int:
                 assert process.stdin and process.stdout

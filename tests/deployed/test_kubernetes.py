@@ -12,7 +12,7 @@ import pytest
 from tests.deployed import images
 from tests.deployed.box import RIG, fresh_box
 from tests.deployed.documents import NEWER, RECIPIENT, SENDER, VERSION, VHOST, commands, first_looks
-from tests.deployed.site import REGISTRY, Site, eventually
+from tests.deployed.site import PAGES, REGISTRY, Site, eventually
 
 GONE = "fr.health.gone"
 
@@ -27,6 +27,7 @@ def site(image: Path, newer_image: Path) -> Iterator[Site]:
         box.run(f'"{RIG}/kubernetes.sh" "{others}" "{hubs}"')
         made = Site(box)
         made.install()
+        made.open_ingress()
         made.wait_whole()
         talk = made.run(commands("<sample.json"))
         assert re.findall(rf"sent ({SENDER}_\S+)", talk)[0] in talk.partition("confirmed in")[2], (
@@ -37,7 +38,7 @@ def site(image: Path, newer_image: Path) -> Iterator[Site]:
 
 def enter(site: Site) -> None:
     token = site.run("hubex ihm invite --operator --for somebody").strip().partition("#")[2]
-    site.page("/api/enter", f"--data-raw '{token}'")
+    site.page("/api/enter", f"--header 'Origin: https://{PAGES}' --data-raw '{token}'")
 
 
 def has_verdicts(site: Site) -> bool:
@@ -96,6 +97,21 @@ def test_the_web_ui_and_watch_pods_work_without_the_administrator_or_router_secr
         )
     enter(site)
     eventually("the overview has verdicts", lambda: has_verdicts(site))
+
+
+def test_the_ingress_under_traefik_serves_the_pages_to_invited_guests_and_to_no_other_site(
+    site: Site,
+) -> None:
+    status = "--output /dev/null --write-out '%{http_code}'"
+    site.run("rm -f jar")
+    assert site.page("/api/me") is None
+    assert site.curl("/", status) == "200"
+    assert site.curl("/api/overview", status) == "401"
+    enter(site)
+    assert site.page("/api/me")["name"] == "somebody"
+    foreign = "--header 'Origin: https://other.example.org' --data-raw token"
+    assert site.curl("/api/enter", f"{status} {foreign}") == "403"
+    assert site.curl("/", f"{status} --header 'Host: other.example.org'") == "404"
 
 
 def test_prometheus_scrapes_both_delivery_watch_pods(site: Site) -> None:

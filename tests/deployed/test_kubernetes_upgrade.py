@@ -1,6 +1,7 @@
-"""A pilot of release 3.0.0 on Kubernetes is upgraded, and then backed up and restored, by the
+"""A pilot of the last release on Kubernetes is upgraded, and then backed up and restored, by the
 commands of docs/how-to/. The tests share one cluster, and run in this order."""
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -8,57 +9,56 @@ import pytest
 
 from router.directory.release import own_release
 from tests.deployed import images
-from tests.deployed.box import RIG, STATE, fresh_box
+from tests.deployed.box import RIG, ROOT, fresh_box
 from tests.deployed.documents import (
     BROKEN,
     LAST_RELEASE,
-    NEWER,
     RECIPIENT,
     SENDER,
+    VERSION,
     VHOST,
     commands,
     unpack_last_release,
 )
 from tests.deployed.site import REGISTRY, Site, eventually
+from tests.deployed.traffic import unread_messages
 
 STOLEN = "fr.health.hub.samu440"
 
 
 @pytest.fixture(scope="module")
-def site(newer_image: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+def site(image: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     old = unpack_last_release(tmp_path_factory.mktemp("old"))
-    tags = {LAST_RELEASE: images.build("last", old), NEWER: newer_image}
-    hubs = images.archive("hubs", {f"{REGISTRY}:{tag}": image for tag, image in tags.items()})
+    tags = {LAST_RELEASE: images.build("last", old), VERSION: image}
+    hubs = images.archive("hubs", {f"{REGISTRY}:{tag}": built for tag, built in tags.items()})
     others = images.stand_ins()
     with fresh_box() as box:
         box.run(f'"{RIG}/kubernetes.sh" "{others}" "{hubs}"')
-        made = Site(box, old / "deploy/kubernetes/site")
-        box.run(f'cd "{old}"\n{commands("cp -r", old)}')
-        made.leave_out_logs("components/pilot", "components/logs")
-        box.run(f'cd "{made.folder}"\n{commands("pilot.sh", old)}')
-        for words in ("create secret", "# the first start", "<sample.json"):
-            made.run(commands(words, old))
+        made = Site(box)
+        made.install(old)
+        made.run(commands("<sample.json", old))
         made.wait_whole()
         yield made
 
 
-def test_the_upgrade_from_3_0_0_updates_pods_broker_modules_and_prometheus_rules_without_loss(
+def test_the_upgrade_updates_pods_broker_and_alert_rules_and_keeps_unread_messages(
     site: Site,
 ) -> None:
-    checkout = f"CHECKOUT={site.checkout_of(NEWER)}\n"
-    with site.traffic():
-        said = site.run(checkout + commands("cp -r . ~/site") + commands("ln -sfn"))
+    """Only the link `release` changes in the site's folder."""
+    assert LAST_RELEASE in site.run("on router hubex --version")
+    with unread_messages(site.start_clients("--unread"), site.run), site.traffic():
+        said = site.run(f"CHECKOUT={site.box.checkout}\n{commands('ln -sfn')}")
         assert "nothing to change" in said
-        site.folder = STATE / "site"
         site.wait_whole()
     for part in ("administration", "router", "watch", "ihm"):
-        assert NEWER in site.run(f"on {part} hubex --version")
+        assert VERSION in site.run(f"on {part} hubex --version")
     for number in range(3):
         facts = site.run(
             f"BROKER=broker-{number} rabbitmqctl eval 'ets:lookup(hubex_node, {{fact, modules}}).'"
         )
         assert own_release().modules in facts
-    assert "hubex_flooding" in site.run("on prometheus cat /etc/prometheus/recording.yml")
+    rules = site.run("on prometheus sh -c 'cat /etc/prometheus/alerts/*.yml'")
+    assert all(file.read_text() in rules for file in ROOT.glob("deploy/prometheus/alerts/*.yml"))
 
 
 def test_a_new_router_that_fails_to_start_leaves_the_old_ones_routing(site: Site) -> None:
@@ -89,18 +89,14 @@ def test_the_guides_commands_issue_and_revoke_a_certificate_of_a_pilot(site: Sit
 def test_the_backup_cron_job_saves_enough_to_restore_the_clients_and_the_certificate_authority(
     site: Site,
 ) -> None:
-    site.edit(
-        "kustomization.yaml",
-        r"components: \[",
-        "components: [release/kubernetes/components/backup, ",
-    )
-    site.run(f"""daemon backups rclone serve restic --addr 10.244.0.1:8002 ~/backups
+    said = site.run(f"""daemon backups rclone serve restic --addr 10.244.0.1:8002 ~/backups
         echo RESTIC_REPOSITORY=rest:http://10.244.0.1:8002/ >backup.env
         echo RESTIC_PASSWORD=invented >>backup.env
-        kubectl apply -k .
+        kubectl delete job --all  # an hourly one cannot start without the Secret
         {commands("restic init")}
         mv pilot ~/lost
         {commands("restic restore")}""")
+    assert re.search(r"restoring snapshot .* at \d{4}-\d\d-\d\d \d\d:\d\d", said)
     assert STOLEN in (site.folder / "clients.toml").read_text()
     assert "revoked" in site.run(". release/commands.sh kubernetes; hubex pki list")
     differences = site.run("diff -rq ~/lost pilot || true").splitlines()

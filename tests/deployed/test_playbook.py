@@ -26,6 +26,7 @@ from router.directory.release import own_release
 from tests.deployed.box import ROOT
 from tests.deployed.documents import (
     BROKEN,
+    LAST_RELEASE,
     NEWER,
     RECIPIENT,
     SENDER,
@@ -42,11 +43,12 @@ from tests.deployed.machines import (
     Machines,
     fresh_machines,
 )
-from tests.deployed.traffic import Outcome
+from tests.deployed.traffic import Outcome, unread_messages
 from tests.support.messages import encoded, message
 from tests.support.waiting import wait_until
 
 ADDRESS: Final = "mq.example.org"
+TRAFFIC: Final = f"exec {sys.executable} -m tests.deployed.traffic {ADDRESS} ~/tls"
 TOOLS: Final = ("debootstrap", "systemd-nspawn", "tcpdump", "ssh", "ip", "micromamba")
 UNITS: Final = "hubex hubex-watch hubex-ihm hubex-sandbox haproxy rabbitmq-server"
 NOTHING: Final = dict.fromkeys(NAMES, 0)
@@ -157,9 +159,7 @@ def versions(machines: Machines) -> list[str]:
 @contextmanager
 def ledger(machines: Machines) -> Iterator[None]:
     """Send under the ledger before, during and after the block."""
-    with machines.start(
-        f"exec {sys.executable} -m tests.deployed.traffic {ADDRESS} ~/tls"
-    ) as process:
+    with machines.start(TRAFFIC) as process:
 
         def arrived() -> int:
             assert process.stdin and process.stdout
@@ -616,14 +616,19 @@ class TestLifeOfASiteOfTheLastRelease:
     def test_a_broken_release_leaves_old_routers_running_and_a_good_release_upgrades_every_machine(
         self, hub: Machines, wheels: dict[str, str]
     ) -> None:
+        """Only the wheel changes in the inventory, and unread messages wait in an inbox."""
+        assert versions(hub) == [LAST_RELEASE] * 3
         others = processes(hub, "hubex")[1:]
-        with ledger(hub):
+        settings = hub.on_each("cat /etc/hubex/hubex.toml")
+        clients = hub.start(f"{TRAFFIC} --unread")
+        with unread_messages(clients, lambda command: hub.on("mq1", command)), ledger(hub):
             hub.set(hubex_wheel=wheels[BROKEN])
             assert NOT_UP in hub.play("-e hubex_patience_seconds=60", fails=True).output
             assert processes(hub, "hubex")[1:] == others
-            hub.set(hubex_wheel=wheels[NEWER])
+            hub.set(hubex_wheel=wheels[VERSION])
             hub.play()
-        assert versions(hub) == [NEWER] * 3
+        assert versions(hub) == [VERSION] * 3
+        assert hub.on_each("cat /etc/hubex/hubex.toml") == settings
         for facts in hub.on_each("rabbitmqctl eval 'ets:lookup(hubex_node, {fact, modules}).'"):
             assert own_release().modules in facts
 
@@ -636,17 +641,18 @@ class TestLifeOfASiteOfTheLastRelease:
         self, hub: Machines, wheels: dict[str, str]
     ) -> None:
         hub.on("mq1", f"hubex pki revoke {STOLEN}; hubex clients unblock {STOLEN}")
-        # The path unit starts a backup at each change of the authority, but not during another.
-        hub.on("mq1", "while systemctl is-active hubex-backup | grep -q ing; do sleep 1; done")
-        hub.on("mq1", "hubex pki issue fr.health.last; sleep 1; touch /run/revoked")
-        saved = "find /etc/hubex/last-backup -newer /run/revoked"
-        wait_until("the backup has run", lambda: hub.on("mq1", f"sleep 1; {saved}"), 120)
+        hub.on("mq1", "systemctl start --no-block hubex-backup; hubex pki issue fr.health.last")
+        state = "sleep 1; systemctl show --value --property ActiveState hubex-backup"
+        wait_until("the backup has ended", lambda: hub.on("mq1", state) == "inactive", 120)
         for name in NAMES:
             hub.power_off(name)
         for name in NAMES:
             hub.boot_empty(name)
-        hub.set(hubex_wheel=wheels[NEWER])
-        assert "NEW hub" not in "".join(hub.play().output.splitlines()[-8:])
+        hub.set(hubex_wheel=wheels[VERSION])
+        last_lines = hub.play().output.rpartition("PLAY RECAP")[2]
+        assert "NEW hub" not in last_lines
+        assert re.search(r"mq1 has restored .* \d{4}-\d\d-\d\d [\d:]+ UTC", last_lines)
+        assert "fr.health.last" in hub.on("mq1", "hubex pki list")
         with ledger(hub):
             assert [connects(hub, name, f"tls/clients/{STOLEN}.pem") for name in NAMES] == [
                 False

@@ -3,17 +3,20 @@ after every cut.
 
 Each line on standard input is answered by the number of messages that have arrived. At its end the
 verdict is printed.
+
+With `--unread`, a few messages go the other way, and are read only at the end of standard input.
 """
 
 import itertools
 import json
 import secrets
 import statistics
+import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -25,6 +28,7 @@ from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.messages import encoded, message
 from tests.support.party import is_marked
 from tests.support.tls import context
+from tests.support.waiting import wait_until
 
 PAUSE_SECONDS: Final = 0.1
 SILENCE_SECONDS: Final = 20.0
@@ -32,7 +36,7 @@ CONNECT_SECONDS: Final = 4.0
 """A client gives up a silent connection, and a silent address, as
 docs/protocol.md#when-a-machine-dies advises."""
 SETTLE_SECONDS: Final = 180.0
-INBOX: Final = f"{RECIPIENT}.in.message"
+UNREAD: Final = 100
 
 
 class Outcome(msgspec.Struct):
@@ -43,9 +47,11 @@ class Outcome(msgspec.Struct):
 
 
 class Traffic:
-    def __init__(self, host: str, tls: Path) -> None:
+    def __init__(self, host: str, tls: Path, sender: str, recipient: str) -> None:
         self._host, self._tls = host, tls
-        self._prefix = f"{SENDER}_{secrets.token_hex(4)}"
+        self._sender, self._recipient = sender, recipient
+        self._inbox = f"{recipient}.in.message"
+        self._prefix = f"{sender}_{secrets.token_hex(4)}"
         self._numbers = itertools.count(1)
         self._ledger, self._lock = Ledger(), threading.Lock()
         self._stop = threading.Event()
@@ -53,12 +59,22 @@ class Traffic:
         """Number -> when it first came."""
         self._published_at: dict[int, float] = {}
         self._confirm_seconds: list[float] = []
-        self._sender = self._keep(SENDER, self._send, self._stop)
-        self._keep(RECIPIENT, self._read, threading.Event())
+        self._sending = self._keep(sender, self._send, self._stop)
+
+    def start_reading(self) -> None:
+        self._keep(self._recipient, self._read, threading.Event())
+
+    def stop_sending(self, after_confirms: int = 0) -> None:
+        wait_until(
+            "enough are confirmed",
+            lambda: len(self._confirm_seconds) >= after_confirms,
+            SETTLE_SECONDS,
+        )
+        self._stop.set()
+        self._sending.join()
 
     def finish(self) -> Outcome:
-        self._stop.set()
-        self._sender.join()
+        self.stop_sending()
         deadline = time.monotonic() + SETTLE_SECONDS
         while True:
             with self._lock:
@@ -96,18 +112,20 @@ class Traffic:
         properties = Properties(content_type="application/json", delivery_mode=2)
         while not self._stop.wait(PAUSE_SECONDS):
             number = next(self._numbers)
-            body = encoded(message(SENDER, RECIPIENT, identifier=f"{self._prefix}_{number}"))
+            body = encoded(
+                message(self._sender, self._recipient, identifier=f"{self._prefix}_{number}")
+            )
             with self._lock:
-                self._ledger.published(self._prefix, number, INBOX)
+                self._ledger.published(self._prefix, number, self._inbox)
                 self._published_at[number] = time.monotonic()
-            amqp.publish("hubsante", f"{SENDER}.out.message", body, properties)
+            amqp.publish("hubsante", f"{self._sender}.out.message", body, properties)
             if amqp.confirm(SILENCE_SECONDS):
                 with self._lock:
                     self._ledger.confirmed(self._prefix, number)
                     self._confirm_seconds.append(time.monotonic() - self._published_at[number])
 
     def _read(self, amqp: Amqp) -> None:
-        amqp.consume(INBOX, prefetch=50)
+        amqp.consume(self._inbox, prefetch=50)
         while arrived := amqp.next(SILENCE_SECONDS):
             prefix, _, number = json.loads(arrived.body)["distributionID"].rpartition("_")
             with self._lock:
@@ -118,13 +136,45 @@ class Traffic:
                 else:
                     self.arrived.setdefault(int(number), time.monotonic())
                     self._ledger.received(
-                        prefix, int(number), is_marked(arrived), INBOX, 0, arrived.redelivered
+                        prefix, int(number), is_marked(arrived), self._inbox, 0, arrived.redelivered
                     )
             amqp.ack(arrived)
 
 
-if __name__ == "__main__":
-    traffic = Traffic(sys.argv[1], Path(sys.argv[2]))
-    for _ in sys.stdin:
-        print(len(traffic.arrived), flush=True)
+@contextmanager
+def unread_messages(process: subprocess.Popen[str], run: Callable[[str], str]) -> Iterator[None]:
+    """Keep messages in an inbox during the block, and then check that each of them arrives.
+
+    `process` is this program with `--unread`, and `run` runs a command where rabbitmqctl works.
+    """
+
+    def waiting() -> int:
+        listed = run(f"rabbitmqctl -s list_queues -p {VHOST} name messages_ready")
+        return int(dict(map(str.split, listed.splitlines()))[f"{SENDER}.in.message"])
+
+    with process:
+        assert process.stdout and process.stdout.readline() == "sent\n"
+        wait_until("they are in the inbox", lambda: waiting() >= UNREAD, SETTLE_SECONDS)
+        yield
+        verdict = msgspec.json.decode(process.communicate()[0], type=Outcome).verdict
+    print(f"unread: {verdict.confirmed} confirmed, {verdict.delivered} delivered afterwards")
+    assert verdict.ok and verdict.delivered >= UNREAD, verdict
+
+
+def main(host: str, tls: str, *options: str) -> None:
+    if "--unread" in options:
+        traffic = Traffic(host, Path(tls), sender=RECIPIENT, recipient=SENDER)
+        traffic.stop_sending(after_confirms=UNREAD)
+        print("sent", flush=True)
+        sys.stdin.read()
+        traffic.start_reading()
+    else:
+        traffic = Traffic(host, Path(tls), sender=SENDER, recipient=RECIPIENT)
+        traffic.start_reading()
+        for _ in sys.stdin:
+            print(len(traffic.arrived), flush=True)
     print(msgspec.json.encode(traffic.finish()).decode())
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

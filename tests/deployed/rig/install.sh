@@ -28,6 +28,11 @@ backups() {
     micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$PWD/k3" restic=0.18 rclone
 }
 
+ingress() {
+    rm -rf traefik
+    micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$PWD/traefik" traefik=3
+}
+
 # A Debian in the place of the Dockerfile's base, which only a registry of images has.
 base() {
     rm -rf base
