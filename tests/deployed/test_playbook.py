@@ -379,7 +379,9 @@ class TestPilot:
         lines = [
             json.loads(line) for line in hub.on("mq1", "cat /etc/hubex/audit.log").splitlines()
         ]
-        assert {(line["account"], line["user"]) for line in lines} == {("hubex-admin", "alice")}
+        assert {line["account"] for line in lines} == {"hubex-admin"}
+        # After a restore, the playbook has told the authority of the later revocations.
+        assert {line["user"] for line in lines} - {"playbook"} == {"alice"}
 
     def test_the_shipped_haproxy_configuration_drops_root_or_refuses_to_start(
         self, hub: Machines
