@@ -3,12 +3,13 @@
 from collections.abc import Iterable
 from datetime import datetime
 
-import orjson
 from msgspec import Struct
 
 from clientlib.connect import ClientError
-from clientlib.messages import MessageIdentity, new_id, new_message, summary
-from clientlib.send import fresh_body, publish_key
+from clientlib.language import translate_cause
+from clientlib.message_file import MessageFile
+from clientlib.messages import summary
+from clientlib.send import publish_key
 from router import names
 from router.amqp.properties import encode_halves, own, pack_number
 from router.core.directory.clients import Client
@@ -16,9 +17,6 @@ from router.core.routing.decide import decide, refused_sandbox
 from router.core.routing.decisions import Convert, Discard, Forward, Refuse, Relay, Retry, Rules
 from router.core.routing.delivery import Delivery, Role
 from router.core.routing.relay import convert_for_reader
-from validators.documents import judge
-
-_KINDS = {"RC-REF": "Ack", "RS-ERROR": "Error"}
 
 
 class RouteVerdict(Struct, frozen=True):
@@ -59,7 +57,7 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
         reason = f"501: {recipient} does not receive in the perimeter {directory.perimeter.name}"
         return RouteVerdict(False, [("refused", reason), *_reports(rules, client)])
     if (refusal := refused_sandbox(client, route.reader)) is not None:
-        reason = f"{refusal.code:d}: {refusal.cause.partition(' / ')[2]}"
+        reason = f"{refusal.code:d}: {translate_cause(refusal.cause)}"
         return RouteVerdict(False, [("refused", reason), *_reports(rules, client)])
     other = rules.other_vhosts.get(route.vhost)
     facts = [
@@ -83,19 +81,24 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
 
 
 def describe_message(
-    rules: Rules, client: Client, sender: str, recipient: str, body: bytes, now: datetime
+    rules: Rules, client: Client, sender: str, recipient: str, file: MessageFile, now: datetime
 ) -> RouteVerdict:
     """Describe what the hub would do now with a message, which may lack its envelope.
 
     The answer assumes that the hub has stored no vehicles from earlier messages of the same
-    emergency case. Raises ClientError.
+    emergency case.
     """
-    decision = decision_about(rules, client, _addressed(rules, sender, recipient, body, now), now)
+    try:
+        message = file.addressed(rules.pack, sender, recipient, now)
+    except ClientError as error:
+        # Another vhost of the sender may have the models in which the file is written.
+        return RouteVerdict(False, [("not sent", str(error))])
+    decision = decision_about(rules, client, message, now)
     match decision:
         case Refuse():
             facts = [
                 ("refused", f"{decision.code:d} {decision.code.name}"),
-                ("cause", decision.cause),
+                ("cause", translate_cause(decision.cause)),
             ]
             facts += [("rule", decision.rule)] * bool(decision.rule)
             if decision.client is None:
@@ -133,27 +136,6 @@ def decision_about(
     # No other decision is possible for the first delivery of a known client's message.
     assert isinstance(decision, Forward | Refuse | Retry | Discard)
     return decision
-
-
-def _addressed(rules: Rules, sender: str, recipient: str, body: bytes, now: datetime) -> bytes:
-    """Return a new message from the sender to the recipient. Bare content gets an envelope.
-
-    Raises ClientError if `body` is neither a message nor the content of a known model.
-    """
-    document = judge(rules.pack, body)
-    if document.whole:
-        return fresh_body(body, sender, recipient, now)
-    if document.json is None or not document.models:
-        raise ClientError(
-            "the file holds neither a message nor a use case: `hubex validate` says why"
-        )
-    model = document.models[0]
-    has_header = next(case.header for case in rules.pack.manifest.use_cases if case.model == model)
-    fresh = MessageIdentity(new_id(sender, "route"), sender, now)
-    content = orjson.loads(document.json)
-    return new_message(
-        fresh, recipient, _KINDS.get(model, "Report"), "Actual", content, has_header=has_header
-    )
 
 
 def _reports(rules: Rules, client: Client) -> Iterable[tuple[str, str]]:

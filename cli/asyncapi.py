@@ -32,7 +32,7 @@ def asyncapi(
     example, and the error codes.
     """
     with failing(ClientError):
-        settings = settings_of(config)
+        settings = settings_of(config, required=bool(client))
         content = (
             asyncio.run(directory_in_force(settings)).content
             if client

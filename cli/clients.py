@@ -364,7 +364,7 @@ def import_(
     """
     with _failing():
         choices = Choices(tuple(dict.fromkeys(vhost or ())), nexsis_pack, add_vehicles, notices)
-        import_files(settings_of(config), files, choices, say)
+        import_files(settings_of(config, required=False), files, choices, say)
 
 
 # ---- what they share -----------------------------------------------------------------------------

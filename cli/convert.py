@@ -22,6 +22,7 @@ from cli.parts.files import (
 )
 from cli.parts.settings import ConfigFile
 from cli.parts.terminal import say
+from clientlib.language import locale_language, translate_cause
 from router.conversions.context import find_messages
 from router.conversions.convert import HEALTH_PERIMETER, PERIMETERS, PIVOT, Conversion, Side
 from router.conversions.refusals import NotConvertible
@@ -44,7 +45,8 @@ To = Annotated[
     ),
 ]
 Out = Annotated[
-    Path | None, typer.Option(help="The folder for the results; required with more than one file.")
+    Path | None,
+    typer.Option(help="The folder for the results, made if missing; required for several files."),
 ]
 Format = Literal["json", "xml"]
 EXAMPLE_SAMU = "fr.health.exemple.samu"
@@ -88,7 +90,7 @@ def convert(
     if out is None and len(files) > 1:
         fail("convert: give a folder for the results with --out")
     if out is not None:
-        _check_folder(files, out)
+        _make_folder(files, out)
     code = 0
     for file, body in contents(files):
         results = None if body is None else _results(file, body, judging, wanted)
@@ -140,11 +142,13 @@ def _stem(file: str) -> str:
     return "stdin" if file == STANDARD_INPUT else Path(file).stem
 
 
-def _check_folder(files: list[str], out: Path) -> None:
-    if not out.is_dir():
-        fail(f"{out}: is not a folder")
+def _make_folder(files: list[str], out: Path) -> None:
     if len({_stem(file) for file in files}) < len(files):
         fail("convert: two results would have the same name: convert them into different folders")
+    try:
+        out.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        fail(f"{out}: the folder cannot be made ({error.strerror})")
 
 
 def _results(
@@ -206,14 +210,14 @@ def _convert_models(
     try:
         made = conversion.convert(text, fleets.get(key), now=time.time())
     except NotConvertible as refused:
-        _say(file, refused.cause)
+        _say(file, translate_cause(refused.cause))
         return ()
     if made.fleet is not None:
         fleets[key] = made.fleet
     _say_fields(file, "lost", made.lost)
     _say_fields(file, "filled", made.filled)
     if made.left_out:
-        _say(file, made.left_out)
+        _say(file, translate_cause(made.left_out))
     if document.whole:
         return made.messages
     return [orjson.dumps(find_messages(orjson.loads(message))[0]) for message in made.messages]
@@ -254,7 +258,7 @@ def _say_fields(file: str, word: str, fields: Sequence[str]) -> None:
 
 def _refuse(file: str, faults: Sequence[Fault]) -> None:
     for fault in faults:
-        _say(file, f"{sentence(fault, 'fr')} / {sentence(fault, 'en')}")
+        _say(file, sentence(fault, locale_language()))
 
 
 def _say(file: str, text: str) -> None:

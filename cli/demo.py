@@ -4,30 +4,28 @@ The hub then stays up, so that the user can send messages of their own.
 """
 
 import asyncio
-import shutil
 import signal
-import sys
 import time
 from contextlib import closing
 from pathlib import Path
-from shlex import quote
 from typing import Annotated, NoReturn
 
 import typer
 
 from cli.parts.fail import fail, failing, tell, when_terminated
 from clientlib.connect import ClientError
+from clientlib.language import translate
 from clientlib.messages import sample_case
-from demo.files import CAST, EDITOR, ROBOTS, VHOSTS
+from demo.advice import advice_for, advice_for_mesh
+from demo.files import CAST, EDITOR, VHOSTS
 from demo.hub import DemoHub
-from demo.language import translate
 from demo.log_tail import LogTail
 from demo.mesh import linked_hubs
 from demo.mesh import play as play_mesh
 from demo.play import SAMU, SDIS, StepMissing, play
 from demo.script import ControlRoom
 from demo.story import Handled, play_demo_story
-from deploy.local import BrokerNotFound, LocalClusterError, checkout, state_root
+from deploy.local import BrokerNotFound, LocalClusterError, state_root
 from router.broker.management import ManagementError
 from router.settings.config import Config
 from router.settings.packs import Packs
@@ -85,7 +83,7 @@ def demo(
             raise typer.Exit(1) from None
         if not once:
             _show_on_pages(hub.config, played)
-            _stay_up(_advice(hub, _invitation(hub.config)), hub)
+            _stay_up(advice_for(hub, _invitation(hub.config)), hub)
         _say(translate("Arrêt…", "Stopping…"))
 
 
@@ -140,14 +138,7 @@ def _mesh(root: Path, once: bool) -> None:
         asyncio.run(play_mesh(fire.config, health.config, _say))
         _say("")
         if not once:
-            configurations = (f"  --config {quote(str(hub.config_path))}" for hub in hubs)
-            _stay_up(
-                [
-                    translate("Les deux hubs restent en marche :", "Both hubs stay up:"),
-                    *configurations,
-                ],
-                *hubs,
-            )
+            _stay_up(advice_for_mesh(fire, health), *hubs)
         _say(translate("Arrêt…", "Stopping…"))
 
 
@@ -179,50 +170,6 @@ def _invitation(config: Config) -> str:
     token = access.invite("demo", (*rescue, SDIS, SAMU, EDITOR.id), is_operator=True)
     access.close()
     return f"{config.ihm.address}/#{token}"
-
-
-def _advice(hub: DemoHub, invitation: str) -> list[str]:
-    hubex = _command()
-    config = f"--config {quote(str(hub.config_path))}"
-    console = f"{hub.cluster.management_url} ({hub.cluster.admin_user})"
-    return [
-        translate("Le hub reste en marche.", "The hub stays up."),
-        translate("  Écrire et lire des messages :", "  Write and read messages:"),
-        f"    {invitation}",
-        translate("  Deux robots vous répondent :", "  Two robots answer you:"),
-        f"    {ROBOTS[0].id} (SAMU), {ROBOTS[1].id} (SDIS)",
-        translate("  Puis, ce qui passe :", "  Then, the overview:"),
-        f"    {hub.config.ihm.address}/exploitation",
-        "",
-        translate("Dans un autre terminal :", "In another terminal:"),
-        translate(
-            "  SDIS 50 envoie votre message (éditez-le) :",
-            "  SDIS 50 sends a message of your own (edit it):",
-        ),
-        f"    {hubex} send {quote(str(hub.message_path))} --as {SDIS} --to {ROBOTS[0].id} "
-        f"--fresh {config}",
-        translate(
-            "  Il lit les réponses, si sa page ne le fait pas :",
-            "  It reads the answers, unless its page does:",
-        ),
-        f"    {hubex} recv --as {SDIS} --ack {config}",
-        translate("  Journal du hub :", "  The hub's log:"),
-        f"    {hub.log_path}",
-        translate(
-            "  Console du broker, et son mot de passe :",
-            "  The broker's console, and its password:",
-        ),
-        f"    {console}",
-        f"    {hub.config.management.password_file}",
-    ]
-
-
-def _command() -> str:
-    """Return the command that starts hubex from the current folder, such as `./hubex`."""
-    folder = checkout()
-    if folder is not None and (folder / "hubex").is_file():
-        return "./hubex" if folder == Path.cwd() else quote(str(folder / "hubex"))
-    return "hubex" if shutil.which("hubex") else sys.argv[0]
 
 
 def _say(text: str) -> None:

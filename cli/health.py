@@ -6,8 +6,8 @@ import msgspec
 import typer
 
 from admin.health import fetch_health
-from cli.parts.fail import failing
-from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.fail import fail, failing
+from cli.parts.settings import NO_CONFIGURATION, ConfigFile, is_configured, settings_of
 from cli.parts.terminal import print_table, say
 from clientlib.messages import printable
 from router.settings.config import Config
@@ -32,8 +32,12 @@ def health(
     health checks of Docker and Kubernetes expect.
     """
     with failing():
-        settings = settings_of(config)
+        settings = settings_of(config, required=False)
     found = fetch_health(settings.http)
+    # A probe needs no configuration for a hub on the default port. But silence on that port says
+    # nothing about the hub that the user means.
+    if found.health is Health.DOWN and not is_configured(config):
+        fail(NO_CONFIGURATION)
     if json:
         typer.echo(msgspec.json.encode(found))
     else:

@@ -14,9 +14,9 @@ import typer
 from admin.topology.blocking import NoClient, block, clients_by_login
 from admin.topology.lockout import lock_out
 from cli.app import add_group
-from cli.parts.authority import local_authority
+from cli.parts.authority import has_default_folder, local_authority
 from cli.parts.fail import fail, failing, tell
-from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.settings import NO_CONFIGURATION, ConfigFile, is_configured, settings_of
 from cli.parts.terminal import print_table, say
 from deploy.pki.books import Issued
 from deploy.pki.check import Checked, check
@@ -67,7 +67,7 @@ def init(folder: Folder = None, config: ConfigFile = None) -> None:
     In production, the national PKI issues the certificates.
     """
     with _failing():
-        authority = local_authority(folder, settings_of(config))
+        authority = local_authority(folder, settings_of(config, required=False))
         made = authority.init()
     say(
         f"{authority.folder}: {'made' if made else 'is there already'}; to be trusted: "
@@ -91,7 +91,9 @@ def issue(
     The certificate is for a client, or with --host for a server.
     """
     with _failing():
-        file = local_authority(folder, settings_of(config)).issue(login, tuple(host or ()))
+        file = local_authority(folder, _settings_for(folder, config)).issue(
+            login, tuple(host or ())
+        )
     say(str(file))
 
 
@@ -130,7 +132,7 @@ def renew(
     if learn_from is not None and not lists:
         fail("--learn-from needs --lists")
     with _failing():
-        authority = local_authority(folder, settings_of(config))
+        authority = local_authority(folder, _settings_for(folder, config))
         if ca:
             say(
                 f"{authority.renew_authority()} signs from now on; "
@@ -177,7 +179,7 @@ def revoke(
     if ca == bool(login):
         fail("give either a client or --ca")
     with _failing():
-        loaded = settings_of(config)
+        loaded = _settings_for(folder, config)
         if ca:
             authority = local_authority(folder, loaded)
             gone = authority.retire_authorities()
@@ -188,7 +190,11 @@ def revoke(
             return
         # Blocking comes first: it works on a full disk. The certificates are revoked whatever the
         # broker answers.
-        blocked, is_client = _block_clients_of(loaded, login)
+        if is_configured(config):
+            blocked, is_client = _block_clients_of(loaded, login)
+        else:
+            tell(f"{login} is not blocked: {NO_CONFIGURATION}")
+            blocked, is_client = False, True
         authority = local_authority(folder, loaded)
         count = authority.revoke(login)
         done = f"{count} certificates revoked" if count else "no certificate was left to revoke"
@@ -233,7 +239,7 @@ def _block_clients_of(config: Config, login: str) -> tuple[bool, bool]:
 def list_(folder: Folder = None, config: ConfigFile = None) -> None:
     """List every issued certificate with the days that it has left."""
     with _failing():
-        issued = local_authority(folder, settings_of(config)).issued()
+        issued = local_authority(folder, _settings_for(folder, config)).issued()
         now = datetime.now(UTC)
     print_table([_row(each, now) for each in issued])
 
@@ -271,7 +277,7 @@ def check_(
     """
     now = datetime.now(UTC)
     with _failing():
-        loaded = settings_of(config)
+        loaded = settings_of(config, required=ca is None)
         ca_file = _trusted(ca, loaded)
         trusted = read_certificates(ca_file)
         logins = _logins(loaded)
@@ -327,7 +333,7 @@ def fetch(
     force; `hubex health` shows its decision.
     """
     with _failing():
-        loaded = settings_of(config)
+        loaded = settings_of(config, required=ca is None)
         ca_file = _trusted(ca, loaded)
         given = sources or filter(None, [loaded.broker.certificate_file])
         update = partial(fetch_lists, given, ca_file, proxy=proxy, say=say)
@@ -338,6 +344,11 @@ def fetch(
     reason = changes.get(FAILED)
     if reason:
         fail(f"the present list stays: {reason.decode()}")
+
+
+def _settings_for(folder: Path | None, config: Path | None) -> Config:
+    """Load the configuration, which is required if nothing else says where the authority is."""
+    return settings_of(config, required=folder is None and not has_default_folder())
 
 
 def _trusted(option: Path | None, config: Config) -> Path:

@@ -18,8 +18,9 @@ import typer
 from cli.app import add_group
 from cli.parts.fail import fail, failing, tell, when_terminated
 from cli.parts.models import models_of
-from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.settings import NO_CONFIGURATION, ConfigFile, is_configured, settings_of
 from cli.parts.terminal import say
+from clientlib.language import translate
 from clientlib.messages import printable
 
 if TYPE_CHECKING:
@@ -31,6 +32,13 @@ SIGNS: Final = {
     "sans contrôle visuel": "ok  ",
     "non conforme": "FAIL",
     "incomplet": "--  ",
+}
+ENGLISH_VERDICTS: Final = {
+    "conforme": "passed",
+    "avec réserves": "with reservations",
+    "sans contrôle visuel": "nobody has looked",
+    "non conforme": "failed",
+    "incomplet": "not finished",
 }
 INVITATION_SECONDS: Final = 86_400
 LATE_SECONDS: Final = 1.0
@@ -184,7 +192,7 @@ def run(
             time.sleep(LATE_SECONDS)
             summary = _write_reports(remote, ",".join(each["id"] for each in played), report)
         except HubAway as error:
-            tell(f"incomplet: {error}")
+            tell(f"{_name_verdict('incomplet')}: {error}")
             raise typer.Exit(1) from None
     for then, now in zip(played, summary["runs"], strict=True):
         for old, step in zip(then["steps"], now["steps"], strict=True):
@@ -192,9 +200,11 @@ def run(
                 say(printable(f"a later message changes {now['category']}: {now['label']}"))
                 _say_step(step)
     steps = ", ".join(
-        f"{number} {verdict}" for verdict, number in summary["steps"].items() if number
+        f"{number} {_name_verdict(verdict)}"
+        for verdict, number in summary["steps"].items()
+        if number
     )
-    say(f"\n{summary['verdict']}: {_count(len(playable), 'case')}; steps: {steps}")
+    say(f"\n{_name_verdict(summary['verdict'])}: {_count(len(playable), 'case')}; steps: {steps}")
     say(printable(f"book {summary['book']['origin']}: {summary['book']['name']}"))
     say(
         f"{summary['values_compared']} values compared; "
@@ -204,6 +214,11 @@ def run(
     if report is not None:
         say(f"report: {report / 'report.html'}")
     raise typer.Exit(0 if SIGNS[summary["verdict"]].startswith("ok") else 1)
+
+
+def _name_verdict(verdict: str) -> str:
+    """Return a verdict's French name, which the reports use, and in English also its meaning."""
+    return translate(verdict, f"{verdict} ({ENGLISH_VERDICTS[verdict]})")
 
 
 def _write_reports(remote: "Remote", runs: str, folder: Path | None) -> dict[str, Any]:
@@ -331,7 +346,6 @@ def _remote(invitation: str, client: str, config: Path | None) -> Iterator["Remo
     """
     from router.observe.audit import Audit
     from router.observe.person import account, command_person
-    from router.settings.config import find_config
     from web.sandbox.recette.remote import HubAway, Remote, ServerRefused
     from web.shared.access import Access
 
@@ -340,11 +354,8 @@ def _remote(invitation: str, client: str, config: Path | None) -> Iterator["Remo
         if invitation:
             yield Remote(invitation, client, tell)
             return
-        if find_config(config, os.environ) is None:
-            fail(
-                "which hub? Give --invitation LINK (or HUBEX_INVITATION), "
-                "or on the hub's machine --config"
-            )
+        if not is_configured(config):
+            fail(f"{NO_CONFIGURATION} A guest gives --invitation LINK (or HUBEX_INVITATION).")
         settings = settings_of(config)
         clients = (client.partition("@")[0],)
         person = command_person()

@@ -2,16 +2,17 @@
 
 import asyncio
 from datetime import datetime
-from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from admin.route import describe_message, describe_route, publisher_of
 from cli.parts.fail import fail, failing
+from cli.parts.files import ModelName, content_of
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from clientlib.connect import ClientError, directory_in_force
+from clientlib.message_file import MessageFile
 from clientlib.messages import printable
 from router.directory.rules import rules_of
 from router.settings.packs import Packs
@@ -30,7 +31,10 @@ def route(
     ],
     recipient: Annotated[str, typer.Option("--to", metavar="ID", help="The recipient.")],
     file: Annotated[
-        Path | None, typer.Argument(metavar="[FILE]", help="A message, or a bare use case.")
+        str | None,
+        typer.Argument(
+            metavar="[FILE]", help="A message or a bare use case, JSON or XML; - is standard input."
+        ),
     ] = None,
     vhost: Annotated[
         str,
@@ -38,6 +42,7 @@ def route(
             help="The vhost on which the message is sent; by default each vhost of the sender."
         ),
     ] = "",
+    model: ModelName = None,
     config: ConfigFile = None,
 ) -> None:
     """Show where a message would go, without sending it.
@@ -50,7 +55,7 @@ def route(
     """
     with failing(ClientError):
         settings = settings_of(config)
-        body = None if file is None else file.read_bytes()
+        message = None if file is None else MessageFile(content_of(file), model)
         version = asyncio.run(directory_in_force(settings))
         files = Packs(settings.packs.folder)
         all_rules = rules_of(
@@ -63,11 +68,11 @@ def route(
             client = publisher_of(rules, sender)
             if client is None or vhost not in ("", rules.vhost):
                 continue
-            if body is None:
+            if message is None:
                 answer = describe_route(rules, client, sender, recipient)
             else:
                 answer = describe_message(
-                    rules, client, sender, recipient, body, datetime.now().astimezone()
+                    rules, client, sender, recipient, message, datetime.now().astimezone()
                 )
             say(f"sent on {rules.vhost} ({rules.directory.perimeter.name}, {rules.pack.name})")
             blocked = [("refused", f"{client.id} is blocked: it cannot connect")] * client.blocked

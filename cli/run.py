@@ -2,12 +2,11 @@
 
 import os
 from pathlib import Path
-from typing import Annotated
 
 import typer
 
 from cli.parts.fail import fail
-from cli.parts.settings import settings_of
+from cli.parts.settings import ConfigFile, settings_of
 from router.broker.monitor import monitor_of
 from router.observe.logs import EventLog
 from router.observe.sink import check_target
@@ -30,9 +29,7 @@ def register(app: typer.Typer) -> None:
     app.command(name="run")(run)
 
 
-def run(
-    config: Annotated[Path | None, typer.Option(help="The configuration file (TOML).")] = None,
-) -> None:
+def run(config: ConfigFile = None) -> None:
     """Run the hub's router.
 
     SIGTERM stops the router after it has finished the messages in progress. A second SIGTERM stops

@@ -12,16 +12,18 @@ from admin.models.compare import compare
 from admin.models.text import as_json, comparison, markdown
 from cli.app import add_group
 from cli.parts.fail import fail, failing, tell
+from cli.parts.files import Language
 from cli.parts.models import models_of, named_folder
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
+from clientlib.language import locale_language
 from router.conversions.convert import GENERATIONS
 from router.core.directory.vhosts import PACK_NAME
 from router.core.message.report import report_faults
 from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder, pack_folders, shipped_packs
-from validators import Lang, Pack, PackError, load_pack, sentence
+from validators import Pack, PackError, load_pack, sentence
 from validators.code_maps import CODE_MAPS, CodeMaps, find_unlisted_targets, read_csv
 from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
 from validators.manifest import MANIFEST, Manifest, read_manifest
@@ -32,7 +34,6 @@ _JSON_FOLDER: Final = "json-schema"
 _XSD_FOLDER: Final = "xsd"
 _ROOT_AND_NAMESPACE: Final = re.compile(r"(?:([\w.-]+)=)?(.*)", re.DOTALL)
 
-Language = Annotated[Lang, typer.Option("--lang", help="The language of labels and explanations.")]
 Packs = Annotated[
     list[str] | None,
     typer.Argument(
@@ -110,7 +111,7 @@ def diff(
         Literal["text", "markdown", "json"],
         typer.Option("--format", help="The format of the output."),
     ] = "text",
-    lang: Language = "fr",
+    lang: Language = None,
     config: ConfigFile = None,
 ) -> None:
     """Show what changes from one pack to another, and whom each change breaks.
@@ -119,6 +120,7 @@ def diff(
     recipients if the new pack accepts a message that the old pack refuses. The exit code is 1 if a
     change breaks senders.
     """
+    lang = lang or locale_language()
     changes = compare(models_of(old, config), models_of(new, config))
     if output == "json":
         typer.echo(orjson.dumps(as_json(changes)).decode())
@@ -308,7 +310,7 @@ def _new_folder(name: str, settings: Config) -> Path:
 
 def _load(config: Path | None) -> Config:
     with failing():
-        return settings_of(config)
+        return settings_of(config, required=False)
 
 
 def _shipped_manifests() -> list[Manifest]:

@@ -29,7 +29,7 @@ def build(
     These are the pages that `hubex ihm` serves at /specs/, with all files to download.
     """
     with failing(PackError):
-        settings = settings_of(config)
+        settings = settings_of(config, required=False)
         site = Site(settings, listed_content(settings).vhosts)
         if folder.exists() and any(folder.iterdir()):
             fail(f"{folder}: is not empty: name a new or empty folder")

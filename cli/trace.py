@@ -86,7 +86,8 @@ def trace(
     code is 1 if nothing is found.
     """
     with failing(EventsError):
-        settings = settings_of(config)
+        reads_only_log = bool(id and log) and not (late or follow)
+        settings = settings_of(config, required=not reads_only_log)
         if late:
             _list_late(settings, json)
             return

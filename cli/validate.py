@@ -7,14 +7,14 @@ from typing import Annotated, Any, Final, Literal
 import orjson
 import typer
 
-from cli.parts.files import Files, ModelName, PackName, chosen, contents, printed, put
+from cli.parts.files import Files, Language, ModelName, PackName, chosen, contents, printed, put
 from cli.parts.settings import ConfigFile
 from cli.parts.terminal import fit
+from clientlib.language import locale_language
 from validators.case.warnings import contradictions_in
 from validators.documents import Document, judge, validation_result
 from validators.sentences import Lang, sentence
 
-Language = Annotated[Lang, typer.Option("--lang", help="The language of the error messages.")]
 Output = Annotated[
     Literal["text", "json"],
     typer.Option("--format", help="The format of the output. json prints one line for each file."),
@@ -38,7 +38,7 @@ def register(app: typer.Typer) -> None:
 def validate(
     files: Files,
     pack: PackName = "v3",
-    lang: Language = "fr",
+    lang: Language = None,
     output: Output = "text",
     model: ModelName = None,
     config: ConfigFile = None,
@@ -52,6 +52,7 @@ def validate(
     The exit code is 0 if all files are valid, and 1 if one is not. It is 2 for a usage error or an
     unreadable file; the other files are still checked.
     """
+    lang = lang or locale_language()
     judging, rootless = chosen(pack, config, model)
     code = 0
     for file, body in contents(files):

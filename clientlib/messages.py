@@ -52,6 +52,8 @@ USE_CASES: Final[Mapping[str, str]] = {
 
 With this table, a client can name a message's use case without loading the schemas.
 """
+KIND_OF_ROOT: Final = {"reference": "Ack", "error": "Error"}
+"""The distributionKind of each use case that is no Report, by its root element."""
 
 _RECIPIENT: Final = "descriptor/explicitAddress/explicitAddressValue"
 _XML_MESSAGE: Final = "content/contentObject/contentXML/embeddedXMLContent/message"

@@ -73,9 +73,9 @@ def with_recipient(body: bytes, recipient: str) -> bytes:
 def _readdressed(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
     try:
         return readdress(body, fresh, recipient)
-    except ValueError:
+    except ValueError as error:
         raise ClientError(
-            "the body has no envelope to fill in: it is neither a JSON object nor XML"
+            f"the body has no envelope to fill in ({error}); JSON without a root key needs --model"
         ) from None
 
 
@@ -88,7 +88,8 @@ def kind_of(read: Summary, asked: str = "") -> str:
     if kind is None:
         known = ", ".join(names.KIND_OF_DISTRIBUTION)
         raise ClientError(
-            f"distributionKind is not one of {known}: say which key to use with --kind"
+            f"distributionKind is not one of {known}: say which key to use with --kind, "
+            "or give --to for a bare use case"
         )
     return kind
 

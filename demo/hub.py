@@ -16,6 +16,7 @@ from msgspec import Struct
 
 from admin.topology.file import Others, apply
 from clientlib.connect import ClientError
+from clientlib.language import translate
 from demo.files import (
     CAST,
     EDITOR,
@@ -27,7 +28,6 @@ from demo.files import (
     small_topology,
     write_message,
 )
-from demo.language import translate
 from demo.play import SAMU
 from deploy.local import LocalCluster, Shape, processes
 from deploy.local.broker_command import find_broker

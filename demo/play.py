@@ -27,9 +27,9 @@ from clientlib.connect import (
     refusals,
 )
 from clientlib.inboxes import Inboxes, Received
+from clientlib.language import translate
 from clientlib.messages import printable, summary
 from clientlib.send import Sent, fresh_body, publish
-from demo.language import translate
 from demo.log_tail import LogTail
 from router import names
 from router.core.directory.clients import Client

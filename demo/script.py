@@ -12,8 +12,8 @@ from typing import Any, Final
 
 from msgspec import Struct
 
+from clientlib.language import translate
 from clientlib.messages import date_time
-from demo.language import translate
 
 Body = dict[str, Any]
 PATIENT_NAME: Final = "Dupont-Exemple"

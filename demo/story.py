@@ -19,6 +19,7 @@ from msgspec import Struct
 
 from clientlib.acknowledge import answer_to
 from clientlib.connect import ClientError, directory_in_force
+from clientlib.language import translate
 from clientlib.messages import (
     MessageIdentity,
     Summary,
@@ -30,7 +31,6 @@ from clientlib.messages import (
 )
 from clientlib.send import kind_of, publish
 from demo.files import CAST
-from demo.language import translate
 from demo.play import ConnectedClient, joined
 from demo.script import ControlRoom, Scene, Script
 from router.core.directory.clients import Format

@@ -5,7 +5,7 @@ import importlib.metadata
 project = "hubex"
 release = importlib.metadata.version("hubex")
 
-extensions = ["myst_parser", "docs.tables"]
+extensions = ["myst_parser", "docs.sphinx_site"]
 myst_heading_anchors = 4  # links name headings as a forge does
 highlight_language = "text"
 smartquotes = False  # they would turn an option's two hyphens into a dash

@@ -38,6 +38,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     needs.configure(config)
+    # Commands speak the language of the locale, and the tests expect English.
+    os.environ["LC_ALL"] = "C.UTF-8"
     # A shell makes a background job ignore Ctrl-C, and every program that a test starts would
     # inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:

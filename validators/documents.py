@@ -44,6 +44,20 @@ class _Content(msgspec.Struct):
     content: msgspec.Raw
 
 
+class UnknownModel(Exception):
+    """A pack lacks the model that the user has named. The text is one line for the user."""
+
+
+def use_case_named(pack: Pack, model: str | None) -> UseCase | None:
+    """Return the use case of a model, or None if no model is named. Raises UnknownModel."""
+    if model is None:
+        return None
+    cases = {case.model: case for case in pack.manifest.use_cases}
+    if model not in cases:
+        raise UnknownModel(f"pack {pack.name!r} has no model {model!r}; it has {', '.join(cases)}")
+    return cases[model]
+
+
 def format_of(body: bytes) -> Format:
     """Return "xml" if the first non-blank character is `<`, and "json" otherwise."""
     return "xml" if body.removeprefix(BYTE_ORDER_MARK).lstrip(_BLANKS)[:1] == b"<" else "json"

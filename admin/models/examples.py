@@ -11,7 +11,7 @@ from typing import Any, Final
 import orjson
 
 from admin.models.fields import Field, Models
-from clientlib.messages import MessageIdentity, new_id, new_message
+from clientlib.messages import KIND_OF_ROOT, MessageIdentity, new_id, new_message
 from examples import MESSAGES
 from validators.limits import admit
 from validators.manifest import UseCase
@@ -36,7 +36,7 @@ def example(models: Models, root: str) -> Any:
 def whole(models: Models, case: UseCase, sender: str, recipient: str) -> bytes:
     """Return a model's example inside an envelope, with a fixed id and date."""
     fresh = MessageIdentity(new_id(sender, _UNIQUE), sender, datetime.fromisoformat(DATE_TIME))
-    kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(case.model, "Report")
+    kind = KIND_OF_ROOT.get(case.root, "Report")
     content = {case.root: example(models, case.root)}
     return new_message(fresh, recipient, kind, "Exercise", content, has_header=case.header)
 

@@ -10,6 +10,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from clientlib.language import translate_cause
 from clientlib.messages import printable
 from router import names
 from router.conversions.context import own_id
@@ -361,7 +362,7 @@ def message_text(message: TracedMessage) -> str:
         ("about", message.about),
     )
     known = _filled((f"{name} {value}".strip() for name, value in facts if value), "  ", "  ")
-    cause = [*_indented(message.cause.partition(" / ")[2]), *_indented(message.unreported)]
+    cause = [*_indented(translate_cause(message.cause)), *_indented(message.unreported)]
     return "\n".join([*heading, *cause, *known, *map(stage_text, message.stages)])
 
 
@@ -374,7 +375,7 @@ def list_text(message: TracedMessage) -> str:
     about = f"{message.sender} → {message.recipient}  {message.use_case or message.kind}: {state}"
     # The message was refused before it was decoded, so only the cause says anything about it.
     if not (message.sender or message.recipient):
-        about = f"{state}: {message.cause.partition(' / ')[2]}".removesuffix(": ")
+        about = f"{state}: {translate_cause(message.cause)}".removesuffix(": ")
     heading = f"{message.stages[0].at:%d %H:%M:%S}  {printable(message.distribution_id)}"
     return "\n".join([heading, *_indented(about), *_indented(message.unreported)])
 

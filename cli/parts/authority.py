@@ -24,7 +24,7 @@ def authority_of(option: Path | None, config: Config) -> Authority:
         return Authority(option, note)
     if config.broker.ca_file:
         trusted = Authority(Path(config.broker.ca_file).parent, note)
-        if trusted.exists() or not _has_default_folder():
+        if trusted.exists() or not has_default_folder():
             return trusted
     return Authority(PKI, note)
 
@@ -56,7 +56,8 @@ def require_authority_machine(config: Config) -> None:
         )
 
 
-def _has_default_folder() -> bool:
+def has_default_folder() -> bool:
+    """Return whether the folder `PKI` holds an authority."""
     try:
         return Authority(PKI).exists()
     except PermissionError:

@@ -1,4 +1,4 @@
-"""Helpers that `hubex validate` and `hubex convert` share, to load schemas and read files."""
+"""Loads schemas and reads files, for the commands that take message files."""
 
 import errno
 import os
@@ -9,12 +9,13 @@ from typing import Annotated, Final
 
 import typer
 
-from cli.parts.fail import fail, tell
+from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import settings_of
 from cli.parts.terminal import is_terminal, progress_bar
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.strict import SettingsError
-from validators import Pack, PackError, load_pack
+from validators import Lang, Pack, PackError, load_pack
+from validators.documents import UnknownModel, use_case_named
 from validators.manifest import UseCase
 
 STANDARD_INPUT: Final = "-"
@@ -35,6 +36,10 @@ ModelName = Annotated[
         help="Read JSON files as bodies of this model that have no root key.",
     ),
 ]
+Language = Annotated[
+    Lang | None,
+    typer.Option("--lang", help="The language; by default French only if the locale is French."),
+]
 
 
 def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, UseCase | None]:
@@ -45,16 +50,14 @@ def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, Use
     folder = shipped_packs() / name
     try:
         if not folder.is_dir():  # only imported packs need the configuration
-            folder = pack_folder(name, settings_of(config).packs.folder)
+            folder = pack_folder(name, settings_of(config, required=False).packs.folder)
         pack = load_pack(folder)
     except SettingsError as error:
         fail(str(error))
     except PackError as error:
         fail(f"no model pack {name!r} (`hubex schemas list`): {'; '.join(error.faults)}")
-    cases = {case.model: case for case in pack.manifest.use_cases}
-    if model is not None and model not in cases:
-        fail(f"pack {name!r} has no model {model!r}; it has {', '.join(cases)}")
-    return pack, cases[model] if model is not None else None
+    with failing(UnknownModel):
+        return pack, use_case_named(pack, model)
 
 
 def contents(files: list[str]) -> Iterator[tuple[str, bytes | None]]:
@@ -77,6 +80,14 @@ def contents(files: list[str]) -> Iterator[tuple[str, bytes | None]]:
                 yield file, None
             else:
                 yield file, body
+
+
+def content_of(file: str) -> bytes:
+    """Return the bytes of one file, as `contents` reads it. End the command if it is unreadable."""
+    ((_, body),) = contents([file])
+    if body is None:
+        raise typer.Exit(2)
+    return body
 
 
 def _standard_input() -> bytes:

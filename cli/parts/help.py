@@ -53,6 +53,12 @@ class Command(TyperCommand):
 class Group(TyperGroup):
     """A command with subcommands that prints its help in our format."""
 
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        """Read `help COMMAND` as `COMMAND --help`."""
+        if args[:1] == ["help"]:
+            args = [*args[1:], "--help"]
+        return super().parse_args(ctx, args)
+
     def headings(self) -> Mapping[str, Sequence[str]]:
         """Return the names of the subcommands under each heading of the help."""
         return {"Commands": list(self.commands)}

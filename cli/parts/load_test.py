@@ -161,8 +161,8 @@ def _exit_code(result: LoadResult) -> int:
 
 def _show(sample: Sample) -> None:
     line = (
-        f"{sample.seconds:4.0f} s  asked {sample.asked_rate:g}/s  sent {sample.sent_rate:.0f}/s  "
-        f"arrived {sample.arrived_rate:.0f}/s  p50 {_ms(sample.p50_ms)} ms  "
+        f"{sample.seconds:4.0f} s  sent {sample.sent_rate:.0f} of {sample.asked_rate:g}/s  "
+        f"arrived {sample.arrived_rate:.0f}/s  "
         f"p99 {_ms(sample.p99_ms)} ms  outstanding {sample.outstanding}"
     )
     if sample.connections_down:

@@ -30,7 +30,7 @@ def models_of(given: str, config: Path | None) -> Models:
     End the command if the pack does not exist or is broken.
     """
     with failing():
-        folder = named_folder(given, settings_of(config).packs.folder)
+        folder = named_folder(given, settings_of(config, required=False).packs.folder)
     try:
         load_pack(folder)
     except PackError as error:

@@ -6,12 +6,12 @@ That page lists the fields of health messages that the hub passes on to the fire
 from collections.abc import Iterator, Mapping
 
 from admin.models.fields import Field, Models
+from docs.tables.conversions.packs import SCHEMAS, rules
 from router.conversions.convert import TO_FIRE
 from router.conversions.crossing import BY_ROOT, CROSSING, HEADER
 from router.conversions.ids import KINDS
 from router.conversions.rules import walk
 from router.conversions.whitelist import Shape
-from tests.unit.router.conversions.making import SCHEMAS, rules
 
 MODELS = Models(SCHEMAS / "v3")
 SHAPES: Mapping[str, Shape | None] = {

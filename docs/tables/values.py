@@ -7,11 +7,11 @@ that its rows are complete.
 from collections import defaultdict
 from collections.abc import Iterator
 
+from docs.tables.conversions.changes import A_NOTE, Row, Step, models, step
+from docs.tables.conversions.packs import RELEASES, like_release
+from docs.tables.conversions.paths import as_path
+from docs.tables.conversions.probing import locate
 from router.conversions.convert import TO_FIRE, TO_HEALTH
-from tests.unit.router.conversions.altering import RELEASES, like_release
-from tests.unit.router.conversions.changes import A_NOTE, Row, Step, models, step
-from tests.unit.router.conversions.generating import as_path
-from tests.unit.router.conversions.probing import locate
 
 STEPS = (TO_FIRE, TO_HEALTH, "v3_v2", "v2_v1", "v1_v2", "v2_v3")
 IDS = "| each | Identifiants | an id that the target would refuse | the folded id | lost |"

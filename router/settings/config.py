@@ -46,6 +46,15 @@ def find_config(option: Path | None, environ: Mapping[str, str]) -> Path | None:
     return Path(DEFAULT_FILE) if Path(DEFAULT_FILE).is_file() else None
 
 
+def has_overrides(environ: Mapping[str, str]) -> bool:
+    """Return whether the environment sets a configuration key, even a mistyped one."""
+    return any(_is_override(variable, text) for variable, text in environ.items())
+
+
+def _is_override(variable: str, text: str) -> bool:
+    return variable.startswith(ENV_PREFIX) and ("__" in variable or text.startswith("{"))
+
+
 def load_config(
     path: Path | None, environ: Mapping[str, str], warn: Callable[[str], None] = lambda _: None
 ) -> Config:
@@ -113,7 +122,7 @@ def _override(
             # If the file's section is not a table, leave it: `read_struct` reports that error.
             if isinstance(keys := table.setdefault(section, {}), dict):
                 keys[field.name] = value
-        elif variable.startswith(ENV_PREFIX) and ("__" in variable or text.startswith("{")):
+        elif _is_override(variable, text):
             faults.append(
                 SettingsFault(variable, "is not a configuration key", ", ".join(_nearest(variable)))
             )

@@ -81,7 +81,7 @@ def ended(running: subprocess.Popen[str], folder: Path) -> tuple[int, str, dict[
     assert f'">{report["verdict"]}</b></p>' in (folder / "report.html").read_text()
     assert (running.returncode == 0) == (
         report["verdict"] == UNSEEN
-    ) and f"\n{report['verdict']}: " in said, said
+    ) and f"\n{report['verdict']} (" in said, said
     return running.returncode, said, report
 
 

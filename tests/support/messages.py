@@ -2,13 +2,18 @@
 unless a test spoils them.
 """
 
+import codecs
 import json
 import re
 import uuid
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+import orjson
+
+from clientlib.messages import sample_case, use_case_of
 from router.conversions.crossing import NO_CAUSE
+from validators import Pack
 
 Body = dict[str, Any]
 
@@ -146,4 +151,18 @@ def _case(sender: str, identifier: str, created: str) -> Body:
             "freetext": "Entrée sous l’horloge — porte « B ».",
         },
         "freetext": [f"Cas d’essai de {sender}."],
+    }
+
+
+def forms_of_the_sample(pack: Pack) -> dict[str, tuple[bytes, tuple[str, ...]]]:
+    """Return the sample case in each form that `hubex validate` accepts, with its options."""
+    use_case = use_case_of(orjson.loads(sample_case()))
+    bare = orjson.dumps(use_case)
+    return {
+        "whole.json": (sample_case(), ()),
+        "whole.xml": (pack.xml.write_message(sample_case()), ()),
+        "bare.json": (bare, ()),
+        "bare.xml": (pack.xml.write_case(bare), ()),
+        "byte-order-mark.xml": (codecs.BOM_UTF8 + pack.xml.write_case(bare), ()),
+        "rootless.json": (orjson.dumps(use_case["createCase"]), ("--model", "RC-EDA")),
     }

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import orjson
 
-from clientlib.messages import MessageIdentity, new_message, summary
+from clientlib.messages import KIND_OF_ROOT, MessageIdentity, new_message, summary
 from router.settings.pack_folders import shipped_packs
 from validators import Lang, load_pack
 from web.sandbox import stories
@@ -149,7 +149,7 @@ def envelope_of(
     status: str = "Actual",
 ) -> dict[str, Any]:
     """Return a whole message of the editor, by default with the usual kind of its model."""
-    kind = kind or stories.KIND_OF_ROOT.get(next(iter(content)), "Report")
+    kind = kind or KIND_OF_ROOT.get(next(iter(content)), "Report")
     identity = MessageIdentity(distribution_id, EDITOR, datetime.fromtimestamp(now, UTC))
     envelope: dict[str, Any] = orjson.loads(new_message(identity, ROBOT, kind, status, content))
     return envelope

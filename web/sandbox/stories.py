@@ -17,14 +17,20 @@ from uuid import uuid4
 
 import orjson
 
-from clientlib.messages import USE_CASES, MessageIdentity, date_time, new_id, new_message
+from clientlib.messages import (
+    KIND_OF_ROOT,
+    USE_CASES,
+    MessageIdentity,
+    date_time,
+    new_id,
+    new_message,
+)
 from examples import MESSAGES
 from router.core.message.perimeter import MAY_LEAVE
 from validators import Pack
 
 _FOLDER: Final = MESSAGES / "stories"
 _SENT_AT: Final = datetime.fromisoformat("2026-01-12T15:00:00+01:00")
-KIND_OF_ROOT: Final = {"reference": "Ack", "error": "Error"}
 _CASE: Final = "fr.exemple.dossier.EX0"
 _OWNER: Final = "fr.exemple.dossier"  # who opened the case
 _AUTHOR: Final = "fr.exemple.auteur"  # who sends this message

@@ -35,7 +35,7 @@ from tests.support.hub import (
     started,
     wait_until,
 )
-from tests.support.messages import ODD_TIMES, encoded, message
+from tests.support.messages import ODD_TIMES, encoded, forms_of_the_sample, message
 from tests.support.shell import in_process
 from tests.support.waiting import PATIENCE_SECONDS
 
@@ -113,6 +113,16 @@ def test_the_send_and_recv_commands_exchange_a_message_and_its_acknowledgement(
     line, body = back.stdout.splitlines()
     assert f"{S}.in.ack  RC-REF  Ack  {answer}  from {recipient}  (RECU {identifier})" in line
     assert hub.pack.check_message(body.encode()) == ()
+
+
+def test_the_send_command_delivers_each_form_that_validate_accepts(
+    hub: Hub, tmp_path: Path
+) -> None:
+    for name, (body, options) in forms_of_the_sample(hub.pack).items():
+        (tmp_path / name).write_bytes(body)
+        done = send(hub, "--as", S, "--to", A, "--fresh", *options, file=str(tmp_path / name))
+        assert sent_id(done) == summary(hub.party(A).take("message").body).distribution_id, name
+    one_line(send(hub, "--as", S, "--fresh", file=str(tmp_path / "bare.json")), "--to")
 
 
 def test_the_recv_command_prints_no_payload_without_the_body_option(hub: Hub) -> None:

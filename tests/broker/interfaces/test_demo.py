@@ -3,7 +3,6 @@
 import asyncio
 import json
 import re
-import shlex
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -23,7 +22,7 @@ from router.settings.config import load_config
 from tests.support.hub import CHECKOUT, FENCE, HUBEX, Hub, removed_afterwards, started
 from tests.support.needs import RABBITMQ
 from tests.support.pages import Guest, page
-from tests.support.waiting import PATIENCE_SECONDS, wait_until
+from tests.support.waiting import PATIENCE_SECONDS
 
 pytestmark = pytest.mark.needs(RABBITMQ)
 
@@ -41,11 +40,6 @@ QUEUES = {
     9: rf"{SDIS}\.in\.ack",
     10: rf"{SDIS}\.in\.ack",
 }
-
-
-@pytest.fixture(autouse=True)
-def english(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("LC_ALL", "C.UTF-8")
 
 
 @pytest.fixture(scope="module")
@@ -157,11 +151,13 @@ def test_the_demo_starts_again_after_being_killed_and_stops_cleanly_on_sigterm(r
         assert (state["reason"]["code"], state["contradictions"]) == ("M01.01", [])
         second = demo(root, "--once")
         assert second.returncode == 2 and "another demo is running" in second.stderr
-        send, recv = map(shlex.split, re.findall(r"hubex'? ((?:send|recv) .*)", said))
-        sent_id = hubex(*send).stdout.split()[1]
-        # The robot also sends its vehicles, into another inbox, which may be read first.
-        wait_until("the robot acknowledges", lambda: sent_id in hubex(*recv, "--count", "1").stdout)
-        hubex(*send, "--to", SAMU)
+        cd, export, send, recv, trace = re.findall(
+            r"(?m)^ +((?:cd|export|\./hubex) .*)", said.replace("\\\n", "")
+        )
+        sent_id = typed(cd, export, send).split()[1]
+        assert sent_id in typed(cd, export, recv)
+        assert sent_id in typed(cd, export, trace)
+        typed(cd, export, send)
     # Killed, it could end nothing.
     assert {found.program for found in left_of(root)} >= {"beam.smp", "epmd"}
     # What is left of it is ended first; the message that nobody has read is told.
@@ -233,7 +229,6 @@ def until(running: subprocess.Popen[str], word: str) -> str:
     raise AssertionError(f"it ended: {said} {running.stderr.read() if running.stderr else ''}")
 
 
-def hubex(*arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [*HUBEX, *arguments], cwd=CHECKOUT, capture_output=True, text=True, timeout=60
-    )
+def typed(*lines: str) -> str:
+    """Run lines in a new shell, and return their output."""
+    return subprocess.check_output(["sh", "-ec", "\n".join(lines)], text=True, timeout=60)

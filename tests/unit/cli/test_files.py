@@ -72,8 +72,8 @@ def test_hubex_validate_accepts_a_full_message_and_message_content_without_an_en
     code, out, err = shell("validate", str(OWN / "rc-eda.json"), body)
     assert (code, err) == (0, "")
     assert out.splitlines() == [
-        f"{OWN / 'rc-eda.json'} : valide, RC-EDA",
-        f"{body} : valide, RC-REF",
+        f"{OWN / 'rc-eda.json'}: valid, RC-EDA",
+        f"{body}: valid, RC-REF",
     ]
 
 
@@ -88,7 +88,7 @@ def test_hubex_validate_prints_each_error_in_the_requested_language_and_format(
         "    $.technicalNoreq.integerField: expected: a whole number, found: a text",
     ]
     assert len(out.splitlines()) == 3
-    code, out, _ = shell("validate", "--format", "json", file)
+    code, out, _ = shell("validate", "--format", "json", "--lang", "fr", file)
     (shown,) = objects(out)
     assert code == 1
     assert list(shown) == ["file", "valid", "model", "errors", "warnings"]
@@ -125,7 +125,9 @@ def test_hubex_validate_warns_about_a_note_for_a_patient_who_is_not_in_the_case(
 ) -> None:
     case = stories.content("chest-case", "fr.health.samu140")["createCaseHealth"]
     case["medicalNote"][0]["patientId"] += "9"
-    code, out, _ = shell("validate", put(tmp_path / "whole", {"createCaseHealth": case}))
+    code, out, _ = shell(
+        "validate", "--lang", "fr", put(tmp_path / "whole", {"createCaseHealth": case})
+    )
     assert (
         code == 0
         and "avertissement : $.createCaseHealth.medicalNote[0].patientId : ce patient" in out
@@ -174,7 +176,7 @@ def test_validate_and_convert_read_standard_input_and_detect_the_format_from_con
     assert code == 0 and xml.startswith("<")
     (tmp_path / "message.json").write_text("\n " + xml.partition("?>")[2])
     code, out, _ = shell("validate", "-", "message.json", stdin=whole)
-    assert (code, out) == (0, "- : valide, RC-EDA\nmessage.json : valide, RC-EDA\n")
+    assert (code, out) == (0, "-: valid, RC-EDA\nmessage.json: valid, RC-EDA\n")
 
 
 @pytest.mark.parametrize(
@@ -207,7 +209,7 @@ def test_validate_and_convert_report_usage_errors_in_one_line(shell: Shell, tmp_
         ("validate", "--pack", "v0", "-"),
         ("validate", "--model", "RC-NONE", "-"),
         ("convert", "--to", "xml", "one", "two"),
-        ("convert", "--to", "xml", "--out", "nowhere", "one"),
+        ("convert", "--to", "xml", "--out", "/dev/null/folder", "one"),
         ("convert", "--to", "xml", "--out", ".", "a/same.json", "b/same.json"),
         ("validate", "-", "-"),
     ):
@@ -265,8 +267,6 @@ def test_hubex_validate_handles_two_thousand_files_in_one_call(
 def test_hubex_convert_to_xml_and_back_gives_the_original_json(
     shell: Shell, tmp_path: Path
 ) -> None:
-    for folder in ("xml", "json"):
-        (tmp_path / folder).mkdir()
     values = {root: {root: body} for root, body in own_bodies().items() if root != "customContent"}
     values["whole"] = own_message()
     files = [put(tmp_path / f"{name}.json", value) for name, value in values.items()]
@@ -439,3 +439,8 @@ def test_hubex_validate_finds_all_errors_in_each_invalid_published_sample(shell:
     xml = [str(path) for path in sorted((SAMPLES / "failing").rglob("*.xml"))]
     _, out, _ = shell("validate", "--format", "json", *xml)
     assert [each["valid"] for each in objects(out)] == [False] * len(xml)
+
+
+def test_hubex_convert_makes_the_folder_of_its_results_with_its_parents(shell: Shell) -> None:
+    assert shell("convert", "--to", "xml", "--out", "a/b", str(OWN / "rc-eda.json"))[0] == 0
+    assert Path("a/b/rc-eda.xml").is_file()

@@ -69,3 +69,10 @@ def test_the_help_of_each_command_ends_with_one_example_that_the_command_accepts
 
 def test_every_example_in_the_command_line_help_belongs_to_a_command() -> None:
     assert EXAMPLES.keys() == COMMANDS.keys()
+
+
+def test_hubex_help_prints_the_same_as_the_help_option(
+    name: str, shown: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert HUBEX.main(["help", *name.split()[1:]], "hubex", standalone_mode=False) == 0
+    assert capsys.readouterr().out == shown

@@ -1,6 +1,8 @@
 """`hubex route` on a directory of three vhosts: the inbox and the conversion, or the refusal and
 its rule."""
 
+import io
+
 import orjson
 import pytest
 
@@ -10,9 +12,10 @@ from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import Content, Version
 from router.core.directory.vhosts import FIRE, HEALTH, Vhost
 from router.settings.config import Config
+from tests.support.messages import forms_of_the_sample
 from tests.support.shell import Shell
 from tests.unit.admin.topology.support import AT
-from tests.unit.validators.support import case_of
+from tests.unit.validators.support import case_of, pack
 
 A, OLD, CONFINED, BLOCKED = (f"fr.health.{name}" for name in ("a", "old", "confined", "blocked"))
 CONTENT = Content(
@@ -100,3 +103,20 @@ def test_hubex_route_fails_with_the_reason_when_a_message_would_not_be_delivered
 ) -> None:
     ended, lines = route(shell, sender, recipient)
     assert ended == code and any(line.startswith(said) for line in lines), lines
+
+
+def test_route_and_convert_take_each_form_that_validate_accepts_from_standard_input(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, (body, options) in forms_of_the_sample(pack()).items():
+        for command in ("validate", "convert --to xml", f"route --from fr.fire.sdis-50 --to {A}"):
+            monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(body)))
+            code, lines, err = shell(*command.split(), "-", *options)
+            assert code == 0, (name, command, lines, err)
+
+
+def test_hubex_route_does_not_pass_bare_xml_with_an_unknown_element(shell: Shell) -> None:
+    body, _ = forms_of_the_sample(pack())["bare.xml"]
+    (shell.folder / "bad.xml").write_bytes(body.replace(b"<caseId>", b"<odd/><caseId>"))
+    code, lines = route(shell, "fr.fire.sdis-50", A, "bad.xml")
+    assert code == 1 and "odd" in lines[1]

@@ -23,7 +23,7 @@ def test_schemas_diff_counts_the_changes_and_fails_on_those_that_break_senders(
         f"{_count(changes, True, False):>5}  breaks senders",
         f"{_count(changes, False, True):>5}  breaks recipients",
     ]
-    _, document, _ = shell("schemas", "diff", "v2", "v3", "--format", "markdown")
+    _, document, _ = shell("schemas", "diff", "v2", "v3", "--format", "markdown", "--lang", "fr")
     assert "| RS-ER | `resource.vehicleType` | devient obligatoire |" in document
 
 
@@ -35,7 +35,7 @@ def _count(changes: list[dict[str, Any]], senders: bool, recipients: bool) -> in
 
 
 def test_schemas_diff_of_a_model_pack_with_itself_shows_no_change(shell: Shell) -> None:
-    assert shell("schemas", "diff", "v3", "v3")[:2] == (0, ["v3 → v3 : rien ne change"])
+    assert shell("schemas", "diff", "v3", "v3")[:2] == (0, ["v3 → v3: nothing differs"])
 
 
 def test_schemas_diff_names_the_known_packs_when_given_an_unknown_one(shell: Shell) -> None:

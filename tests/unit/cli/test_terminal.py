@@ -99,7 +99,7 @@ def test_commands_do_not_crash_on_a_terminal_without_unicode(encoding: str, tmp_
     (tmp_path / "cut.xml").write_text("<a>")
     for arguments, code, word in (
         (["--help"], 0, "Usage"),
-        (["validate", str(tmp_path / "cut.xml")], 1, "refusé"),
+        (["validate", str(tmp_path / "cut.xml")], 1, "refused"),
     ):
         done = subprocess.run(
             [*HUBEX, *arguments], env=environment, capture_output=True, timeout=60

@@ -4,10 +4,14 @@ from pathlib import Path
 
 import pytest
 
-from demo.language import translate
+from clientlib.language import translate
+from demo.advice import advice_for
+from demo.hub import DemoHub
 from demo.log_tail import LogTail
 from demo.play import SDIS, StepMissing, format_step
+from deploy.local import LocalCluster
 from deploy.local.hubex_process import without_settings
+from router.settings.config import load_config
 from tests.support.virtual_time import run_in_virtual_time
 
 TAKEN = frozenset({"received"})
@@ -104,3 +108,19 @@ def test_a_missing_demo_step_is_reported_in_one_line_with_its_number() -> None:
 def test_the_demo_ignores_hubex_environment_variables() -> None:
     environment = without_settings({"PATH": "/bin", "HUBEX_BROKER__PORT": "1", "HUBEX_CONFIG": "x"})
     assert environment == {"PATH": "/bin"}
+
+
+@pytest.mark.parametrize("locale", ("fr_FR.UTF-8", "C"))
+def test_the_demo_advises_one_export_and_then_commands_that_fit_80_columns(
+    locale: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("LC_ALL", locale)
+    monkeypatch.setattr("demo.advice.checkout", lambda: tmp_path)
+    (tmp_path / "hubex").touch()
+    hub = DemoHub(tmp_path / ".hubex", print)
+    hub.cluster = LocalCluster(tmp_path / ".hubex", base_port=20_000, name="demo")
+    hub.config = load_config(None, {})
+    _, after = "\n".join(advice_for(hub, "link")).split(f"export HUBEX_CONFIG={hub.config_path}")
+    assert "./hubex send .hubex/demo/message.json" in after
+    assert "--config" not in after and "\\" not in after
+    assert max(map(len, after.splitlines())) <= 80

@@ -270,6 +270,7 @@ INSTALLING = {
         "test -h",
         "test tests/broker --help",
         "demo --help",
+        "bench help chaos",
         "local",
         "local up --lb --netns --help",
         "bench",

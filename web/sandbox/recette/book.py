@@ -14,7 +14,7 @@ import orjson
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from clientlib.messages import USE_CASES, strip_bom
+from clientlib.messages import KIND_OF_ROOT, USE_CASES, strip_bom
 from examples import MESSAGES
 from validators import Pack
 from validators.documents import Document, judge, validation_result
@@ -27,7 +27,6 @@ from web.sandbox.recette.values import (
     select,
     size_of,
 )
-from web.sandbox.stories import KIND_OF_ROOT
 
 OWN_BOOK: Final = MESSAGES / "book" / "book.json"
 MOST_BYTES: Final = 4_000_000

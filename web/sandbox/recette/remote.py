@@ -11,6 +11,7 @@ from urllib.request import Request
 import msgspec
 import orjson
 
+from clientlib.language import locale_language
 from router.settings.http_client import opener
 from web.sandbox.recette.view import View
 
@@ -54,12 +55,14 @@ class Remote:
         Raises ServerRefused or HubAway.
         """
         try:
-            return orjson.loads(self.fetch(f"{path}{'&' if '?' in path else '?'}lang=en", body))
+            return orjson.loads(self.fetch(path, body))
         except orjson.JSONDecodeError:
             raise ServerRefused(f"what answers at {self.address} is not `hubex ihm`") from None
 
     def fetch(self, path: str, body: object = None) -> bytes:
-        return self._call(f"/recette{path}", None if body is None else msgspec.json.encode(body))
+        separator = "&" if "?" in path else "?"
+        address = f"/recette{path}{separator}lang={locale_language()}"
+        return self._call(address, None if body is None else msgspec.json.encode(body))
 
     def take_from_page(self) -> None:
         """Make the client's web page stop consuming, so that software can read the inboxes."""

@@ -13,7 +13,7 @@ import orjson
 
 from admin.models.examples import value_for
 from admin.models.fields import Field, Models
-from clientlib.messages import date_time, new_id
+from clientlib.messages import KIND_OF_ROOT, date_time, new_id
 from validators import Pack
 from validators.limits import admit
 from validators.manifest import UseCase
@@ -54,7 +54,7 @@ def sample_message(
     if case.root == models.manifest.header.root:
         return _header_alone(case, pack, sender, recipient)
     name, body = _story(case, sender, recipient, case_number)
-    kind = stories.kind_of(name) if name else stories.KIND_OF_ROOT.get(case.root, "Report")
+    kind = stories.kind_of(name) if name else KIND_OF_ROOT.get(case.root, "Report")
     return stories.wrap(
         {case.root: _fit_group(body, (), models, case)}, pack, sender, recipient, kind
     )

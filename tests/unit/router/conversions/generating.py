@@ -2,59 +2,21 @@
 
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from datetime import datetime, timedelta
-from functools import cache
 from itertools import count
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
-from router.conversions.convert import FIRE_PERIMETER, Conversion, Side
 from router.conversions.ids import KINDS
-from router.conversions.refusals import SENTENCES, NotConvertible
-from router.conversions.vehicles import Fleet
+from router.conversions.refusals import SENTENCES
 from tests.support import seeds
-from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, use_case_in, whole
 from tests.unit.validators.generate import text_of
 from validators.model import Array, Boolean, Node, Number, Object, Text
 from validators.patterns import matcher
 
-FIRE = Side("v3", FIRE_PERIMETER)
 PAGE = Path(__file__).parents[4] / "docs/reference/conversion-rules.md"
-RENAMED = {
-    "mobilizedResource": "resource",
-    "vehiculeType": "vehicleType",
-    "teamCare": "medicalLevel",
-    "idPat": "patientId",
-    "idObs": "medicalNoteId",
-    "obsDatime": "datetime",
-    "operationId": "missionId",
-}
-"""The fields that have another name in another version.
-
-`lost` and `filled` use the name that a field has in the step that changes it.
-"""
-RENAMED_PATHS = {
-    "position.id.": "position.resourceId.",
-    "resource.id.": "resource.resourceId.",
-    "resource.type.": "resource.resourceType.",
-}
-TEXTS = (
-    "freetext.",
-    "FREETEXT.",
-    "operator.label.",
-    "errorCause.",
-    "statusString.",
-    "customMap.key.",
-    "customMap.label.",
-    "customMap.value.",
-)
-"""The fields for free text, in which the hub may write."""
 START = datetime.fromisoformat("2025-03-02T10:00:00+01:00")
 """The earliest generated time. All generated times precede the message's send time."""
-ANNOUNCED = {"datetime": "2000-01-01T00:00:00+01:00", "vehicleType": "SIS"}
-"""The vehicle's description in the list that precedes a generated RS-SR."""
-Leaves = list[tuple[str, Any]]
 
 
 class Generator:
@@ -128,81 +90,6 @@ def count_codes(node: Node) -> int:
     if isinstance(node, Array):
         return count_codes(node.items)
     return len(node.codes or node.nomenclature_codes or "x") if isinstance(node, Text) else 1
-
-
-class Sent(NamedTuple):
-    """A whole message, and the vehicle state that the hub has when the message arrives."""
-
-    text: bytes
-    fleet: Fleet | None
-
-
-def address(way: Conversion, root: str, body: Any) -> Sent:
-    """Wrap a body in an envelope for this conversion.
-
-    An RS-SR for the fire service also gets the state of a list that announced its vehicle.
-    """
-    parties = SDIS if way.source.is_fire else SAMU_A, SDIS if way.target.is_fire else SAMU_B
-    fleet = None
-    if root == "resourcesStatus" and way.target.is_fire and way.changes_perimeter:
-        vehicle = {"resourceId": body["resourceId"], **ANNOUNCED}
-        listed: dict[str, Any] = {"resource": [vehicle]}
-        if way.source.generation == "v1":
-            vehicle["resourceType"] = vehicle["vehiculeType"] = vehicle.pop("vehicleType")
-            listed = {"mobilizedResource": [vehicle]}
-        with suppress(NotConvertible):  # a fire service of v1 or v2 has no RC-RI
-            fleet = way.convert(
-                whole({"resourcesInfo": {"caseId": body["caseId"], **listed}}, *parties)
-            ).fleet
-    return Sent(whole({root: body}, *parties), fleet)
-
-
-@cache
-def extend_path(path: str, name: str) -> str:
-    """Return the path of a field inside `path`, as v3 names it. A path ends with a dot."""
-    own = f"{path}{RENAMED.get(name, name)}."
-    return RENAMED_PATHS.get(own, own)
-
-
-def as_path(told: str) -> str:
-    """Return the path of a name in `lost` or `filled`."""
-    path = ""
-    for name in told.split("."):
-        path = extend_path(path, name)
-    return path
-
-
-def find_leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
-    if isinstance(value, dict):
-        for name, inner in value.items():
-            yield from find_leaves(inner, extend_path(path, name))
-    elif isinstance(value, list):
-        for inner in value:
-            yield from find_leaves(inner, path)
-    else:
-        yield path, value
-
-
-def find_node(model: Object, path: str) -> Node | None:
-    """Return the node at a path, or None if the model lacks it."""
-    node: Node | None = model
-    at = ""
-    while isinstance(node, Object) and at != path:
-        fields = {extend_path(at, name): inner for name, inner in node.fields.items()}
-        at = next((own for own in fields if path.startswith(own)), "")
-        node = fields.get(at)
-        node = node.items if isinstance(node, Array) else node
-    return node if at == path else None
-
-
-def is_text(path: str) -> bool:
-    # That one is a code.
-    return path.endswith(TEXTS) and not path.endswith("externalInfo.freetext.")
-
-
-def read_use_case(message: bytes) -> tuple[str, Any]:
-    """Return the root element and the body of a whole message."""
-    return next(iter(use_case_in(message).items()))
 
 
 def name_refusal(cause: str) -> str:

@@ -5,14 +5,16 @@ from itertools import permutations
 
 import pytest
 
+from docs.tables.conversions.changes import REPEATED, Step, step
+from docs.tables.conversions.messages import FIRE
+from docs.tables.conversions.paths import Leaves, as_path
+from docs.tables.conversions.probing import Probe, flatten, list_fields, locate, probe
 from router.conversions.convert import FIRE_PERIMETER, TO_FIRE, TO_HEALTH, Side
 from router.conversions.crossing import BY_ROOT
 from router.conversions.refusals import NotConvertible
 from tests.support.scale import Scale
-from tests.unit.router.conversions.changes import REPEATED, Step, step
-from tests.unit.router.conversions.generating import FIRE, Leaves, as_path, generate
+from tests.unit.router.conversions.generating import generate
 from tests.unit.router.conversions.making import conversion, pack
-from tests.unit.router.conversions.probing import Probe, flatten, list_fields, locate, probe
 from validators.model import Text
 
 pytestmark = pytest.mark.ci

@@ -6,9 +6,9 @@ from typing import Any
 import orjson
 import pytest
 
+from docs.tables.conversions.packs import Schema, alter_pack, like_release
 from router.conversions.convert import FIRE_PERIMETER, HEALTH_PERIMETER, Conversion, Converted, Side
 from router.conversions.refusals import NotConvertible
-from tests.unit.router.conversions.altering import Schema, alter_pack, like_release
 from tests.unit.router.conversions.making import (
     SAMU_A,
     SAMU_B,

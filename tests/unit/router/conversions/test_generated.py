@@ -13,6 +13,8 @@ from typing import Any
 import orjson
 import pytest
 
+from docs.tables.conversions.messages import ANNOUNCED, FIRE, address, read_use_case
+from docs.tables.conversions.paths import Leaves, as_path, find_leaves, is_text
 from router.conversions.convert import Converted, Side
 from router.conversions.crossing import BY_ROOT, PATIENT_FIELDS
 from router.conversions.notes import LABELS, UNREADABLE
@@ -20,18 +22,10 @@ from router.conversions.refusals import NotConvertible
 from router.conversions.to_xml import write_xml
 from tests.support.scale import Scale
 from tests.unit.router.conversions.generating import (
-    ANNOUNCED,
-    FIRE,
     Generator,
-    Leaves,
-    address,
-    as_path,
-    find_leaves,
     generate,
     is_documented,
-    is_text,
     name_refusal,
-    read_use_case,
 )
 from tests.unit.router.conversions.making import conversion, pack, rules
 

@@ -11,15 +11,11 @@ from typing import Any
 import orjson
 import pytest
 
+from docs.tables.conversions.messages import FIRE, address, read_use_case
+from docs.tables.conversions.paths import find_leaves
 from router.conversions.convert import Conversion, Side
 from router.conversions.refusals import NotConvertible
-from tests.unit.router.conversions.generating import (
-    FIRE,
-    Generator,
-    address,
-    find_leaves,
-    read_use_case,
-)
+from tests.unit.router.conversions.generating import Generator
 from tests.unit.router.conversions.making import SAMU_A, conversion, pack, use_case_in, whole
 from validators.model import Array, Object
 

@@ -18,25 +18,16 @@ from typing import Any, NamedTuple
 import orjson
 import pytest
 
+from docs.tables.conversions.messages import FIRE, address, read_use_case
+from docs.tables.conversions.packs import like_release
+from docs.tables.conversions.paths import as_path, extend_path, find_leaves, find_node, is_text
 from router.conversions.convert import FIRE_PERIMETER, Conversion, Side
 from router.conversions.refusals import NotConvertible
 from router.conversions.vehicles import Fleet
 from tests.support import seeds
 from tests.support.scale import Scale
-from tests.unit.router.conversions.altering import alter_by_chance, like_release, without_field
-from tests.unit.router.conversions.generating import (
-    FIRE,
-    address,
-    as_path,
-    extend_path,
-    find_leaves,
-    find_node,
-    generate,
-    is_documented,
-    is_text,
-    name_refusal,
-    read_use_case,
-)
+from tests.unit.router.conversions.altering import alter_by_chance, without_field
+from tests.unit.router.conversions.generating import generate, is_documented, name_refusal
 from tests.unit.router.conversions.making import SAMU_A, pack, rules
 from validators import Pack
 from validators.model import Object, Text

@@ -1,21 +1,16 @@
 """Find what the compiled rules do to each value, by converting a message that has little else."""
 
 from collections.abc import Iterator
+from datetime import datetime, timedelta
 from typing import Any, NamedTuple
 
+from docs.tables.conversions.messages import SENT, address, read_use_case
+from docs.tables.conversions.paths import Leaves, as_path, find_leaves, is_text
 from router.conversions.context import FieldPath
 from router.conversions.convert import Conversion
 from router.conversions.ids import KINDS
-from tests.unit.router.conversions.generating import (
-    Generator,
-    Leaves,
-    address,
-    as_path,
-    find_leaves,
-    is_text,
-    read_use_case,
-)
 from validators.model import Array, Boolean, Node, Number, Object, Text
+from validators.pattern_words import example_of
 
 
 class Probe(NamedTuple):
@@ -63,14 +58,27 @@ def make_plain(node: Node, name: str) -> Any:
         return "SIS"
     if isinstance(node, Text) and node.nomenclature_codes and not node.codes:
         return min(node.nomenclature_codes)
-    return Generator(0, 1.0).make(node, name)
+    return make_value(node, 1000)
 
 
 def make_distinct(node: Node, name: str) -> Any:
     """Return a value that no other field of a probe has."""
-    generator = Generator(1, 1.0)
-    generator.make(Number())
-    return True if isinstance(node, Boolean) else generator.make(node, name)
+    if isinstance(node, Text) and name in KINDS:
+        return "fr.health.samuC" if name == "owner" else f"fr.health.samuC.{KINDS[name]}2"
+    return True if isinstance(node, Boolean) else make_value(node, 1001)
+
+
+def make_value(node: Node, serial: int) -> Any:
+    """Return a valid value, which differs for each `serial` where the field leaves a choice."""
+    if isinstance(node, Number):
+        return serial if node.integer else serial + 0.5
+    if not isinstance(node, Text):
+        return False
+    if node.codes:
+        return node.codes[0]
+    if node.date_time:
+        return (datetime.fromisoformat(SENT) - timedelta(minutes=serial)).isoformat()
+    return example_of(node.pattern) if node.pattern else f"t{serial}x"
 
 
 def make_least(node: Node, name: str, way: FieldPath | None, value: Any) -> Any:

@@ -13,13 +13,10 @@ from typing import Any, NamedTuple
 import orjson
 
 from admin.models.fields import Field, Models
-from router.conversions.context import FieldPath
-from router.conversions.convert import PIVOT, TO_FIRE, TO_HEALTH, Conversion, Side
-from router.conversions.crossing import BY_ROOT
-from router.conversions.rules import Line, walk
-from tests.unit.router.conversions.generating import FIRE, as_path, find_node
-from tests.unit.router.conversions.making import SCHEMAS, pack, rules
-from tests.unit.router.conversions.probing import (
+from docs.tables.conversions.messages import FIRE
+from docs.tables.conversions.packs import SCHEMAS, pack, rules
+from docs.tables.conversions.paths import as_path, find_node
+from docs.tables.conversions.probing import (
     Probe,
     list_fields,
     locate,
@@ -27,6 +24,10 @@ from tests.unit.router.conversions.probing import (
     make_least,
     probe,
 )
+from router.conversions.context import FieldPath
+from router.conversions.convert import PIVOT, TO_FIRE, TO_HEALTH, Conversion, Side
+from router.conversions.crossing import BY_ROOT
+from router.conversions.rules import Line, walk
 from validators import Pack
 from validators.model import Node, Text
 

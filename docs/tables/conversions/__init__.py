@@ -1,0 +1,1 @@
+"""Finds out which values each conversion changes, by converting messages made for that purpose."""
