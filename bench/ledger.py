@@ -77,14 +77,6 @@ class LedgerResult(Struct, frozen=True, kw_only=True):
         """Whether no guarantee was violated."""
         return not self.faults
 
-    @property
-    def in_order(self) -> bool:
-        """Whether no message was overtaken, with or without the duplicate flag.
-
-        Use this check for runs in which no fault is injected.
-        """
-        return not (self.disorder or self.marked_disorder)
-
 
 FAULTS: Final = (
     "lost",

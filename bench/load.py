@@ -2,7 +2,7 @@
 
     with LoadRun(target, ring(clients), folder, rate=1000) as load:
         load.start()
-        load.wait_confirmed(2000)
+        load.wait_received(2000)
         ...kill, restart, wait...
         result = load.finish(hub.is_idle)
     assert result.ok, result.faults
@@ -268,25 +268,12 @@ class LoadRun:
             ),
         )
 
-    def wait_confirmed(self, count: int, seconds: float = 60.0) -> None:
-        """Wait until `count` publishes are confirmed.
-
-        Raises LoadError after `seconds` without progress.
-        """
-        self._wait_count(
-            "no publish was confirmed", lambda: self.progress().confirmed, count, seconds
-        )
-
     def wait_received(self, count: int, seconds: float = 60.0) -> None:
         """Wait until `count` messages and reports have been read.
 
         Raises LoadError after `seconds` without progress.
         """
-        self._wait_count("no message arrived", lambda: self.progress().arrived, count, seconds)
-
-    def wait_more(self, count: int, seconds: float = 60.0) -> None:
-        """Like `wait_received`, but count only the messages and reports read from now on."""
-        self.wait_received(self.progress().arrived + count, seconds)
+        self.wait_count("no message arrived", lambda: self.progress().arrived, count, seconds)
 
     # ---- the end ---------------------------------------------------------------------------------
 
@@ -376,9 +363,10 @@ class LoadRun:
         process.check()
         return process.counts
 
-    def _wait_count(
+    def wait_count(
         self, what: str, counted: Callable[[], int], wanted: int, seconds: float
     ) -> None:
+        """Wait until `counted` reaches `wanted`. Raises LoadError if it stalls for `seconds`."""
         while (seen := counted()) < wanted:
             self._wait(f"after {seen} of {wanted}, {what}", lambda: counted() > seen, seconds)
 

@@ -9,15 +9,13 @@ or by two commands at once.
 import json
 import shutil
 import signal
-import urllib.error
-import urllib.parse
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Final, Self
 
-from deploy.local import broker_files, formation, maintenance, processes
+from deploy.local import broker_files, formation, processes
 from deploy.local.access import Access
 from deploy.local.balancer import Balancer
 from deploy.local.broker_command import VARIABLE, find_broker
@@ -142,7 +140,7 @@ class LocalCluster(Access):
 
     Nothing is started, written or read before `up`. Methods block, so none may be called on an
     event loop. All raise LocalClusterError and BrokerNotFound. The cluster's parts are `nodes`,
-    `balancer` and `network`; the last two may be None.
+    `epmds`, `balancer` and `network`; the last two may be None.
     """
 
     def __init__(
@@ -164,6 +162,7 @@ class LocalCluster(Access):
             self.layout, self.ports, self.folder, self._tag, self._secrets, certificates
         )
         self.nodes = self._parts.nodes
+        self.epmds = self._parts.epmds
         self.balancer = self._parts.balancer
         self.network = self._parts.network
 
@@ -209,7 +208,7 @@ class LocalCluster(Access):
     # ---- the whole -------------------------------------------------------------------------------
 
     def up(self) -> None:
-        """Start or repair every part that is down, frozen, drained or cut off.
+        """Start or repair every part that is down, frozen or cut off.
 
         If a configuration file has changed, the whole cluster is restarted. Return when all parts
         serve. Raises DataOfAnotherVersion.
@@ -228,7 +227,7 @@ class LocalCluster(Access):
             self._ensure_network()
             if any([part.install() for part in self._parts.served]):
                 self._stop_all()
-            for epmd in self._parts.epmds:
+            for epmd in self.epmds:
                 epmd.ensure_up()
             for node in self.nodes:
                 node.sigcont()  # A frozen node cannot register with epmd.
@@ -266,9 +265,7 @@ class LocalCluster(Access):
 
     def status(self) -> ClusterStatus:
         """Return the cluster's current state, without waiting for it to come up."""
-        machines = {
-            part.name: part.processes() for part in (*self._parts.served, *self._parts.epmds)
-        }
+        machines = {part.name: part.processes() for part in (*self._parts.served, *self.epmds)}
         pids = {name: found[0].pid for name, found in machines.items() if found}
         serving = len(pids) == len(machines) and all(part.serves() for part in self._parts.served)
         behind = self.balancer.servers() if self.balancer else {}
@@ -278,11 +275,6 @@ class LocalCluster(Access):
     def pids(self) -> list[int]:
         """Return the pid of every process of the cluster, including helpers and tools."""
         return [found.pid for found in processes.find(self._tag)]
-
-    def kill9_epmd(self) -> None:
-        """Kill every epmd with SIGKILL; `up` restarts them."""
-        for epmd in self._parts.epmds:
-            epmd.kill9()
 
     def ctl(self, *arguments: str) -> str:
         """Run rabbitmqctl on the first node, and return its output.
@@ -327,30 +319,6 @@ class LocalCluster(Access):
         raise LocalClusterError(
             f"{self.name} has no node {which!r}: {', '.join(node.name for node in self.nodes)}"
         )
-
-    def leader(self, vhost: str, queue: str) -> Node:
-        """Return the leader of a quorum queue or stream, as the first node to answer names it."""
-        path = "/".join(urllib.parse.quote(part, safe="") for part in (vhost, queue))
-        for node in self.nodes:
-            try:
-                found = node.api(f"queues/{path}")
-                # For a stream, the API names the leader "node".
-                return self.node(found.get("leader") or found["node"])
-            except (urllib.error.URLError, OSError, ValueError, KeyError):
-                continue
-        raise LocalClusterError(
-            f"no node of {self.name} names the leader of {queue}: run `hubex local status`"
-        )
-
-    def drain(self, node: Node) -> None:
-        """Take a node out of service, unless a queue would then lose its majority."""
-        with self._locked():
-            maintenance.drain(node, self.nodes)
-
-    def revive(self, node: Node) -> None:
-        """Take a node back into service."""
-        with self._locked():
-            maintenance.revive(node)
 
     # ---- inside ----------------------------------------------------------------------------------
 

@@ -10,7 +10,7 @@ import time
 from collections.abc import Sequence
 from typing import Final
 
-from deploy.local import maintenance, processes
+from deploy.local import processes
 from deploy.local.node import Node
 from deploy.local.processes import LocalClusterError
 
@@ -52,7 +52,6 @@ def _all_serve(nodes: Sequence[Node], join: Node | None = None) -> None:
     """
     for _ in range(2):
         for node in nodes:
-            maintenance.stop_if_drained(node)
             if join:  # also at the second try: the first may have joined, and its data are deleted
                 _forget(node, join)
             node.start(join.name if join else "")

@@ -277,17 +277,11 @@ class Node(Service):
                 broker_files.peers_conf(peers) if peers else "",
             )
         data.mkdir(exist_ok=True)
-        self.drained_mark.unlink(missing_ok=True)
         wait_free((self.address, port) for port in self.ports.of_node)
         environment = {**self._environment, processes.ROLE: self.name}
         log = self.folder / "log" / "console.log"
         command = [*self._enter, *find_broker().command("rabbitmq-server")]
         processes.spawn(command, environment, folder=self.folder, log=log)
-
-    @property
-    def drained_mark(self) -> Path:
-        """The file that exists while the node is drained. A restart removes it."""
-        return self.folder / "data" / "drained"
 
     @property
     def _whole_mark(self) -> Path:

@@ -191,10 +191,6 @@ class Service(ABC):
         if not wait_gone(found, self._tag, self.stop_seconds):
             self.kill9()
 
-    def sigstop(self) -> None:
-        """Freeze the service: the kernel still accepts its connections, but nothing answers."""
-        self.signal(signal.SIGSTOP)
-
     def sigcont(self) -> None:
         self.signal(signal.SIGCONT)
 

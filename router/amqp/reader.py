@@ -63,10 +63,6 @@ RAW_HEADER: Final = "raw"
 _RAW_ENTRY: Final = b"%c%bx" % (len(RAW_HEADER), RAW_HEADER.encode("ascii"))
 
 
-WRAPPING_BYTES: Final = 6 + len(_RAW_ENTRY) + 4
-"""The number of bytes that `wrap_properties` adds to a content header."""
-
-
 def wrap_properties(frame: bytes) -> bytes:
     """Wrap the raw properties of a content header frame in a single header, `RAW_HEADER`.
 

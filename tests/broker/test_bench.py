@@ -12,6 +12,7 @@ from bench.scaling import measure_scaling
 from deploy.local import LocalCluster
 from router.directory.file import read_directory_file
 from router.settings.pack_folders import pack_folders
+from tests.support.bench_load import is_in_order
 from tests.support.scale import Scale
 
 pytestmark = pytest.mark.long
@@ -43,7 +44,7 @@ def test_the_benchmark_drains_the_same_backlog_through_the_router_and_a_shovel(
             verdict.published == verdict.confirmed == verdict.delivered == MESSAGES
             and verdict.reported == 0
         )
-        assert verdict.in_order and verdict.marked_duplicates == verdict.resent == 0
+        assert is_in_order(verdict) and verdict.marked_duplicates == verdict.resent == 0
         # Between the markers lie all messages, the markers themselves and what was left of the
         # run-up.
         assert (
@@ -75,7 +76,7 @@ def test_a_fixed_rate_benchmark_measures_latency_for_json_xml_and_error_reports(
     result = Bench(cluster, tmp_path, options, lambda *what: told.append(what)).run(lambda _: None)
     (each,) = result.rounds
     verdict = each.verdict
-    assert result.faults == () and verdict.in_order
+    assert result.faults == () and is_in_order(verdict)
     assert 300 <= verdict.published == verdict.confirmed == verdict.delivered + verdict.reported
     assert set(each.latencies) == {"json", "xml", REPORT}
     assert result.body_bytes_mean > 3500 and each.ready_seconds > 0
@@ -117,7 +118,9 @@ def test_each_forwarder_in_the_comparison_benchmark_delivers_the_same_messages(
         )
         assert all(size > 10e6 for size in each.workers_rss_bytes)
         assert len(each.workers_rss_bytes) == 2
-    assert chosen[0] == NULL and result.rounds[0].verdict.in_order, "the null forwarder keeps order"
+    assert chosen[0] == NULL and is_in_order(result.rounds[0].verdict), (
+        "the null forwarder keeps order"
+    )
 
 
 def test_the_scaling_sweep_loads_separate_limited_routers_with_both_kinds_of_traffic(
@@ -130,6 +133,6 @@ def test_the_scaling_sweep_loads_separate_limited_routers_with_both_kinds_of_tra
     assert found.faults == () and len(found.results) == 2
     for result in found.results:
         (each,) = result.rounds
-        assert each.verdict.delivered == result.options.messages and each.verdict.in_order
+        assert each.verdict.delivered == result.options.messages and is_in_order(each.verdict)
         assert len(each.workers_cpu_seconds) == 2
         assert all(0 < used < 0.1 * each.seconds for used in each.workers_cpu_seconds)

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from bench.procstat import tree
 from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES
 from router.core.directory.clients import Client, Format
+from tests.support.bench_load import is_in_order
 from tests.support.hub import A2, PARTNER, TWIN, A, Hub
 from tests.support.load import Load
 from tests.support.party import Party
@@ -71,7 +72,7 @@ def test_adding_and_removing_a_client_under_traffic_needs_no_restart_and_loses_n
         ] == last_messages
         assert queue in hub.dispatch_queues(), "a former client keeps its queue for a day"
     verdict = of_resident.verdict()
-    assert verdict.ok and verdict.in_order and verdict.marked_duplicates == 0, verdict
+    assert verdict.ok and is_in_order(verdict) and verdict.marked_duplicates == 0, verdict
     assert verdict.delivered == verdict.confirmed > 0
     assert processes_of(hub) == processes
     assert hub.stop() == 0 and hub.waiting() == {}

@@ -13,6 +13,7 @@ import pytest
 
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
+from tests.support.bench_load import is_in_order
 from tests.support.hub import A2, FENCE, A, Hub, S, removed_afterwards, wait_until
 from tests.support.load import Load
 from tests.support.messages import encoded
@@ -348,7 +349,7 @@ def test_stopping_and_restarting_the_hub_under_load_loses_no_message(
         assert (verdict.delivered, verdict.reported) == (load.confirmed, 0), verdict
         if signals == 1:
             assert code == 0, hub.tail()
-            assert verdict.in_order and verdict.marked_duplicates == 0, verdict
+            assert is_in_order(verdict) and verdict.marked_duplicates == 0, verdict
         hub.quiet(a, *(hub.party(sender) for sender in SENDERS))
         assert hub.stop() == 0
         assert hub.waiting() == {} and hub.clear() == {}

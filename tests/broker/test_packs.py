@@ -14,6 +14,7 @@ import pytest
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
 from router.settings.pack_folders import shipped_packs
+from tests.support.bench_load import is_in_order
 from tests.support.hub import A2, A, B, Hub, removed_afterwards, wait_until
 from tests.support.load import Load
 from tests.support.messages import Body, inner, to_the_second
@@ -89,7 +90,7 @@ def test_model_packs_are_replaced_under_load_and_a_broken_set_is_rejected(
             before = load.confirmed
             wait_until("more load", lambda: load.confirmed >= before + 50)
         verdict = load.verdict()
-        assert verdict.ok and verdict.in_order, verdict
+        assert verdict.ok and is_in_order(verdict), verdict
         assert (verdict.delivered, verdict.reported, verdict.marked_duplicates) == (
             load.confirmed,
             0,

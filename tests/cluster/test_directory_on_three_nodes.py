@@ -13,6 +13,7 @@ from router import names
 from router.core.directory.clients import Client
 from tests.support.hub import Hub, wait_until
 from tests.support.listening import free_port
+from tests.support.local_cluster import leader_of
 from tests.support.messages import encoded
 from tests.support.party import Party
 
@@ -97,7 +98,7 @@ def test_no_directory_change_is_lost_and_a_router_starts_when_the_stream_leader_
     added = [f"fr.health.node.then{number}" for number in range(3)]
     with replica(three, tmp_path / "early") as early:
         early.start()
-        leader = three.leader(operator.bench.config.hub.vhost, names.DIRECTORY)
+        leader = leader_of(three, operator.bench.config.hub.vhost, names.DIRECTORY)
         killer = threading.Timer(KILLED_AFTER_SECONDS, leader.kill9)
         killer.start()
         for client_id in added:

@@ -20,6 +20,7 @@ from tests.support.amqp import Closed, Lost
 from tests.support.clock import Clock
 from tests.support.conversions import SAMPLES, holding
 from tests.support.hub import MIB, Hub
+from tests.support.local_cluster import leader_of
 from tests.support.mesh import SAMU, SDIS, linked_hubs
 from tests.support.messages import Body, in_seconds, inner
 from tests.support.needs import RABBITMQ
@@ -228,7 +229,7 @@ def test_only_unacknowledged_cases_cause_warnings_when_delivery_watch_and_nodes_
         hub.apply()
         hub.start()
         watch.start()
-        leader = three.leader(hub.bench.config.hub.vhost, EVENTS)
+        leader = leader_of(three, hub.bench.config.hub.vhost, EVENTS)
         tenth = scale(60, 1000)
         faults: dict[int, Callable[[], object]] = {
             2 * tenth: watch.kill,

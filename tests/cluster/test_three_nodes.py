@@ -15,9 +15,11 @@ from deploy.local import LocalCluster, LocalClusterError, Shape
 from deploy.local.balancer import Balancer
 from deploy.local.node import Node
 from router.settings.config import load_config
+from tests.support import maintenance
 from tests.support.amqp import Amqp, Closed, Lost, NoTls
 from tests.support.hub import A2, CLIENTS, A, Hub, S, wait_until
 from tests.support.listening import listeners
+from tests.support.local_cluster import kill9_epmd, leader_of, sigstop
 from tests.support.messages import encoded
 from tests.support.party import Party
 from tests.support.tls import context, secret_of
@@ -169,8 +171,8 @@ def test_every_queue_has_a_replica_on_each_node_and_the_net_tick_time_is_ten_sec
     three: LocalCluster, hub: Hub
 ) -> None:
     names = {node.name for node in three.nodes}
-    assert three.leader(VHOST, "hub.parked") is leaders(three)["hub.parked"]
-    assert three.leaders(VHOST)["hub.parked"] == three.leader(VHOST, "hub.parked").name
+    assert leader_of(three, VHOST, "hub.parked") is leaders(three)["hub.parked"]
+    assert three.leaders(VHOST)["hub.parked"] == leader_of(three, VHOST, "hub.parked").name
     for queue in (
         *three.nodes[0].api(f"queues/{VHOST}"),
         three.nodes[0].api(f"queues/{VHOST}-hub/hub.directory"),
@@ -211,8 +213,8 @@ def test_messages_still_arrive_when_the_inbox_leader_dies_during_the_first_publi
                 arrives(recipient, payload)
             assert direct.metric("hubex_messages_parked_total") == 0
         assert direct.stop() == 0
-    living.sigstop()
-    three.kill9_epmd()
+    sigstop(living)
+    kill9_epmd(three)
     balancer.kill9()
     assert not three.status().serving
     hub.start(ready=False)
@@ -246,7 +248,7 @@ def test_the_health_check_reports_a_killed_or_frozen_load_balancer_and_the_hub_r
     balancer.start()
     flows(hub)
     hub.wait_ready()
-    balancer.sigstop()
+    sigstop(balancer)
     assert balancer.servers() == {}
     wait_until(
         "it is said",
@@ -261,15 +263,15 @@ def test_a_drained_node_has_no_clients_and_no_leaders_until_it_is_revived(
 ) -> None:
     """Meanwhile, draining a second node is refused: the queues would lose their majority."""
     node = three.node("2")
-    three.drain(node)
+    maintenance.drain(node, three.nodes)
     wait_out(balancer, 2)
     flows(hub)
     assert not node.takes_amqp()
     wait_until("it leads nothing", lambda: not {node, None}.intersection(leaders(three).values()))
     with pytest.raises(LocalClusterError, match=f"lose their majority: start {node.name} first"):
-        three.drain(three.node("3"))
+        maintenance.drain(three.node("3"), three.nodes)
     assert three.node("3").takes_amqp()
-    three.revive(node)
+    maintenance.revive(node)
     wait_until("it is in", balancer.serves)
     wait_until("it leads its share", lambda: node in leaders(three).values())
     flows(hub)

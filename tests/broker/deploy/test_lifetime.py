@@ -17,6 +17,7 @@ import pytest
 from deploy.local import LocalCluster, LocalClusterError, temporary_cluster
 from deploy.local.ports import free_base_port
 from tests.support.listening import listeners
+from tests.support.local_cluster import kill9_epmd, sigstop
 from tests.support.needs import RABBITMQ
 from tests.support.waiting import wait_until
 
@@ -56,7 +57,7 @@ def fresh(tmp_path: Path) -> Iterator[LocalCluster]:
 def test_local_up_restarts_a_killed_epmd_without_restarting_the_node(own: LocalCluster) -> None:
     own.up()
     node = own.status().pids["hubex@127.0.0.1"]
-    own.kill9_epmd()
+    kill9_epmd(own)
     assert not own.status().serving
     own.up()
     assert own.status().serving
@@ -66,7 +67,7 @@ def test_local_up_restarts_a_killed_epmd_without_restarting_the_node(own: LocalC
 
 def test_local_up_resumes_a_node_frozen_by_sigstop(own: LocalCluster) -> None:
     own.up()
-    own.nodes[0].sigstop()
+    sigstop(own.nodes[0])
     assert not own.status().serving
     own.up()
     assert own.status().serving

@@ -35,6 +35,7 @@ from tests.support.hub import (
     started,
     wait_until,
 )
+from tests.support.local_cluster import sigstop
 from tests.support.messages import ODD_TIMES, encoded, forms_of_the_sample, message
 from tests.support.shell import in_process
 from tests.support.waiting import PATIENCE_SECONDS
@@ -276,7 +277,7 @@ def test_the_recv_command_exits_cleanly_on_ctrl_c(hub: Hub) -> None:
 def test_the_recv_command_exits_on_ctrl_c_even_when_the_broker_hangs(hub: Hub) -> None:
     with started("recv", "--as", A, "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
-        hub.cluster.nodes[0].sigstop()
+        sigstop(hub.cluster.nodes[0])
         try:
             process.send_signal(signal.SIGINT)
             out, said = process.communicate(timeout=PATIENCE_SECONDS)

@@ -18,6 +18,7 @@ from deploy.local import LocalCluster
 from deploy.local.hubex_process import HubexProcess
 from router.core.publishing.outcomes import Failure
 from router.names import DEAD_SHARD
+from tests.support.bench_load import wait_more
 from tests.support.hub import Hub
 from tests.support.loss import broken
 from tests.support.needs import RABBITMQ_4_3
@@ -96,7 +97,7 @@ def test_a_worker_resubscribes_without_loss_after_the_broker_cancels_its_consume
         wait_broken(router, Failure.CONSUMER_CANCELLED, WORKERS)
         # Until it is there again, subscribing to it closes a channel.
         wait_broken(router, Failure.CHANNEL_CLOSED)
-        load.wait_more(MESSAGES)
+        wait_more(load, MESSAGES)
         assert router.gauge("hubex_possible_duplicates_total") == (0.0,), (
             "no other queue was touched"
         )
@@ -105,7 +106,7 @@ def test_a_worker_resubscribes_without_loss_after_the_broker_cancels_its_consume
         # being made.
         hub.bench.apply()
         assert wait_until(consumed, PATIENCE_SECONDS), "it is consumed again"
-        load.wait_more(MESSAGES)
+        wait_more(load, MESSAGES)
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
@@ -129,7 +130,7 @@ def test_a_worker_cut_off_for_longer_than_the_consumer_timeout_is_not_cancelled_
         with cut(under_test):
             # More than twice the timeout, which must not fire: there is no event to wait for.
             time.sleep(7)
-        load.wait_more(MESSAGES)
+        wait_more(load, MESSAGES)
         verdict = load.finish(hub.idle)
         assert broken(under_test.running, Failure.CONSUMER_CANCELLED) == 0
     assert verdict.ok, verdict.faults
@@ -158,7 +159,7 @@ def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(
         with cut(under_test):
             assert wait_until(lambda: taken_back(hub) > before, PATIENCE_SECONDS)
         wait_broken(router, failure, failed + 1)
-        load.wait_more(MESSAGES)
+        wait_more(load, MESSAGES)
         assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
@@ -184,7 +185,7 @@ def test_a_worker_reconnects_without_loss_after_a_missed_heartbeat(
             wait_broken(router, Failure.HEARTBEAT_MISSED, WORKERS)
             assert not router.ready()
         router.wait_ready(PATIENCE_SECONDS)
-        load.wait_more(MESSAGES)
+        wait_more(load, MESSAGES)
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults

@@ -14,6 +14,7 @@ import pytest
 
 from bench.load import LoadRun, wait_idle
 from deploy.local.hubex_process import HubexProcess
+from tests.support.bench_load import wait_confirmed, wait_more
 from tests.support.hub import Hub
 from tests.support.loss import kill9, workers_of
 from tests.support.relay import Relay
@@ -79,7 +80,7 @@ class Run:
             "new workers are ready",
             lambda: len(set(workers_of(self._router)) - killed) == 2 and self._router.ready(),
         )
-        self.load.wait_more(MESSAGES)
+        wait_more(self.load, MESSAGES)
 
 
 @contextmanager
@@ -89,7 +90,7 @@ def running(hub: Hub, sabotage: str = "") -> Iterator[Run]:
         hub.config = hub.bench.variant("relayed", broker={"port": relay.port})
         load.start()
         # The router begins with a backlog, so a worker holds several messages of one client.
-        load.wait_confirmed(MESSAGES)
+        wait_confirmed(load, MESSAGES)
         with hub.run(sabotage) as router:
             router.wait_ready()
             load.wait_received(load.progress().confirmed + MESSAGES)

@@ -8,6 +8,7 @@ from admin.topology.file import apply
 from bench.procstat import tree
 from router.directory.file import write_directory
 from router.settings.config import load_config
+from tests.support.bench_load import wait_confirmed, wait_more
 from tests.support.hub import Hub
 from tests.support.scale import Scale
 
@@ -34,12 +35,12 @@ def test_removing_clients_under_load_loses_none_of_their_confirmed_messages(
         # The router stands still meanwhile, so that their last messages are still queued when they
         # have gone.
         send(signal.SIGSTOP)
-        load.wait_confirmed(load.progress().confirmed + int(RATE))
+        wait_confirmed(load, load.progress().confirmed + int(RATE))
         write_directory(config.directory.file, stay)
         applied = apply(config, hub.bench.api, force=True, say=lambda _: None)
         send(signal.SIGCONT)
         assert applied.kept == ()
-        load.wait_more(int(RATE))
+        wait_more(load, int(RATE))
         load.stop_sending(1.0)  # those who left would try for ever
         # They come back, and read what they were told of their last messages.
         write_directory(config.directory.file, hub.clients)

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Callable
 
+from tests.support.bench_load import is_in_order, wait_confirmed
 from tests.support.hub import MIB, Hub
 from tests.support.log_lines import plain
 from tests.support.loss import wait_even_shares
@@ -21,11 +22,11 @@ def test_two_workers_under_load_keep_the_message_order_of_each_client(
         router.wait_ready()
         wait_even_shares(hub, 2)
         load.start()
-        load.wait_confirmed(count)
+        wait_confirmed(load, count)
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
-    assert verdict.in_order
+    assert is_in_order(verdict)
     assert verdict.confirmed == verdict.delivered + verdict.reported == count
     assert verdict.reported == verdict.reports_by_code.get(300, 0) + sum(
         verdict.reports_by_code.get(code, 0) for code in (100, 101, 102, 200, 400, 501)

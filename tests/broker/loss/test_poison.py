@@ -12,6 +12,7 @@ from router.broker.queues import DELIVERY_LIMIT
 from router.core.directory.clients import Client
 from router.core.routing.crash_markers import POISON_CRASHES
 from tests.support.amqp import Amqp, Properties
+from tests.support.bench_load import wait_confirmed
 from tests.support.hub import A, B, Hub
 from tests.support.messages import Body, encoded, inner, message
 from tests.support.sabotage import POISON
@@ -62,7 +63,7 @@ def test_only_the_poison_messages_among_heavy_traffic_are_parked(
     with hub.load(neighbours, count=MESSAGES, rate=2000.0, read_live=False) as load:
         if before:
             load.start()
-            load.wait_confirmed(before)
+            wait_confirmed(load, before)
         with log_in(hub, killer) as amqp:
             properties = Properties(content_type="application/json", delivery_mode=2)
             for poison in poisons:

@@ -8,6 +8,7 @@ from bench.hub import make_client
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
 from router.core.protocol.overdue import Deadline, Reason
+from tests.support.bench_load import wait_confirmed
 from tests.support.conversions import SAMPLES, holding
 from tests.support.hub import MIB, Hub, removed_afterwards
 from tests.support.messages import Body, inner
@@ -98,13 +99,13 @@ def test_confirmed_messages_sharing_rules_and_vehicle_state_survive_a_power_cut_
         hub.kill()
         watch.kill()
         # At the cut, these messages are only in their dispatch queues.
-        load.wait_confirmed(load.progress().confirmed + MESSAGES)
+        wait_confirmed(load, load.progress().confirmed + MESSAGES)
         node.kill9()
         node.cut_streams_back(written_back)
         cluster.up()
         hub.start()
         watch.start()
-        load.wait_confirmed(load.progress().confirmed + MESSAGES)
+        wait_confirmed(load, load.progress().confirmed + MESSAGES)
         verdict = load.finish()
         assert verdict.ok and verdict.reported == 0, verdict
 

@@ -5,6 +5,7 @@ from collections.abc import Callable
 
 from bench.load import LoadRun
 from deploy.local.hubex_process import HubexProcess
+from tests.support.bench_load import wait_more
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.loss import kill_all, wait_even_shares
@@ -21,7 +22,7 @@ def wait_each_worker(hub: Hub, load: LoadRun, count: int, *replicas: str) -> Non
             )
             if min(settled[0], settled[1]) >= count:
                 break
-            load.wait_more(2 * count)
+            wait_more(load, 2 * count)
         else:
             raise AssertionError(f"a worker of {name} gets no messages: {settled}")
 

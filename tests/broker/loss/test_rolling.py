@@ -9,6 +9,7 @@ from admin.topology.file import apply
 from bench.hub import make_clients
 from bench.journal import RecordKind, records
 from router.directory.file import write_directory
+from tests.support.bench_load import is_in_order, wait_more
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.waiting import wait_until
@@ -34,14 +35,14 @@ def test_a_rolling_replacement_of_routers_under_load_causes_no_loss_duplicate_or
         for replica in old:
             replica.wait_ready()
         load.start()
-        load.wait_more(MESSAGES)
+        wait_more(load, MESSAGES)
         new = []
         for replica, name in zip(old, ("third", "fourth"), strict=True):
             assert replica.stop() == 0
-            load.wait_more(MESSAGES)
+            wait_more(load, MESSAGES)
             new.append(stack.enter_context(hub.replica(name)))
             new[-1].wait_ready()
-            load.wait_more(MESSAGES)
+            wait_more(load, MESSAGES)
         clients = make_clients(CLIENTS + 1)
         write_directory(hub.bench.config.directory.file, clients)
         assert apply(hub.bench.config, hub.bench.api, say=lambda _: None).operations
@@ -49,11 +50,11 @@ def test_a_rolling_replacement_of_routers_under_load_causes_no_loss_duplicate_or
             "both know",
             lambda: [versions(hub, name) for name in ("third", "fourth")] == [2 * WORKERS] * 2,
         )
-        load.wait_more(MESSAGES)
+        wait_more(load, MESSAGES)
         verdict = load.finish(hub.idle)
         assert [replica.stop() for replica in new] == [0, 0]
     assert verdict.ok, verdict.faults
-    assert verdict.in_order and verdict.marked_duplicates == 0, (
+    assert is_in_order(verdict) and verdict.marked_duplicates == 0, (
         "each was drained: nothing was redelivered"
     )
     assert (verdict.delivered, verdict.reported, verdict.parked) == (verdict.confirmed, 0, 0), (

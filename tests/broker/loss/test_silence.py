@@ -6,7 +6,9 @@ from collections.abc import Callable
 from router.broker.connection import RPC_TIMEOUT_SECONDS
 from router.core.publishing.outcomes import Failure
 from router.session.connections import PROBE_SECONDS
+from tests.support.bench_load import wait_more
 from tests.support.hub import Hub
+from tests.support.local_cluster import sigstop
 from tests.support.log_lines import plain
 from tests.support.loss import broken, readiness, wait_readiness
 from tests.support.waiting import wait_until
@@ -28,7 +30,7 @@ def test_the_hub_reconnects_and_resumes_after_the_broker_freezes(
         router.wait_ready()
         load.start()
         load.wait_received(MESSAGES)
-        hub.cluster.nodes[0].sigstop()
+        sigstop(hub.cluster.nodes[0])
         try:
             # Which of the timers ends first is the machine's affair: a confirm, the probe, the
             # heartbeat.
@@ -40,7 +42,7 @@ def test_the_hub_reconnects_and_resumes_after_the_broker_freezes(
         finally:
             hub.cluster.nodes[0].sigcont()
         wait_readiness(hub, 200, 60.0)
-        load.wait_more(MESSAGES, 90.0)
+        wait_more(load, MESSAGES, 90.0)
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
@@ -76,7 +78,7 @@ def test_the_hub_is_unready_during_a_broker_alarm_and_resumes_without_duplicates
         finally:
             hub.cluster.ctl("set_vm_memory_high_watermark", "absolute", "3GiB")
         wait_readiness(hub, 200)
-        load.wait_more(MESSAGES)
+        wait_more(load, MESSAGES)
         assert broken(router, Failure.BLOCKED) >= 1
         assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
         verdict = load.finish(hub.idle)

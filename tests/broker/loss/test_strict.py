@@ -12,6 +12,7 @@ from deploy.local.hubex_process import HubexProcess
 from router import names
 from router.core.assignment import NOBODY
 from router.core.directory.clients import Client, Format, Ordering
+from tests.support.bench_load import is_in_order, wait_confirmed, wait_more
 from tests.support.hub import A2, FENCE, TWIN, A, Hub, S
 from tests.support.log_lines import plain
 from tests.support.loss import SMALL_INBOX_MESSAGES, kill9, make_inbox_small, workers_of
@@ -66,24 +67,24 @@ def test_strict_order_is_kept_with_a_full_inbox_and_a_killed_worker(
     ):
         router.wait_ready()
         beside.start()
-        beside.wait_more(30)
+        wait_more(beside, 30)
         unlimited = make_inbox_small(hub, recipient.inbox("message"))
         load.start()
         wait_until("messages are held before the full inbox", lambda: held(router) > 1)
         before = forwarded(hub, sender)
         kill9(workers_of(router)[owner_index(hub, sender)])
         wait_until("the next worker holds them", lambda: held(router) > 1)
-        beside.wait_more(scale(100, 5000))
+        wait_more(beside, scale(100, 5000))
         assert forwarded(hub, sender) - before <= SMALL_INBOX_MESSAGES, "its inbox is full"
         unlimited()
         wait_until("what was held has gone", lambda: held(router) == 0)
-        load.wait_confirmed(load.progress().confirmed + 2 * SMALL_INBOX_MESSAGES)
+        wait_confirmed(load, load.progress().confirmed + 2 * SMALL_INBOX_MESSAGES)
         assert load.stop_sending()
         verdicts = beside.finish(hub.idle), load.finish()
         assert router.stop() == 0
     for verdict in verdicts:
         assert verdict.ok, verdict.faults
-        assert verdict.in_order
+        assert is_in_order(verdict)
     assert verdicts[0].delivered == verdicts[0].confirmed
     # A worker that finds a queue without an owner takes one message at a time from it, and then
     # holds none (router/core/publishing/waiting.py): they are parked, and their sender is told.

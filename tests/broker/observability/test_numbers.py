@@ -10,6 +10,7 @@ import pytest
 from bench.ledger import REFUSED, Ledger, LedgerResult
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
+from tests.support.bench_load import is_in_order
 from tests.support.hub import TWIN, A, Hub, S, wait_until
 from tests.support.messages import Body, encoded, inner
 from tests.support.party import Party, error_of, is_marked
@@ -105,7 +106,7 @@ class Run:
 def test_metrics_and_logs_match_the_message_counts_of_a_load_run(hub: Hub, scale: Scale) -> None:
     run = Run(hub, scale(1000, 20_000))
     verdict = run.verdict()
-    assert verdict.ok and verdict.in_order, verdict
+    assert verdict.ok and is_in_order(verdict), verdict
     codes = verdict.reports_by_code
     assert set(codes) == {INVALID, EXPIRED, NO_INBOX}
     assert verdict.delivered + sum(codes.values()) == verdict.published == verdict.confirmed

@@ -18,7 +18,10 @@ from bench.chaos.victims import victims_of
 from bench.journal import RecordKind, records
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from router.status.nodes import UNREACHED
+from tests.support import maintenance
+from tests.support.bench_load import wait_confirmed, wait_more
 from tests.support.hub import Hub
+from tests.support.local_cluster import leader_of
 from tests.support.log_lines import plain
 from tests.support.loss import wait_readiness
 from tests.support.needs import HAPROXY, RABBITMQ, need, need_namespaces
@@ -60,13 +63,13 @@ def test_killing_one_of_three_nodes_under_load_loses_and_reorders_no_message(
     with hub.run() as router, hub.load(rate=RATE, burst=BURST) as load:
         router.wait_ready()
         load.start()
-        load.wait_more(MESSAGES)
+        wait_more(load, MESSAGES)
         # The balancer has spread the connections, so this node has some of them too.
-        victim = trio.leader(hub.vhost, hub.clients[0].dispatch_queue)
+        victim = leader_of(trio, hub.vhost, hub.clients[0].dispatch_queue)
         load.publish_burst()
-        load.wait_confirmed(load.progress().confirmed + MESSAGES)
+        wait_confirmed(load, load.progress().confirmed + MESSAGES)
         victim.kill9()
-        load.wait_confirmed(load.progress().published + MESSAGES, FAILOVER_PATIENCE_SECONDS)
+        wait_confirmed(load, load.progress().published + MESSAGES, FAILOVER_PATIENCE_SECONDS)
         assert load.stop_sending(FAILOVER_PATIENCE_SECONDS), "every publish is confirmed"
         verdict = load.finish()
     assert verdict.ok and verdict.reported == 0, verdict
@@ -110,7 +113,7 @@ def test_the_hub_keeps_delivering_during_a_network_partition_and_the_health_chec
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()
-        load.wait_more(MESSAGES, FAILOVER_PATIENCE_SECONDS)
+        wait_more(load, MESSAGES, FAILOVER_PATIENCE_SECONDS)
         for other in cut_from:
             network.partition(trio.nodes[0].address, trio.nodes[other - 1].address)
         wanted = {f"{side}/node{number}" for side in ("amqp", "admin") for number in out}
@@ -130,7 +133,7 @@ def test_the_hub_keeps_delivering_during_a_network_partition_and_the_health_chec
                 "the third node leads every queue",
                 lambda: third.tool("rabbitmqctl", "eval", asked).strip() == f"['{third.name}']",
             )
-        load.wait_more(MESSAGES, FAILOVER_PATIENCE_SECONDS)
+        wait_more(load, MESSAGES, FAILOVER_PATIENCE_SECONDS)
         assert load.stop_sending(FAILOVER_PATIENCE_SECONDS), "every publish is confirmed"
         verdict = load.finish()
         assert verdict.ok, verdict.faults
@@ -157,12 +160,12 @@ def test_rolling_restarts_of_nodes_under_load_cause_no_loss_or_nack(
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()
-        load.wait_more(MESSAGES)
+        wait_more(load, MESSAGES)
         for node in trio.nodes:
-            trio.drain(node)
+            maintenance.drain(node, trio.nodes)
             node.stop()
             trio.up()
-            load.wait_more(MESSAGES, FAILOVER_PATIENCE_SECONDS)
+            wait_more(load, MESSAGES, FAILOVER_PATIENCE_SECONDS)
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
@@ -184,9 +187,9 @@ def test_the_delivery_watch_loses_no_event_while_it_restarts_and_each_node_is_ki
             load.start()
             for node in trio.nodes:
                 watch.spawn()
-                load.wait_more(MESSAGES, FAILOVER_PATIENCE_SECONDS)
+                wait_more(load, MESSAGES, FAILOVER_PATIENCE_SECONDS)
                 node.kill9()
-                load.wait_more(MESSAGES, FAILOVER_PATIENCE_SECONDS)
+                wait_more(load, MESSAGES, FAILOVER_PATIENCE_SECONDS)
                 watch.kill()
                 trio.up()
             watch.spawn()
@@ -218,7 +221,7 @@ def test_the_hub_is_unready_without_a_quorum_and_resumes_without_loss(
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()
-        load.wait_more(MESSAGES, FAILOVER_PATIENCE_SECONDS)
+        wait_more(load, MESSAGES, FAILOVER_PATIENCE_SECONDS)
         for node in trio.nodes[:2]:
             node.kill9()
         wait_readiness(hub, 503)
@@ -226,7 +229,7 @@ def test_the_hub_is_unready_without_a_quorum_and_resumes_without_loss(
         assert not router.ready()
         trio.up()
         wait_readiness(hub, 200, 90.0)
-        load.wait_more(MESSAGES, FAILOVER_PATIENCE_SECONDS)
+        wait_more(load, MESSAGES, FAILOVER_PATIENCE_SECONDS)
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults

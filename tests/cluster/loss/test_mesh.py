@@ -9,6 +9,7 @@ import pytest
 
 from bench.ledger import LedgerResult
 from router.core.directory.clients import Ordering
+from tests.support.bench_load import is_in_order
 from tests.support.hub import Hub, budget_for
 from tests.support.load import BATCH, Load
 from tests.support.mesh import FIRE, SAMU, SDIS, Mesh, linked_hubs
@@ -123,7 +124,7 @@ def test_a_full_dispatch_queue_at_the_partner_hub_loses_and_reorders_nothing(mes
     mesh.fire.start()
     verdict = load.verdict()
     print(f"{load.confirmed} messages, {waited} of them waited before the full hub")
-    assert kept(verdict) and verdict.in_order
+    assert kept(verdict) and is_in_order(verdict)
 
 
 def wait_until_full(hub: Hub) -> None:

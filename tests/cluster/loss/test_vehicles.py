@@ -23,6 +23,7 @@ from tests.support.amqp import Closed, Lost
 from tests.support.conversions import HEADER, SAMPLES, holding
 from tests.support.hub import MIB, SHARED_INPUT_QUEUES, Hub
 from tests.support.listening import free_port
+from tests.support.local_cluster import leader_of
 from tests.support.messages import Body, encoded, inner
 from tests.support.party import Party, error_of
 from tests.support.scale import Scale
@@ -174,7 +175,7 @@ def test_each_recipient_ends_with_the_last_status_of_each_vehicle_despite_crashe
     faults: dict[int, Callable[[], object]] = {
         total * 2 // 10: kill_a_worker,
         total * 4 // 10: lambda: replica.start(ready=False),
-        total * 6 // 10: lambda: three.leader(HEALTH, names.CASES).kill9(),
+        total * 6 // 10: lambda: leader_of(three, HEALTH, names.CASES).kill9(),
         total * 8 // 10: kill_a_worker,
     }
     samus, sdis = [hub.party(client.id) for client in SAMUS], hub.party(SDIS.id)

@@ -8,6 +8,7 @@ import pytest
 
 from bench import ledger as module
 from bench.ledger import EXAMPLES_MAX, FAULTS, REFUSED, Ledger, LedgerResult
+from tests.support.bench_load import is_in_order
 
 A, B = "fr.health.a", "fr.health.b"
 INBOX, OTHER = "fr.health.z.in.message", "fr.health.y.in.message"
@@ -34,7 +35,7 @@ def test_the_loss_check_passes_when_every_message_arrives_once_and_in_order() ->
     arrive(ledger, *range(1, 11))
     verdict = ledger.verdict()
     assert (verdict.published, verdict.confirmed, verdict.delivered) == (10, 10, 10)
-    assert verdict.ok and verdict.in_order and verdict.faults == () and verdict.examples == {}
+    assert verdict.ok and is_in_order(verdict) and verdict.faults == () and verdict.examples == {}
     assert verdict.lost == verdict.reported == verdict.resent == verdict.unconfirmed == 0
 
 
@@ -201,7 +202,7 @@ def test_the_order_check_considers_only_the_first_arrival_of_each_message() -> N
     arrive(ledger, 3, 4)
     arrive(ledger, 1, marked=True)
     verdict = ledger.verdict()
-    assert verdict.disorder == verdict.marked_disorder == 0 and verdict.in_order
+    assert verdict.disorder == verdict.marked_disorder == 0 and is_in_order(verdict)
 
 
 def test_the_order_check_counts_each_overtaken_message_once() -> None:
@@ -219,7 +220,7 @@ def test_the_order_check_tolerates_and_counts_a_late_message_with_the_duplicate_
     arrive(ledger, 2, marked=True)
     verdict = ledger.verdict()
     assert verdict.ok and (verdict.disorder, verdict.marked_disorder) == (0, 1)
-    assert not verdict.in_order
+    assert not is_in_order(verdict)
 
 
 def test_the_redelivered_flag_excuses_a_late_arrival_but_not_a_duplicate_in_the_loss_check() -> (
@@ -253,7 +254,7 @@ def test_the_order_check_is_separate_for_each_client_and_inbox() -> None:
         (A, 1, INBOX), (B, 1, INBOX), (A, 3, INBOX), (B, 3, INBOX), (B, 2, OTHER), (A, 2, OTHER),
     ):  # fmt: skip
         ledger.received(client, number, False, inbox)
-    assert ledger.verdict().ok and ledger.verdict().in_order
+    assert ledger.verdict().ok and is_in_order(ledger.verdict())
 
 
 def test_the_order_check_counts_reordered_refusals_separately_without_failing() -> None:
@@ -262,7 +263,7 @@ def test_the_order_check_counts_reordered_refusals_separately_without_failing() 
     ledger.reported(A, 3, 300, marked=False)
     ledger.reported(A, 2, 501, marked=False)
     verdict = ledger.verdict()
-    assert verdict.ok and verdict.in_order and verdict.refused_disorder == 1
+    assert verdict.ok and is_in_order(verdict) and verdict.refused_disorder == 1
 
 
 def test_the_order_check_ignores_dead_letter_reports() -> None:

@@ -12,12 +12,13 @@ from pathlib import Path
 
 import pytest
 
-from deploy.local import LocalCluster, LocalClusterError, maintenance, processes
+from deploy.local import LocalCluster, LocalClusterError, processes
 from deploy.local.access import settings_toml
 from deploy.local.layout import Layout, Shape
 from deploy.local.node import Node
 from deploy.local.ports import BLOCK, LOWEST, free_base_port, is_port_taken
 from router.settings.config import load_config
+from tests.support import maintenance
 
 
 @pytest.mark.parametrize("address", ["0.0.0.0", "192.168.1.1", "::1", "localhost"])
@@ -35,7 +36,7 @@ def test_a_local_cluster_name_must_be_a_plain_folder_name(name: str, tmp_path: P
 def test_draining_a_stopped_local_node_is_refused(tmp_path: Path) -> None:
     cluster = LocalCluster(tmp_path, base_port=20_000)
     with pytest.raises(LocalClusterError, match="out of service already"):
-        cluster.drain(cluster.nodes[0])
+        maintenance.drain(cluster.nodes[0], cluster.nodes)
 
 
 @pytest.mark.parametrize("failures", [0, maintenance.DRAIN_TRIES - 1, maintenance.DRAIN_TRIES])
@@ -43,7 +44,6 @@ def test_a_failed_node_drain_is_retried_a_limited_number_of_times(
     failures: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node = LocalCluster(tmp_path, base_port=20_000).nodes[0]
-    (node.folder / "data").mkdir(parents=True)
     asked: list[str] = []
 
     def tool(_: Node, name: str, what: str, *more: str) -> str:

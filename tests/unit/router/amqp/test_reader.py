@@ -10,10 +10,10 @@ from pamqp.body import ContentBody
 from pamqp.commands import Basic, Channel, Connection
 
 from router.amqp.reader import (
+    _RAW_ENTRY,
     HEARTBEAT_FRAME,
     RAW_HEADER,
     SLACK_BYTES,
-    WRAPPING_BYTES,
     Blocked,
     Closed,
     Event,
@@ -23,6 +23,9 @@ from router.amqp.reader import (
 from router.errors import FrameError
 from tests.unit.router.amqp import wire
 from tests.unit.router.amqp.wire import BODY_MAX_BYTES, COLD, CONSUMING, FRAME_MAX_BYTES, PUBLISHING
+
+WRAPPING_BYTES = 6 + len(_RAW_ENTRY) + 4
+"""The number of bytes that `wrap_properties` adds to a content header."""
 
 STEPS = wire.conversation()
 STREAM = b"".join(data for data, _, _ in STEPS)

@@ -40,7 +40,6 @@ def drain(node: Node, nodes: Sequence[Node]) -> None:
         node.tool(
             "rabbitmq-upgrade", "await_online_quorum_plus_one", "--timeout", str(CATCH_UP_SECONDS)
         )
-    node.drained_mark.touch()
     for tries_left in reversed(range(DRAIN_TRIES)):
         try:
             node.tool("rabbitmq-upgrade", "drain")
@@ -55,24 +54,15 @@ def revive(node: Node) -> None:
 
     Raises LocalClusterError.
     """
-    stop_if_drained(node)
+    # `rabbitmq-upgrade revive` needs no restart, but under load it leaves queues without a running
+    # member (on 3.10.8).
+    node.stop()
     node.start()
     if not node.wait_serving():
         raise LocalClusterError(
             f"{node.name} does not serve after its maintenance: see {node.folder / 'log'}"
         )
     rebalance(node)
-
-
-def stop_if_drained(node: Node) -> None:
-    """Stop a drained node, so that its next start ends the maintenance.
-
-    `rabbitmq-upgrade revive` needs no restart, but under load it leaves queues without a running
-    member (on 3.10.8).
-    """
-    if node.drained_mark.exists():
-        node.stop()
-        node.drained_mark.unlink()
 
 
 def rebalance(node: Node) -> None:

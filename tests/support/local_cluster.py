@@ -1,0 +1,35 @@
+"""Injects faults into a local cluster, and finds the node to aim them at."""
+
+import signal
+import urllib.error
+import urllib.parse
+
+from deploy.local import LocalCluster, LocalClusterError
+from deploy.local.node import Node
+from deploy.local.processes import Service
+
+
+def sigstop(service: Service) -> None:
+    """Freeze a service: the kernel still accepts its connections, but nothing answers."""
+    service.signal(signal.SIGSTOP)
+
+
+def kill9_epmd(cluster: LocalCluster) -> None:
+    """Kill every epmd with SIGKILL; `up` restarts them."""
+    for epmd in cluster.epmds:
+        epmd.kill9()
+
+
+def leader_of(cluster: LocalCluster, vhost: str, queue: str) -> Node:
+    """Return the leader of a quorum queue or stream, as the first node to answer names it."""
+    path = "/".join(urllib.parse.quote(part, safe="") for part in (vhost, queue))
+    for node in cluster.nodes:
+        try:
+            found = node.api(f"queues/{path}")
+            # For a stream, the API names the leader "node".
+            return cluster.node(found.get("leader") or found["node"])
+        except (urllib.error.URLError, OSError, ValueError, KeyError):
+            continue
+    raise LocalClusterError(
+        f"no node of {cluster.name} names the leader of {queue}: run `hubex local status`"
+    )
