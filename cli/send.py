@@ -12,7 +12,7 @@ from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
 from clientlib.connect import ClientError, client_in
 from clientlib.message_file import MessageFile
-from clientlib.messages import printable
+from clientlib.messages import printable, strip_bom
 from clientlib.reconnect import Retries
 from clientlib.send import send
 from router.names import KINDS
@@ -72,7 +72,8 @@ def run(
         if fresh or to or model:
             pack = asyncio.run(_pack_of_sender(settings, client, vhost))
             now = datetime.now().astimezone()
-            body = MessageFile(body, model).addressed(pack, client, to, now, fresh=fresh)
+            message = MessageFile(strip_bom(body), model)
+            body = message.addressed(pack, client, to, now, fresh=fresh)
         sent = asyncio.run(send(settings, client, body, kind=kind, vhost=vhost, say=tell))
     name = printable(sent.distribution_id) or "a message without distributionID"
     say(f"sent {name}  key {sent.key}  confirmed in {sent.latency_ms:.1f} ms")

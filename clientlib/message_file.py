@@ -15,7 +15,6 @@ from clientlib.messages import (
     new_id,
     new_message,
     printable,
-    summary,
 )
 from clientlib.send import fresh_body, with_recipient
 from validators import Fault, Pack, Unwritable, sentence
@@ -41,8 +40,7 @@ class MessageFile(Struct, frozen=True):
             document = judge(pack, self.body, use_case_named(pack, self.model))
         except UnknownModel as error:
             raise ClientError(str(error)) from None
-        has_unreadable_envelope = document.json is None and summary(self.body).distribution_id
-        if not document.whole and not has_unreadable_envelope:
+        if not document.whole:
             identity = MessageIdentity(new_id(sender, str(uuid4())), sender, now)
             return _in_envelope(pack, document, identity, recipient)
         if fresh:
@@ -73,4 +71,4 @@ def _in_envelope(
 
 def _no_use_case(pack: Pack, faults: Sequence[Fault]) -> ClientError:
     reason = printable(sentence(faults[0], locale_language()))
-    return ClientError(f"the file has no envelope, and is no use case of {pack.name}: {reason}")
+    return ClientError(f"no envelope or use case of {pack.name} can be read in the file: {reason}")

@@ -53,7 +53,14 @@ def is_alive(page: Path, link: str) -> bool:
     return target.exists() and (not anchor or anchor in anchors_in(target))
 
 
-@pytest.mark.parametrize("page", pages_with_tables(), ids=lambda page: page.name)
+def with_tier(page: Path) -> object:
+    """Leave to CI the one table that takes seconds, because it converts thousands of messages."""
+    return pytest.param(page, marks=pytest.mark.ci if page.stem == "converted-values" else ())
+
+
+@pytest.mark.parametrize(
+    "page", [with_tier(page) for page in pages_with_tables()], ids=lambda page: page.name
+)
 def test_the_committed_tables_of_a_page_are_what_the_code_gives(page: Path) -> None:
     committed = page.read_text("utf-8")
     is_current = renew(committed) == committed
