@@ -20,7 +20,7 @@ from cli.parts.fail import fail, failing, tell, when_terminated
 from cli.parts.models import models_of
 from cli.parts.settings import NO_CONFIGURATION, ConfigFile, is_configured, settings_of
 from cli.parts.terminal import say
-from clientlib.language import translate
+from clientlib.language import locale_language
 from clientlib.messages import printable
 
 if TYPE_CHECKING:
@@ -32,13 +32,6 @@ SIGNS: Final = {
     "sans contrôle visuel": "ok  ",
     "non conforme": "FAIL",
     "incomplet": "--  ",
-}
-ENGLISH_VERDICTS: Final = {
-    "conforme": "passed",
-    "avec réserves": "with reservations",
-    "sans contrôle visuel": "nobody has looked",
-    "non conforme": "failed",
-    "incomplet": "not finished",
 }
 INVITATION_SECONDS: Final = 86_400
 LATE_SECONDS: Final = 1.0
@@ -217,8 +210,9 @@ def run(
 
 
 def _name_verdict(verdict: str) -> str:
-    """Return a verdict's French name, which the reports use, and in English also its meaning."""
-    return translate(verdict, f"{verdict} ({ENGLISH_VERDICTS[verdict]})")
+    from web.sandbox.recette.report import name_verdict
+
+    return name_verdict(verdict, locale_language())
 
 
 def _write_reports(remote: "Remote", runs: str, folder: Path | None) -> dict[str, Any]:

@@ -26,6 +26,7 @@ from tests.support.pages import Guest
 from tests.support.recette import PACK, write_public_book
 from web.sandbox import stories
 from web.sandbox.recette.book import own_book
+from web.sandbox.recette.report import name_verdict
 
 HEALTH, FIRE, SMUR = "recette", "recette-fire", "recette-smur"
 OWN, IN_JSON, IN_XML, BY_HAND, BY_PAGE = (
@@ -78,10 +79,11 @@ def ended(running: subprocess.Popen[str], folder: Path) -> tuple[int, str, dict[
         counts["non conforme"],
         counts["incomplet"],
     )
-    assert f'">{report["verdict"]}</b></p>' in (folder / "report.html").read_text()
+    verdict = name_verdict(report["verdict"], "en")
+    assert f'">{verdict}</b></p>' in (folder / "report.html").read_text()
     assert (running.returncode == 0) == (
         report["verdict"] == UNSEEN
-    ) and f"\n{report['verdict']} (" in said, said
+    ) and f"\n{verdict}: " in said, said
     return running.returncode, said, report
 
 

@@ -24,6 +24,13 @@ POLICY: Final = (
     f" script-src 'sha256-{b64encode(sha256(_SCRIPT.encode()).digest()).decode()}'"
 )
 """The report's Content-Security-Policy, which allows the file's inline style and script."""
+_ENGLISH_VERDICTS: Final = {
+    "conforme": "passed",
+    "avec réserves": "passed with reservations",
+    "sans contrôle visuel": "nobody has looked",
+    "non conforme": "failed",
+    "incomplet": "not finished",
+}
 _SANDBOX_FOLDER: Final = Path(__file__).parents[1]
 _TEMPLATES: Final = Environment(
     loader=FileSystemLoader([_SANDBOX_FOLDER, _SANDBOX_FOLDER.parent]),
@@ -32,6 +39,11 @@ _TEMPLATES: Final = Environment(
     trim_blocks=True,
     lstrip_blocks=True,
 )
+
+
+def name_verdict(verdict: str, lang: Lang) -> str:
+    """Return a verdict's French name, and in English also its meaning."""
+    return verdict if lang == "fr" else f"{verdict} ({_ENGLISH_VERDICTS[verdict]})"
 
 
 def title_of(report: View) -> str:
@@ -75,6 +87,7 @@ def _render(name: str, lang: Lang, **values: Any) -> str:
     return _TEMPLATES.get_template(f"recette/{name}.html").render(
         lang=lang,
         say=lambda french, english: english if lang == "en" else french,
+        name_verdict=name_verdict,
         time=_time,
         version=version("hubex"),
         script=_SCRIPT,
