@@ -78,6 +78,12 @@ class Status(Struct, frozen=True):
     The hub's refusal of a later body with the same id changes `state`, but not this.
     """
 
+    @property
+    def is_exercise(self) -> bool:
+        """Whether the message is an exercise. If its id was reused, the first delivery decides."""
+        forwards = [event for event in self.events if event.action == Action.FORWARDED]
+        return any(event.exercise for event in forwards[:1] or self.events)
+
 
 def statuses(events: Iterable[MessageEvent]) -> list[Status]:
     """Return the status of each message in `events`, ordered by the time of its first event."""

@@ -5,6 +5,7 @@ vendors who test their clients (`sandbox/`), and the public (`public/`).
 """
 
 import asyncio
+import logging
 import sqlite3
 import sys
 import time
@@ -13,7 +14,7 @@ from contextlib import asynccontextmanager
 from functools import partial
 from importlib.resources import files
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 from urllib.parse import urlsplit
 
 import uvicorn
@@ -35,6 +36,7 @@ from router.settings.pack_folders import pack_folders
 from router.settings.packs import Packs
 from router.tasks import RestartedParts, TaskScope
 from web.operators import operations
+from web.operators.counters import Counters
 from web.operators.overview import Overview
 from web.public.serving import Public, is_public
 from web.sandbox.api import client as client_api
@@ -53,7 +55,7 @@ from web.sandbox.specs.site import Site
 from web.sandbox.state import Sandbox
 from web.shared.access import Access
 from web.shared.body_limit import BodyLimit
-from web.shared.failures import log_failure, public_faults
+from web.shared.failures import divert_exception, log_failure, public_faults
 from web.shared.fairness import SWITCH_SECONDS
 from web.shared.hub import Hub
 from web.shared.login import CALLBACK, LoginRoutes
@@ -227,6 +229,7 @@ def application(config: Config) -> Starlette:
     # Each folder's handlers find their own state here, so no folder imports another audience.
     app.state.hub = Hub(parties, access)
     app.state.overview = Overview(config, monitor_of(config))
+    app.state.counters = Counters(config)
     app.state.sandbox = Sandbox(parties, history, mailboxes, robots, following, packs_by_name)
     app.state.robots = robots
     app.state.recette = recette
@@ -268,15 +271,24 @@ async def _trim_often(history: History) -> None:
         await asyncio.sleep(TRIM_SECONDS)
 
 
+def http_server(app: Starlette, host: str, port: int) -> uvicorn.Server:
+    """Return a server that never logs the text of an exception, which may quote a message."""
+    for logger in ("uvicorn.error", "asyncio"):
+        logging.getLogger(logger).addFilter(divert_exception)
+    settings = uvicorn.Config(
+        app,
+        host=host,
+        port=port,
+        timeout_graceful_shutdown=STOP_SECONDS,
+        log_level="warning",
+        access_log=False,
+        server_header=False,
+    )
+    return uvicorn.Server(settings)
+
+
 def serve(config: Config) -> None:
     """Serve until SIGTERM or SIGINT. Raises SettingsError."""
-    options: dict[str, Any] = {"log_level": "warning", "access_log": False, "server_header": False}
-    settings = uvicorn.Config(
-        application(config),
-        host=config.ihm.host,
-        port=config.ihm.port,
-        timeout_graceful_shutdown=STOP_SECONDS,
-        **options,
-    )
+    server = http_server(application(config), config.ihm.host, config.ihm.port)
     sys.setswitchinterval(SWITCH_SECONDS)
-    uvicorn.Server(settings).run()
+    server.run()

@@ -7,10 +7,15 @@ from admin.models.compare import FieldChange
 from validators import Lang
 
 _SIDES: Final = (
-    (True, True, "casse les émetteurs et les destinataires", "breaks senders and recipients"),
-    (True, False, "casse les émetteurs", "breaks senders"),
-    (False, True, "casse les destinataires", "breaks recipients"),
-    (False, False, "ne casse personne", "breaks nobody"),
+    (
+        True,
+        True,
+        "incompatible pour les émetteurs et les destinataires",
+        "breaks senders and recipients",
+    ),
+    (True, False, "incompatible pour les émetteurs", "breaks senders"),
+    (False, True, "incompatible pour les destinataires", "breaks recipients"),
+    (False, False, "compatible pour tous", "breaks nobody"),
 )
 
 

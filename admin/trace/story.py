@@ -87,6 +87,7 @@ class TracedMessage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     recipient: str = ""
     kind: str = ""
     use_case: str = ""
+    is_exercise: bool = False
     message_id: str = ""
     case_id: str = ""
     about: str = ""
@@ -154,6 +155,7 @@ def describe(status: Status) -> TracedMessage:
         recipient=subject.recipient,
         kind=subject.kind,
         use_case=subject.use_case,
+        is_exercise=status.is_exercise,
         message_id=subject.message_id,
         case_id=subject.case_id,
         about=subject.references,
@@ -355,6 +357,7 @@ def message_text(message: TracedMessage) -> str:
     )
     facts = (
         ("", f"{message.kind} {message.use_case}".strip()),
+        ("", "exercise" if message.is_exercise else ""),
         ("", parties),
         ("vhost", " > ".join(filter(None, (message.vhost, message.inbox_vhost)))),
         ("case", message.case_id),
@@ -372,7 +375,10 @@ def list_text(message: TracedMessage) -> str:
     Lines fit in 80 columns unless an id is longer.
     """
     state = message.state.partition(" (")[0]
-    about = f"{message.sender} → {message.recipient}  {message.use_case or message.kind}: {state}"
+    model = message.use_case or message.kind
+    if message.is_exercise:
+        model += " (exercise)"
+    about = f"{message.sender} → {message.recipient}  {model}: {state}"
     # The message was refused before it was decoded, so only the cause says anything about it.
     if not (message.sender or message.recipient):
         about = f"{state}: {translate_cause(message.cause)}".removesuffix(": ")

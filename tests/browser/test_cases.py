@@ -157,6 +157,64 @@ def state_when(site: Site, page: Page, message: Any, *states: tuple[str, int]) -
     return page.request.get(address).json()["state"]
 
 
+@pytest.mark.parametrize(("own", "other"), [("Actual", "Exercise"), ("Exercise", "Actual")])
+def test_an_exercise_and_a_real_case_with_one_id_keep_their_own_states_marks_and_replies(
+    site: Site, page: Page, own: str, other: str
+) -> None:
+    opening = draft(site, page, "chest-case", to=OWN)
+    cancel = draft(site, page, "chest-case", inner(opening)["createCaseHealth"]["caseId"], OWN)
+    cancel["distributionKind"] = inner(cancel)["kind"] = "Cancel"
+    for message, status in ((opening, own), (cancel, other)):
+        message["distributionStatus"] = inner(message)["status"] = status
+        marks = row(page, send(site, page, message)).locator(".exercise")
+        expect(row(page, message["distributionID"])).to_be_visible()
+        expect(marks).to_have_count(int(status == "Exercise"))
+
+    assert not state_when(site, page, opening, ("delivered", 0), ("delivered", 0))["is_cancelled"]
+    page.goto(f"{site.url}/c/{OWN}/m/{cancel['distributionID']}")
+    expect(page.locator(".timeline li")).to_have_count(1)
+    page.get_by_role("link", name="Répondre").click()
+    page.get_by_role("button", name="RS-RR", exact=True).click()
+    expect(page.locator(".tools").get_by_label("Exercice")).to_have_value(other)
+
+
+def test_an_older_version_of_a_case_that_arrives_last_does_not_give_the_heading(
+    site: Site, page: Page
+) -> None:
+    newer = draft(site, page, "chest-case")
+    older = draft(site, page, "chest-case", inner(newer)["createCaseHealth"]["caseId"])
+    inner(newer)["createCaseHealth"]["location"]["city"] = {"name": "Autreville"}
+    older["dateTimeSent"] = date_time(datetime.now(UTC) - timedelta(seconds=100))
+    first = send(site, page, newer)
+    send(site, page, older)
+
+    expect(row(page, first)).to_contain_text(re.compile("Autreville.*2.messages", re.DOTALL))
+    expect(page.locator(".timeline .delivered")).to_have_count(2)
+    expect(page.locator(".detail h1")).to_contain_text("Autreville")
+
+
+@pytest.mark.parametrize("locale", ["en-US", "de-DE"])
+def test_a_browser_that_asks_for_no_french_gets_english_until_the_visitor_chooses(
+    site: Site, browser: Browser, locale: str
+) -> None:
+    with window(browser, locale=locale) as context:
+        page = context.new_page()
+        page.goto(site.url)
+        expect(page.locator("h1")).to_have_text("Welcome")
+        page.get_by_role("button", name="Français").click()
+        expect(page.locator("h1")).to_have_text("Bienvenue")
+
+
+def test_a_failed_download_of_the_kit_says_why(site: Site, browser: Browser) -> None:
+    refusal = {"error": {"fr": "Un certificat ne peut être lu"}}
+    with window(browser, "500") as context:
+        page = enter(context, site.invite(OWN))
+        page.route("**/kit", lambda route: route.fulfill(status=500, json=refusal))
+        page.goto(f"{site.url}/c/{OWN}/demarrer")
+        page.get_by_role("link", name="Télécharger le kit").click()
+        expect(page.get_by_role("alert")).to_contain_text(refusal["error"]["fr"])
+
+
 def test_a_refused_resend_of_an_acknowledged_message_is_flagged_and_leaves_the_case_unchanged(
     site: Site, page: Page
 ) -> None:
@@ -266,7 +324,12 @@ def test_a_case_is_shown_as_overdue_until_acknowledged_while_the_overall_status_
     expect(waiting).to_contain_text("client de test")
     expect(operator.locator("#verdict.UP h1")).to_have_text("Les messages passent")
     waiting.get_by_role("link", name="en attente").click()
-    expect(operator.locator("#search table")).to_contain_text("RS-DR")
+    expect(operator.locator("#search table")).to_contain_text("RS-DR Exercice")
+    operator.go_back()
+    expect(operator.locator("#count-overdue b")).not_to_have_text(re.compile(r"^[0?]$"))
+    count = int(operator.locator("#count-overdue b").inner_text())
+    operator.locator("#count-overdue").click()
+    expect(operator.locator("#search td button")).to_have_count(count)
 
     absent = site.hub.party(ABSENT)
     absent.send(absent.message(OWN, "Ack", about=late))
@@ -328,6 +391,8 @@ def test_a_message_is_shown_before_and_after_conversion_only_to_a_user_of_both_i
         re.compile("Perdu.*Patient.*Rempli par le hub", re.DOTALL)
     )
     expect(page.locator(".case")).to_contain_text("État inconnu")  # and not the lost patient
+    expect(page.locator(".changes")).to_be_hidden()
+    expect(page.locator(".reading dd").first).to_be_in_viewport(ratio=1)
     page.locator(".conversion").evaluate("each => each.scrollIntoView()")
     look(page, "case-converted", "light")
 

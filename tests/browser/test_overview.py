@@ -86,7 +86,7 @@ def production(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) 
             site.end()
 
 
-@pytest.mark.parametrize("address", ["/api/overview", "/api/operations"])
+@pytest.mark.parametrize("address", ["/api/overview", "/api/overview/counters", "/api/operations"])
 def test_only_an_operator_can_read_the_overview_figures(production: Site, address: str) -> None:
     assert page(int(production.url.rpartition(":")[2]), address)[0] == 401
     with pytest.raises(urllib.error.HTTPError) as refused:

@@ -37,17 +37,31 @@ class CaseMessage(Struct, frozen=True):
     parties: Pair
     model: str
     envelopes: Sequence[Any] | None
+    is_exercise: bool = False
+
+    @property
+    def exchange(self) -> tuple[Pair, bool]:
+        """What the messages of one state share. An exercise may reuse the id of a real case."""
+        return self.parties, self.is_exercise
 
 
 def state_between(
-    parties: Pair, messages: Iterable[CaseMessage], now_seconds: float, packs: Sequence[Pack]
+    parties: Pair,
+    messages: Iterable[CaseMessage],
+    now_seconds: float,
+    packs: Sequence[Pack],
+    *,
+    is_exercise: bool = False,
 ) -> Case:
     """Return the state of the exchange between two parties. `messages` may be in any order.
 
-    Messages that were not delivered, or that are between other parties, are ignored.
+    Messages that were not delivered, or that are between other parties, are ignored. So are
+    exercises in a real case, and real messages in an exercise.
     """
     delivered = [
-        each for each in messages if each.parties == parties and each.envelopes is not None
+        each
+        for each in messages
+        if each.exchange == (parties, is_exercise) and each.envelopes is not None
     ]
     envelopes = [envelope for each in delivered for envelope in each.envelopes or ()]
     case = fold_case(envelopes, now_seconds, packs)

@@ -269,6 +269,7 @@ class _Fold:
                 self._read_situation(root, body)
                 self._read_place(body)
                 self._read_patients(root, body)
+                self._read_free_texts(root, body)
             case "resourcesInfo" | "resourcesInfoCisu" if self._is_cancel:
                 for resource in body.each("resource", "mobilizedResource"):
                     self._cancel_vehicle(resource)
@@ -318,6 +319,18 @@ class _Fold:
             for each in alert.each("notes"):
                 note = Note(each.text("freetext"), at=each.text("creation"))
                 self._notes["", note.at, note.text] = note
+
+    def _read_free_texts(self, root: str, body: JsonField) -> None:
+        """Keep an update's free texts as notes. In v3, nothing else can correct an address."""
+        is_update = root not in _OPENINGS or self._envelope.text("distributionKind") == "Update"
+        if not is_update:
+            return
+        # The fire service's model has a list of texts.
+        fields = body.get("location.freetext"), body.get("freetext"), *body.each("freetext")
+        for text in filter(None, (field.text() for field in fields)):
+            # A repeated text moves to the end, because it may undo a correction.
+            self._notes.pop(("", "", text), None)
+            self._notes["", "", text] = Note(text, at=self._envelope.text("dateTimeSent"))
 
     def _read_place(self, body: JsonField) -> None:
         place = self._case.place

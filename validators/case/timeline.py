@@ -80,7 +80,10 @@ def _request(request: Request, labels: Labels) -> Iterator[_Words]:
         yield "Demande annulée", "Request cancelled"
     else:
         purpose = labels.get("purpose", {}).get(request.purpose, request.purpose)
-        yield f"Demande : {purpose}", f"Request: {purpose}"
+        # Most national labels are sentences such as "Demander une régulation médicale".
+        wanted = purpose.removeprefix("Demander de ").removeprefix("Demander ")
+        french = wanted if "demande" in wanted.lower() else f"Demande : {wanted}"
+        yield french, f"Request: {wanted}"
 
 
 def _vehicle(vehicle: Vehicle, names: Mapping[str, str], labels: Labels) -> _Words:

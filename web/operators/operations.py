@@ -15,6 +15,7 @@ from router.settings.config import Config
 from watch.api import EventsError, Query
 from watch.index import is_named, listed_ids
 from watch.state import State
+from web.operators.counters import LISTED_EVENTS, Counters
 from web.operators.overview import Overview
 from web.shared.requests import ApiError, answer, guest_of, hub_of, number_of
 
@@ -30,6 +31,13 @@ async def overview(request: Request) -> Response:
     source: Overview = request.app.state.overview
     directory = await hub_of(request).parties.newest_content()
     return answer(await asyncio.to_thread(source.figures, directory))
+
+
+async def counters(request: Request) -> Response:
+    """Return the overview's counters. They are apart so that no search delays its headline."""
+    _require_operator(request)
+    source: Counters = request.app.state.counters
+    return answer(await asyncio.to_thread(source.read))
 
 
 async def operations(request: Request) -> Response:
@@ -53,7 +61,7 @@ async def operations(request: Request) -> Response:
         use_case=asked.get("model", "").upper(),
         since=until_seconds + number_of(request, "since", 600),
         until=until_seconds,
-        most=int(max(1, min(MOST_EVENTS, number_of(request, "most", MOST_EVENTS)))),
+        most=int(max(1, min(MOST_EVENTS, number_of(request, "most", LISTED_EVENTS)))),
     )
     is_listed = bool(listed_ids(words, parties.content.listings))
     is_client = (
@@ -100,4 +108,8 @@ def _with_command(message: Traced) -> dict[str, Any]:
     return {**msgspec.to_builtins(message), **command}
 
 
-ROUTES: Final = [Route("/api/operations", operations), Route("/api/overview", overview)]
+ROUTES: Final = [
+    Route("/api/operations", operations),
+    Route("/api/overview", overview),
+    Route("/api/overview/counters", counters),
+]

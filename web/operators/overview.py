@@ -76,8 +76,8 @@ class WaitingQueue(Struct, frozen=True):
 class Figures(Struct, frozen=True):
     """The answer of /api/overview. Times are epoch seconds.
 
-    A field is None if its value is not known, and `causes` then give the reason. `overdue` and
-    `unreported` leave out test clients.
+    A field is None if its value is not known, and `causes` then give the reason. `overdue` is
+    for the headline, and leaves out test clients. `parked` is the length of the parking queues.
     """
 
     at: float
@@ -85,7 +85,6 @@ class Figures(Struct, frozen=True):
     causes: list[RootCause]
     calls: list[ClientStatus] | None
     sender_calls: list[SenderCall]
-    unreported: int | None
     overdue: int | None
     parked: int | None
     last_forwarded_at: float | None
@@ -168,8 +167,6 @@ class Overview:
         if statuses is not None:
             calls = [status for status in statuses if status.reason is not Reason.SERVED]
             overdue = sum(status.overdue for status in statuses if not status.is_test)
-        tests = {client.id for client in content.clients if client.test}
-        unreported = sum(day.unreported for day in days.values() if day.client not in tests)
         parked = sum(queue.messages for queue in broker.queues if queue.name == PARKED)
 
         return Figures(
@@ -178,7 +175,6 @@ class Overview:
             causes=causes,
             calls=calls,
             sender_calls=find_sender_calls(content, broker, days, time.time()),
-            unreported=unreported if summary else None,
             overdue=overdue,
             parked=parked if is_known else None,
             last_forwarded_at=summary.last_forwarded_at if summary else None,

@@ -15,8 +15,15 @@ let wholeCase = ""; // the id of the case whose earlier lines were asked for
 export function summarise(messages) {
   const trouble = messages.findLast((each) => troubleOf(each) === "overdue") ?? messages.findLast(troubleOf);
   const worst = trouble ?? messages.findLast((each) => each.state !== "acknowledged") ?? messages.at(-1);
-  const titled = messages.findLast((each) => each.title && troubleOf(each) !== "wrong") ?? messages.findLast((each) => each.title);
-  return { title: titled?.title ?? "", lead: trouble ?? messages[0], worst };
+  return { title: agreedTitle(messages), lead: trouble ?? messages[0], worst };
+}
+
+/** Returns what all the messages' titles have in common. It stands in where the state gives none. */
+function agreedTitle(messages) {
+  const titled = messages.filter((each) => each.title);
+  const sound = titled.filter((each) => troubleOf(each) !== "wrong");
+  const [first = [], ...others] = (sound.length ? sound : titled).map((each) => each.title.split(", "));
+  return first.filter((part) => others.every((parts) => parts.includes(part))).join(", ");
 }
 
 const joined = (parts, gap = " · ") => parts.filter(Boolean).join(gap);
@@ -45,8 +52,8 @@ export function caseState({ state, labels, unread, parties }, own) {
     ["priority", priority && joined([...new Set([priority, label("priority", priority)])])],
     ["opened", when(state.opened_at)],
     ["place", joined([place.name, place.address, place.city, place.kind], ", ") || (place.position && `${place.position.lat}, ${place.position.lon}`)],
+    ["notes", state.notes.length && state.notes.map((each) => html`<p>${each.text}</p>`)],
     ["victims", victims.length ? victims.map(victim) : state.victim_count.toLowerCase()],
-    ["notes", state.notes.length && state.notes.map(note)],
     ["requests", requests.length && requests.map(request)],
     ["vehicles", vehicles.length && vehicles.map(vehicle)],
   ].filter(([, value]) => value);

@@ -6,7 +6,7 @@ import { caseState, summarise, timeline } from "./case.js";
 import { causeList, fieldList, sentencesOf } from "./cause.js";
 import { causeOf, said } from "./hub.js";
 import { guided, rootOf } from "./model.js";
-import { ago, badge, duration, exact, hour, short, shownState, sign, troubleOf } from "./names.js";
+import { ago, badge, counted, duration, exact, exerciseMark, hour, short, shownState, sign, troubleOf } from "./names.js";
 import { copyButton } from "./parts.js";
 import { reading } from "./reading.js";
 import { language, text } from "./texts.js";
@@ -29,7 +29,8 @@ export async function detail(place, found, whole, page) {
   const { message, stages, answers, content, conversion, cause, notice } = found;
   const { client, address, of, modelOf, open, showCase, isChosen } = page;
   const received = message.recipient === client.id;
-  const messages = whole?.messages.length ? whole.messages : [message], { title, worst } = summarise(messages);
+  const alike = whole?.messages.filter((each) => each.is_exercise === message.is_exercise);
+  const messages = alike?.length ? alike : [message], { title, worst } = summarise(messages);
   let status = "", known = null, source = null, target = null; // the models of the cause, of what was sent, of what arrived
 
   const acknowledge = async (event) => {
@@ -59,12 +60,12 @@ export async function detail(place, found, whole, page) {
     const tabs = ["reading", "json", "xml", "journal"];
     render(html`<div class="stack">
         <div class="row"><button class="narrow-only" @click=${() => open(null)}>${text("back")}</button>
-          <h1>${title || modelOf(messages[0])}</h1>${badge(worst)}<span class="hint push">${text("lastMessage")} ${ago(messages.at(-1).at)}</span></div>
+          <h1>${whole?.title || title || modelOf(messages[0])}</h1>${exerciseMark(message)}${badge(worst)}<span class="hint push">${text("lastMessage")} ${ago(messages.at(-1).at)}</span></div>
         ${why()}
-        ${troubleOf(message) === "overdue" ? html`<div class="note bad why"><h2>${text("overdueTitle")}</h2><p>${notice ? readableNotice(notice, message.recipient) : text(received ? "overdueHere" : "overdueAdvice")}</p></div>` : ""}
+        ${troubleOf(message) === "overdue" ? html`<div class="note bad why" tabindex="0"><h2>${text("overdueTitle")}</h2><p>${notice ? readableNotice(notice, message.recipient) : text(received ? "overdueHere" : "overdueAdvice")}</p></div>` : ""}
         <div class="story">${whole ? caseState(whole, client.id) : ""}<div class="stack">
         ${timeline({ ...whole, messages }, message, { own: client.id, modelOf, link, redraw })}
-        <div class="row opened"><h2>${modelOf(message)}</h2>
+        <div class="row opened"><h2>${modelOf(message)}</h2>${exerciseMark(message)}
           <div class="row push"><span role="status">${status}</span>${content && !content.robot_pack ? actions() : ""}</div></div>
         <div class="box stack"><div class="tabs" role="tablist">
           ${tabs.map((name) => html`<button role="tab" aria-selected=${tab === name} @click=${() => { tab = name; draw(); }}>${name.length > 4 ? text(name) : name.toUpperCase()}</button>`)}
@@ -88,13 +89,13 @@ export async function detail(place, found, whole, page) {
     const steps = ["RECU", "INTEGRE", "CONSULTE", "ERREUR"].map((step) => html`<option>${step}</option>`);
     return html`<form class="row" @submit=${acknowledge}><button>${text("acknowledge")}</button>
         <select name="step" aria-label=${text("step")}>${steps}</select></form>
-      <a class="button" href=${draft({ to: message.sender, case: message.case_id })}>${text("reply")}</a>`;
+      <a class="button" href=${draft({ to: message.sender, case: message.case_id, status: message.is_exercise ? "Exercise" : "Actual" })}>${text("reply")}</a>`;
   }
   function why() {
     const isOwn = message.publisher === client.id, isRead = answers.some((each) => each.title);
     if (!cause && !(isOwn && message.state === "failed")) return "";
     const hint = cause ? "wholeCause" : "recipientsCause";
-    return html`<div class="note bad why"><h2>${text("why")}</h2>
+    return html`<div class="note bad why" tabindex="0"><h2>${text("why")}</h2>
         ${cause ? causeList(cause, known) : html`<p>${text("recipientRefused")}</p>`}
         ${isRead ? "" : html`<p class="hint">${text(hint)}</p>`}</div>`;
   }
@@ -103,9 +104,9 @@ export async function detail(place, found, whole, page) {
     const one = (each) => html`<p><b>${each.model}</b> <span class="quiet">${each.pack}, ${each.format.toUpperCase()}</span></p>${panel(each)}`;
     const side = (heading, party, contents) => html`<div class="reading stack"><h3>${text(heading)} ${short(party)}</h3>
       ${contents.length ? contents.map(one) : panel(null)}</div>`;
+    const line = html`${text("converted")} ${lost.length ? html`<b class="warn">${counted(lost.length, "lostCount")}</b>` : text("noLoss")}${filled.length ? `, ${counted(filled.length, "filledCount")}` : ""}`;
     return html`<div class="stack conversion">
-        <p>${text("converted")} ${lost.length ? html`<b class="warn">${text("withLoss")}</b>` : text("noLoss")}</p>
-        ${lost.length || filled.length ? html`<div class="pair changes">${fieldList("lostFields", lost, source)}${fieldList("filled", filled, target)}</div>` : ""}
+        ${lost.length || filled.length ? html`<details><summary>${line}</summary><div class="pair changes">${fieldList("lostFields", lost, source)}${fieldList("filled", filled, target)}</div></details>` : html`<p>${line}</p>`}
         <div class="pair">${side("sentBy", message.sender, sent)}${side("arrivedAt", message.recipient, arrived)}</div></div>`;
   }
   function panel(shown) {

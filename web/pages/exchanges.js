@@ -5,8 +5,9 @@ import { html, nothing, render, repeat } from "/vendor/lit-html.js";
 import { follow, get, Refused } from "./api.js";
 import { summarise } from "./case.js";
 import { detail, redraw } from "./detail.js";
+import { Headings } from "./headings.js";
 import { said } from "./hub.js";
-import { ago, badge, counted, exact, learnNames, short, troubleOf } from "./names.js";
+import { ago, badge, counted, exact, exerciseMark, learnNames, short, troubleOf } from "./names.js";
 import { empty, loading } from "./parts.js";
 import { showPlayer } from "./shell.js";
 import { text, told } from "./texts.js";
@@ -43,8 +44,11 @@ export async function show(main, { client, rest, of }) {
   const opened = frame.querySelector(".detail");
 
   // ---- which cases ----
+  const getCase = (message) => get(`${address}/cases/${encodeURIComponent(message.case_id)}?message=${encodeURIComponent(message.id)}`);
+  const headings = new Headings(getCase, draw);
+  const casesUnder = (name) => cases.filter(({ messages }) => messages.some((each) => FILTERS[name](each, own)) && (!matching || messages.some(({ id }) => matching.has(id))));
   const isAnswer = (message) => ["Ack", "Error"].includes(message.kind) && known.has(message.about);
-  const keyOf = (message) => (message.case_id ? `case ${message.case_id}` : message.id); // a message in no case has its own row
+  const keyOf = (message) => (message.case_id ? `case ${message.is_exercise} ${message.case_id}` : message.id); // a message in no case has its own row
   const chosenKey = () => known.has(chosen) && keyOf(known.get(chosen));
   function take(messages) {
     for (const message of messages) known.set(message.id, message);
@@ -58,7 +62,7 @@ export async function show(main, { client, rest, of }) {
     learnNames(partiesOf(messages)).then(draw);
   }
   function arrange() {
-    shown = cases.filter(({ messages }) => messages.some((each) => FILTERS[filter](each, own)) && (!matching || messages.some(({ id }) => matching.has(id))));
+    shown = casesUnder(filter);
     if (!isPinned && shown.length && shown[0].lead.id !== chosen) {
       chosen = shown[0].lead.id;
       showChosen();
@@ -93,7 +97,7 @@ export async function show(main, { client, rest, of }) {
 
   // ---- drawing: of the rows only those that are seen ----
   function draw() {
-    const wrong = cases.filter(({ worst }) => troubleOf(worst)).length, count = cases.length;
+    const wrong = casesUnder("wrong").length, count = casesUnder("all").length;
     const button = (name, more = "") => html`<button aria-pressed=${filter === name} @click=${() => { filter = name; rows.scrollTop = 0; arrange(); }}>${text(name)}${more}</button>`;
     frame.classList.toggle("new", !known.size);
     render(html`
@@ -123,8 +127,8 @@ export async function show(main, { client, rest, of }) {
     const [first] = messages, others = new Set(messages.map((each) => short(each.publisher === own ? each.recipient : each.sender) || "?"));
     const what = messages.length > 1 ? counted(messages.length, "caseMessages") : first.use_case;
     return html`<li><a href=${of(client.name, `m/${encodeURIComponent(lead.id)}`)} aria-current=${key === chosenKey() ? "true" : nothing} title=${lead.id} @click=${choose(lead.id)}>
-        <b>${title || modelOf(first)}</b><span class="hint" title=${exact(1000 * at)}>${ago(at)}</span>
-        <span class="quiet">${first.publisher === own ? "→" : "←"} ${[[...others].join(", "), what].filter(Boolean).join(" · ")}</span>${badge(worst)}
+        <b>${headings.of({ key, messages, lead, title }) || modelOf(first)}</b><span class="hint" title=${exact(1000 * at)}>${ago(at)}</span>
+        <span class="quiet">${exerciseMark(first)}${first.publisher === own ? "→" : "←"} ${[[...others].join(", "), what].filter(Boolean).join(" · ")}</span>${badge(worst)}
       </a></li>`;
   }
 
@@ -149,7 +153,7 @@ export async function show(main, { client, rest, of }) {
     try {
       const found = await get(`${address}/messages/${encodeURIComponent(id)}`);
       const { message, answers } = found;
-      const whole = message.case_id ? await get(`${address}/cases/${encodeURIComponent(message.case_id)}?message=${encodeURIComponent(id)}`) : null;
+      const whole = message.case_id ? await getCase(message) : null;
       await learnNames(partiesOf([message, ...answers, ...whole?.messages ?? []]));
       if (request < drawnRequest) return; // a later answer has overtaken this one
       drawnRequest = request;

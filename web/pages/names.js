@@ -36,11 +36,17 @@ export function badge(message) {
   return html`<span class="badge ${state}">${sign(state)} ${text(state)}${hasCode ? ` ${message.code}` : ""}</span>`;
 }
 
-/** Returns "2 dossiers". The text has its singular, "|", and its plural. */
-export function counted(count, name) {
-  const [one, several] = text(name).split("|");
-  return `${count.toLocaleString(locale())}\u00a0${new Intl.PluralRules(locale()).select(count) === "one" ? one : several}`;
+/** Draws the mark of an exercise, and nothing for a real message. */
+export const exerciseMark = (message) => (message.is_exercise ? html`<span class="exercise">${text("exercise")}</span> ` : "");
+
+/** Returns the form of a text that agrees with a count. A "|" parts its singular from its plural. */
+export function agreeing(count, name) {
+  const [one, several = one] = text(name).split("|");
+  return new Intl.PluralRules(locale()).select(count) === "one" ? one : several;
 }
+
+/** Returns "2 dossiers". */
+export const counted = (count, name) => `${count.toLocaleString(locale())}\u00a0${agreeing(count, name)}`;
 
 const names = new Map(); // by id; the server alone knows the rule (docs/reference/national.md#names)
 

@@ -3,11 +3,11 @@
 import { html, render } from "/vendor/lit-html.js";
 import { get } from "./api.js";
 import { causeOf, said } from "./hub.js";
-import { exact, learnNames, short, sign } from "./names.js";
+import { counted, exact, exerciseMark, learnNames, short, sign } from "./names.js";
 import { command, empty, loading } from "./parts.js";
 import { text } from "./texts.js";
 
-const ROWS = 20, MOST_EVENTS = 1000;
+const ROWS = 20;
 const STATES = ["overdue", "refused", "parked", "unreported", "lost", "failed", "retried", "expired", "discarded", "delivered", "acknowledged"];
 const PERIODS = [["600", "minutes"], ["3600", "hour"], ["21600", "sixHours"], ["86400", "day"]];
 
@@ -23,7 +23,7 @@ export function show(main) {
     history.replaceState(null, "", messagesAt(given));
     for (const each of main.querySelectorAll("[name]")) each.value = wanted[each.name] ?? (each.name === "since" ? PERIODS[0][0] : "");
     const until = given.until ? { until: new Date(given.until) / 1000 + 60 } : {}; // to the end of that minute
-    const answer = await get(`/api/operations?${new URLSearchParams({ ...given, ...until, most: MOST_EVENTS })}`).catch((error) => error);
+    const answer = await get(`/api/operations?${new URLSearchParams({ ...given, ...until })}`).catch((error) => error);
     await learnNames(answer.messages?.flatMap((each) => [each.sender, each.client, each.recipient]) ?? []);
     if (asked !== wanted) return;
     [found, problem, rows] = answer instanceof Error ? [null, answer.message, ROWS] : [answer, "", ROWS];
@@ -39,7 +39,7 @@ export function show(main) {
   const row = (message) => html`<tr>
       <td>${exact(message.stages[0]?.at)}</td>
       <td><button class="plain" aria-expanded=${open === message} @click=${() => { open = open === message ? null : message; draw(); }}>${short(message.sender ?? message.client ?? "?")} → ${short(message.recipient ?? "?")}</button></td>
-      <td>${message.use_case}</td><td class=${message.outcome}>${sign(message.outcome)} ${text(message.outcome)}${message.unreported ? html`<br><b class="bad">${text("unreported")}</b>` : ""}</td></tr>
+      <td>${message.use_case} ${exerciseMark(message)}</td><td class=${message.outcome}>${sign(message.outcome)} ${text(message.outcome)}${message.unreported ? html`<br><b class="bad">${text("unreported")}</b>` : ""}</td></tr>
     ${open === message ? html`<tr><td colspan="4"><p class="code">${message.distribution_id}</p><p class="quiet">${said(message.state)}</p>
         ${message.case_id ? html`<p>${text("case")} <a class="code" href=${messagesAt({ id: message.case_id })}>${message.case_id}</a></p>` : ""}
         ${message.cause ? html`<p class="bad cause">${causeOf(message.cause)}</p>` : ""}
@@ -54,12 +54,12 @@ export function show(main) {
         <div class="criteria">${field("id", "clientOrId", "search")}${choice("state", "state", [["", "all"], ...STATES.map((state) => [state, state])])}
           ${choice("since", "period", PERIODS)}<button class="main">${text("find")}</button></div>
         <details ?open=${asked.from || asked.to || asked.model || asked.until}><summary>${text("moreFilters")}</summary>
-          <div class="criteria">${field("from", "from")}${field("to", "to")}${field("model", "model")}${field("until", "until", "datetime-local")}</div></details>
+          <div class="criteria">${field("from", "sender")}${field("to", "recipient")}${field("model", "model")}${field("until", "until", "datetime-local")}</div></details>
       </form>
       ${problem ? html`<p class="note warn" role="alert">${problem}</p>` : ""}
       ${found?.notes.map((note) => html`<p class="note warn">${said(note)}</p>`) ?? ""}
       ${found || problem ? "" : loading()}${found?.messages.length === 0 ? empty(text("noMatch"), text("widen")) : ""}
-      ${found?.messages.length ? html`<div class="box"><table><tr><th>${text("time")}</th><th>${text("from")} → ${text("to")}</th><th>${text("model")}</th><th>${text("state")}</th></tr>
+      ${found?.messages.length ? html`<div class="box"><h2>${counted(found.messages.length, "caseMessages")}</h2><table><tr><th>${text("time")}</th><th>${text("sender")} → ${text("recipient")}</th><th>${text("model")}</th><th>${text("state")}</th></tr>
         ${found.messages.slice(0, rows).map(row)}</table></div>` : ""}
       ${found?.messages.length > rows ? html`<button @click=${() => { rows += ROWS; draw(); }}>${text("more")} (${found.messages.length - rows})</button>` : ""}</div>`, main);
   }

@@ -5,7 +5,7 @@ import { html, render } from "/vendor/lit-html.js";
 import { poll } from "./api.js";
 import { charts, clientDays, internals, number } from "./figures.js";
 import { advice, reason, sentence } from "./health.js";
-import { counted, hour, learnNames, short, span } from "./names.js";
+import { agreeing, counted, hour, learnNames, short, span } from "./names.js";
 import { messagesAt } from "./operations.js";
 import { failed } from "./parts.js";
 import { locale, text } from "./texts.js";
@@ -13,14 +13,19 @@ import { locale, text } from "./texts.js";
 const CALLS_SHOWN = 5, NAMES_SHOWN = 6, DETAILS_SHOWN = 3;
 const PROOF_MS = 6000;
 
+let counters = null, redraw = () => {};
 const search = (wanted) => location.assign(messagesAt(wanted));
 
 export async function show(main) {
   main.className = "page overview stack";
   let timer = 0;
-  const draw = (figures, problem) => render(!figures ? failed(problem) : html`
+  poll("/api/overview/counters", (found, problem) => {
+    counters = found?.map((each) => (problem ? { ...each, count: null } : each));
+    redraw();
+  });
+  const draw = (figures, problem) => (redraw = () => render(!figures ? failed(problem) : html`
     ${problem ? html`<p class="note bad" role="alert">${problem}</p>` : ""}
-    ${firstScreen(figures, !problem)}${clientDays(figures.clients, search)}${internals(figures)}`, main);
+    ${firstScreen(figures, !problem)}${clientDays(figures.clients, search)}${internals(figures)}`, main))();
   await poll("/api/overview", async (figures, problem) => {
     if (!problem) await learnNames(partiesOf(figures));
     clearTimeout(timer);
@@ -81,10 +86,11 @@ function calls({ calls: all, sender_calls: senders, causes, at }) {
 
 /** Returns the rows of the clients that are over a quota, or do not read their answers or their error reports. */
 function senderCalls({ sender_calls: all, at }) {
+  const stateOf = (call) => (call.reason === "not_listening" ? "unreported" : "refused");
   const row = (call) => html`<li class="late">
     <p>${who(call, "warn")}<br>${text("lastTime")} ${hour(call.last_at)} (${text("ago").replace("{}", span(Math.max(0, at - call.last_at)))})</p>
-    <div><button class="plain" @click=${() => search({ id: call.client, state: call.reason === "not_listening" ? "unreported" : "refused", since: 86400 })}>
-      <b>${counted(call.count, `sent ${call.reason}`)}</b></button><p class="quiet">${text(`advice ${call.reason}`)}</p></div>
+    <div><b>${counted(call.count, `sent ${call.reason}`)}</b><br>
+      <button class="plain" @click=${() => search({ id: call.client, state: stateOf(call), since: 86400 })}>${text(`see ${stateOf(call)}`)}</button><p class="quiet">${text(`advice ${call.reason}`)}</p></div>
     ${call.recipient ? bothPhones(call) : phoneOf(call)}</li>`;
   return all.length ? html`<div id="senders">${list(all.map(row))}</div>` : "";
 }
@@ -110,18 +116,23 @@ function callRow(call, now) {
       ${call.parties?.length ? html`${text("concerns")}<b>${call.parties.map((party) => short(party)).join(", ")}</b><br>` : ""}
       ${call.since ? `${text("atLeastSince")} ${hour(call.since)} (${span(now - call.since)})` : ""}
       <span class="quiet">vhost\u00a0${call.vhosts.join(", ")}</span></p>
-    <div><b>${cases || call.overdue || call.messages ? html`<a href=${traces}>${lead}</a>` : lead}</b><p class="quiet">${more}</p></div>
+    <div><b>${lead}</b><p class="quiet">${more.join(" · ")}</p>
+      ${cases || call.overdue || call.messages ? html`<a href=${traces}>${text("seeWaiting")}</a>` : ""}</div>
     ${phoneOf(call)}</li>`;
 }
 
 /** Returns a link to dial, unless the directory has more than one plain number there. */
 const telephone = (phone) => (/^\+?[\d .-]+$/.test(phone) ? html`<a href="tel:${phone.replace(/[ .-]/g, "")}">${phone}</a>` : html`<b>${phone}</b>`);
 
-function wrong({ overdue, parked, unreported, minutes, at }) {
-  const refused = minutes && minutes.reduce((all, [minute, , count]) => all + (minute > at - 3600 ? count : 0), 0);
-  const figure = (state, count, since, colour) => html`<button id="count-${state}" @click=${() => search({ state, since })}>
-    <b class=${count ? colour : ""}>${count === null ? "?" : number(count)}</b> ${text(`count ${state}`)}</button>`;
-  return html`<section class="numbers" aria-label=${text("wrong")}>
-    ${figure("overdue", overdue, 86400, "bad")}${figure("refused", refused, 3600, "bad")}${figure("parked", parked, 86400, "warn")}
-    ${figure("unreported", unreported, 86400, "bad")}</section>`;
+function wrong({ overdue, parked }) {
+  if (!counters) return "";
+  function figure({ state, since, count, is_cut }) {
+    const isKnown = count !== null && (state !== "overdue" || overdue !== null);
+    const colour = state === "parked" ? "warn" : "bad";
+    return html`<button id="count-${state}" @click=${() => search({ state, since })}>
+      <b class=${count ? colour : ""}>${isKnown ? number(count) : "?"}${is_cut ? "+" : ""}</b> ${agreeing(count ?? 2, `count ${state}`)}</button>`;
+  }
+  const hasUnlisted = parked > counters.find((each) => each.state === "parked").count;
+  return html`<section class="numbers" aria-label=${text("wrong")}>${counters.map(figure)}</section>
+    ${hasUnlisted ? html`<p class="note warn">${counted(parked, "parkedInAll")} <code>hubex parked list</code></p>` : ""}`;
 }

@@ -4,12 +4,17 @@ import { html, render } from "/vendor/lit-html.js";
 import { get, post } from "./api.js";
 import { exact } from "./names.js";
 import { absent, showRun, verdict, watchSoftware } from "./recette-run.js";
-import { language, say } from "./texts.js";
+import { language, say, text } from "./texts.js";
 
 export async function show(main, { client, rest: [runId] }) {
   if (!client?.playable) return render(html`<p>${say("La recette se joue avec un client de test.", "The acceptance book is played with a test client.")}</p>`, main);
   const api = `/api/c/${encodeURIComponent(client.name)}/recette`, home = `/recette/${encodeURIComponent(client.name)}/`;
-  const start = async (book, number) => location.assign(home + (await post(`${api}/runs`, JSON.stringify({ book, number }))).id);
+  async function start(book, number) {
+    // A run hands the inboxes to the software. Another tab may have changed who reads them.
+    const now = (await get("/api/me"))?.clients.find((each) => each.name === client.name);
+    if (now?.player === "page" && !confirm(text("handOver"))) return;
+    location.assign(home + (await post(`${api}/runs`, JSON.stringify({ book, number }))).id);
+  }
   try {
     await (runId ? showRun(main, { api, home, runId, start }) : showList(main, { api, home, start }));
   } catch (error) {

@@ -1,7 +1,7 @@
 // The way to the first acknowledged message: what to do, and beside it what the hub has seen of the client's software.
 
 import { html, nothing, render } from "/vendor/lit-html.js";
-import { poll } from "./api.js";
+import { getFile, poll } from "./api.js";
 import { short } from "./names.js";
 import { command, copyButton, failed } from "./parts.js";
 import { showPlayer } from "./shell.js";
@@ -43,14 +43,27 @@ function ticks(steps) {
 }
 
 export async function show(main, { client, of }) {
-  let sheet = null, problem = "", chosen = "Python";
+  let sheet = null, problem = "", chosen = "Python", kitProblem = "";
+
+  async function downloadKit(event) {
+    event.preventDefault();
+    try {
+      const href = URL.createObjectURL(await getFile(event.currentTarget.href));
+      Object.assign(document.createElement("a"), { href, download: `${client.id}.zip` }).click();
+      kitProblem = "";
+    } catch (error) {
+      kitProblem = `${text("kitFailed")} ${error.status ? error.message : text("noServer")}`;
+    }
+    draw();
+  }
 
   const actions = () => html`<ol class="box steps">
     <li class="stack"><h2>${say("Téléchargez le kit", "Download the kit")}</h2>
       <p class="quiet">${say("Trois clients déjà réglés, et des messages d'exemple.", "Three clients, ready to run, and sample messages.")}
         ${client.playable ? say("Votre logiciel lira dès lors les files, à la place de cette page.", "From then on your software reads the queues, instead of this page.")
           : say("Ajoutez-y votre certificat : LISEZMOI.md dit comment.", "Add your certificate: LISEZMOI.md says how.")}</p>
-      <a class="button ${sheet.steps.some((step) => step.done) ? "" : "main"}" href="/api${of(client.name, "kit")}">${say("Télécharger le kit", "Download the kit")}</a></li>
+      <a class="button ${sheet.steps.some((step) => step.done) ? "" : "main"}" href="/api${of(client.name, "kit")}" @click=${downloadKit}>${say("Télécharger le kit", "Download the kit")}</a>
+      ${kitProblem ? html`<p class="note bad" role="alert">${kitProblem}</p>` : ""}</li>
     <li class="stack"><h2>${say("Lancez un client", "Run a client")}</h2>
       <p class="quiet">${say("Il envoie un exemple, lit vos files et acquitte.", "It sends an example, reads your queues and acknowledges.")}</p>
       ${client.playable ? "" : html`<p class="note warn">${say("Jamais pour un centre en service : il prendrait ses vrais messages.", "Never for a control room in service: it would take its real messages.")}</p>`}

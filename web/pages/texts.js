@@ -4,7 +4,7 @@ const TEXTS = {
   start: ["Démarrer", "Start"], reference: ["Référence", "Reference"], home: ["Retour à l'accueil", "Back to the first page"],
   models: ["Modèles", "Models"], codes: ["Codes", "Codes"], comparer: ["Comparer", "Compare"], protocole: ["Protocole", "Protocol"],
   operating: ["Exploitation", "Operations"], overview: ["État", "Status"], operations: ["Messages", "Messages"],
-  editors: ["Pages de l'éditeur", "Editor's pages"], welcome: ["Bienvenue", "Welcome"], retry: ["Réessayer", "Try again"],
+  editors: ["Pages de l'éditeur", "Vendor's pages"], welcome: ["Bienvenue", "Welcome"], retry: ["Réessayer", "Try again"],
   thisClientIs: ["Ce client est", "This client is"], "by page": ["joué par la page", "played by the page"],
   "by software": ["joué par un logiciel", "played by software"],
   "reads page": ["Elle lit ses files, et vous acquittez à la main.", "It reads its queues, and you acknowledge by hand."],
@@ -63,6 +63,11 @@ const TEXTS = {
   born: ["né(e) le", "born"], contradiction: ["Contradiction :", "Contradiction:"], justNow: ["à l'instant", "just now"], lastMessage: ["Dernier message", "Last message"],
   overdueTitle: ["En retard", "Overdue"], overdueAdvice: ["Le destinataire n'a pas acquitté ce message à temps. Téléphonez-lui.", "The recipient has not acknowledged this message in time. Telephone it."],
   overdueHere: ["Ce client n'a pas acquitté ce message à temps.", "This client has not acknowledged this message in time."],
+  lostCount: ["champ perdu ou moins précis|champs perdus ou moins précis", "field lost or less exact|fields lost or less exact"],
+  filledCount: ["rempli|remplis", "filled in"],
+  kitFailed: ["Le kit n'a pas pu être téléchargé.", "The kit could not be downloaded."], noServer: ["Le serveur ne répond pas.", "The server does not answer."],
+  handOver: ["La recette se joue avec votre logiciel. Cette page cessera de lire les files de ce client, jusqu'à ce que vous choisissiez « joué par la page » dans son menu. Continuer ?",
+    "The acceptance book is played with your software. This page will stop reading this client's inboxes, until you choose “played by the page” in its menu. Continue?"],
   converted: ["Converti par le hub :", "Converted by the hub:"], sentBy: ["Envoyé par", "Sent by"], arrivedAt: ["Arrivé chez", "Arrived at"],
   enterTitle: ["Vous êtes invité", "You are invited"], enter: ["Entrer", "Enter"],
   enterWhat: ["Les pages du hub entre services d'urgence : messages de test, vérification, exploitation.", "The pages of the hub between emergency services: test messages, checks, operations."],
@@ -76,7 +81,7 @@ const TEXTS = {
   exercise: ["Exercice", "Exercise"], sentNow: ["Envoyé.", "Sent."], brokenText: ["Le texte n'est pas du JSON : ligne", "The text is no JSON: line"],
   checkWhat: ["Collez ou déposez un message JSON ou XML, entier ou son seul contenu. Rien n'est gardé.", "Paste or drop a JSON or XML message, whole or its content alone. Nothing is kept."],
   pack: ["Modèles", "Models"], otherForm: ["Dans l'autre format", "In the other format"], line: ["ligne", "line"], nothingYet: ["Rien à vérifier pour l'instant.", "Nothing to check yet."],
-  from: ["De", "From"], find: ["Chercher", "Search"], hour: ["une heure", "one hour"], day: ["un jour", "one day"],
+  sender: ["Émetteur", "Sender"], recipient: ["Destinataire", "Recipient"], find: ["Chercher", "Search"], hour: ["une heure", "one hour"], day: ["un jour", "one day"],
   minutes: ["dix minutes", "ten minutes"], time: ["Heure", "Time"], state: ["État", "State"],
   model: ["Modèle", "Model"], noOne: ["Personne d'autre n'est sur ce vhost.", "Nobody else is on this vhost."], kept: ["Les messages sont gardés sept jours, 500 Mo au plus.", "Messages are kept for seven days, 500 MB at most."],
   yes: ["oui", "yes"], no: ["non", "no"], such: ["ex.", "e.g."], calendar: ["Calendrier", "Calendar"], moreCodes: ["de plus : précisez", "more: say more"],
@@ -125,12 +130,15 @@ const TEXTS = {
   "advice unread_answers": ["Il doit lire ses files ack et info. S'il boucle, bloquez-le.", "It must read its ack and info inboxes. If it loops, block it."],
   "advice not_listening": ["Sa file info est pleine.", "Its info inbox is full."],
   lastTime: ["dernière fois à", "last at"], ago: ["il y a {}", "{} ago"], unreported: ["rapport non remis", "report not delivered"],
-  "count unreported": ["rapports non remis depuis un jour", "reports not delivered in the last day"],
+  "count unreported": ["rapport non remis depuis un jour|rapports non remis depuis un jour", "report not delivered in the last day|reports not delivered in the last day"],
   casesWait: ["dossier en attente|dossiers en attente", "case waits|cases wait"], inInbox: ["message dans sa file|messages dans sa file", "message in its inbox|messages in its inbox"],
   overdueMessages: ["message en retard|messages en retard", "message is overdue|messages are overdue"], moreCalls: ["autre|autres", "more|more"],
   noPhone: ["pas de numéro dans l'annuaire", "no number in the directory"], testClient: ["client de test", "test client"],
   idleTests: ["Clients de test absents, sans rien en attente : ", "Test clients that are away, with nothing waiting: "],
-  "count overdue": ["en retard d'acquittement", "overdue"], "count refused": ["refusés depuis une heure", "refused in the last hour"], "count parked": ["mis de côté", "parked"],
+  "count overdue": ["en retard d'acquittement", "overdue"], "count refused": ["refusé depuis une heure|refusés depuis une heure", "refused in the last hour"], "count parked": ["mis de côté depuis un jour", "parked in the last day"],
+  parkedInAll: ["message est mis de côté en tout :|messages sont mis de côté en tout :", "message is parked in all:|messages are parked in all:"],
+  seeWaiting: ["Voir les messages en attente", "See the waiting messages"], "see refused": ["Voir les refus", "See the refusals"],
+  "see unreported": ["Voir les rapports non remis", "See the missed reports"], results: ["résultat|résultats", "result|results"],
   "chart hour": ["Dernière heure, par minute", "Last hour, by minute"], "chart day": ["Dernier jour, par demi-heure", "Last day, by half hour"],
   forwardedOnes: ["transmis", "forwarded"], refusedOnes: ["refusés", "refused"],
   moreFilters: ["Plus de filtres", "More filters"], clientOrId: ["Client ou identifiant", "Client or id"], overdue: ["en retard", "overdue"],
@@ -151,7 +159,9 @@ const TEXTS = {
   latency: ["Temps de passage dans le hub, sur 24 h", "Time to pass the hub, over 24 h"], within: ["jusqu'à", "up to"], beyond: ["au-delà", "beyond"],
 };
 
-let english = localStorage.getItem("language") === "en";
+// The visitor's choice, else the first of the two languages that the browser asks for, else English.
+const wanted = [localStorage.getItem("language"), ...navigator.languages.map((tag) => tag.split("-")[0])];
+let english = wanted.find((each) => ["fr", "en"].includes(each)) !== "fr";
 
 export const text = (name) => TEXTS[name]?.[english ? 1 : 0] ?? name;
 export const language = () => (english ? "en" : "fr");

@@ -102,7 +102,7 @@ export async function show(main, { client, of }) {
   }
 
   // ---- beginning, and the envelope ----
-  const draft = (query) => getText(`${address}/draft?${new URLSearchParams({ to, ...query })}`);
+  const draft = (query) => getText(`${address}/draft?${new URLSearchParams({ to, status: asked.get("status") ?? "", ...query })}`);
   async function begin(coming) {
     try {
       const written = await coming;

@@ -68,13 +68,21 @@ def kind_of(name: str) -> str:
     return str(cards()[name].get("kind", "Report"))
 
 
-def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "") -> bytes | None:
+def message(
+    name: str,
+    pack: Pack,
+    sender: str,
+    recipient: str,
+    case_id: str = "",
+    *,
+    status: str = "Exercise",
+) -> bytes | None:
     """Build a new message from a template, or return None if no template has this name.
 
     The message continues the case `case_id`, or belongs to a new case if `case_id` is "".
     """
     return (
-        wrap(content(name, sender, case_id), pack, sender, recipient, kind_of(name))
+        wrap(content(name, sender, case_id), pack, sender, recipient, kind_of(name), status)
         if name in cards()
         else None
     )
@@ -101,9 +109,9 @@ def content(name: str, sender: str, case_id: str = "") -> dict[str, Any]:
     return parsed
 
 
-def empty(root: str, pack: Pack, sender: str, recipient: str) -> bytes:
+def empty(root: str, pack: Pack, sender: str, recipient: str, *, status: str = "Exercise") -> bytes:
     """Build a new message of the type `root`, with empty content."""
-    return wrap({root: {}}, pack, sender, recipient, KIND_OF_ROOT.get(root, "Report"))
+    return wrap({root: {}}, pack, sender, recipient, KIND_OF_ROOT.get(root, "Report"), status)
 
 
 def wrap(

@@ -99,6 +99,21 @@ INSERT INTO sent_copy SELECT *, '' FROM last_sent_copy;
 DROP TABLE last_sent_copy;
 CREATE INDEX sent_copy_at ON sent_copy (at);
 """,
+    """
+ALTER TABLE message ADD COLUMN is_exercise INTEGER;
+ALTER TABLE arrival ADD COLUMN is_exercise INTEGER;
+UPDATE message SET is_exercise = 1 WHERE (id, publisher) IN (
+    SELECT id, publisher FROM (
+        SELECT id, publisher, content FROM body
+        UNION ALL SELECT id, publisher, content FROM sent_copy
+        UNION ALL SELECT id, publisher, content FROM robot_copy
+    )
+    WHERE instr(replace(CAST(content AS TEXT), ' ', ''), '"distributionStatus":"Exercise"')
+    OR instr(CAST(content AS TEXT), 'distributionStatus>Exercise<')
+);
+UPDATE arrival SET is_exercise = 1
+    WHERE (id, publisher) IN (SELECT id, publisher FROM message WHERE is_exercise);
+""",
 )
 """The migration steps of the main database, which the setting `ihm.file` names.
 
@@ -110,6 +125,7 @@ CREATE INDEX sent_copy_at ON sent_copy (at);
 - `robot_copy` has a body as a robot, in its own vhost, read it from a client or wrote it to one.
 - `sent_copy` has a body as the router received it from a client. A client may send several bodies
   under one id. `sha256` tells them apart, and is "" in rows from release 3.0.0.
+- `is_exercise` is NULL until a body or an event has told it.
 - `revocations_known` has one row: the time since which this file stores revoked names.
 """
 

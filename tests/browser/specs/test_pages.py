@@ -171,7 +171,7 @@ def test_the_specification_search_tree_and_version_comparison_work_by_keyboard(t
     assert page.url.endswith("#/RC-EDA/qualification.locationKind.code")
     assert "L01.01.00" in page.locator("article").inner_text()
     page.goto(page.url.partition("#")[0] + "#/comparer/v2/v3")
-    page.get_by_text("casse les émetteurs : 29").focus()
+    page.get_by_text("incompatible pour les émetteurs : 29").focus()
     page.keyboard.press("Enter")
     page.locator("a", has_text="resource.vehicleType").first.focus()
     page.keyboard.press("Enter")
@@ -324,7 +324,9 @@ def test_specification_pages_show_field_notes_and_labels_and_survive_a_window_re
     page.evaluate(
         "new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))"
     )
-    assert "casse les" in page.inner_text("main") and "\\d" not in page.inner_text("main")
+    assert "incompatible pour les" in page.inner_text("main") and "\\d" not in page.inner_text(
+        "main"
+    )
 
 
 def test_a_code_found_by_the_specification_search_opens_in_its_code_list(

@@ -2,6 +2,7 @@
 
 import asyncio
 import inspect
+import socket
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, nullcontext
 from pathlib import Path
@@ -177,3 +178,28 @@ def test_a_failed_read_of_the_directory_is_reported_and_repeated(
             assert "directory failed" in await liveness(app)
 
     run_in_virtual_time(scenario())
+
+
+def test_an_error_in_a_handler_is_logged_without_its_text(
+    app: Any, capfd: pytest.CaptureFixture[str]
+) -> None:
+    async def fail(_: object) -> None:
+        raise KeyError(PATIENT)
+
+    app.router.add_route("/fail", fail)
+    http = server.http_server(app, "127.0.0.1", 0)
+
+    async def ask(listening: socket.socket) -> bytes:
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(http.serve([listening]))
+            reader, writer = await asyncio.open_connection(*listening.getsockname())
+            writer.write(b"GET /fail HTTP/1.0\r\n\r\n")
+            answer = await reader.read()
+            writer.close()
+            http.should_exit = True
+        return answer
+
+    with socket.create_server(("127.0.0.1", 0)) as listening:
+        assert asyncio.run(ask(listening)).startswith(b"HTTP/1.1 500")
+    logged = capfd.readouterr().err
+    assert "KeyError" in logged and PATIENT not in logged

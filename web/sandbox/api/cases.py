@@ -13,6 +13,7 @@ from validators.case.exchange import CaseMessage, Pair, state_between
 from validators.case.timeline import sentence_of
 from validators.documents import judge
 from validators.model import Text, find_node
+from web.sandbox.messages.contents import title_of
 from web.sandbox.messages.history import CASE_ROWS, Copy, History, MessageRow
 from web.sandbox.state import sandbox_of
 from web.shared.fairness import turn
@@ -37,6 +38,7 @@ async def case(request: Request) -> Response:
 
     The exchange is that of the message which the parameter `message` names, or else of the first
     message. `parties` names its two parties, and `labels` has the labels of the state's codes.
+    `title` is the state's heading. An exercise and a real case are different exchanges.
 
     `sentences` has a one-line summary of each readable message, by id, and `contradictions` covers
     all exchanges. `unread` counts the exchange's delivered messages that the page cannot read.
@@ -50,16 +52,18 @@ async def case(request: Request) -> Response:
         )
         copies = _delivered_copies(sandbox.history, party, rows)
         hidden = [
-            CaseMessage(Pair((event.sender, event.recipient)), event.use_case, [])
+            CaseMessage(Pair((event.sender, event.recipient)), event.use_case, [], event.exercise)
             for row in rows
             for event in sandbox.history.recipients_hidden_by(row, party.client.id)
             if event.case_id == row.case_id
         ]
     chosen_id = request.query_params.get("message")
     chosen = next((row for row in rows if row.id == chosen_id), rows[0] if rows else None)
-    parties = _parties_of(chosen) if chosen else Pair()
+    exchange = (_parties_of(chosen), chosen.is_exercise) if chosen else (Pair(), False)
     packs = dict(sandbox.parties.packs)
-    told = await off_loop(request, lambda: _tell(rows, copies, hidden, parties, packs, party.vhost))
+    told = await off_loop(
+        request, lambda: _tell(rows, copies, hidden, exchange, packs, party.vhost)
+    )
     return answer({"messages": rows, "is_cut": len(rows) == CASE_ROWS, **told})
 
 
@@ -91,7 +95,7 @@ def _tell(
     rows: Sequence[MessageRow],
     copies: Sequence[list[Copy] | None],
     hidden: Sequence[CaseMessage],
-    parties: Pair,
+    exchange: tuple[Pair, bool],
     packs_by_vhost: Mapping[str, Pack],
     vhost: str,
 ) -> dict[str, Any]:
@@ -101,22 +105,29 @@ def _tell(
     """
     packs = list(packs_by_vhost.values())
     messages = [
-        CaseMessage(_parties_of(row), row.use_case, own and _parse(own, packs_by_vhost))
+        CaseMessage(
+            _parties_of(row), row.use_case, own and _parse(own, packs_by_vhost), row.is_exercise
+        )
         for row, own in zip(rows, copies, strict=True)
     ]
     everything = [*messages, *hidden]
-    exchanges = dict.fromkeys((*(each.parties for each in messages), parties))
-    states = {each: state_between(each, everything, time.time(), packs) for each in exchanges}
+    exchanges = dict.fromkeys((*(each.exchange for each in messages), exchange))
+    states = {}
+    vehicle_names: dict[bool, dict[str, str]] = {False: {}, True: {}}
+    for parties, is_exercise in exchanges:
+        state = state_between(parties, everything, time.time(), packs, is_exercise=is_exercise)
+        states[parties, is_exercise] = state
+        vehicle_names[is_exercise] |= {each.id: each.name for each in state.vehicles}
     labels = _labels(packs_by_vhost[vhost]) if any(copies) else {}
-    names = {each.id: each.name for state in states.values() for each in state.vehicles}
     return {
-        "parties": sorted(parties),
-        "state": states[parties],
+        "parties": sorted(exchange[0]),
+        "state": states[exchange],
+        "title": title_of(states[exchange]),
         "labels": labels,
-        "unread": sum(each.envelopes == [] for each in everything if each.parties == parties),
+        "unread": sum(each.envelopes == [] for each in everything if each.exchange == exchange),
         "contradictions": [each for state in states.values() for each in state.contradictions],
         "sentences": {
-            row.id: sentence_of(message.envelopes, names, labels, packs)
+            row.id: sentence_of(message.envelopes, vehicle_names[row.is_exercise], labels, packs)
             for row, message in zip(rows, messages, strict=True)
             if message.envelopes
         },

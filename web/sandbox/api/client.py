@@ -431,13 +431,17 @@ async def draft(request: Request) -> Response:
     """Return a JSON message for the page's text editor, with new ids and dates.
 
     The query selects a template (`story`, which may continue a `case`), an empty message of a given
-    type (`root`), or a copy of an earlier message (`again`).
+    type (`root`), or a copy of an earlier message (`again`). A reply names the `status` of what
+    it answers. Any other new message is an exercise, unless it continues a real case.
     """
     party = await playable_of(request)
     sandbox = sandbox_of(request)
     asked = request.query_params
     pack = sandbox.parties.packs[party.vhost]
     recipient = asked.get("to", "")
+    case_id = asked.get("case", "")
+    is_real = sandbox.history.is_real_case(party.vhost, party.client.id, case_id)
+    status = asked.get("status") or ("Actual" if is_real else "Exercise")
     if identifier := asked.get("again", ""):
         body = old = sandbox.history.body(_row_or_404(sandbox, party, identifier), party.client.id)
         with suppress(ClientError):  # without an envelope it stays as it was sent
@@ -448,10 +452,10 @@ async def draft(request: Request) -> Response:
                 ),
             )
     elif root := asked.get("root", ""):
-        body = stories.empty(root, pack, party.client.id, recipient)
+        body = stories.empty(root, pack, party.client.id, recipient, status=status)
     else:
         body = stories.message(
-            asked.get("story", ""), pack, party.client.id, recipient, asked.get("case", "")
+            asked.get("story", ""), pack, party.client.id, recipient, case_id, status=status
         )
     if body is None:
         raise ApiError(404, "Ce message n'est plus là.", "This message is no longer there.")

@@ -15,7 +15,7 @@ from router.core.message.envelope import reference_id
 from router.core.protocol.message_ids import CASE_ID, first_id
 from router.names import NO_REFERENCE
 from validators import Pack
-from validators.case import fold_case
+from validators.case import Case, fold_case
 from validators.documents import Format, convert_document, judge
 from validators.xml.writing import Unwritable
 from web.sandbox.messages.history import MessageRow, id_of_digest, new_message
@@ -38,6 +38,7 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> MessageRo
         use_case=read.use_case,
         case_id=first_id(text, CASE_ID),
         about=about,
+        is_exercise=read.status == "Exercise",
         title=title(text, pack) or error_text[:TITLE_CHARACTERS],
     )
 
@@ -82,17 +83,19 @@ def cause_in(body: bytes, pack: Pack) -> str:
 
 
 def title(text: bytes, pack: Pack) -> str:
-    """Return a title for a JSON message from its case's reason and town, like "Malaise, Nantes".
-
-    Return "" if the message has neither, or is not JSON. The town alone is a title only for a
-    message that opens a case, so that an update without a reason does not replace a better title in
-    the list.
-    """
+    """Return the title of the case as one JSON message tells it, or "" if it is not JSON."""
     try:
-        case = fold_case([orjson.loads(text)], math.inf, [pack])
+        return title_of(fold_case([orjson.loads(text)], math.inf, [pack]))
     except orjson.JSONDecodeError:
         return ""
-    reason = case.reason.label or case.reason.code if case.reason else ""
+
+
+def title_of(case: Case) -> str:
+    """Return a case's reason and town, like "Malaise, Nantes", or "" if it has neither.
+
+    The town alone is a title only if the case's opening is known, which might have given a reason.
+    """
+    reason = (case.reason.label or case.reason.code) if case.reason else ""
     town = case.place.city if reason or case.is_opened else ""
     return ", ".join(filter(None, (reason, town)))[:TITLE_CHARACTERS]
 

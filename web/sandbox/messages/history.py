@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from hashlib import sha256
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -56,6 +56,7 @@ _SEEN: Final = {
         "state",
         "code",
         "reason",
+        "is_exercise",
     )
 }
 """SQL for each column: a publisher reads it from `message`, and a recipient from `arrival`."""
@@ -67,13 +68,14 @@ _SEEN["title"] = (
 _COLUMNS: Final = (
     "vhost, id, changed, at, {sender}, {recipient}, publisher, {kind}, {use_case}, {case_id}, "
     "{about}, {title},"
-    " {state}, {code}, {reason}"
+    " {state}, {code}, {reason}, {is_exercise}"
 ).format_map(_SEEN)
 _SEARCHED: Final = " || ' ' || ".join(
     ("id", *map(_SEEN.__getitem__, ("case_id", "sender", "recipient", "use_case", "title")))
 )
 _SET_FROM_EVENTS: Final = (
     "state = excluded.state, code = excluded.code, reason = excluded.reason, "
+    "is_exercise = coalesce(excluded.is_exercise, is_exercise), "
     + ", ".join(
         f"{name} = iif(excluded.{name} = '', {name}, excluded.{name})"
         for name in ("recipient", "kind", "use_case", "case_id", "about")
@@ -135,6 +137,7 @@ class MessageRow(Struct, frozen=True):
     state: State = State.UNKNOWN
     code: int = 0
     reason: str = ""
+    is_exercise: bool = False
 
     @property
     def key(self) -> Key:
@@ -248,16 +251,27 @@ class History:
             title = message.title if client == message.publisher else ""
             if client != message.publisher:
                 self._database.execute(
-                    "INSERT INTO arrival VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+                    "INSERT INTO arrival VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
                     " ON CONFLICT DO UPDATE SET title = excluded.title",
-                    (*key, client, *read, message.title, message.state, 0, ""),
+                    (*key, client, *read, message.title, message.state, 0, "", message.is_exercise),
                 )
             self._database.execute(
-                "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+                "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
                 " ON CONFLICT DO UPDATE"
                 " SET changed = excluded.changed, title = iif(? = publisher, excluded.title, "
                 "title)",
-                (*key, self._next(), message.at, *read, title, message.state, 0, "", client),
+                (
+                    *key,
+                    self._next(),
+                    message.at,
+                    *read,
+                    title,
+                    message.state,
+                    0,
+                    "",
+                    message.is_exercise,
+                    client,
+                ),
             )
 
     def keep_robot_copy(self, message: MessageRow, client: str, content: bytes) -> None:
@@ -286,14 +300,14 @@ class History:
 
     def _update(self, key: Key, status: Status) -> None:
         self._database.execute(
-            "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?)"
+            "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?, ?)"
             f" ON CONFLICT DO UPDATE SET {_SET_FROM_EVENTS}, changed = excluded.changed",
             (*key, self._next(), status.events[0].at.timestamp(), *_event_columns(status)),
         )
 
     def _update_arrival(self, status: Status) -> None:
         self._database.executemany(
-            "INSERT INTO arrival VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?)"
+            "INSERT INTO arrival VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?, ?)"
             f" ON CONFLICT DO UPDATE SET {_SET_FROM_EVENTS}",
             [(*key, status.subject.recipient, *_event_columns(status)) for key in _keys(status)],
         )
@@ -352,7 +366,7 @@ class History:
                 ":words)) ORDER BY at DESC LIMIT :most",
                 {**asked, "since": since, "most": most},
             )
-            return [MessageRow(*row) for row in found]
+            return [_row_of(row) for row in found]
 
         found = rows(0.0, PAGE_ROWS)
         # Include all messages of the last timestamp, because the next page starts before it.
@@ -369,7 +383,7 @@ class History:
             " ORDER BY changed LIMIT :most",
             {"vhost": vhost, "client": client, "number": number, "most": CHANGED_ROWS},
         )
-        return [MessageRow(*row) for row in rows]
+        return [_row_of(row) for row in rows]
 
     def message(self, vhost: str, client: str, identifier: str) -> MessageRow | None:
         """Return the client's message with this id, or None."""
@@ -378,7 +392,7 @@ class History:
             "!= :client LIMIT 1",
             {"vhost": vhost, "client": client, "id": redact(identifier)},
         ).fetchone()
-        return None if row is None else MessageRow(*row)
+        return None if row is None else _row_of(row)
 
     def case_messages(self, vhost: str, client: str, case_id: str) -> list[MessageRow]:
         """Return the client's last `CASE_ROWS` messages of a case, oldest first.
@@ -391,7 +405,12 @@ class History:
             f" AND {_SEEN['kind']} NOT IN ('Ack', 'Error') ORDER BY at DESC, id DESC LIMIT :most",
             {"vhost": vhost, "client": client, "case": case_id, "most": CASE_ROWS},
         ).fetchall()
-        return [MessageRow(*row) for row in reversed(rows)]
+        return [_row_of(row) for row in reversed(rows)]
+
+    def is_real_case(self, vhost: str, client: str, case_id: str) -> bool:
+        """Return whether the client has a case with this id whose first message is no exercise."""
+        messages = self.case_messages(vhost, client, case_id) if case_id else []
+        return bool(messages) and not messages[0].is_exercise
 
     def answers(self, message: MessageRow, client: str) -> list[MessageRow]:
         """Return a message's acknowledgements and error reports that the client may see.
@@ -403,7 +422,7 @@ class History:
             "'' ORDER BY at",
             {"vhost": message.vhost, "client": client, "about": message.id},
         )
-        return [MessageRow(*row) for row in rows]
+        return [_row_of(row) for row in rows]
 
     def by_software(self, vhost: str, client: str) -> Software:
         """Return what the client's own software has done, for the checklist of first steps.
@@ -527,7 +546,7 @@ class History:
         if client != message.publisher:
             return []
         return [
-            each.subject
+            replace(each.subject, exercise=each.is_exercise)
             for each in recent.read_statuses(self._database, redact(message.id))
             if message.key in _keys(each)
             and each.is_with_recipient
@@ -622,6 +641,11 @@ def new_message(
     return MessageRow(vhost, identifier, 0, time.time(), sender, recipient, publisher, **more)  # type: ignore[arg-type]
 
 
+def _row_of(columns: tuple[Any, ...]) -> MessageRow:
+    row = MessageRow(*columns)
+    return replace(row, is_exercise=bool(row.is_exercise))
+
+
 def id_of_digest(publisher: str, body_sha256: str) -> str:
     """Return the id under which a body without a distributionID is listed."""
     return f"{publisher}_sans-id-{body_sha256[:12]}"
@@ -646,10 +670,11 @@ def _with_id(event: MessageEvent) -> MessageEvent:
 
 
 def _event_columns(status: Status) -> tuple[object, ...]:
-    """Return the values of the columns from `sender` to `reason` that a status provides."""
+    """Return the values of the columns from `sender` to `is_exercise` that a status provides."""
     subject = status.subject
     last = status.last
     sender = subject.sender or subject.client  # the hub may not have read the envelope
+    is_status_known = status.is_exercise or status.delivered_at is not None
     return (
         sender,
         subject.recipient,
@@ -660,6 +685,7 @@ def _event_columns(status: Status) -> tuple[object, ...]:
         status.state,
         last.status_code,
         OVERDUE if _is_overdue(status) else last.reason,
+        status.is_exercise if is_status_known else None,
     )
 
 

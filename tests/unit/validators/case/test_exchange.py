@@ -257,7 +257,8 @@ def test_an_unreadable_message_or_a_cancelled_update_or_answer_makes_its_part_of
         (status("DEPART", -7200), "Report", "VSAV 1 part"),
         (history(state("ARRIVEE", -7200)), "Cancel", "VSAV 1 arrive sur les lieux"),
         (priority("P0"), "Update", "Priorité P0"),
-        (REQUEST, "Report", "Demande : SMUR"),
+        (REQUEST, "Report", "Demande : une équipe"),
+        (update(freetext="Au 9 du quai"), "Update", "« Au 9 du quai »"),
         (answer("REFUSEE"), "Report", "Demande refusée"),
         (update(medicalNote=[note("Aphasie.")]), "Update", "« Aphasie. »"),
     ],
@@ -265,5 +266,6 @@ def test_an_unreadable_message_or_a_cancelled_update_or_answer_makes_its_part_of
 def test_the_timeline_summarises_the_content_of_a_message_in_a_french_sentence(
     content: Content, kind: str, french: str
 ) -> None:
-    sentence = sentence_of([envelope_of("m", content, kind=kind)], {"v1": "VSAV 1"}, {}, [PACK])
+    labels = {"purpose": {"SMUR": "Demander une équipe"}}
+    sentence = sentence_of([envelope_of("m", content, kind=kind)], {"v1": "VSAV 1"}, labels, [PACK])
     assert sentence is not None and sentence["fr"] == french

@@ -70,6 +70,19 @@ def test_web_ui_databases_of_release_3_0_0_are_migrated_without_data_loss(
     assert run.case.steps[0].is_valid_in(PACK)
 
 
+@pytest.mark.parametrize("status", ["Actual", "Exercise"])
+@pytest.mark.parametrize("body", ['{"distributionStatus": "%s"}', "<distributionStatus>%s</"])
+def test_the_migration_finds_the_exercises_among_the_stored_bodies(
+    tmp_path: Path, body: str, status: str
+) -> None:
+    file = old_file(tmp_path, "ihm")
+    with closing(sqlite3.connect(file)) as database, database:
+        database.execute("UPDATE body SET content = ?", [(body % status).encode()])
+    with closing(History(file)) as history:
+        (message,) = history.messages("v", B)
+    assert message.is_exercise is (status == "Exercise")
+
+
 @pytest.mark.parametrize("name", FILES)
 def test_a_migrated_database_has_the_same_schema_and_version_as_a_new_one(
     tmp_path: Path, name: str

@@ -2,6 +2,7 @@
 
 import { html, render } from "./vendor/lit-html.js";
 import { load, to } from "./data.js";
+import { counted } from "./pages/names.js";
 import { ranked } from "./pages/ranking.js";
 import { label, lineage, say } from "./words.js";
 
@@ -53,7 +54,7 @@ export function search(place, here) {
     render(html`
       <input type="search" placeholder=${say("search")} aria-label=${say("search")} autocomplete="off" @keydown=${keys} @input=${(event) => look(event.target.value)}>
       ${asked.trim() ? html`<div class="found" @keydown=${keys} @click=${close}>
-        <p class="quiet" role="status">${found.length ? `${found.length} ${say("results")}` : say("nothing")}</p>
+        <p class="quiet" role="status">${found.length ? counted(found.length, "results") : say("nothing")}</p>
         <ul>${found.slice(0, MOST).map((entry) => html`<li><a href=${to(here, ...entry.parts)}>${shown(entry)}</a></li>`)}</ul>
         ${found.length > MOST ? html`<p class="quiet">${found.length - MOST} ${say("more")}</p>` : ""}</div>` : ""}`, place);
   }
