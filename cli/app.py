@@ -19,7 +19,7 @@ from cli.parts.terminal import say
 
 COMMANDS: Final = {
     "To begin": ("demo", "local"),
-    "For editors of control-room software": (
+    "For vendors of control-room software": (
         "validate",
         "convert",
         "send",

@@ -69,7 +69,7 @@ def invite(
         typer.Option(
             min=1,
             max=366,
-            help="How many days the invitation lasts. Choose more for an editor's CI.",
+            help="How many days the invitation lasts. Choose more for a vendor's CI.",
         ),
     ] = 7,
     config: ConfigFile = None,

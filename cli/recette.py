@@ -37,7 +37,7 @@ INVITATION_SECONDS: Final = 86_400
 LATE_SECONDS: Final = 1.0
 """The time that software gets, after the last step, to refuse what it has acknowledged."""
 
-ClientId = Annotated[str, typer.Option("--client", metavar="ID", help="The editor's test client.")]
+ClientId = Annotated[str, typer.Option("--client", metavar="ID", help="The vendor's test client.")]
 Files = Annotated[
     Path | None,
     typer.Option(
@@ -61,7 +61,7 @@ def register(app: typer.Typer) -> None:
     add_group(
         app,
         "recette",
-        "Test an editor's software against the acceptance book.",
+        "Test a vendor's software against the acceptance book.",
         import_,
         run,
         play,

@@ -1,6 +1,6 @@
 """The library with which hubex's own commands and pages act as a client of the hub.
 
-Software vendors (editors) do not use it: they copy the programs in `examples/`.
+Software vendors do not use it: they copy the programs in `examples/`.
 
 Read `connect`, `send`, `inboxes` and `acknowledge`, in this order. None of them needs a terminal:
 

@@ -1,4 +1,4 @@
-"""Formats the connection sheet: what a client's software vendor (editor) needs to connect."""
+"""Formats the connection sheet: what a client's software vendor needs to connect."""
 
 from datetime import datetime
 

@@ -48,7 +48,7 @@ route:
       receiver: broker
     - matchers: [team = partners]
       receiver: partners
-      # One mail for an editor's whole outage, not one an inbox.
+      # One mail for a vendor's whole outage, not one an inbox.
       group_by: [alertname]
     - matchers: [team = hub]
       receiver: hub

@@ -134,7 +134,7 @@ def test_three_clients_pass_the_shipped_or_an_imported_acceptance_book_concurren
         assert "note:" not in said and "hubex recette play" in report["connected_as"][0]
         assert [other for other in results if other != client and other in json.dumps(report)] == []
         assert report["book"]["supplier"] == ("hubex" if client == OWN else "operator")
-        assert report["steps_by_page"] == 0 and "message by the editor's software" in said
+        assert report["steps_by_page"] == 0 and "message by the vendor's software" in said
     assert "book shipped with hubex" in results[OWN][1]
     stages = {(run["category"], run["vhost"], run["partner"]) for run in results[OWN][2]["runs"]}
     assert {
@@ -267,7 +267,7 @@ def test_the_acceptance_report_discloses_an_uploaded_test_suite_and_steps_done_i
     for form in ("html", "json", "xml"):
         said = guest.ask(f"{api}/recette/report.{form}?run={run['id']}&lang=en").decode()
         assert (
-            "brought by the editor (Ève)" in said
+            "brought by the vendor (Ève)" in said
             and said.count("by the page, not by the software") == 2
         )
 

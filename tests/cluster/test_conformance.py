@@ -1,4 +1,4 @@
-"""The editors' AMQP libraries work through the balancer with mutual TLS, also when their node dies.
+"""The vendors' AMQP libraries work through the balancer with mutual TLS, also when their node dies.
 
 This is the test behind the table in docs/protocol.md#libraries. Each program in
 tests/support/conformance/ sends numbered messages to its own inbox, with confirms, and reads and

@@ -1,4 +1,4 @@
-"""A client of the hub as an editor would write it: logged in as itself, with its own keys and
+"""A client of the hub as a vendor would write it: logged in as itself, with its own keys and
 inboxes."""
 
 import re

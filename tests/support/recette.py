@@ -148,7 +148,7 @@ def envelope_of(
     kind: str = "",
     status: str = "Actual",
 ) -> dict[str, Any]:
-    """Return a whole message of the editor, by default with the usual kind of its model."""
+    """Return a whole message of the vendor, by default with the usual kind of its model."""
     kind = kind or KIND_OF_ROOT.get(next(iter(content)), "Report")
     identity = MessageIdentity(distribution_id, EDITOR, datetime.fromtimestamp(now, UTC))
     envelope: dict[str, Any] = orjson.loads(new_message(identity, ROBOT, kind, status, content))
@@ -172,7 +172,7 @@ def take(
     kind: str = "",
     status: str = "Actual",
 ) -> int | None:
-    """Hand a use case of the editor to a run, in a right envelope."""
+    """Hand a use case of the vendor to a run, in a right envelope."""
     return take_whole(run, envelope_of(distribution_id, content, now, kind, status), now)
 
 

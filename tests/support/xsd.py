@@ -1,4 +1,4 @@
-"""Judges XML by the XML Schema that editors download."""
+"""Judges XML by the XML Schema that vendors download."""
 
 from functools import cache
 

@@ -1,4 +1,4 @@
-// The frame of every page, also of the specifications: one row with the editor's four places, or with the operator's.
+// The frame of every page, also of the specifications: one row with the vendor's four places, or with the operator's.
 
 import { html, nothing, render } from "../vendor/lit-html.js";
 import { get, post } from "./api.js";

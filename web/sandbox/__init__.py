@@ -1,4 +1,4 @@
-"""The sandbox, in which software vendors ("editors") test their clients.
+"""The sandbox, in which software vendors test their clients.
 
 - `api/` has the HTTP handlers of a client's pages, and `state` the services that they share.
 - `messages/` stores what each client sent and received.

@@ -1,4 +1,4 @@
-"""The ten steps of the presentation by libraries that editors use, as published: amqplib in Node
+"""The ten steps of the presentation by libraries that vendors use, as published: amqplib in Node
 and pika in Python.
 
 Mutual TLS, headers larger than the smallest frame of AMQP, and timestamps that are no seconds since

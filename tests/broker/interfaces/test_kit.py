@@ -1,4 +1,4 @@
-"""The editor's kit: written for a new client, its three programs run as they stand, by mutual
+"""The vendor's kit: written for a new client, its three programs run as they stand, by mutual
 TLS."""
 
 import io

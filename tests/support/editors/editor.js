@@ -1,4 +1,4 @@
-// An editor's software in Node, by amqplib with its defaults: takes one message of a queue, or publishes one.
+// A vendor's software in Node, by amqplib with its defaults: takes one message of a queue, or publishes one.
 // node editor.js URL CERTIFICATE AUTHORITY take QUEUE
 // node editor.js URL CERTIFICATE AUTHORITY publish KEY PROPERTIES   (the body on standard input, PROPERTIES as JSON)
 const amqp = require('amqplib');

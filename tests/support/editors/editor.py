@@ -1,4 +1,4 @@
-"""An editor's software in Python, by pika with its defaults; called as `editor.js`."""
+"""A vendor's software in Python, by pika with its defaults; called as `editor.js`."""
 
 import json
 import ssl

@@ -288,7 +288,7 @@ async def stream(request: Request) -> Response:
     """Stream a client's changes as server-sent events.
 
     `messages` events have their change number as id. `state` events say whether the page or the
-    editor's software acts as the client, whether the page reads the client's inboxes, and whether
+    vendor's software acts as the client, whether the page reads the client's inboxes, and whether
     the hub's events are arriving.
     """
     party = await party_of(request)

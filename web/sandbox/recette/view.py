@@ -28,10 +28,10 @@ _SUPPLIERS: Final = {
     "operator": ("fourni par l'équipe du hub", "supplied by the hub's team"),
     "guest": (
         "apporté par l'éditeur ({}), pas par le hub",
-        "brought by the editor ({}), not by the hub",
+        "brought by the vendor ({}), not by the hub",
     ),
     "robot": ("par le robot du hub", "by the hub's robot"),
-    "software": ("par le logiciel de l'éditeur", "by the editor's software"),
+    "software": ("par le logiciel de l'éditeur", "by the vendor's software"),
     "page": ("par la page, pas par le logiciel", "by the page, not by the software"),
     "": ("d'origine non enregistrée", "of unrecorded origin"),
 }

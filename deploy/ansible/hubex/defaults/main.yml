@@ -3,7 +3,7 @@
 # Keys of hubex.toml (docs/reference/configuration.md), such as {hub: {id: fr.fire.hub}}. With `ihm.url`, every machine serves
 # the operators' pages and the public endpoints.
 hubex_settings: {}
-# Where editors reach their sandbox, such as https://essais.example.org. The first machine serves it.
+# Where vendors reach their sandbox, such as https://essais.example.org. The first machine serves it.
 hubex_sandbox_url: ""
 # Files and folders that these keys name, such as `packs`. They are copied to /etc/hubex, for the services to read.
 hubex_files: []

@@ -1,4 +1,4 @@
-"""What an editor sent is compared with a book's file, value by value."""
+"""What a vendor sent is compared with a book's file, value by value."""
 
 from typing import Any
 

@@ -336,7 +336,7 @@ def nested(path: FieldPath, value: Any) -> Any:
 
 
 def sent_steps(book: str) -> list[tuple[int, int, Content]]:
-    """Return each right message of the editor that is part of a case, with the indexes of its case
+    """Return each right message of the vendor that is part of a case, with the indexes of its case
     and its step."""
     return [
         (number, at, right_messages(book, number)[at][0])

@@ -47,7 +47,7 @@ def wrong_paths(run: Run) -> dict[int, list[str]]:
 
 
 def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
-    """Play the editor's side. Return the run, and the path that was made wrong."""
+    """Play the vendor's side. Return the run, and the path that was made wrong."""
     run, path = new_run(case), ""
     for at, step in enumerate(case.steps):
         if (content := send(run, at)) is None:

@@ -94,7 +94,7 @@ def wrong_paths(run: Run) -> list[tuple[int, str]]:
 
 
 def answered(seconds: float = 0, *, is_attended: bool = False) -> tuple[Run, Content]:
-    """Return a run in which the editor has accepted the robot's request, and that request."""
+    """Return a run in which the vendor has accepted the robot's request, and that request."""
     accepted = response(REQUEST, "ACCEPTEE", YESTERDAY + 60)
     run = run_of(
         ("receive", REQUEST), ("send", accepted), ("receive", opening(BOOK, creation=at(YESTERDAY)))

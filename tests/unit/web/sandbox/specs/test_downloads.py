@@ -1,4 +1,4 @@
-"""Tests the downloads for editors: JSON Schema and XSD agree, and AsyncAPI matches the hub."""
+"""Tests the downloads for vendors: JSON Schema and XSD agree, and AsyncAPI matches the hub."""
 
 import copy
 from collections.abc import Iterator
@@ -60,7 +60,7 @@ def variants(body: Any, xml: Any) -> Iterator[tuple[Any, Any]]:
 def test_the_downloadable_json_and_xml_schemas_accept_the_same_samples(
     config: Config, name: str
 ) -> None:
-    """The test uses the files exactly as an editor downloads them."""
+    """The test uses the files exactly as a vendor downloads them."""
     site, refused = Site(config, VHOSTS), 0
     for case in models(name).manifest.use_cases:
         file = f"data/{name}/{case.model}"
