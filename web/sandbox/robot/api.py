@@ -13,7 +13,6 @@ from clientlib.messages import summary, use_case_of
 from router.observe.audit import Audit
 from web.sandbox import stories
 from web.sandbox.robot.partner import Behaviour, Robots
-from web.sandbox.state import sandbox_of
 from web.shared.hub import Hub
 from web.shared.parties import Party
 from web.shared.requests import ApiError, answer, body_of, guest_of, hub_of, playable_of
@@ -93,7 +92,7 @@ async def send_story(request: Request) -> Response:
             f"This robot cannot send this story to this client. Possible: {known}.",
         )
     pack = hub.parties.packs[party.vhost]
-    is_real = sandbox_of(request).history.is_real_case(party.vhost, party.client.id, order.case)
+    is_real = _robots(request).history.is_real_case(party.vhost, party.client.id, order.case)
     status = "Actual" if is_real else "Exercise"
     body = stories.message(
         order.story, pack, robot.client.id, party.client.id, order.case, status=status

@@ -122,7 +122,7 @@ class Robots:
 
     def __init__(self, parties: Parties, history: History, parts: RestartedParts) -> None:
         self._parties = parties
-        self._history = history
+        self.history = history
         self._parts = parts
         self._tasks = TaskScope(partial(parts.failed, "robots"))
         self.behaviours: dict[str, Behaviour] = {}
@@ -208,7 +208,7 @@ class Robots:
         ):
             message = message_of(body, self._parties.packs[robot.vhost], robot.vhost, publisher)
             with suppress(sqlite3.Error):  # on a full disk the robot still answers
-                self._history.keep_robot_copy(message, guest, body)
+                self.history.keep_robot_copy(message, guest, body)
 
     async def _all(self) -> list[Party]:
         ihm = self._parties.config.ihm
