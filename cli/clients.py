@@ -18,9 +18,10 @@ from admin.clients.sheet import sheet_with_sample
 from admin.clients.state import HEADING, read_states
 from admin.national.choices import Choices
 from admin.national.importing import import_files
-from admin.topology.apply import Options, change
+from admin.topology.apply import change
 from admin.topology.blocking import block as block_client
 from admin.topology.blocking import unblock as unblock_client
+from admin.topology.command import Options
 from admin.topology.file import first_content, follow
 from bench.clients import BENCH_LOGIN, bench_ids, with_bench_clients
 from cli.app import add_group

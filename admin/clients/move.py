@@ -3,7 +3,8 @@
 from msgspec.structs import replace
 
 from admin.directory.writer import DirectoryWriter
-from admin.topology.apply import Options, Say, change
+from admin.topology.apply import change
+from admin.topology.command import Options, Say
 from admin.topology.departures import Membership, count_messages, may_have_delayed
 from admin.topology.file import first_content, follow
 from router import names

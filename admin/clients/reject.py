@@ -5,7 +5,8 @@ another one expires.
 """
 
 from admin.directory.writer import DirectoryWriter
-from admin.topology.apply import Say, version_in_force
+from admin.topology.apply import version_in_force
+from admin.topology.command import Say
 from clientlib.messages import summary
 from router.broker.management import Management
 from router.core.directory.version import NotPossible, content_of

@@ -14,7 +14,8 @@ from collections.abc import Callable, Collection
 import msgspec
 from msgspec.structs import replace
 
-from admin.topology.apply import Applied, Options, change
+from admin.topology.apply import Applied, change
+from admin.topology.command import Options
 from admin.topology.file import first_content, follow
 from admin.topology.lockout import lock_out, narrow
 from admin.topology.rights import NOTHING, is_client_permission, named_in, without_client

@@ -12,8 +12,9 @@ from msgspec.structs import replace
 
 from admin.directory.merge import Merged, listed_twice, merge, merge_new
 from admin.directory.writer import DirectoryWriter
-from admin.topology.apply import Applied, Edit, Options, change, version_in_force
+from admin.topology.apply import Applied, change, version_in_force
 from admin.topology.client_flags import unblocked
+from admin.topology.command import Edit, Options
 from router.broker.management import Management, ManagementError, management_of
 from router.core.directory.version import Content, Version, completed
 from router.directory.file import (

@@ -12,7 +12,8 @@ from typing import Final, Self
 
 from msgspec.structs import replace
 
-from admin.topology.apply import Options, change
+from admin.topology.apply import change
+from admin.topology.command import Options
 from bench.chaos.router import RouterUnderTest
 from bench.hub import BenchHub
 from bench.processes import wait_until

@@ -359,7 +359,7 @@ def test_topology_apply_fails_when_the_broker_silently_ignores_a_change(
             put(self, *path, body=body)
 
     monkeypatch.setattr(Management, "put", skipping)
-    monkeypatch.setattr("admin.topology.apply.READ_BACK_ATTEMPTS", 2)
+    monkeypatch.setattr("admin.topology.running.READ_BACK_ATTEMPTS", 2)
     assert "the broker did not keep: + [commands] policy hub-shard" in site.refused(
         "topology", "apply"
     )
@@ -384,7 +384,7 @@ def test_topology_plan_waits_for_node_disk_figures_and_fails_if_they_never_come(
     site.done("topology", "plan")
     assert len(looks) == 2
     looks.clear()
-    monkeypatch.setattr("admin.topology.apply.DISK_FACTS_SECONDS", 0.0)
+    monkeypatch.setattr("admin.topology.reading.DISK_FACTS_SECONDS", 0.0)
     assert "disk_budget_bytes" in site.refused("topology", "plan")
 
 

@@ -117,7 +117,7 @@ def test_a_command_that_has_lost_the_directory_lock_changes_nothing(
         return Person("somebody", NameOrigin.STATED)
 
     rights, version = site.rights("a"), site.version()
-    monkeypatch.setattr("admin.topology.apply.command_person", cut)
+    monkeypatch.setattr("admin.topology.planning.command_person", cut)
     assert "the directory: " in site.refused("clients", "remove", A)
     assert (site.rights("a"), site.version()) == (rights, version)
 
@@ -166,7 +166,7 @@ def test_an_edit_made_to_the_client_directory_file_during_apply_is_kept_for_the_
         return Person("somebody", NameOrigin.STATED)
 
     with monkeypatch.context() as patch:
-        patch.setattr("admin.topology.apply.command_person", edit_meanwhile)
+        patch.setattr("admin.topology.planning.command_person", edit_meanwhile)
         site.done("topology", "apply")
 
     assert site.clients() == ["a", "b"] and site.version().content.clients[1].editor == "X"

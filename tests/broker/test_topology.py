@@ -22,8 +22,9 @@ from pamqp.commands import Basic
 
 from admin.directory.writer import DirectoryWriter
 from admin.topology import broker_version
-from admin.topology.apply import Applied, Edit, Options, TopologyRefused, change, make_plan
+from admin.topology.apply import Applied, change, make_plan
 from admin.topology.broker_state import read_depth
+from admin.topology.command import Edit, Options, TopologyRefused
 from deploy.local import LocalCluster
 from router import names
 from router.broker.management import NotFound

@@ -1,0 +1,253 @@
+"""Computes the directory's next version from an edit, or refuses the edit. Changes nothing."""
+
+import socket
+import time
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from typing import Final
+
+from msgspec.structs import replace
+
+from admin.directory.capacity import capacity_faults, capacity_warnings
+from admin.directory.faults import declined_faults, directory_faults, kept_faults
+from admin.directory.writer import DirectoryWriter
+from admin.topology.broker_state import Actual
+from admin.topology.client_flags import (
+    changing_sides,
+    shut_out,
+    unblocked,
+)
+from admin.topology.command import Edit, Options, Planned, TopologyRefused
+from admin.topology.departures import (
+    expired_formers,
+    kept_clients,
+    may_have_delayed,
+    removed_memberships,
+    with_kept,
+)
+from admin.topology.diff import has_directory, plan
+from admin.topology.forces import crossing_warnings
+from admin.topology.guest_keys import guest_key_faults
+from admin.topology.old_routers import new_format, old_router_faults
+from admin.topology.reading import lock_and_read, read_broker
+from admin.topology.running import (
+    DELAYED_SECONDS,
+)
+from admin.topology.sides import side_faults
+from admin.topology.summary import listed_clients
+from router import names
+from router.broker.management import Management
+from router.broker.monitor import Monitor
+from router.core.directory.routes import changed_routes
+from router.core.directory.sharing import use_case_faults
+from router.core.directory.version import (
+    Content,
+    Version,
+    changes,
+    completed,
+    content_of,
+    next_version,
+)
+from router.directory.release import releases_of_routers
+from router.observe.audit import AuditError
+from router.observe.person import command_person
+from router.settings.config import Config
+from router.settings.packs import Packs, PacksError
+from router.settings.sections import MIB
+from router.settings.tls import PkiError
+from validators.manifest import Manifest
+
+BEGINS_ANEW: Final = (
+    "the directory was lost, and begins anew from the file here: rules, routes and marks that "
+    "only a newer file has are not in force until `hubex topology apply --replace` is run with "
+    "that one"
+)
+
+
+def plan_change(
+    config: Config,
+    api: Management,
+    writer: DirectoryWriter,
+    edit: Edit,
+    options: Options,
+    *,
+    routes_first: bool,
+) -> Planned:
+    """Compute the next version of the directory, and the operations that it needs.
+
+    With `routes_first`, a client that stays on the hub but leaves a vhost on which it receives
+    loses only its routes, and keeps its permissions there for now. Raises TopologyRefused.
+    """
+    before = lock_and_read(config, api, writer)
+    current = content_of(before)
+    wanted = completed(edit(before), before)
+    digests, manifests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
+    if faults := (
+        *directory_faults(config, wanted, before.former if before else (), current),
+        *pack_faults,
+    ):
+        raise TopologyRefused(*faults)
+
+    # Respect the client flags `blocked` and `test`.
+    actual = read_broker(config, api, (vhost.name for vhost in (*current.vhosts, *wanted.vhosts)))
+    taken_from_hub = (
+        changes(completed(options.file.content, before), wanted) if options.file else ()
+    )
+    wanted, blocks = _with_blocks_kept(before, wanted, actual, options)
+    is_lost = before is None and has_directory(actual.vhosts[config.hub.vhost])
+    notes = (
+        *(f"into the file: {change}" for change in listed_clients(taken_from_hub)),
+        *([BEGINS_ANEW] if is_lost else []),
+        *blocks,
+        *(crossing_warnings(wanted, manifests) if manifests else ()),
+    )
+    if faults := (
+        *side_faults(api, writer, actual, changing_sides(before, wanted)),
+        *_guest_key_faults(config, before, wanted),
+    ):
+        raise TopologyRefused(*faults)
+
+    # Find the clients that cannot leave a vhost yet.
+    going = [
+        member
+        for member in removed_memberships(current.clients, wanted)
+        if actual.vhosts[member.vhost].exists
+    ]
+    staying = {client.id for client in wanted.clients}
+    leaving = tuple(
+        candidate
+        for candidate in going
+        if routes_first
+        and candidate.client.id in staying
+        and candidate.client.receives_on(candidate.vhost)
+    )
+    # An error report has no sender to return to. So a client that stays on the hub is kept in a
+    # vhost where it has unread reports, even with `force`.
+    to_check = tuple(
+        candidate
+        for candidate in going
+        if candidate not in leaving and (not options.force or candidate.client.id in staying)
+    )
+    kinds = (names.INFO,) if options.force else names.KINDS
+    kept = tuple(kept_clients(api, writer, to_check, kinds))
+    seem_empty = [each for each in to_check if all(each != known.membership for known in kept)]
+    if actual.can_delay and any(may_have_delayed(api, writer, each) for each in seem_empty):
+        time.sleep(DELAYED_SECONDS)
+        kept += tuple(kept_clients(api, writer, seem_empty, kinds))
+    if faults := tuple(
+        kept_faults(current, wanted, (candidate.membership.client for candidate in kept))
+    ):
+        raise TopologyRefused(*faults)
+    content = with_kept(wanted, (*leaving, *(candidate.membership for candidate in kept)))
+
+    # Build the version.
+    at = datetime.now(UTC)
+    version = next_version(
+        before,
+        content,
+        by=f"{command_person().name}@{socket.gethostname()}",
+        at=at,
+        gone=expired_formers(before, content, actual, at),
+        # Start from the clock, so that a file of another hub or of a lost directory matches no
+        # version of this one.
+        first_number=int(at.timestamp()),
+    )
+    version = replace(version, pack_digests=digests)
+    if before is not None and _says_the_same(version, before):
+        version = before
+    if needed_format := new_format(before, version, manifests):
+        consumers = Monitor(api).consumers(config.hub.vhost)
+        routers = releases_of_routers(consumers, config.broker.user)
+        if faults := tuple(old_router_faults(needed_format, routers)):
+            raise TopologyRefused(*faults)
+    # A site that accepts larger messages than the default has raised the broker's limit too.
+    max_message_bytes = max(config.delivery.max_message_bytes, MIB)
+    if faults := tuple(capacity_faults(version, before, max_message_bytes)):
+        raise TopologyRefused(*faults)
+    notes += tuple(capacity_warnings(version, before, max_message_bytes))
+
+    routes = changed_routes(current.routes(config.hub.id), content.routes(config.hub.id))
+    todo = plan(config, version, before, actual)
+    return Planned(
+        before,
+        wanted,
+        version,
+        todo,
+        kept,
+        leaving,
+        tuple(routes),
+        notes=notes,
+        can_delay=actual.can_delay,
+    )
+
+
+def _says_the_same(version: Version, before: Version) -> bool:
+    """Return whether two versions differ only in their number, author, time and list of changes."""
+    return before == replace(
+        version, number=before.number, by=before.by, at=before.at, changes=before.changes
+    )
+
+
+def _read_packs(
+    config: Config, wanted: Content, before: Version | None, read: bool
+) -> tuple[Mapping[str, str], Mapping[str, Manifest], list[object]]:
+    """Return the digest and the manifest of each model pack, and the errors in the packs.
+
+    If the packs load, the errors are message types that the directory names and no pack defines. If
+    there is a previous version and `read` is not set, that version's digests are returned
+    unchecked, and no manifest.
+    """
+    if before is not None and not read:
+        return before.pack_digests, {}, []
+    packs = Packs(config.packs.folder)
+    digests = dict[str, str]()
+    faults = list[object]()
+    manifests = dict[str, Manifest]()
+    for name in dict.fromkeys(vhost.pack for vhost in wanted.vhosts):
+        try:
+            digests[name], pack = packs.load(name)
+        except PacksError as error:
+            faults += error.faults
+        else:
+            manifests[name] = pack.manifest
+    models = {case.model for manifest in manifests.values() for case in manifest.use_cases}
+    declined = declined_faults(wanted.clients, models)
+    return digests, manifests, faults or [*use_case_faults(wanted.sharing, models), *declined]
+
+
+def _with_blocks_kept(
+    before: Version | None, wanted: Content, actual: Actual, options: Options
+) -> tuple[Content, list[str]]:
+    """Undo in `wanted` each unblocking that is not allowed; return it with a note for each.
+
+    Neither an outdated file nor the loss of the directory may unblock a client.
+    """
+    if before is None:
+        ids = [client_id for client_id in shut_out(actual, wanted) if client_id != options.unblocks]
+        reason = "the directory was lost, and nobody may read its inboxes"
+    else:
+        ids = (
+            unblocked(before, wanted)
+            if options.file and options.file.version != before.number
+            else []
+        )
+        reason = "the file is older than the directory"
+    clients = tuple(
+        replace(client, blocked=True) if client.id in ids else client for client in wanted.clients
+    )
+    lines = [
+        f"{client_id} stays blocked: {reason}; `hubex clients unblock {client_id}` lets it in"
+        for client_id in ids
+    ]
+    return replace(wanted, clients=clients), lines
+
+
+def _guest_key_faults(config: Config, before: Version | None, wanted: Content) -> list[object]:
+    """Return an error for each login that would be real although a guest may have its key.
+
+    A file that cannot be read is an error too.
+    """
+    try:
+        return list(guest_key_faults(config, before, wanted))
+    except (AuditError, PkiError, OSError) as error:
+        return [error]
