@@ -31,6 +31,7 @@ from router.settings.sections import ConfigError
 from router.settings.strict import SettingsError
 from router.settings.tls import PkiError, TlsFiles, read_certificates
 
+RENEWAL_GUIDE: Final = "docs/how-to/renew-a-certificate.md"
 LIST_FILE: Final = re.compile(r"\.r[0-9]+$")
 """The end of the name of a revocation list, as OpenSSL and Erlang look for it."""
 
@@ -272,8 +273,9 @@ def check_(
 ) -> None:
     """Check certificates, and show their use, their expiry and every problem.
 
-    A client's CN must be a login of the directory, or one of the hub's own users. The exit code is
-    1 if a certificate has a problem.
+    A certificate whose CN is a login of the directory, or one of the hub's own users, is judged as
+    a client's, even if it names hosts. The revocation lists are read from the folder `crl` beside
+    the trusted authorities. The exit code is 1 if a certificate has a problem.
     """
     now = datetime.now(UTC)
     with _failing():
@@ -281,6 +283,7 @@ def check_(
         ca_file = _trusted(ca, loaded)
         trusted = read_certificates(ca_file)
         logins = _logins(loaded)
+        blocked = _blocked_logins(loaded)
     if logins is not None:
         logins.update(loaded.own_users)
     else:
@@ -294,6 +297,14 @@ def check_(
             )
             faults = [*found.faults, *_file_faults(file, ca_file)]
             say(_summary(file, found))
+            if found.name in blocked:
+                faults.append("its login is blocked, until `hubex clients unblock`")
+            if found.use is CertificateUse.CLIENT and not lists.is_dir():
+                doubt = f"it may be revoked: {lists} is not there (see {RENEWAL_GUIDE})"
+                if ca is None:
+                    faults.append(doubt)
+                else:  # a vendor has only the authorities
+                    say(f"{file}: {doubt}", err=True)
         except PkiError as error:
             faults = [str(error)]
         for fault in faults:
@@ -366,6 +377,16 @@ def _logins(config: Config) -> set[str] | None:
     }
 
 
+def _blocked_logins(config: Config) -> set[str]:
+    """Return the logins that act only for blocked clients."""
+    blocked = set[str]()
+    admitted = set[str]()
+    if config.directory.file.exists():
+        for client in read_directory(config.directory.file, config.ids):
+            (blocked if client.blocked else admitted).update(client.users)
+    return blocked - admitted
+
+
 def _file_faults(file: Path, ca_file: Path) -> Iterator[str]:
     """Yield the problems of the file's private key, if the file has a key."""
     if b"PRIVATE KEY" not in file.read_bytes():
@@ -379,13 +400,9 @@ def _file_faults(file: Path, ca_file: Path) -> Iterator[str]:
 
 
 def _summary(file: Path, found: Checked) -> str:
-    use = {
-        CertificateUse.CLIENT: "client",
-        CertificateUse.SERVER: "server",
-        None: "neither client nor server",
-    }[found.use]
+    role = "client" if found.use is CertificateUse.CLIENT else "server and not as a login"
     until = f"until {found.expires:%Y-%m-%d}, {found.days_left} days left"
-    return f"{file}: {found.name}, {use}, by {found.issuer}, {until}"
+    return f"{file}: {found.name}, judged as a {role}, by {found.issuer}, {until}"
 
 
 def _failing() -> AbstractContextManager[None]:

@@ -27,6 +27,9 @@ The directory refuses it for all other clients. The ids are valid in 4.0.0, so a
 """
 BENCH_TTL_MS: Final = 300_000
 """How long a load test's message stays in a dispatch queue or an inbox, before it is dropped."""
+FIRE_PREFIXES: Final = frozenset(("fr.fire.", "fr.cisu."))
+OTHER_FORCE_PREFIXES: Final = FIRE_PREFIXES | {"fr.police.", "fr.gendarmerie."}
+"""An id that begins with one of these is known not to be a health service's."""
 HEALTH_PREFIX: Final = "fr.health."
 """The start of the id of each client of the health service.
 

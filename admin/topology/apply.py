@@ -1,6 +1,6 @@
 """Writes a new version of the client directory, and changes the broker's objects to match.
 
-Every command that changes the directory goes through `change`.
+Every command that changes the directory goes through `change`, or through `record_block`.
 
 Invariants: nothing is changed if the plan is refused. Running a command twice is harmless. Every
 change is read back, and the command fails if the broker did not keep it. A command may die after
@@ -15,8 +15,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from admin.directory.writer import DirectoryWriter
-from admin.topology.broker_state import read_vhost
+from admin.topology.broker_state import read_actual, read_vhost
 from admin.topology.broker_version import version_faults, version_warnings
+from admin.topology.client_flags import blocking_operations
 from admin.topology.command import Edit, Options, Planned, Say, TopologyRefused
 from admin.topology.departures import (
     KeptClient,
@@ -24,21 +25,23 @@ from admin.topology.departures import (
     removed_memberships,
     send_back,
 )
-from admin.topology.diff import has_directory
+from admin.topology.diff import has_directory, plan
 from admin.topology.members import repair_members
 from admin.topology.operations import DeleteQueue, Operation
-from admin.topology.planning import plan_change
+from admin.topology.passwords import password_changes
+from admin.topology.planning import plan_block, plan_change
 from admin.topology.reading import lock_and_read
 from admin.topology.running import (
     DELAYED_SECONDS,
     SETTLE_SECONDS,
+    NotKept,
     is_idle,
     is_postponed,
     perform,
     read_back,
 )
 from admin.topology.sides import close_inboxes, open_inboxes
-from router.broker.management import Management, ManagementError
+from router.broker.management import Management, ManagementError, Unauthorized
 from router.broker.monitor import ADMINISTRATOR_ENDS, Monitor
 from router.core.directory.version import (
     Content,
@@ -137,6 +140,30 @@ def change(
     return Applied(first.before, last.version, first.wanted, operations, last.kept)
 
 
+def record_block(
+    config: Config, api: Management, client_id: str, options: Options, say: Say
+) -> Applied | None:
+    """Flag a client as blocked, and leave all else as it is, however wrong.
+
+    Returns None if the broker has no directory. Raises NotPossible and ManagementError.
+    """
+    with DirectoryWriter(config, say) as writer:
+        before = lock_and_read(config, api, writer)
+        if before is None:
+            return None
+        planned = plan_block(before, client_id)
+        if planned.is_new:
+            _audit(config, planned, options, say)
+        _write_version(writer, planned, say)
+
+        # The block is stored first, because listing all clients' queues may be slow, or fail.
+        vhosts = (config.hub.vhost, *(vhost.name for vhost in planned.wanted.vhosts))
+        everything = plan(config, planned.version, before, read_actual(api, vhosts)).operations
+        operations = tuple(blocking_operations(everything, planned.wanted, client_id))
+        perform(config, api, writer, operations, say)
+    return Applied(before, planned.version, planned.wanted, operations)
+
+
 def _note_certificate(config: Config, api: Management) -> None:
     """Store the expiry date of the administrator's certificate where the routers can read it.
 
@@ -188,17 +215,7 @@ def _carry_out(
 
     # Write the version.
     closed = close_inboxes(config, api, writer, planned)
-    if planned.is_new:
-        say(f"version {version.number} of the directory: {', '.join(planned.changes)}")
-        writer.write(version)
-        for route in planned.routes:
-            say(f"route of {route}")
-    elif writer.lacks_last_version:
-        say(
-            f"version {version.number} of the directory is stored again: "
-            "its stream or its copy had lost it"
-        )
-        writer.write(version)
+    _write_version(writer, planned, say)
     if closed:
         time.sleep(SETTLE_SECONDS)  # give the routers time to read this version
         open_inboxes(config, api, writer, version)
@@ -212,6 +229,8 @@ def _carry_out(
 
     for fault in read_back(config, api, version):
         say(str(fault))
+    if options.file is not None and (lost := tuple(password_changes(config, api))):
+        raise NotKept(lost)
     if must_wait:
         time.sleep(DELAYED_SECONDS)
     # Look at every client that has ever left a vhost, because an earlier command may have died
@@ -220,6 +239,22 @@ def _carry_out(
         (former.client for former in version.former), version.content
     ):
         send_back(writer, member, say)
+
+
+def _write_version(writer: DirectoryWriter, planned: Planned, say: Say) -> None:
+    """Write the plan's version if it is new, or if the broker has lost one of its two copies."""
+    version = planned.version
+    if planned.is_new:
+        say(f"version {version.number} of the directory: {', '.join(planned.changes)}")
+        writer.write(version)
+        for route in planned.routes:
+            say(f"route of {route}")
+    elif writer.lacks_last_version:
+        say(
+            f"version {version.number} of the directory is stored again: "
+            "its stream or its copy had lost it"
+        )
+        writer.write(version)
 
 
 def _audit(config: Config, planned: Planned, options: Options, say: Say) -> None:
@@ -241,7 +276,12 @@ def _audit(config: Config, planned: Planned, options: Options, say: Say) -> None
 
 def _check_broker_version(api: Management) -> list[str]:
     """Return the warnings about the broker's version. Raises TopologyRefused if it is unsafe."""
-    overview = api.get("overview")
+    try:
+        overview = api.get("overview")
+    except Unauthorized as error:
+        raise Unauthorized(
+            f"{error}; if its password is new, see docs/how-to/change-a-secret.md"
+        ) from None
     version = overview["rabbitmq_version"]
     if faults := version_faults(version):
         raise TopologyRefused(*faults)

@@ -14,13 +14,13 @@ from collections.abc import Callable, Collection
 import msgspec
 from msgspec.structs import replace
 
-from admin.topology.apply import Applied, change
+from admin.topology.apply import Applied, change, record_block
 from admin.topology.command import Options
 from admin.topology.file import first_content, follow
 from admin.topology.lockout import lock_out, narrow
 from admin.topology.rights import NOTHING, is_client_permission, named_in, without_client
 from router import names
-from router.broker.management import Management, ManagementError, NotFound
+from router.broker.management import Management, ManagementError, NotFound, Refused
 from router.broker.objects import Rights, TopicRights
 from router.core.directory.version import Content, NotPossible, Version, with_blocked
 from router.settings.config import Config
@@ -44,8 +44,8 @@ def block(config: Config, api: Management, client_id: str, say: Callable[[str], 
     has_rights = any(client_id in ids for ids in served.values())
     if not has_rights:
         _check_client(config, api, client_id)
-    closed = _cut_off(api, client_id, () if has_rights else [client_id])
-    if others := sorted(served.get(client_id, set()) - {client_id}):
+    closed = _cut_off(api, client_id, () if has_rights else [client_id], say)
+    if others := sorted(clients_by_login(api).get(client_id, set()) - {client_id}):
         say(
             f"{client_id}: {len(closed)} connections closed; "
             f"the login of this name still acts for {', '.join(others)}"
@@ -63,7 +63,7 @@ def block(config: Config, api: Management, client_id: str, say: Callable[[str], 
     say(f"{client_id}: blocked, until `hubex clients unblock`")
     follow(config, done, [client_id], say)
     client = next(each for each in done.version.content.clients if each.id == client_id)
-    _cut_off(api, client_id, client.users, closed)
+    _cut_off(api, client_id, client.users, say, closed)
 
 
 def unblock(config: Config, api: Management, client_id: str, say: Callable[[str], None]) -> None:
@@ -83,7 +83,11 @@ def clients_by_login(api: Management) -> dict[str, set[str]]:
 
 
 def _cut_off(
-    api: Management, client_id: str, logins: Collection[str], closed_before: Collection[str] = ()
+    api: Management,
+    client_id: str,
+    logins: Collection[str],
+    say: Callable[[str], None],
+    closed_before: Collection[str] = (),
 ) -> set[str]:
     """Remove a client from the permissions of every login that can read its inboxes.
 
@@ -104,8 +108,16 @@ def _cut_off(
             left, keys = without_client(rights, topic, client_id)
             if left.read == NOTHING:
                 closed = lock_out(api, rights.user, closed, vhost=vhost)
-            else:
+                continue
+            try:
                 closed |= narrow(api, vhost, left, keys, sorted(lost))
+            except Refused as error:
+                # The names of the login's other clients may be too long for a pattern.
+                closed = lock_out(api, rights.user, closed, vhost=vhost)
+                say(
+                    f"warning: the login {rights.user} is locked out of {vhost} for all its "
+                    f"clients, because {error}; see `hubex topology plan`"
+                )
     return closed
 
 
@@ -157,6 +169,8 @@ def _set_blocked_flag(
     options = Options(
         action, {"client": client_id}, urgent=blocked, unblocks="" if blocked else client_id
     )
+    if blocked and (done := record_block(config, api, client_id, options, say)):
+        return done
     return change(config, api, edit, options, say)
 
 

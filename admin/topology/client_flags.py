@@ -7,9 +7,17 @@ Both flags keep messages from the wrong reader. The rules are in docs/delivery.m
 from collections.abc import Iterable
 
 from admin.topology.broker_state import Actual, ActualVhost
-from admin.topology.operations import LockOut, Narrow, Operation, Unbind
+from admin.topology.operations import (
+    DeleteShovel,
+    LockOut,
+    Narrow,
+    Operation,
+    SetRights,
+    SetTopicRights,
+    Unbind,
+)
 from admin.topology.rights import NOTHING, is_client_permission, permitted, without_client
-from router import names
+from router import names, patterns
 from router.core.directory.clients import Client
 from router.core.directory.version import Content, Version
 
@@ -21,6 +29,37 @@ def unblocked(before: Version, wanted: Content) -> list[str]:
     """
     blocked = {client.id for client in _last_known(before) if client.blocked}
     return [client.id for client in wanted.clients if client.id in blocked and not client.blocked]
+
+
+def blocking_operations(
+    operations: Iterable[Operation], content: Content, client_id: str
+) -> Iterable[Operation]:
+    """Yield those of a plan's operations that complete the block of one client.
+
+    They stop its links and any other reader of its inboxes, and give a login that it shares the
+    patterns that the next plan will expect.
+    """
+    logins = set(next(client.users for client in content.clients if client.id == client_id))
+    shovels = set[str]()
+    for each in content.shovels:
+        if each.link.client == client_id:
+            shovels.update(each.sending, each.fetching)
+    for operation in operations:
+        match operation:
+            case DeleteShovel(name=name) if name in shovels:
+                yield operation
+            case LockOut(user=user) if user in logins:
+                yield operation
+            case Narrow(lost=lost) if set(lost).intersection(names.all_inboxes(client_id)):
+                if patterns.fits(operation.rights.read) and patterns.fits(operation.topic.write):
+                    yield operation
+                else:
+                    logins.discard(operation.rights.user)  # so that it gets no permission back
+                    yield LockOut(operation.rights.user, operation.vhost)
+            case SetRights(rights=rights) | SetTopicRights(rights=rights) if rights.user in logins:
+                fits = patterns.fits(rights.read) and patterns.fits(rights.write)
+                if fits and operation.before is not None:
+                    yield operation
 
 
 def shut_out(actual: Actual, wanted: Content) -> list[str]:

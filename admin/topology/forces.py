@@ -1,11 +1,29 @@
-"""Warns of models that a vhost carries between forces, but that may not leave health services."""
+"""Warns of clients and models that the filter for patients' data may hold back unexpectedly."""
 
 from collections.abc import Iterator, Mapping
 
+from router.core.directory.clients import force_of
 from router.core.directory.version import Content
 from router.core.directory.vhosts import FIRE, SHIPPED_PERIMETERS, Vhost, perimeters_by_name
 from router.core.message.perimeter import may_leave
+from router.names import HEALTH_PREFIX
 from validators.manifest import MANIFEST, Manifest
+
+
+def unknown_force_warnings(content: Content) -> Iterator[str]:
+    """Yield a warning for each client, and each party behind one, whose force is not known."""
+    consequence = (
+        "is of no known force: what it sends to another force is filtered like a health service's"
+    )
+    for client in content.clients:
+        if client.is_health:
+            continue
+        if client.may_be_health:
+            yield f"warning: client {client.id} {consequence}. Set its `force`"
+            continue
+        for party in filter(client.may_relay_health, client.speaks_for):
+            if force_of(party) != HEALTH_PREFIX:
+                yield f"warning: {party}, behind {client.id}, {consequence}"
 
 
 def crossing_warnings(content: Content, manifests: Mapping[str, Manifest]) -> Iterator[str]:

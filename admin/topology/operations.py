@@ -200,6 +200,15 @@ class CreateUser(Operation, frozen=True):
         api.put("users", self.user, body={**login, "tags": self.tags})
 
 
+class SetPassword(CreateUser, frozen=True):
+    """Gives one of the hub's own users the password in its file. Open connections stay."""
+
+    plural = ""
+
+    def __str__(self) -> str:
+        return f"~ password of {self.user}"
+
+
 class SetUserLimits(Operation, frozen=True):
     """Sets how many connections and channels a user may open."""
 

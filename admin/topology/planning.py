@@ -25,10 +25,11 @@ from admin.topology.departures import (
     removed_memberships,
     with_kept,
 )
-from admin.topology.diff import has_directory, plan
+from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.forces import crossing_warnings
 from admin.topology.guest_keys import guest_key_faults
 from admin.topology.old_routers import new_format, old_router_faults
+from admin.topology.passwords import password_changes
 from admin.topology.reading import lock_and_read, read_broker
 from admin.topology.running import (
     DELAYED_SECONDS,
@@ -47,6 +48,7 @@ from router.core.directory.version import (
     completed,
     content_of,
     next_version,
+    with_blocked,
 )
 from router.directory.release import releases_of_routers
 from router.observe.audit import AuditError
@@ -145,7 +147,7 @@ def plan_change(
     version = next_version(
         before,
         content,
-        by=f"{command_person().name}@{socket.gethostname()}",
+        by=_author(),
         at=at,
         gone=expired_formers(before, content, actual, at),
         # Start from the clock, so that a file of another hub or of a lost directory matches no
@@ -168,6 +170,9 @@ def plan_change(
 
     routes = changed_routes(current.routes(config.hub.id), content.routes(config.hub.id))
     todo = plan(config, version, before, actual)
+    # Only `topology` changes passwords: another command may run on a machine with an older file.
+    if options.file is not None:
+        todo = replace(todo, make=(*password_changes(config, api), *todo.make))
     return Planned(
         before,
         wanted,
@@ -179,6 +184,26 @@ def plan_change(
         notes=notes,
         can_delay=actual.can_delay,
     )
+
+
+def plan_block(before: Version, client_id: str) -> Planned:
+    """Return the version in which one client is flagged as blocked, without any operations.
+
+    Nothing is validated, so that no fault of another client can stop a block. The routers already
+    use the rest of the version. Raises NotPossible if the client is not in the directory.
+    """
+    wanted = replace(before.content, clients=with_blocked(before.content.clients, client_id, True))
+    version = before
+    if wanted != before.content:
+        version = next_version(before, wanted, by=_author(), at=datetime.now(UTC))
+    return Planned(
+        before, wanted, version, Plan(), kept=(), leaving=(), routes=(), notes=(), can_delay=False
+    )
+
+
+def _author() -> str:
+    """Return who runs this command and where, as a version of the directory records it."""
+    return f"{command_person().name}@{socket.gethostname()}"
 
 
 def _says_the_same(version: Version, before: Version) -> bool:

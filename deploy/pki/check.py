@@ -5,21 +5,27 @@ accepts any certificate in which no problem is found.
 """
 
 from collections.abc import Collection, Iterable, Sequence
+from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Final
 
 from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtensionOID
 from msgspec import Struct
 
-from deploy.pki.making import EXTENDED_USAGE, CertificateUse
+from deploy.pki.making import EXTENDED_USAGE, CertificateUse, issuer_hash
+from deploy.pki.revocation import parse_list
 from deploy.pki.verification import refusal
 from router.settings.chains import is_signed
-from router.settings.tls import common_names
+from router.settings.tls import PkiError, common_names
 
 AUTHORITIES_MAX: Final = 10
 """The most authorities that the broker accepts between a certificate and its root."""
+
+TLS_CURVES: Final = ("secp256r1", "secp384r1", "secp521r1")
 
 _E = ExtensionOID
 
@@ -28,7 +34,7 @@ class Checked(Struct, frozen=True):
     """The result of checking one file. Without `faults`, a broker accepts the file for `use`."""
 
     name: str
-    use: CertificateUse | None
+    use: CertificateUse
     issuer: str
     expires: datetime
     days_left: int
@@ -45,11 +51,11 @@ def check(
     """Check a file's chain of certificates, leaf first, against the `trusted` ones.
 
     A client's CN must be among `logins`; None skips that. `crl_folder` has the broker's revocation
-    lists. Revocation is checked only if it is given, and only for a client's certificate.
+    lists. Revocation is checked only if it is given.
     """
     leaf = certificates[0]
     names = common_names(leaf)
-    use = _use(leaf)
+    use = _role(leaf, logins)
     faults = [*_validity(leaf, now)]
     if _may_sign(leaf):
         faults.append(
@@ -63,9 +69,11 @@ def check(
             faults.append(
                 "a server's certificate names its hosts as subject alternative names; it has none"
             )
-        if not faults and use is not None:
+        if crl_folder is not None:
+            faults += _revocations(path, crl_folder)
+        if not faults:
             *shown, root = path
-            # The broker uses revocation lists; clients do not.
+            # The broker refuses a client that no list covers; clients ask for no list.
             if why := refusal(
                 shown, root, use, crl_folder if use is CertificateUse.CLIENT else None
             ):
@@ -142,30 +150,53 @@ def _may_sign(certificate: x509.Certificate) -> bool:
     )
 
 
-def _use(certificate: x509.Certificate) -> CertificateUse | None:
-    """Return whether a certificate is for a client or for a server; None if it names neither use.
+def _revocations(path: Sequence[x509.Certificate], crl_folder: Path) -> Iterable[str]:
+    """Yield a fault for each revoked certificate of a chain, including its authorities."""
+    for certificate, issuer in zip(path, path[1:], strict=False):
+        for file in crl_folder.glob(f"{issuer_hash(certificate.issuer)}.r*"):
+            # Like the broker, go by the other lists if one cannot be read.
+            with suppress(PkiError, OSError):
+                listed = parse_list(file.read_bytes(), [issuer])
+                entry = listed.crl.get_revoked_certificate_by_serial_number(
+                    certificate.serial_number
+                )
+                if listed.signer is not None and entry is not None:
+                    yield f"certificate revoked: {_subject(certificate)}"
+                    break
 
-    A certificate that allows both, as those of linked hubs do, counts as a server's if it names
-    hosts.
+
+def _role(certificate: x509.Certificate, logins: Collection[str] | None) -> CertificateUse:
+    """Return the role in which to judge a certificate. In doubt it is the stricter one, a client's.
+
+    Host names do not tell: national clients log in with server certificates.
     """
+    is_login = any(name in (logins or ()) for name in common_names(certificate))
+    if is_login or not _allows(certificate, CertificateUse.SERVER):
+        return CertificateUse.CLIENT
+    if not _allows(certificate, CertificateUse.CLIENT):
+        return CertificateUse.SERVER
+    is_server = logins is not None and _has(certificate, _E.SUBJECT_ALTERNATIVE_NAME)
+    return CertificateUse.SERVER if is_server else CertificateUse.CLIENT
+
+
+def _allows(certificate: x509.Certificate, use: CertificateUse) -> bool:
+    """Return whether the extended key usage allows a use. Without that extension, all are."""
     if not _has(certificate, _E.EXTENDED_KEY_USAGE):
-        return None
+        return True
     allowed = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
-    uses = [
-        use
-        for use in (CertificateUse.SERVER, CertificateUse.CLIENT)
-        if EXTENDED_USAGE[use] in allowed
-    ]
-    return (
-        uses[-1]
-        if uses and not _has(certificate, _E.SUBJECT_ALTERNATIVE_NAME)
-        else next(iter(uses), None)
-    )
+    return EXTENDED_USAGE[use] in allowed
 
 
-def _usage(certificate: x509.Certificate, use: CertificateUse | None) -> Iterable[str]:
-    if use is None:
-        yield "extended key usage is neither clientAuth nor serverAuth"
+def _usage(certificate: x509.Certificate, use: CertificateUse) -> Iterable[str]:
+    if use is CertificateUse.CLIENT and not _allows(certificate, use):
+        yield "extended key usage lacks clientAuth"
+    try:
+        key = certificate.public_key()
+    except (UnsupportedAlgorithm, ValueError):
+        yield "its key is of an unknown kind"
+        return
+    if isinstance(key, ec.EllipticCurvePublicKey) and key.curve.name not in TLS_CURVES:
+        yield f"its key is on the curve {key.curve.name}: use one of {', '.join(TLS_CURVES)}"
     if _has(certificate, _E.KEY_USAGE):
         if not certificate.extensions.get_extension_for_class(
             x509.KeyUsage
@@ -174,7 +205,7 @@ def _usage(certificate: x509.Certificate, use: CertificateUse | None) -> Iterabl
 
 
 def _name(
-    names: Sequence[str], use: CertificateUse | None, logins: Collection[str] | None
+    names: Sequence[str], use: CertificateUse, logins: Collection[str] | None
 ) -> Iterable[str]:
     if len(names) != 1:
         yield f"has {len(names)} common names: the broker's user is the one common name"

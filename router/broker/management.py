@@ -1,8 +1,8 @@
 """A thin client of RabbitMQ's management API.
 
 The class of each exception says who is to blame. Nothing is retried, and no error text contains a
-secret. The file of trusted certificate authorities is read for each request, so that replacing it
-needs no restart.
+secret. The trusted certificate authorities and the monitoring user's password are read for each
+request, so that replacing their files needs no restart.
 """
 
 import base64
@@ -14,12 +14,13 @@ import socket
 import ssl
 import urllib.error
 import urllib.request
+from collections.abc import Callable
 from email.utils import parsedate_to_datetime
 from typing import Any, Final
 from urllib.parse import quote, urlencode
 
 from router.settings.http_client import opener
-from router.settings.sections import Config
+from router.settings.sections import Config, ConfigError
 
 TIMEOUT_SECONDS: Final = 10.0
 LIST_TIMEOUT_SECONDS: Final = 120.0
@@ -70,11 +71,13 @@ class Management:
         password: str,
         *,
         ca_file: str = "",
+        reread_password: Callable[[], str] | None = None,
         timeout_seconds: float = TIMEOUT_SECONDS,
     ) -> None:
         self.url = url.rstrip("/")
         self.user = user
-        self._authorization = "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()
+        self._password = password
+        self._reread_password = reread_password
         self._timeout_seconds = timeout_seconds
         self._ca_file = ca_file
 
@@ -131,7 +134,7 @@ class Management:
             method=method,
             data=None if body is None else json.dumps(body).encode(),
         )
-        request.add_unredirected_header("Authorization", self._authorization)
+        request.add_unredirected_header("Authorization", self._authorization())
         request.add_header("Content-Type", "application/json")
         try:
             with self._opener().open(request, timeout=self._timeout_seconds) as answer:
@@ -154,6 +157,13 @@ class Management:
             raise Unreachable(
                 f"{self.url} does not answer as a management API ({what} gave no JSON)"
             ) from None
+
+    def _authorization(self) -> str:
+        if self._reread_password is not None:
+            # A file that is being replaced may be empty for a moment.
+            with contextlib.suppress(ConfigError):
+                self._password = self._reread_password()
+        return "Basic " + base64.b64encode(f"{self.user}:{self._password}".encode()).decode()
 
     def _opener(self) -> urllib.request.OpenerDirector:
         if not self._ca_file:
@@ -203,7 +213,12 @@ def monitor_api(
     if not monitor.configured:
         return None
     return Management(
-        url, monitor.user, monitor.secret(), ca_file=ca_file, timeout_seconds=timeout_seconds
+        url,
+        monitor.user,
+        monitor.secret(),
+        ca_file=ca_file,
+        reread_password=monitor.secret,
+        timeout_seconds=timeout_seconds,
     )
 
 

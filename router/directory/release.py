@@ -16,7 +16,10 @@ from router.names import DIRECTORY
 MAY_LEAVE_HEALTH_FORMAT: Final = 4
 """From this format on, a pack's manifest may have `may_leave_health`."""
 NEWEST_FORMAT: Final = MAY_LEAVE_HEALTH_FORMAT
-"""The newest format of the directory and its packs that this release reads."""
+"""The newest format of the directory and its packs that this release reads.
+
+Raise it with any change of their schemas: tests/unit/admin/topology/test_old_routers.py says how.
+"""
 
 _TAG_PREFIX: Final = "hubex-release"
 _MODULES: Final = Path(__file__).parents[2] / "deploy" / "rabbitmq" / "hubex"

@@ -20,7 +20,7 @@ from aiormq.abc import AbstractChannel
 from router import names
 from router.core.directory.clients import Client
 from router.core.limits.quota import Admission, InboxAccount, Use
-from router.core.message.envelope import scan_harmless, scan_sender, scan_traffic
+from router.core.message.envelope import scan_harmless, scan_traffic
 from router.core.protocol.traffic import HARMLESS_USE_CASES, Traffic, traffic_of
 from router.core.publishing import outputs
 from router.core.publishing.duplicates import DuplicateWindow
@@ -242,11 +242,14 @@ class Pipeline:
             delivery.is_harmless = facts.is_exercise or (
                 delivery.traffic is Traffic.CASE and scan_harmless(delivery.body, rules.pack)
             )
-        sender = facts.sender or scan_sender(delivery.body)
+        sender = facts.sender
         if sender != decision.client_id:
             parties = self._shared.quotas.parties
             partner = rules.directory.routes.partner_of(sender)
-            delivery.party = parties.find(decision.client_id, sender, partner.id if partner else "")
+            is_accepted = isinstance(decision, (Forward, Convert))
+            delivery.party = parties.find(
+                decision.client_id, sender, partner.id if partner else "", is_accepted
+            )
 
     def _flag_if_possible_duplicate(
         self, delivery: Delivery, decision: Forward | Convert, is_first_attempt: bool, wall: float

@@ -2,16 +2,23 @@
 
 import json
 from collections.abc import Iterator
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
+from admin.directory.writer import DirectoryWriter
+from admin.topology.rights import login_rights, permitted
 from deploy.local import LocalCluster
 from deploy.pki.authority import Authority
-from router.broker.management import Management, Unreachable
+from router import patterns
+from router.broker.management import Management, Unauthorized, Unreachable, monitor_api
 from router.core.directory.clients import Client, Format
 from router.directory.file import read_directory, read_directory_file
+from router.settings.config import load_config
+from tests.support.secret_files import secret_file
 from tests.support.site import Site
 
 PREFIX = "fr.health.cmd."
@@ -270,6 +277,85 @@ def test_a_blocked_client_regains_its_rights_only_through_clients_unblock(site: 
     assert not any(client.blocked for client in read_directory(site.directory))
     actions = [line["action"] for line in audited(site) if "block" in line["action"]]
     assert actions == ["clients block", "clients unblock"]
+
+
+def crowd_of(login: str) -> list[Client]:
+    """Return more clients than fit into one login's permissions."""
+    ids = (PREFIX + sha256(bytes(number)).hexdigest() for number in range(20))
+    return [Client(each, logins=(login,), vhosts=VHOSTS[:1]) for each in ids]
+
+
+def add_unchecked(site: Site, *clients: Client) -> None:
+    """Write clients into the directory, as a release with fewer rules may have."""
+    now = site.version()
+    content = replace(now.content, clients=(*now.content.clients, *clients))
+    with DirectoryWriter(site.config, print) as writer:
+        writer.lock()
+        writer.write(replace(now, number=now.number + 1, content=content))
+
+
+def test_no_fault_of_another_client_stops_a_block(site: Site) -> None:
+    site.done("topology", "apply")
+    invalid = Client(NEW, real_peers=("nobody",), vhosts=VHOSTS[:1])
+    add_unchecked(site, invalid, *crowd_of(f"{PREFIX}platform"))
+    site.api.put("users", B, body={"password_hash": "", "tags": "management"})
+    site.api.delete("queues", VHOSTS[0], f"{B}.in.ack")
+    site.api.put("queues", VHOSTS[0], f"{B}.in.ack", body={"durable": True})
+    others = site.rights("b"), site.queues()
+
+    site.done("clients", "block", A)
+
+    assert site.version().content.clients[0].blocked and not site.rights("a")
+    assert (site.rights("b"), site.queues()) == others
+
+
+def test_a_client_is_blocked_although_its_login_has_too_many_other_clients(
+    site: Site, cluster: LocalCluster
+) -> None:
+    site.done("topology", "apply")
+    crowd = crowd_of(A)
+    add_unchecked(site, *crowd)
+    rights = login_rights(A, (Client(A), *crowd))
+    assert not patterns.fits(rights.read)
+    # RabbitMQ 4.3 refuses to set this permission, but keeps it from an older version.
+    texts = ", ".join(f"<<{json.dumps(each)}>>" for each in ("^$", rights.write, rights.read))
+    key = f'{{user_vhost, <<"{A}">>, <<"{VHOSTS[0]}">>}}'
+    record = f"{{user_permission, {key}, {{permission, {texts}}}}}"
+    cluster.ctl("eval", f"rabbit_db_user:set_user_permissions({record}).")
+    assert site.rights("a") == {VHOSTS[0]: rights.read}
+
+    said = "\n".join(site.done("clients", "block", A))
+
+    assert site.version().content.clients[0].blocked
+    assert not any(permitted(read, Client(A).inboxes) for read in site.rights("a").values())
+    assert ("is locked out" in said) is (not site.rights("a"))
+
+
+def test_topology_apply_puts_a_new_password_in_force_and_a_second_run_changes_nothing(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    user, file = f"{PREFIX}monitor", secret_file(site.folder, "the old one")
+    settings = {"HUBEX_MONITOR__USER": user, "HUBEX_MONITOR__PASSWORD_FILE": file}
+    for name, value in settings.items():
+        monkeypatch.setenv(name, value)
+    site.done("topology", "apply")
+    running = monitor_api(load_config(site.file, settings))
+    assert running is not None
+
+    Path(file).write_text("the new one")
+    assert f"~ password of {user}" in site.done("topology", "plan")
+    assert site.done("topology", "apply") == [f"~ password of {user}"]
+
+    assert running.get("whoami")["tags"] == ["monitoring"]
+    with pytest.raises(Unauthorized):
+        Management(running.url, user, "the old one").get("whoami")
+    assert site.done("topology", "apply") == ["nothing to change"]
+
+
+def test_topology_plan_names_a_client_of_no_known_force(site: Site) -> None:
+    site.write(A, "fr.fire.sdis50", "samu050", "fr.Health.samu050")
+    warnings = [line for line in site.done("topology", "plan") if "no known force" in line]
+    assert [line.split()[2] for line in warnings] == ["samu050", "fr.Health.samu050"]
 
 
 def test_clients_block_warns_when_it_cannot_record_the_block_in_the_directory(site: Site) -> None:

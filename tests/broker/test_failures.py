@@ -107,8 +107,8 @@ def test_with_a_wrong_password_the_hub_stays_alive_says_why_and_does_not_show_th
     secret = "not-the-password-4711"
     (tmp_path / "secret").write_text(secret)
     wrong = {"password_file": str(tmp_path / "secret")}
+    hub_of(cluster, tmp_path).bench.apply()
     with hub_of(cluster, tmp_path, broker=wrong) as hub:
-        hub.bench.apply()
         hub.start(ready=False)
         text = waits_visibly(hub)
         assert "refuses the login: wrong password" in text

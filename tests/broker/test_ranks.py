@@ -26,10 +26,10 @@ def test_workers_without_management_api_access_eventually_subscribe_to_all_queue
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     wrong = {"password_file": secret_file(tmp_path, "wrong")}
+    Hub(cluster, tmp_path, CLIENTS, vhost="unseen").bench.apply()
     with Hub(
         cluster, tmp_path, CLIENTS, vhost="unseen", monitor=wrong, workers={"count": 3}
     ) as hub:
-        hub.bench.apply()
         hub.start()
         a, a2 = hub.party(A), hub.party(A2)
         a2.receives(a.send(a.message(a2)))

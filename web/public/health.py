@@ -19,7 +19,6 @@ from router.core.directory.vhosts import FIRE, HEALTH
 from router.status.health import Health, HealthReport, PartKind
 from web.shared.causes import ALARM, BROKER, MANAGEMENT, BrokerView, Passing, RootCause, find_causes
 
-FIRE_FORCES: Final = frozenset({"fr.fire.", "fr.cisu."})
 WATCHED_KINDS: Final = (names.MESSAGE, names.ACK)
 """The inboxes that the fire service's hub must read."""
 OF_THE_BROKER: Final = frozenset(
@@ -65,7 +64,7 @@ def fire_partners(content: Content) -> list[Client]:
         client
         for client in content.clients
         if client.speaks_for and not client.test
-        if FIRE_FORCES & {*map(force_of, (client.force or client.id, *client.speaks_for))}
+        if names.FIRE_PREFIXES & {*map(force_of, (client.force or client.id, *client.speaks_for))}
     ]
 
 

@@ -131,6 +131,19 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
         return self.is_of(names.HEALTH_PREFIX)
 
     @cached_property
+    def may_be_health(self) -> bool:
+        """Whether neither `force` nor the id says that the client belongs to another force."""
+        if self.force:
+            return self.is_health
+        return force_of(self.id) not in names.OTHER_FORCE_PREFIXES
+
+    def may_relay_health(self, party: str) -> bool:
+        """Return whether a party behind this partner hub may be a health service."""
+        force = force_of(party)
+        is_of_other_force = force in names.OTHER_FORCE_PREFIXES or force == f"{self.force}."
+        return self.may_be_health or not is_of_other_force
+
+    @cached_property
     def is_bench(self) -> bool:
         """Whether this is a client of `hubex bench run --hub`."""
         return self.id.startswith(names.BENCH_PREFIX)

@@ -58,6 +58,10 @@ Without it, a flood to many recipients would fill the broker's disk, and stop ev
 """
 PARTNER_SHARE: Final = 4
 """A partner hub as a whole has the limits of this many clients."""
+CLIENT_STORED_SHARE: Final = 1 / 2
+"""The share of a retry or parking queue that one client may use, with all senders behind it."""
+ONE_FAULT_STORED_SHARE: Final = 7 / 16
+"""The part of that for one recipient and kind of traffic, so that one fault leaves some room."""
 ALL_UPDATES_SHARE: Final = 1 / 16
 """The share of a retry or parking queue that all statuses and positions of one worker may use."""
 WARNING_RATIO: Final = 0.5
@@ -83,7 +87,7 @@ SHARED_MIN_BYTES: Final = 1024
 """A retried or parked message counts as at least this size, to bound the tracking memory."""
 
 _EVERYBODY: Final = "*"
-"""Stands for all parties of a client, or for all clients. No id can equal it."""
+"""Stands for all parties of a client, or for all clients or recipients. No id can equal it."""
 
 
 class QueueMeasurement(Struct, frozen=True):
@@ -406,11 +410,16 @@ class Quotas:
     ) -> bool:
         """Count a message against its quota in a retry queue or in the parking queue.
 
-        Return False, and count nothing, if that quota is used up or, for a status or a position,
-        if the limit for all senders together (`ALL_UPDATES_SHARE`) is reached.
+        Return False, and count nothing, if the sender's quota or that of its whole client is used
+        up or, for a status or a position, the limit for all clients (`ALL_UPDATES_SHARE`).
         """
         queue_bytes = limits.parked_bytes if use.queue == names.PARKED else limits.retry_bytes
-        shares = {(use, recipient, traffic): _SHARES[traffic].shared}
+        whole_client = Use(use.client, _EVERYBODY, use.queue)
+        shares = {
+            (use, recipient, traffic): _SHARES[traffic].shared,
+            (whole_client, recipient, traffic): ONE_FAULT_STORED_SHARE,
+            (whole_client, _EVERYBODY, Traffic.CASE): CLIENT_STORED_SHARE,
+        }
         if traffic in (Traffic.STATUS, Traffic.POSITION):
             shares[Use(_EVERYBODY, "", use.queue), "", Traffic.POSITION] = ALL_UPDATES_SHARE
 
@@ -492,4 +501,5 @@ class Quotas:
                 yield Use(account.client, party, account.inbox), ratio
         for (use, _, _), stored in self._stored.items():
             if use.client != _EVERYBODY:
-                yield use, stored.size_bytes / stored.quota_bytes
+                named = use._replace(party="") if use.party == _EVERYBODY else use
+                yield named, stored.size_bytes / stored.quota_bytes

@@ -47,19 +47,21 @@ _ESCAPE: Final = re.compile(rb"\\.")
 _ESCAPED_LETTER: Final = re.compile(rb"\\u00[4-7]").search
 
 
-def leaves_health(client: Client, reader: Client, envelope: Envelope) -> bool:
-    """Return whether a message comes from the health services and goes outside them.
+def leaves_health(client: Client, reader: Client, envelope: Envelope, hub_force: str) -> bool:
+    """Return whether a message may come from the health services, and goes outside them.
 
     `client` has published the message, and `reader` would get it. Either may be a partner hub. A
-    message comes from the health services if its client or the sender behind that client belongs
-    to them. It stays with them only if both its reader and the recipient behind that reader do.
+    message may come from the health services unless both its client and the sender behind that
+    client are known to belong to another force. It stays with them only if both its reader and the
+    recipient behind that reader are known to be health services.
     """
-    if not client.is_health:
+    if not client.may_be_health:
         sender = envelope.senderID
-        if sender == client.id or not f"{sender}.".lower().startswith(HEALTH_PREFIX):
+        if sender == client.id or not client.may_relay_health(sender):
             return False
     if not reader.is_health:
-        return True
+        # Whatever the hub's own force is, a message between two of its clients stays in it.
+        return not (reader.is_of(hub_force) and client.is_of(hub_force))
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue
     return recipient != reader.id and not recipient.startswith(HEALTH_PREFIX)
 

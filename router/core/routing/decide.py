@@ -272,7 +272,7 @@ def _parse_and_check(
     )
     if message.route is not None:
         reader = message.route.reader
-        message.leaves_health = leaves_health(owner.client, reader, envelope)
+        message.leaves_health = leaves_health(owner.client, reader, envelope, rules.directory.force)
         if references:
             message.is_bare_answer = passes_only_as_answer(
                 parsed, owner.client, reader, rules.sharing

@@ -91,7 +91,9 @@ def convert_for_reader(
     bodies = []
     budget = SizeBudget(rules.max_message_bytes)
 
-    is_leaving = leaves_health(convert.client, convert.reader, convert.reading.envelope)
+    is_leaving = leaves_health(
+        convert.client, convert.reader, convert.reading.envelope, rules.directory.force
+    )
     # A conversion to the fire service's models removes health-only parts by itself. A client of
     # another force may also read the health models: then these parts must be removed here.
     is_reduced_already = other.conversion.changes_perimeter and other.conversion.target.is_fire

@@ -181,6 +181,32 @@ def test_a_client_that_piles_up_methods_in_busy_channels_and_never_publishes_is_
     party.close()
 
 
+@pytest.mark.long
+def test_a_client_whose_small_waiting_methods_keep_large_read_buffers_alive_is_disconnected(
+    make_hub: Callable[..., Hub],
+) -> None:
+    pinner = "fr.health.unstored.pinner"
+    hub = make_hub([Client(pinner)])
+    party = hub.party(pinner)
+    inbox, numbers = party.inbox("message"), range(10, 18)
+    small = spec.Queue.Declare(0, inbox, passive=True, arguments={"slice": "a" * 100})
+    # The first channel handles this at once, but it shares a read buffer with a method that waits.
+    large = spec.Exchange.Declare(
+        0, "hubsante", passive=True, nowait=True, arguments={"padding": "a" * 60_000}
+    )
+    padding = frame.Method(1, large).marshal()
+    questions = b"".join(frame.Method(number, small).marshal() + padding for number in numbers)
+    with storing_nothing(hub, inbox), suppress(Closed, Lost, ConnectionError):
+        for number in numbers:
+            party.amqp.send_bytes(frame.Method(number, spec.Channel.Open()).marshal())
+        for _ in range(40):
+            party.amqp.send_bytes(questions * 16)
+            party.amqp.depth(party.inbox("ack"))  # the padding itself must not pile up
+        print("BINARY", hub.cluster.ctl("eval", "erlang:memory(binary)."), disconnected(hub))
+    wait_until("the guard names the client", lambda: pinner in disconnected(hub))
+    party.close()
+
+
 def test_a_client_with_one_unstored_message_on_each_of_2000_channels_stays_connected(
     make_hub: Callable[..., Hub],
 ) -> None:

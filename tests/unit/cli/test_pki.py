@@ -56,8 +56,8 @@ def test_certificate_commands_create_an_authority_then_issue_list_and_check_cert
     )
     assert (code, err) == (0, "")
     assert [line.split(", until")[0] for line in lines] == [
-        f"pki/clients/{A}.pem: {A}, client, by CN=hubex CA 1",
-        "pki/servers/broker.pem: broker, server, by CN=hubex CA 1",
+        f"pki/clients/{A}.pem: {A}, judged as a client, by CN=hubex CA 1",
+        "pki/servers/broker.pem: broker, judged as a server and not as a login, by CN=hubex CA 1",
     ]
     assert all(line.endswith(" 364 days left") or line.endswith(" 365 days left") for line in lines)
     code, listed, _ = run("list")
@@ -336,3 +336,18 @@ def test_renewing_revocation_lists_fails_when_the_learn_from_folder_has_no_list(
     run("init")
     code, _, error = run("renew", "--lists", "--learn-from", str(tmp_path))
     assert code != 0 and "has no revocation list" in " ".join(error.split())
+
+
+def test_the_certificate_check_command_fails_for_a_blocked_login_and_without_revocation_lists(
+    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run("init")
+    file = str(Authority(tmp_path / "pki").issue(A))
+    monkeypatch.setenv("HUBEX_BROKER__CA_FILE", str(tmp_path / "pki" / "ca.pem"))
+    monkeypatch.setenv("HUBEX_BROKER__CERTIFICATE_FILE", file)
+    assert run("check", file)[0] == 0
+    (tmp_path / "pki" / "crl").rename(tmp_path / "elsewhere")
+    code, lines, _ = run("check", file)
+    assert code == 1 and "it may be revoked" in lines[-1]
+    (tmp_path / "clients.toml").write_text(f'[[client]]\nid = "{A}"\nblocked = true\n')
+    assert "its login is blocked" in run("check", file)[1][1]

@@ -1,6 +1,7 @@
 """What `check` finds, certificate by certificate."""
 
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 import pytest
 from cryptography import x509
@@ -8,7 +9,16 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.x509.oid import NameOID
 
 from deploy.pki.check import Checked, check
-from deploy.pki.making import CertificateUse, Signer, new_certificate, new_key, new_signer
+from deploy.pki.making import (
+    CertificateUse,
+    Signer,
+    issuer_hash,
+    new_certificate,
+    new_key,
+    new_signer,
+)
+from deploy.pki.revocation import parse_list
+from tests.support.revocation import made_list, signed
 
 NOW = datetime.now(UTC).replace(microsecond=0)
 DAY = timedelta(days=1)
@@ -94,12 +104,12 @@ def test_the_certificate_check_requires_one_common_name_that_is_a_known_login() 
 
 
 def test_the_certificate_check_reports_wrong_key_usage_and_missing_host_names() -> None:
-    assert found(unusual()).faults == ("extended key usage is neither clientAuth nor serverAuth",)
+    assert found(unusual()).faults == ()
     signing = x509.KeyUsage(False, True, False, False, False, False, False, False, False)
     client_auth = x509.ExtendedKeyUsage([x509.ExtendedKeyUsageOID.CLIENT_AUTH])
     assert found(unusual(client_auth, signing)).faults == ("key usage lacks digitalSignature",)
     server_auth = x509.ExtendedKeyUsage([x509.ExtendedKeyUsageOID.SERVER_AUTH])
-    (no_hosts,) = found(unusual(server_auth)).faults
+    (no_hosts,) = found(unusual(server_auth, names=("broker",))).faults
     assert "subject alternative names" in no_hosts
 
 
@@ -111,3 +121,43 @@ def test_the_certificate_check_terminates_and_fails_on_a_long_untrusted_chain(de
         made = new_certificate(signer, key, CertificateUse.CLIENT, A, (), NOW, DAY)
         signer, chain = Signer(made, key), [made, *chain]
     assert found(*chain).faults != ()
+
+
+HOST = x509.SubjectAlternativeName([x509.DNSName("lrm.samu.example")])
+
+
+def write_list(folder: Path, issuer: Signer, *revoked: Signer) -> None:
+    listed = parse_list(made_list(issuer, -1, 9, revoked=revoked), ())
+    (folder / f"{issuer_hash(issuer.certificate.subject)}.r0").write_bytes(listed.content())
+
+
+def test_a_server_certificate_whose_name_is_a_login_needs_client_auth() -> None:
+    checked = found(unusual(x509.ExtendedKeyUsage([x509.ExtendedKeyUsageOID.SERVER_AUTH]), HOST))
+    assert checked.use is CertificateUse.CLIENT
+    assert checked.faults == ("extended key usage lacks clientAuth",)
+
+
+@pytest.mark.parametrize("logins", ({A}, None))
+def test_a_client_certificate_with_a_host_name_needs_a_list_that_does_not_revoke_it(
+    tmp_path: Path, logins: set[str] | None
+) -> None:
+    uses = [x509.ExtendedKeyUsageOID.SERVER_AUTH, x509.ExtendedKeyUsageOID.CLIENT_AUTH]
+    national = unusual(x509.ExtendedKeyUsage(uses), HOST)
+
+    def faults() -> str:
+        return "".join(check([national], [ROOT.certificate], logins, NOW, tmp_path).faults)
+
+    assert "unable to get certificate CRL" in faults()
+    write_list(tmp_path, ROOT)
+    assert faults() == ""
+    write_list(tmp_path, ROOT, Signer(national, ROOT.key))
+    assert faults() == f"certificate revoked: CN={A}"
+
+
+def test_the_certificate_check_rejects_a_client_of_a_revoked_authority(tmp_path: Path) -> None:
+    middle = signed(ROOT, "CN=middle", is_authority=True)
+    write_list(tmp_path, middle)
+    write_list(tmp_path, ROOT, middle)
+    chain = [certificate(middle), middle.certificate]
+    checked = check(chain, [ROOT.certificate], {A}, NOW, tmp_path)
+    assert checked.faults == ("certificate revoked: CN=middle",)

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from deploy.local.broker_command import find_broker
@@ -34,6 +34,8 @@ PATIENCE_SECONDS = 30.0
 CLIENT_AUTH = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.CLIENT_AUTH])
 SERVER_AUTH = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH])
 ANY_USE = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE])
+BOTH_USES = x509.ExtendedKeyUsage([*CLIENT_AUTH, *SERVER_AUTH])
+HOST = x509.SubjectAlternativeName([x509.DNSName("lrm.samu.example")])
 OTHERS = x509.DirectoryName(x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "b")]))
 UNHEARD_OF = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.2.3.4.5"), b"\x05\x00")
 
@@ -103,9 +105,17 @@ CHAINS: dict[str, tuple[bool, list[Signer], list[Signer]]] = {
     "by no authority": (False, [leaf(NO_AUTHORITY), NO_AUTHORITY], [ROOT]),
     "eleven authorities": (False, [leaf(DEEP[11]), *DEEP[11:0:-1]], [ROOT]),
     "for servers": (False, [leaf(ROOT, SERVER_AUTH)], [ROOT]),
+    "for servers, with a host": (False, [leaf(ROOT, SERVER_AUTH, HOST)], [ROOT]),
+    "for both uses, with a host": (True, [leaf(ROOT, BOTH_USES, HOST)], [ROOT]),
+    "no extended key usage": (True, [made("a", ROOT, ca=False)], [ROOT]),
     "for any use": (False, [leaf(ROOT, ANY_USE)], [ROOT]),
     "by an authority for servers": (False, [leaf(FOR_SERVERS), FOR_SERVERS], [ROOT]),
     "by an authority for other names": (False, [leaf(FOR_OTHERS), FOR_OTHERS], [ROOT]),
+    "a curve that TLS does not use": (
+        False,
+        [made("a", ROOT, CLIENT_AUTH, ca=False, key=ec.generate_private_key(ec.SECP256K1()))],
+        [ROOT],
+    ),
     "RSA": (
         True,
         [made("a", ROOT, CLIENT_AUTH, ca=False, key=rsa.generate_private_key(65537, 2048))],
@@ -182,7 +192,7 @@ def test_the_certificate_check_agrees_with_erlang_tls_on_client_chains(
 ) -> None:
     is_good, shown, trusted = CHAINS[name]
     found = check(
-        [each.certificate for each in shown], [each.certificate for each in trusted], None, NOW
+        [each.certificate for each in shown], [each.certificate for each in trusted], {"a"}, NOW
     )
     assert (taken[name], found.faults == ()) == (is_good, is_good), found.faults
 

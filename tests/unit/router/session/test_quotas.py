@@ -6,7 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from router import names
-from router.core.directory.clients import Client, Ordering
+from router.core.directory.clients import Client, Naming, Ordering
+from router.core.limits.parties import PARTIES_MAX
 from router.core.limits.quota import QueueLimits, QueueMeasurement
 from router.core.publishing.outcomes import Outcome
 from router.core.publishing.waiting import AGAIN_SECONDS
@@ -424,3 +425,61 @@ def test_retried_dead_letters_do_not_use_the_retry_quota_of_their_sender() -> No
     stage.confirm_all()
     assert stage.kinds == ["report"] * 20 + ["retry"] * 20
     assert nacked(stage) == ["retry"]
+
+
+# ---- the senders behind a partner hub ------------------------------------------------------------
+
+PARTNER = Client("fr.fire.partner", naming=Naming.FLAT, speaks_for=("fr.fire",))
+
+
+@pytest.fixture
+def partner_stage() -> Stage:
+    stage = Stage(rules(None, (PARTNER, SAMU, SAMU2), limits=LIMITS))
+    stage.pipeline(PARTNER.dispatch_queue)
+    return stage
+
+
+def relay(stage: Stage, text: bytes, *, is_nacked: bool = False) -> str:
+    """Publish as the partner hub, and return the party that the message counts against."""
+    stage.deliver(stage.pipelines[0], text.ljust(SIZE_BYTES), key=PARTNER.id)
+    if is_nacked:
+        stage.advance(0.01 + stage.broker.answer_seconds)
+        stage.confirm(stage.last.number, stored=False)
+    stage.confirm_all()
+    return stage.received_from[-1].party
+
+
+def test_all_senders_of_a_partner_hub_take_at_most_half_of_a_retry_queue_and_of_parking(
+    partner_stage: Stage,
+) -> None:
+    for number, recipient in enumerate((SAMU, SAMU2) * 25):
+        relay(partner_stage, body(f"fr.fire.sdis{number}", recipient), is_nacked=True)
+    half = LIMITS.parked_bytes // SIZE_BYTES // 2
+    assert (partner_stage.kinds.count("retry"), partner_stage.kinds.count("park")) == (half, half)
+
+
+def test_refused_reports_of_many_senders_leave_their_partner_hub_room_to_park_a_case(
+    partner_stage: Stage,
+) -> None:
+    late: dict[str, Any] = {"distributionKind": "Error", "dateTimeExpires": when(-1)}
+    for number in range(50):
+        relay(partner_stage, body(f"fr.fire.sdis{number}", SAMU, content=[error()], **late))
+    assert partner_stage.kinds == ["park"] * 14
+    for _ in range(SHARED_MESSAGES + 1):
+        relay(partner_stage, body("fr.fire.honest", SAMU), is_nacked=True)
+    assert partner_stage.kinds[-2:] == ["park", "report"]
+
+
+def test_only_a_well_formed_id_in_a_parsed_message_names_a_party(partner_stage: Stage) -> None:
+    for sender in ("fr.fire.Jean Dupont", "fr.fire.Dupont:01/02/1960", "fr.fire."):
+        assert relay(partner_stage, body(sender, SAMU)) == ""
+    assert relay(partner_stage, body("fr.fire.sdis-50", SAMU)[:-1]) == ""
+    assert relay(partner_stage, body("fr.fire.sdis-50", SAMU)) == "fr.fire.sdis-50"
+
+
+def test_refused_messages_of_invented_senders_leave_an_honest_sender_its_own_quota(
+    partner_stage: Stage,
+) -> None:
+    for number in range(PARTIES_MAX):
+        relay(partner_stage, body(f"fr.fire.x{number}", SAMU, dateTimeExpires=when(-1)))
+    assert relay(partner_stage, body("fr.fire.sdis-50", SAMU)) == "fr.fire.sdis-50"

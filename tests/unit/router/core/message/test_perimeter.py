@@ -139,7 +139,7 @@ def with_patient_fields() -> list[list[Any]]:
     return [content({"customContent": truck}), content({**header(), "createCaseHealth": case})]
 
 
-@pytest.mark.parametrize("force", ("fire", "police"))
+@pytest.mark.parametrize("force", ("fire", "police", "customs"))
 def test_the_hub_of_another_force_carries_its_own_clients_messages_unchanged(force: str) -> None:
     for parts in (*with_patient_fields(), case_with(additionalInformation=CUSTOM)):
         text, made = on_hub_of(force, None, parts)
@@ -156,6 +156,43 @@ def test_patient_data_from_a_samu_behind_any_partner_do_not_reach_another_force(
         refused(on_hub_of(force, partner, parts)[1])
     _, made = on_hub_of(force, partner, case_with(additionalInformation=CUSTOM))
     assert isinstance(made, Forward) and b"Verdurel" not in made.body and made.drops_properties
+
+
+def on_fire_hub(client: Client, sender: str, parts: list[Any]) -> Decision:
+    directory = Directory((SDIS, client), "test", (), "fr.fire.hub")
+    sent = delivery(body(sender, SDIS, content=parts), client.publish_keys[0])
+    return decide(sent, rules(directory=directory), NOW)
+
+
+@pytest.mark.parametrize("is_relayed", (False, True))
+@pytest.mark.parametrize(
+    "sender", ("samu050", "fr.Health.samu050", "fr.sante.a", "fr.health", "fr.fired.a", "fr.Fire.a")
+)
+def test_patient_data_from_a_sender_of_no_known_force_do_not_reach_a_fire_service(
+    sender: str, is_relayed: bool
+) -> None:
+    client = Client("fr.police.hub", speaks_for=(sender,)) if is_relayed else Client(sender)
+    for parts in with_patient_fields():
+        refused(on_fire_hub(client, sender, parts))
+    made = on_fire_hub(client, sender, case_with(additionalInformation=CUSTOM))
+    assert isinstance(made, Forward) and b"Verdurel" not in made.body and made.drops_properties
+
+
+@pytest.mark.parametrize(
+    ("client", "sender"),
+    (
+        (Client("fr.police.pn75"), "fr.police.pn75"),
+        (Client("pn75", force="fr.police"), "pn75"),
+        (Client("fr.police.hub", speaks_for=("fr.gendarmerie",)), "fr.gendarmerie.a"),
+        (Client("customs", force="fr.customs", speaks_for=("fr.customs",)), "fr.customs.a"),
+    ),
+)
+def test_a_sender_that_is_known_to_be_of_another_force_reaches_a_fire_service_unfiltered(
+    client: Client, sender: str
+) -> None:
+    for parts in with_patient_fields():
+        made = on_fire_hub(client, sender, parts)
+        assert isinstance(made, Forward) and not made.drops_properties
 
 
 def road_closed(folder: Path, may_leave_health: list[str], message: dict[str, Any]) -> Decision:
