@@ -202,7 +202,6 @@ def test_a_client_whose_small_waiting_methods_keep_large_read_buffers_alive_is_d
         for _ in range(40):
             party.amqp.send_bytes(questions * 16)
             party.amqp.depth(party.inbox("ack"))  # the padding itself must not pile up
-        print("BINARY", hub.cluster.ctl("eval", "erlang:memory(binary)."), disconnected(hub))
     wait_until("the guard names the client", lambda: pinner in disconnected(hub))
     party.close()
 

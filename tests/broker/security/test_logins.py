@@ -144,7 +144,7 @@ def test_blocking_a_client_revokes_its_rights_even_when_the_directory_is_unreada
     def away(*_: object) -> None:
         raise ManagementError("the directory cannot be read")
 
-    monkeypatch.setattr(blocking, "change", away)
+    monkeypatch.setattr(blocking, "record_block", away)
     with _connect(hub, PLATFORM) as platform, _connect(hub, OWN) as own:
         for client, amqp in ((blocked, platform), (ALONE, own)):
             amqp.consume(client.inbox(names.MESSAGE))

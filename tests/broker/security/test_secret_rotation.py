@@ -100,6 +100,5 @@ def test_changing_every_password_and_token_loses_nothing_and_each_old_one_is_ref
         wait_health(hub, "UP")
         load.wait_more(MESSAGES_PER_STEP)
         verdict = load.finish(hub.idle)
-    print(verdict)
     assert verdict.ok, verdict.faults
     assert verdict.delivered == verdict.confirmed > 0
