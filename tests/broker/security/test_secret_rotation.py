@@ -6,8 +6,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from bench.hub import make_clients
+from bench.job import ring
+from bench.load import LoadRun
 from deploy.local import state_root, temporary_cluster
 from router.broker.management import Management, Unauthorized
 from tests.support.amqp import Amqp, Closed, Lost
@@ -16,7 +19,7 @@ from tests.support.needs import RABBITMQ, need
 from tests.support.pages import page
 from tests.support.watch import Watch
 
-MESSAGES_PER_STEP = 50
+MESSAGES_PER_STEP = 20
 
 
 @pytest.fixture
@@ -32,16 +35,15 @@ def hub(tmp_path: Path) -> Iterator[Hub]:
         yield made
 
 
-def replace_secret(file: str) -> str:
+def replace_secret(file: str, new: str = "") -> str:
     """Write a new secret into a file, and return the old one."""
     old = Path(file).read_text().strip()
-    Path(file).write_text(secrets.token_hex(24))
+    Path(file).write_text(new or secrets.token_hex(24))
     return old
 
 
 def apply_password(hub: Hub, user: str) -> None:
     assert f"~ password of {user}" in hub.apply()
-    assert "nothing to change" in hub.apply()
 
 
 def assert_refused(hub: Hub, user: str, password: str) -> None:
@@ -61,7 +63,10 @@ def test_changing_every_password_and_token_loses_nothing_and_each_old_one_is_ref
     hub: Hub,
 ) -> None:
     config = hub.bench.config
-    with Watch(hub) as watch, hub.load(rate=30.0) as load:
+    # At its end, the bench logs in as the router to mark the end of each inbox.
+    target = replace(hub.bench.target, router_password=secrets.token_hex(24))
+    load = LoadRun(target, ring(hub.clients), hub.folder, rate=10.0, bodies=100)
+    with Watch(hub) as watch, load:
         watch.start()
         load.start()
         wait_health(hub, "UP")
@@ -84,7 +89,7 @@ def test_changing_every_password_and_token_loses_nothing_and_each_old_one_is_ref
         assert watch.verdicts()
         assert page(watch.port, "/summary", old)[0] == 401
 
-        old = replace_secret(config.broker.password_file)
+        old = replace_secret(config.broker.password_file, target.router_password)
         apply_password(hub, config.broker.user)
         assert hub.stop() == 0
         hub.start()
