@@ -14,6 +14,7 @@ from bench.load import LoadRun
 from deploy.local import state_root, temporary_cluster
 from router.broker.management import Management, Unauthorized
 from tests.support.amqp import Amqp, Closed, Lost
+from tests.support.bench_load import wait_more
 from tests.support.hub import Hub, wait_until
 from tests.support.needs import RABBITMQ, need
 from tests.support.pages import page
@@ -77,7 +78,7 @@ def test_changing_every_password_and_token_loses_nothing_and_each_old_one_is_ref
         hub.cluster.ctl("change_password", config.management.user, config.management.secret())
         hub.bench.api = hub.management
         assert_refused(hub, config.management.user, old)
-        load.wait_more(MESSAGES_PER_STEP)
+        wait_more(load, MESSAGES_PER_STEP)
 
         old = replace_secret(config.monitor.password_file)
         wait_health(hub, "DEGRADED")
@@ -94,7 +95,7 @@ def test_changing_every_password_and_token_loses_nothing_and_each_old_one_is_ref
         assert hub.stop() == 0
         hub.start()
         assert_refused(hub, config.broker.user, old)
-        load.wait_more(MESSAGES_PER_STEP)
+        wait_more(load, MESSAGES_PER_STEP)
 
         old = replace_secret(config.watch.password_file)
         apply_password(hub, config.watch.user)
@@ -103,7 +104,7 @@ def test_changing_every_password_and_token_loses_nothing_and_each_old_one_is_ref
         assert_refused(hub, config.watch.user, old)
 
         wait_health(hub, "UP")
-        load.wait_more(MESSAGES_PER_STEP)
+        wait_more(load, MESSAGES_PER_STEP)
         verdict = load.finish(hub.idle)
     assert verdict.ok, verdict.faults
     assert verdict.delivered == verdict.confirmed > 0
