@@ -49,7 +49,11 @@ _CANCELLED: Final = ("ANNULE", "ANNULEE", "CANCEL", "cancelled")
 class Step(
     Struct,
     frozen=True,
-    rename={"ignored": "ignoredProperties", "overridden": "idOverrideProperties"},
+    rename={
+        "ignored": "ignoredProperties",
+        "overridden": "idOverrideProperties",
+        "optional": "optionalProperties",
+    },
 ):
     """One message of an acceptance test case.
 
@@ -65,7 +69,9 @@ class Step(
     model: str | None = ""
     ignored: _Paths | None = ()
     overridden: _Paths | None = ()
-    # The next four are hubex's own.
+    # The next five are hubex's own.
+    optional: _Paths = ()
+    """The fields that the vendor may leave out, and that are compared if it sends them."""
     kind: Literal["", "Report", "Update", "Cancel"] = ""
     status: Literal["Actual", "Exercise"] = "Actual"
     copies: Annotated[int, Meta(ge=1, le=3)] = 1
@@ -282,7 +288,9 @@ def _read_step(
             f"{step.file} is nested too deeply, "
             f"or has a path of more than {MOST_PATH_CHARACTERS} characters"
         ]
-    if not is_searchable((*(step.ignored or ()), *(step.overridden or ())), content):
+    if not is_searchable(
+        (*(step.ignored or ()), *(step.overridden or ()), *step.optional), content
+    ):
         return None, [f"too many of its paths have a wildcard, for a file as large as {step.file}"]
     validity = {name: not each.faults for name, each in by_pack.items()}
     read = replace(
@@ -310,7 +318,8 @@ def _is_too_deep(content: dict[str, Any]) -> bool:
 
 
 def _unused_paths(step: Step) -> Iterator[str]:
-    for key, paths in (("ignored", step.ignored), ("overridden", step.overridden)):
+    listed = {"ignored": step.ignored, "overridden": step.overridden, "optional": step.optional}
+    for key, paths in listed.items():
         for path in filter(None, paths or ()):
             if not is_supported(path):
                 yield f"the {key} path {path} is no JSONPath, or has a filter"

@@ -16,6 +16,7 @@ from typing import Any, Final, NamedTuple
 from web.sandbox.recette.texts import as_seen
 from web.sandbox.recette.times import Time, time_of
 from web.sandbox.recette.values import (
+    SAME_PLACE_DEGREES,
     FieldPath,
     Ids,
     Kind,
@@ -78,7 +79,7 @@ class Comparison:
     """Compares one received message with the expected one, and adds new ids to `ids`.
 
     `fixed` has expected values that override those of the book's file. `ignored` has the JSON paths
-    that are not compared.
+    that are not compared, and `optional` those that are compared only if they were sent.
     """
 
     def __init__(
@@ -87,10 +88,12 @@ class Comparison:
         fixed: dict[FieldPath, str],
         ignored: Iterable[str | None],
         is_strict: bool = False,
+        optional: Iterable[str | None] = (),
     ) -> None:
         self._ids = ids
         self._fixed = fixed
         self._paths = tuple(ignored)
+        self._optional_paths = tuple(optional)
         self._is_strict = is_strict
         self._keys = {(key.partition(" ")[0], value): key for key, value in ids.items()}
         """The inverse of `ids`: the book's key for each (id family, id used in the run)."""
@@ -108,6 +111,8 @@ class Comparison:
         indexes.
         """
         self._ignored = select(self._paths, due)
+        self._optional = select(self._optional_paths, due)
+        self._may_be_absent = self._ignored | self._optional
         self._ignored_received = select(self._paths, received)
         self._notes = Counter(value for place, value in leaves(due) if family_of(place) == "note")
         return list(self._walk(due, received, (), ()))
@@ -139,14 +144,14 @@ class Comparison:
             for at, other in self._pair(due, received, place):
                 if at is not None and other is not None:
                     yield from self._walk(due[at], received[other], (*place, at), (*there, other))
-                elif at is not None and self._counts(due[at], (*place, at), self._ignored):
+                elif at is not None and self._counts(due[at], (*place, at), self._may_be_absent):
                     yield Value(path_of((*place, at)), Kind.DIFFERENT, due[at])
                 elif other is not None and self._counts(
                     received[other], (*there, other), self._ignored_received
                 ):
                     yield Value(path_of((*place, other)), Kind.DIFFERENT, None, received[other])
         elif isinstance(due, dict | list):
-            if self._counts(due, place, self._ignored):
+            if self._counts(due, place, self._may_be_absent):
                 yield Value(path_of(place), Kind.DIFFERENT, due, received)
         elif (
             due is not None
@@ -176,7 +181,7 @@ class Comparison:
         ignores the whole object around it.
         """
         if not is_within(place, self._ignored):
-            return True
+            return received is not None or not is_within(place, self._optional)
         is_known = place in self._fixed or id_key(place, due, "send") in self._ids
         is_owed = is_known and not is_within(place[:-1], self._ignored)
         return is_binding(place, self._fixed) and (received is not None or is_owed)
@@ -223,6 +228,8 @@ class Comparison:
             if received is None:
                 return None
             is_equal = is_equal or _words(due) <= _words(received)
+        if place[-1] in ("lat", "lon") and is_within(place, self._optional):
+            is_equal = is_equal or _is_near(due, received)
         return Value(path, Kind.EQUAL if is_equal else Kind.DIFFERENT, due, received)
 
     def _plain(self, value: Any) -> Any:
@@ -277,6 +284,12 @@ class Comparison:
         ]
         has_ids = any(family_of(inner) in BINDING for inner, _ in leaves(due, place))
         return _in_any_order(wanted, got) if has_ids else _in_order(wanted, got)
+
+
+def _is_near(due_degrees: Any, received_degrees: Any) -> bool:
+    if not isinstance(due_degrees, int | float) or not isinstance(received_degrees, int | float):
+        return False
+    return abs(due_degrees - received_degrees) <= SAME_PLACE_DEGREES
 
 
 def _words(name: Any) -> set[str]:

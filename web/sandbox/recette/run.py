@@ -67,6 +67,7 @@ An example is a message from a health service to a fire service (docs/protocol.m
 _NOT_FINAL: Final = 500
 _WITH_OWNER: Final = ("RS-EDA", "RS-EDA-MAJ")
 _OWNER: Final = ("createCaseHealth", "owner")
+_EMSI_EXERCISE: Final = (("emsi", "CONTEXT", "MODE"), "EXERCS")
 
 Supplier = Literal["", "software", "page"]
 
@@ -319,7 +320,9 @@ def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
 def _fixed(run: Run, at: int) -> dict[FieldPath, str]:
     """Return the values of a step that the run dictates in place of the book's, by path."""
     step = run.case.steps[at]
-    fixed = _owners(run, step) | dict.fromkeys(select(step.overridden, step.content), run.partner)
+    fixed = _owners(run, step)
+    for place in select(step.overridden, step.content):
+        fixed[place] = f"hubex:{run.partner}" if place[-1:] == ("URI",) else run.partner
     if step.is_answer and at and (before := run.attempts[at - 1].message_ids):
         fixed[REFERENCES[step.root]] = before[-1]
     return fixed
@@ -807,8 +810,10 @@ def _compare(run: Run, at: int, read: Summary, content: dict[str, Any]) -> Compa
         due = {"reference": {"refused": False} | due["reference"]}  # a refusal is no harmless extra
     if fixed.get(_OWNER) == run.client:  # the same organisation may own vehicles later
         ids.setdefault(id_key(_OWNER, due[step.root]["owner"], "send"), run.client)
+    if read.status == "Exercise" and _EMSI_EXERCISE in leaves(content):
+        fixed.update([_EMSI_EXERCISE])  # a test system may send everything as an exercise
     fixed = _new_owner(run, step, content) | fixed
-    comparison = Comparison(ids, fixed, _ignored(run, step), run.case.is_strict)
+    comparison = Comparison(ids, fixed, _ignored(run, step), run.case.is_strict, step.optional)
     values = comparison.compare(due, content)
     attempt.status = read.status
     status_due = _status_due(run, at)

@@ -18,6 +18,7 @@ from validators.case.checks import CLOCK_TOLERANCE_SECONDS
 from validators.case.fields import JsonField
 from web.sandbox.recette.texts import as_seen
 from web.sandbox.recette.values import (
+    SAME_PLACE_DEGREES,
     FieldPath,
     Kind,
     Value,
@@ -38,8 +39,6 @@ _COMPARED_CHARACTERS: Final = 200
 
 This is less than is kept, because ignored blanks shift the place at which a text was cut.
 """
-_SAME_PLACE_DEGREES: Final = 0.01
-"""The tolerance for positions, about a kilometre: software may round or recompute a position."""
 _THIS_MESSAGE: Final = "this message"
 _SUBJECTS: Final = {
     **dict.fromkeys(("createCase", "createCaseHealth", "createCaseHealthUpdate"), "case"),
@@ -270,7 +269,7 @@ def _facts(content: Content) -> Iterator[tuple[FieldPath, FieldPath, Any]]:
 
 
 def _are_apart(one: Position, other: Position) -> bool:
-    return max(abs(one.lat - other.lat), abs(one.lon - other.lon)) > _SAME_PLACE_DEGREES
+    return max(abs(one.lat - other.lat), abs(one.lon - other.lon)) > SAME_PLACE_DEGREES
 
 
 def _changes_of_state(root: str, asked_for: Case, believed: Case) -> Iterator[Value]:

@@ -59,6 +59,8 @@ ONE_STORY_SECONDS: Final = 86_400
 A file that is dated more than this before the case's other files was written for another scenario,
 so its dates are shifted separately.
 """
+SAME_PLACE_DEGREES: Final = 0.01
+"""The tolerance for positions, about a kilometre: software may round or recompute a position."""
 MOST_DEPTH: Final = 16
 _MOST_SEARCHED_VALUES: Final = 20_000
 _WILDCARD: Final = re.compile(r"\.\.|[*:~]")

@@ -128,9 +128,9 @@ def written(step: Step, at: int, own: dict[str, str]) -> Content:
             news[place] = EDITOR
         elif family:
             news[place] = value if family == "local" else own.get(value, value)
-    content: Content = changed(
-        step.content, news | dict.fromkeys(select(step.overridden, step.content), ROBOT)
-    )
+    for place in select(step.overridden, step.content):
+        news[place] = f"hubex:{ROBOT}" if place[-1] == "URI" else ROBOT
+    content: Content = changed(step.content, news)
     return content
 
 
@@ -255,7 +255,7 @@ def answer_no_request(step: Step, content: Content, known: set[str]) -> Iterator
 
 
 def drop_an_element(step: Step, content: Content, known: set[str]) -> Iterator[Content]:
-    ignored = select(step.ignored, content)
+    ignored = select(step.ignored, content) | select(step.optional, content)
     needed = [
         place
         for place, _ in leaves(content)
@@ -434,6 +434,52 @@ def test_an_injected_surplus_message_fails_its_acceptance_run(
         assert len(failed_steps(run)) == 1 and rules.verdict_of(run) is Verdict.WRONG
 
     is_found()
+
+
+def test_the_shipped_book_ignores_only_ids_of_the_client_in_what_the_client_sends() -> None:
+    steps = [step for case in cases_of("ours") for step in case.steps if step.type == "send"]
+    ignored = {str(path).split(".", 2)[2] for step in steps for path in step.ignored or ()}
+    assert ignored == {
+        "additionalInformation.customMap[*].key",
+        "context.ressourceFinessGeo",
+        "context.ressourceFinessLegal",
+        "context.ressourceStructure",
+        "document[*].url",
+        "initialAlert.callTaker.controlRoom",
+        "initialAlert.callTaker.organization",
+        "messageId",
+        "recipient[*].name",
+        "referenceVersion",
+        "regulator.regulatorEmail",
+        "sender.URI",
+        "sender.name",
+    }
+
+
+@pytest.mark.parametrize(
+    ("field", "right", "wrong"),
+    [
+        (("resourcesStatus", "state", "availability"), None, True),
+        (("geoPositionsUpdate", "position", 0, "coord", "lat"), 46.14, 5.2935),
+        (("geoPositionsUpdate", "position", 0, "speed"), None, 26),
+        (("emsi", "CONTEXT", "MODE"), "ACTUAL", "EXERCS"),
+        (("rpis", "orientation", "destination", "finess"), None, "010000009"),
+    ],
+)
+def test_an_optional_field_fails_its_acceptance_step_only_if_it_is_sent_with_a_wrong_value(
+    field: FieldPath, right: Any, wrong: Any
+) -> None:
+    number, at = next(
+        (number, at)
+        for number, case in enumerate(cases_of("ours"))
+        for at, step in enumerate(case.steps)
+        if field in select(step.optional, step.content)
+    )
+    content, _ = right_messages("ours", number)[at]
+    accepted = without(content, field) if right is None else changed(content, {field: right})
+    assert failed_steps(played("ours", number, set(), {at: accepted}, at)) == []
+    refused = changed(content, {field: wrong})
+    assert failed_steps(played("ours", number, set(), {at: refused}, at)) == [at]
 
 
 WRONG_HEADERS: Final = {
