@@ -13,8 +13,7 @@ from clientlib.messages import KIND_OF_ROOT, MessageIdentity, new_message, summa
 from router.settings.pack_folders import shipped_packs
 from validators import Lang, load_pack
 from web.sandbox import stories
-from web.sandbox.recette import run as rules
-from web.sandbox.recette import view
+from web.sandbox.recette import arrivals, transitions, view
 from web.sandbox.recette.book import Case, Edition, Step
 from web.sandbox.recette.confirmation import confirmation_of
 from web.sandbox.recette.run import Attempt, Run
@@ -134,10 +133,10 @@ def _content(name: str) -> dict[str, Any]:
 def send(run: Run, at: int, now: float = 0.0) -> dict[str, Any] | None:
     """Begin a step, as the runner does. Return what the robot sends in it, under the id
     `robot_<at>`."""
-    content = rules.begin(run, at, now or NOW)
+    content = transitions.begin(run, at, now or NOW)
     if content is not None:
         run.attempts[at].message_ids = [f"robot_{at}"]
-        rules.confirm(run, at, now or NOW)
+        transitions.confirm(run, at, now or NOW)
     return content
 
 
@@ -161,7 +160,7 @@ def header_of(envelope: dict[str, Any]) -> dict[str, Any]:
 
 
 def take_whole(run: Run, envelope: dict[str, Any], now: float = NOW) -> int | None:
-    return rules.take(run, summary(orjson.dumps(envelope)), envelope, PACK, now, "software")
+    return arrivals.take(run, summary(orjson.dumps(envelope)), envelope, PACK, now, "software")
 
 
 def take(

@@ -7,7 +7,10 @@ vendor's software sends or receives one message. A run is one execution of a cas
 and ends with a verdict (docs/reference/acceptance-book.md).
 
 - `book` reads books. The book that hubex ships is in `examples/messages/book/`.
-- `values`, `texts`, `comparison`, `times`, `story`, `run` and `confirmation` do no I/O.
+- `run` is a run's state. `transitions` and `arrivals` change it, and `verdicts` sums it up.
+- `step_content` says what a step's message must contain. `judging` checks the vendor's message,
+  through `comparison`, `times` and `story`.
+- The modules above, except `book`, do no I/O. Neither do `values`, `texts` and `confirmation`.
 - `runner` executes runs through the robot, `store` saves them, and `api` serves them.
 - `view` and `report` present the results.
 - `remote` is the API's client, for `hubex recette run` and for the simulated vendor in `play`.

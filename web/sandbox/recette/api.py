@@ -31,8 +31,7 @@ from router.settings.strict import SettingsError
 from validators import Lang
 from web.sandbox.connection.players import Player
 from web.sandbox.connection.software import software_connections
-from web.sandbox.recette import report, view
-from web.sandbox.recette import run as rules
+from web.sandbox.recette import report, transitions, view
 from web.sandbox.recette.book import Shelved, own_book, read_book, shelved
 from web.sandbox.recette.confirmation import Confirmation, confirmation_of
 from web.sandbox.recette.offer import OfferedVhost, offer, stages_of
@@ -313,7 +312,7 @@ def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
         runner.send_again(run, asked.step)
     else:
         if asked.action == "redo":
-            rules.reset(run, asked.step)
+            transitions.reset(run, asked.step)
         runner.go_to(run, asked.step)
 
 

@@ -13,7 +13,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from web.sandbox.recette.book import Edition
-from web.sandbox.recette.run import Run, Verdict, verdict_of, worst
+from web.sandbox.recette.run import Run
+from web.sandbox.recette.verdicts import Verdict, verdict_of, worst
 
 _ID_DIGITS: Final = 20
 _LABEL_CHARACTERS: Final = 120

@@ -14,7 +14,7 @@ from junitparser import Error, Failure, JUnitXml, TestCase, TestSuite
 from clientlib.messages import printable, short_name
 from validators import Lang
 from web.sandbox.recette.confirmation import Confirmation
-from web.sandbox.recette.run import Verdict
+from web.sandbox.recette.verdicts import Verdict
 from web.sandbox.recette.view import View, describe_book
 
 _SCRIPT: Final = 'document.querySelector("button").onclick = () => print();'

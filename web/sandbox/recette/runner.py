@@ -22,8 +22,8 @@ from router.tasks import until_one_ends
 from watch.state import State
 from web.sandbox import stories
 from web.sandbox.messages.history import History
-from web.sandbox.recette import run as rules
-from web.sandbox.recette.run import Run
+from web.sandbox.recette import arrivals, step_content, transitions
+from web.sandbox.recette.run import MOST_REMARKS, Remark, Run, Supplier, step_that_sent
 from web.sandbox.recette.store import RunStore
 from web.sandbox.recette.story import MESSAGE_PATH
 from web.sandbox.recette.values import CASE, case_of
@@ -91,13 +91,13 @@ class Runner:
 
         If the robot sends in this step and the step has not begun yet, queue the robot's message.
         """
-        if (content := rules.begin(run, at, time.time())) is not None:
+        if (content := transitions.begin(run, at, time.time())) is not None:
             self._enqueue(run, at, content)
 
     def send_again(self, run: Run, at: int) -> None:
         """Queue the robot's message of step `at` once more. The caller saves the run."""
         run.at = at
-        self._enqueue(run, at, rules.reopen(run, at, time.time()))
+        self._enqueue(run, at, transitions.reopen(run, at, time.time()))
 
     def save(self, run: Run) -> None:
         """Store a run. An unattended run first advances to its next open step, or is closed."""
@@ -173,25 +173,25 @@ class Runner:
         content = use_case_of(envelope)
         pack = self._parties.packs[robot.vhost]
         now = time.time()
-        about = rules.reference_in(content)
+        about = step_content.reference_in(content)
         if not received.publisher:  # the hub's own report
             for run in self.store.open_since(now - IDLE_SECONDS) if "error" in content else ():
-                if run.partner == robot.client.id and rules.step_that_sent(run, about) is not None:
+                if run.partner == robot.client.id and step_that_sent(run, about) is not None:
                     with self._closing_on_error(run):
-                        rules.take_report(run, content["error"], now)
+                        transitions.take_report(run, content["error"], now)
                         self.save(run)
             return Claim.NONE
         is_the_pages = self._history.is_sent_by_page(received.publisher, read.distribution_id)
-        supplier: rules.Supplier = "page" if is_the_pages else "software"
+        supplier: Supplier = "page" if is_the_pages else "software"
         # A second copy, or a late answer, of a case that has just ended must not count for the next
         # one.
         for run in self.store.closed_with(
             received.publisher, now - LATE_SECONDS, about or read.distribution_id
         ):
-            if rules.step_that_sent(run, about or read.distribution_id) is not None:
+            if step_that_sent(run, about or read.distribution_id) is not None:
                 # The message may be a refusal that follows the acknowledgement.
                 if about and not run.is_attended and run.awaited is None:
-                    rules.take(run, read, envelope, pack, now, supplier)
+                    arrivals.take(run, read, envelope, pack, now, supplier)
                     self.save(run)
                 return Claim.ACKNOWLEDGE
         runs = [
@@ -206,7 +206,7 @@ class Runner:
             return Claim.NONE
         at = None
         with self._closing_on_error(chosen):
-            at = rules.take(chosen, read, envelope, pack, now, supplier)
+            at = arrivals.take(chosen, read, envelope, pack, now, supplier)
             self.save(chosen)
         following = () if at is None else chosen.case.steps[at + 1 : at + 2]
         is_refused_next = any(
@@ -239,7 +239,7 @@ class Runner:
         await self._robots.send(robot, body.encode(), run.case.steps[at].copies)
         stored = self.store.run(run.client, run.id)
         if stored is not None and stored.attempts[at].unconfirmed == body:
-            rules.confirm(stored, at, began_at)
+            transitions.confirm(stored, at, began_at)
             async with resting():  # saving may write the next message, and so on for the whole case
                 self.save(stored)
 
@@ -267,7 +267,7 @@ class Runner:
                 self._back_at[old.partner] = time.time()
             elif (run := self.store.run(old.client, old.id)) is not None and not run.is_closed:
                 with self._closing_on_error(run):
-                    if rules.expire(
+                    if transitions.expire(
                         run, asked_at, self._back_at.get(run.partner, self._started_at)
                     ):
                         self.save(run)
@@ -295,12 +295,12 @@ class Runner:
             if attempt.remarks is not before:
                 self.save(run)
 
-    def _refusals(self, heard: int, vhost: str, client: str) -> Iterator[rules.Remark]:
+    def _refusals(self, heard: int, vhost: str, client: str) -> Iterator[Remark]:
         changed = self._history.changed_since(heard, vhost, client)
         refused = [
             each for each in changed if each.publisher == client and each.state == State.REFUSED
         ]
-        for message in refused[-rules.MOST_REMARKS :]:
+        for message in refused[-MOST_REMARKS:]:
             if status := self._history.status(message, client):
                 french, _, english = (
                     (describe(status).cause or message.reason)
@@ -308,7 +308,7 @@ class Runner:
                     .partition(" / ")
                 )
                 texts = f"Refusé par le hub : {french}", f"Refused by the hub: {english or french}"
-                yield rules.Remark(message.at, texts, message.id)
+                yield Remark(message.at, texts, message.id)
 
 
 def _is_live(run: Run, now: float) -> bool:
@@ -334,13 +334,13 @@ def _choose(
     `runs` are the open runs, the most recently changed first. `ended` are the runs of the message's
     case that have just ended.
     """
-    ids = {distribution_id, rules.reference_in(content)} - {""}
+    ids = {distribution_id, step_content.reference_in(content)} - {""}
     case_id = case_of(content)
     live = [run for run in runs if _is_live(run, now)]
     of_case = [run for run in runs if case_id and run.ids.get(CASE) == case_id]
     choices = (
-        *(run for run in runs if any(rules.step_that_sent(run, each) is not None for each in ids)),
-        *(run for run in (*of_case, *live) if rules.wants(run, content)),
+        *(run for run in runs if any(step_that_sent(run, each) is not None for each in ids)),
+        *(run for run in (*of_case, *live) if arrivals.wants(run, content)),
         *of_case,
         *ended,
         *(run for run in live if not run.attempts[run.at].ended_at),

@@ -13,8 +13,9 @@ from msgspec import Struct
 from watch.database import transaction
 from web.sandbox.recette.book import Book, Shelved, shelved
 from web.sandbox.recette.confirmation import Confirmation
-from web.sandbox.recette.run import Run, Verdict, verdict_of
+from web.sandbox.recette.run import Run
 from web.sandbox.recette.values import CASE
+from web.sandbox.recette.verdicts import Verdict, verdict_of
 from web.shared.database import RECETTE_STEPS, open_database
 
 EVERYBODY: Final = ""

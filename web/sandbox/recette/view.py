@@ -11,12 +11,19 @@ from msgspec.structs import asdict
 
 from admin.models.fields import Models
 from validators import Lang
-from web.sandbox.recette import run as rules
+from web.sandbox.recette import step_content
 from web.sandbox.recette.book import Edition
 from web.sandbox.recette.confirmation import Confirmation
-from web.sandbox.recette.run import Run, Verdict
+from web.sandbox.recette.run import Run
 from web.sandbox.recette.texts import difference
 from web.sandbox.recette.values import CASE, Kind, Mark, Value, leaves
+from web.sandbox.recette.verdicts import (
+    Verdict,
+    verdict_of,
+    verdict_of_step,
+    verdict_of_value,
+    worst,
+)
 
 View = dict[str, Any]
 
@@ -70,7 +77,7 @@ def describe(run: Run, models: Models, lang: Lang) -> View:
         "label": run.case.label,
         "description": run.case.description,
         "case_id": run.ids.get(CASE, ""),
-        "verdict": rules.verdict_of(run),
+        "verdict": verdict_of(run),
         "steps": steps,
     }
 
@@ -92,7 +99,7 @@ def summarise(runs: Sequence[View], issued: Confirmation, address: str) -> View:
         "issued_at": issued.issued_at,
         "hub": issued.hub,
         "confirmation": f"{address}/rapport/{issued.id}",
-        "verdict": rules.worst(run["verdict"] for run in runs),
+        "verdict": worst(run["verdict"] for run in runs),
         "client": runs[0]["client"],
         "people": list(dict.fromkeys(person for run in runs for person in run["people"])),
         "software": each("software"),
@@ -122,7 +129,7 @@ def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
             for name in ("id", "type", "label", "description", "model")
         },
         **{name: getattr(attempt, name) for name in names},
-        "verdict": rules.verdict_of_step(attempt, run.is_attended),
+        "verdict": verdict_of_step(attempt, run.is_attended),
         "is_answer": step.is_answer,
         "sent_by": _SUPPLIERS[attempt.supplier if step.type == "send" else "robot"][side]
         if attempt.sent_at
@@ -136,9 +143,10 @@ def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
         ],
     }
     if at == run.at and step.type == "send" and not attempt.ended_at and not run.is_closed:
-        example, _ = rules.write(run, at)
+        example, _ = step_content.write(run, at)
         to_enter = [
-            _value(value, run, at, models, lang) for value in rules.values_to_show(run, at, example)
+            _value(value, run, at, models, lang)
+            for value in step_content.values_to_show(run, at, example)
         ]
         view["awaited"] = {
             "kind": step.distribution_kind,
@@ -186,7 +194,7 @@ def _value(value: Value, run: Run, at: int, models: Models, lang: Lang) -> View:
         "comment": value.comment,
         "marked_by": value.marked_by,
         "needs_comment": value.mark in (Mark.CLOSE, Mark.WRONG) and not value.comment.strip(),
-        "verdict": rules.verdict_of_value(value, run.is_attended),
+        "verdict": verdict_of_value(value, run.is_attended),
     }
 
 

@@ -37,9 +37,9 @@ from tests.support.recette import (
     take,
     take_whole,
 )
-from web.sandbox.recette import run as rules
+from web.sandbox.recette import step_content
 from web.sandbox.recette.book import OWN_BOOK, Case, Step, find_files, read_book
-from web.sandbox.recette.run import Run, Verdict
+from web.sandbox.recette.run import Run
 from web.sandbox.recette.values import (
     MAY_LIE_AHEAD,
     FieldPath,
@@ -52,6 +52,7 @@ from web.sandbox.recette.values import (
     path_of,
     select,
 )
+from web.sandbox.recette.verdicts import Verdict, verdict_of, verdict_of_step
 
 PUBLISHED: Final = os.environ.get("HUBEX_PUBLISHED_BOOK", "")
 BOOKS: Final = (
@@ -116,7 +117,7 @@ def right_messages(book: str, number: int) -> list[tuple[Content, set[str]]]:
 
 def written(step: Step, at: int, own: dict[str, str]) -> Content:
     news: dict[FieldPath, str] = (
-        {rules.REFERENCES[step.root]: f"robot_{at - 1}"} if step.is_answer else {}
+        {step_content.REFERENCES[step.root]: f"robot_{at - 1}"} if step.is_answer else {}
     )
     for place, value in leaves(step.content):
         # Each holds the case's number, and begins as the one before.
@@ -204,9 +205,7 @@ def played(
 
 def failed_steps(run: Run) -> list[int]:
     begun = ((at, attempt) for at, attempt in enumerate(run.attempts) if attempt.began_at)
-    return [
-        at for at, attempt in begun if rules.verdict_of_step(attempt, False) is not Verdict.RIGHT
-    ]
+    return [at for at, attempt in begun if verdict_of_step(attempt, False) is not Verdict.RIGHT]
 
 
 def without(content: Content, place: FieldPath) -> Content:
@@ -381,7 +380,7 @@ def test_client_software_that_copies_the_dates_of_the_book_or_example_passes_eve
         run = new_run(case)
         for at, step in enumerate(case.steps):
             if send(run, at) is None:
-                source = step.content if dates == "the book's" else rules.write(run, at)[0]
+                source = step.content if dates == "the book's" else step_content.write(run, at)[0]
                 times = {place: value for place, value in leaves(source) if moment_of(place, value)}
                 content = changed(right_messages(book, number)[at][0], times)
                 take(run, f"editor_{at}", content, kind=step.distribution_kind, status=step.status)
@@ -431,7 +430,7 @@ def test_an_injected_surplus_message_fails_its_acceptance_run(
         ]
         run = played(book, number, set(), {}, data.draw(st.sampled_from(moments)))
         assert take(run, "surplus", surplus) is None
-        assert len(failed_steps(run)) == 1 and rules.verdict_of(run) is Verdict.WRONG
+        assert len(failed_steps(run)) == 1 and verdict_of(run) is Verdict.WRONG
 
     is_found()
 

@@ -9,9 +9,10 @@ from msgspec.structs import replace
 from tests.support.recette import EDITOR, NOW, acknowledge, case_of, new_run, report_of, send
 from web.sandbox.recette import report, store
 from web.sandbox.recette.confirmation import confirmation_of
-from web.sandbox.recette.run import Run, Verdict
+from web.sandbox.recette.run import Run
 from web.sandbox.recette.store import RunStore
 from web.sandbox.recette.values import Mark
+from web.sandbox.recette.verdicts import Verdict
 
 CHECK = "Le dossier ne figure qu’une fois."
 

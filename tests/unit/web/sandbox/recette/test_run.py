@@ -22,13 +22,13 @@ from tests.support.recette import (
     send,
     take,
 )
-from web.sandbox.recette import report, view
-from web.sandbox.recette import run as rules
+from web.sandbox.recette import report, step_content, transitions, view
 from web.sandbox.recette.book import Case, own_book
 from web.sandbox.recette.play import mutate
-from web.sandbox.recette.run import Run, Verdict
+from web.sandbox.recette.run import Run
 from web.sandbox.recette.values import Kind, Mark, latest_moment
 from web.sandbox.recette.values import case_of as case_id_of
+from web.sandbox.recette.verdicts import Verdict, verdict_of, verdict_of_step, verdict_of_value
 
 BOOK = own_book(PACK)
 assert BOOK is not None
@@ -39,10 +39,10 @@ def wrong_paths(run: Run) -> dict[int, list[str]]:
         at: [
             value.path
             for value in attempt.values
-            if rules.verdict_of_value(value, False) is Verdict.WRONG
+            if verdict_of_value(value, False) is Verdict.WRONG
         ]
         for at, attempt in enumerate(run.attempts)
-        if rules.verdict_of_step(attempt, False) is not Verdict.RIGHT
+        if verdict_of_step(attempt, False) is not Verdict.RIGHT
     }
 
 
@@ -63,7 +63,7 @@ def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
             acknowledge(run, f"robot_{at}" + "x" * (at == wrong_at))
             path = "$.reference.distributionID" if at == wrong_at else path
         assert PACK.check_case(step.root, content[step.root], "$") == ()
-        rules.expire(run, NOW + 61, 0)
+        transitions.expire(run, NOW + 61, 0)
     return run, path
 
 
@@ -71,7 +71,7 @@ def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
 def test_a_shipped_acceptance_case_passes_and_one_wrong_value_fails_only_its_step(
     case: Case,
 ) -> None:
-    assert rules.verdict_of(play(case)[0]) is Verdict.UNSEEN
+    assert verdict_of(play(case)[0]) is Verdict.UNSEEN
     for at, step in enumerate(case.steps):
         for seed in range(2 if step.type == "send" else not step.is_answer):
             run, path = play(case, at, seed)
@@ -130,11 +130,11 @@ def test_a_missing_or_wrong_acknowledgement_fails_its_acceptance_step_until_the_
     send(run, 0)
     if answer is not None:
         acknowledge(run, **answer)
-    assert not rules.expire(run, NOW + 100, hub_back_at=NOW + 50)
-    rules.expire(run, NOW + 110, hub_back_at=NOW + 50)
+    assert not transitions.expire(run, NOW + 100, hub_back_at=NOW + 50)
+    transitions.expire(run, NOW + 110, hub_back_at=NOW + 50)
     acknowledge(run, "robot_0", step="INTEGRE")  # too late
     assert wrong_paths(run) == {0: [path]}
-    rules.reopen(run, 0, NOW + 200)
+    transitions.reopen(run, 0, NOW + 200)
     acknowledge(run, "robot_0", step="CONSULTE")
     assert wrong_paths(run) == {}
 
@@ -143,13 +143,13 @@ def test_an_acceptance_step_still_times_out_after_the_tester_moves_on() -> None:
     run = new_run(case_of(("receive", "chest-request"), ("send", "chest-answer")), is_attended=True)
     send(run, 0)
     send(run, 1)
-    assert [rules.expire(run, NOW + seconds, 0) for seconds in (59, 61, 3600)] == [
+    assert [transitions.expire(run, NOW + seconds, 0) for seconds in (59, 61, 3600)] == [
         False,
         True,
         False,
     ]
     assert run.attempts[0].values[0].why[1] == "No acknowledgement within 60 s."
-    assert rules.verdict_of(run) is Verdict.WRONG and not run.attempts[1].ended_at
+    assert verdict_of(run) is Verdict.WRONG and not run.attempts[1].ended_at
 
 
 @pytest.mark.parametrize(
@@ -169,7 +169,7 @@ def test_a_message_whose_envelope_declares_the_wrong_kind_fails_its_acceptance_s
     step = replace((case := own_case(label)).steps[at], **changes)
     for kind in KIND_OF_DISTRIBUTION:
         run = new_run(replace(case, steps=(step,)))
-        take(run, "e", rules.write(run, 0)[0], kind=kind)
+        take(run, "e", step_content.write(run, 0)[0], kind=kind)
         assert wrong_paths(run) == ({} if kind in right else {0: ["$.distributionKind"]})
 
 
@@ -181,7 +181,7 @@ def test_a_real_message_fails_an_exercise_step_but_an_exercise_message_passes_a_
     due: str, sent: str, wrong: dict[int, list[str]]
 ) -> None:
     run = new_run(case_of(("send", "chest-case"), status=due))
-    take(run, "e", rules.write(run, 0)[0], status=sent)
+    take(run, "e", step_content.write(run, 0)[0], status=sent)
     assert wrong_paths(run) == wrong
 
 
@@ -221,7 +221,7 @@ def test_an_acceptance_run_accepts_a_later_steps_message_unless_the_robot_must_s
     )
     run = new_run(case, is_attended=True)
     send(run, 0)
-    taken = [take(run, f"e{at}", rules.write(run, at)[0]) for at in (1, 3)]
+    taken = [take(run, f"e{at}", step_content.write(run, at)[0]) for at in (1, 3)]
     assert taken == [1, None] and run.at == 0
 
 
@@ -268,9 +268,9 @@ def test_a_tester_can_accept_a_differing_value_only_by_giving_a_reason() -> None
     take(run, "e", content)
     (value,) = (value for value in run.attempts[0].values if value.kind is Kind.DIFFERENT)
     value.mark = Mark.CLOSE
-    assert rules.verdict_of(run) is Verdict.WRONG
+    assert verdict_of(run) is Verdict.WRONG
     value.comment = "texte libre de l'opérateur"
-    assert rules.verdict_of(run) is Verdict.CLOSE
+    assert verdict_of(run) is Verdict.CLOSE
 
 
 def own_case(label: str) -> Case:
@@ -302,15 +302,15 @@ def test_an_acceptance_step_that_expects_an_error_also_allows_a_negative_acknowl
     run = new_run(replace(case := own_case("Dossier sans adresse"), steps=case.steps[:2]))
     send(run, 0)
     acknowledge(run, "robot_0", step="ERREUR", refused=True)
-    take(run, "e", rules.write(run, 1)[0])
+    take(run, "e", step_content.write(run, 1)[0])
     assert wrong_paths(run) == {}
 
 
 def test_vehicle_statuses_of_the_robot_partner_are_dated_after_those_of_the_client() -> None:
     run = new_run(own_case("AVC"))
     for at in range(3):
-        take(run, f"e{at}", rules.write(run, at)[0], NOW + 600)
-    first, second = (latest_moment(rules.write(run, at)[0]) for at in (3, 4))
+        take(run, f"e{at}", step_content.write(run, at)[0], NOW + 600)
+    first, second = (latest_moment(step_content.write(run, at)[0]) for at in (3, 4))
     assert NOW + 600 < first < second <= NOW + 720
 
 
@@ -344,7 +344,7 @@ def test_handing_a_case_to_an_unrelated_owner_fails_the_acceptance_step(
 
 def test_reports_of_a_strict_acceptance_test_highlight_the_character_that_differs() -> None:
     run = new_run(replace(case := own_case("Accents"), steps=case.steps[3:4]))
-    content = rules.write(run, 0)[0]
+    content = step_content.write(run, 0)[0]
     content["createCaseHealthUpdate"]["freetext"] += " "
     take(run, "e", content)
     summary = report_of(run)
@@ -363,5 +363,7 @@ def test_a_huge_message_fails_its_acceptance_step_without_bloating_the_stored_ru
     surplus: dict[str, Any],
 ) -> None:
     run = new_run(case_of(("send", "chest-case")))
-    take(run, "e", {"createCaseHealth": rules.write(run, 0)[0]["createCaseHealth"] | surplus})
-    assert rules.verdict_of(run) is Verdict.WRONG and len(msgspec.json.encode(run)) < 30_000
+    take(
+        run, "e", {"createCaseHealth": step_content.write(run, 0)[0]["createCaseHealth"] | surplus}
+    )
+    assert verdict_of(run) is Verdict.WRONG and len(msgspec.json.encode(run)) < 30_000

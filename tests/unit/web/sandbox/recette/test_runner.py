@@ -20,11 +20,12 @@ from router.status.health import Health
 from router.tasks import cancel_all
 from tests.support.recette import EDITOR, PACK, ROBOT, case_of, envelope_of, new_run, send
 from web.sandbox import stories
-from web.sandbox.recette import run as rules
+from web.sandbox.recette import arrivals
 from web.sandbox.recette import runner as running
-from web.sandbox.recette.run import Run, Verdict
+from web.sandbox.recette.run import Run
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import OPEN_MAX_BYTES, OPEN_MAX_RUNS, RunStore
+from web.sandbox.recette.verdicts import Verdict, verdict_of
 from web.sandbox.robot.partner import Claim
 from web.shared.parties import Party
 
@@ -80,9 +81,9 @@ def test_a_late_negative_acknowledgement_from_the_client_fails_a_finished_accept
 ) -> None:
     played.answer("RECU")
     assert played.answer("ERREUR", "fr.health.other") is Claim.NONE
-    assert played.run.is_closed and rules.verdict_of(played.run) is Verdict.UNSEEN
+    assert played.run.is_closed and verdict_of(played.run) is Verdict.UNSEEN
     played.answer("ERREUR")
-    assert rules.verdict_of(played.run) is Verdict.WRONG
+    assert verdict_of(played.run) is Verdict.WRONG
 
 
 def test_a_surplus_message_about_the_same_emergency_case_fails_a_finished_acceptance_run(
@@ -90,17 +91,17 @@ def test_a_surplus_message_about_the_same_emergency_case_fails_a_finished_accept
 ) -> None:
     played.answer("RECU")
     assert played.send_status("elsewhere", f"{EDITOR}.other") is Claim.NONE
-    assert rules.verdict_of(played.run) is Verdict.UNSEEN
+    assert verdict_of(played.run) is Verdict.UNSEEN
     assert played.send_status("surplus", played.run.ids["case"]) is Claim.ACKNOWLEDGE
-    assert rules.verdict_of(played.run) is Verdict.WRONG
+    assert verdict_of(played.run) is Verdict.WRONG
 
 
 def test_an_internal_error_ends_the_acceptance_run_as_incomplete_without_leaking_payload(
     played: Played, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(rules, "take", lambda *_: {}["Dupont"])
+    monkeypatch.setattr(arrivals, "take", lambda *_: {}["Dupont"])
     played.answer("RECU")
-    assert played.run.is_closed and rules.verdict_of(played.run) is Verdict.INCOMPLETE
+    assert played.run.is_closed and verdict_of(played.run) is Verdict.INCOMPLETE
     logged = capfd.readouterr().err
     assert "KeyError" in logged and "Dupont" not in logged + str(played.run.attempts[0].remarks)
 
@@ -134,7 +135,7 @@ def test_a_restarted_acceptance_runner_expires_overdue_steps_and_loads_idle_runs
         store.save(at_rest)
         watched = Mock(wraps=store)
         asyncio.run(until_a_change(Runner(watched, around, around, around)))
-        assert [rules.verdict_of(run) for run in store.open_runs(EDITOR)] == [
+        assert [verdict_of(run) for run in store.open_runs(EDITOR)] == [
             Verdict.WRONG,
             Verdict.INCOMPLETE,
         ]

@@ -20,10 +20,10 @@ from tests.support.recette import (
     take_whole,
 )
 from web.sandbox.recette import report
-from web.sandbox.recette import run as rules
 from web.sandbox.recette.book import OWN_BOOK, Case, Step, find_files, read_book
-from web.sandbox.recette.run import Run, Verdict
+from web.sandbox.recette.run import Run
 from web.sandbox.recette.values import Kind, Mark
+from web.sandbox.recette.verdicts import Verdict, verdict_of, verdict_of_step, verdict_of_value
 
 Content = dict[str, Any]
 BOOK = "fr.health.samu001"
@@ -89,7 +89,7 @@ def wrong_paths(run: Run) -> list[tuple[int, str]]:
         (number, value.path)
         for number, attempt in enumerate(run.attempts)
         for value in attempt.values
-        if rules.verdict_of_value(value, run.is_attended) is Verdict.WRONG
+        if verdict_of_value(value, run.is_attended) is Verdict.WRONG
     ]
 
 
@@ -111,10 +111,10 @@ def answered(seconds: float = 0, *, is_attended: bool = False) -> tuple[Run, Con
 
 def test_refusing_a_request_after_accepting_it_fails_the_acceptance_step() -> None:
     run, request = answered()
-    assert rules.verdict_of(run) is Verdict.UNSEEN
+    assert verdict_of(run) is Verdict.UNSEEN
     for _copy in range(2):
         take(run, "refused", response(request, "REFUSEE"))
-    assert wrong_paths(run) == [(1, "+1")] and rules.verdict_of(run) is Verdict.WRONG
+    assert wrong_paths(run) == [(1, "+1")] and verdict_of(run) is Verdict.WRONG
     summary = report_of(run)
     assert "aucune étape ne demande" in report.as_html(summary, "fr")
     assert "aucune étape ne demande" in report.as_junit(summary).decode()
@@ -125,7 +125,7 @@ def test_a_tester_can_accept_a_surplus_message_with_a_reason() -> None:
     take(run, "again", response(request, "ACCEPTEE"))
     (surplus,) = (value for value in run.attempts[1].values if value.kind is Kind.SURPLUS)
     surplus.mark, surplus.comment = Mark.CLOSE, "double clic"
-    assert rules.verdict_of_step(run.attempts[1], True) is Verdict.CLOSE
+    assert verdict_of_step(run.attempts[1], True) is Verdict.CLOSE
 
 
 def test_an_acceptance_run_counts_a_message_sent_before_the_case_was_created_as_surplus() -> None:

@@ -1,0 +1,60 @@
+"""The verdicts of values, steps and runs (docs/reference/acceptance-book.md). No I/O."""
+
+from collections.abc import Iterable
+from enum import StrEnum
+
+from web.sandbox.recette.run import Attempt, Run
+from web.sandbox.recette.values import (
+    Kind,
+    Mark,
+    Value,
+)
+
+
+class Verdict(StrEnum):
+    """The result of a step, a case or a book, listed from worst to best.
+
+    A case or a book gets the worst verdict of its parts.
+    """
+
+    WRONG = "non conforme"
+    INCOMPLETE = "incomplet"
+    UNSEEN = "sans contrôle visuel"
+    """The hub found no error, but no tester looked at the software. Steps never get this."""
+    CLOSE = "avec réserves"
+    RIGHT = "conforme"
+
+
+def worst(verdicts: Iterable[Verdict]) -> Verdict:
+    """Return the worst of these verdicts, or INCOMPLETE if there are none."""
+    return min(verdicts, key=list(Verdict).index, default=Verdict.INCOMPLETE)
+
+
+def verdict_of_value(value: Value, is_attended: bool) -> Verdict:
+    """Return the verdict of one value, taking the tester's mark into account."""
+    if value.kind in (Kind.EQUAL, Kind.EXTRA):
+        return Verdict.RIGHT
+    if value.mark is Mark.CLOSE and value.comment.strip():
+        return Verdict.CLOSE
+    if value.kind is not Kind.SHOWN or value.mark is Mark.WRONG:
+        return Verdict.WRONG
+    is_open = value.mark is Mark.CLOSE or value.mark is Mark.NONE and is_attended
+    return Verdict.INCOMPLETE if is_open else Verdict.RIGHT
+
+
+def verdict_of_step(attempt: Attempt, is_attended: bool) -> Verdict:
+    """Return a step's verdict.
+
+    The verdict is the worst of its values' verdicts. It is at best incomplete if the step has not
+    ended, or if the web page sent its message or answer in place of the vendor's software.
+    """
+    ended = Verdict.RIGHT if attempt.ended_at and attempt.supplier != "page" else Verdict.INCOMPLETE
+    return worst((ended, *(verdict_of_value(value, is_attended) for value in attempt.values)))
+
+
+def verdict_of(run: Run) -> Verdict:
+    """Return the worst verdict of a run's steps. An unattended run gets UNSEEN at best."""
+    steps = worst(verdict_of_step(attempt, run.is_attended) for attempt in run.attempts)
+    # A script that echoes the examples passes every step, so only a person can call a run
+    # "conforme".
+    return steps if run.is_attended else worst((steps, Verdict.UNSEEN))
