@@ -129,7 +129,17 @@ def decision_about(
     first, last = encode_halves(own(read.content_type), b"", None)
     key = publish_key(client, read.kind or names.MESSAGE)
     properties = first + pack_number(0) + last
-    delivery = Delivery("", Role.DISPATCH, 1, False, names.ENTRANCE, key, properties, message, 0.0)
+    delivery = Delivery(
+        queue="",
+        role=Role.DISPATCH,
+        tag=1,
+        redelivered=False,
+        exchange=names.ENTRANCE,
+        routing_key=key,
+        raw_properties=properties,
+        body=message,
+        received_at=0.0,
+    )
     decision = decide(delivery, rules, now.timestamp())
     if isinstance(decision, Convert):
         return convert_for_reader(decision, None, rules)

@@ -121,32 +121,30 @@ class LoadRun:
         routes = routes_of(pairs, xml_senders)
         self._inboxes = inboxes_of(pairs)
         self._clients = [route.sender for route in routes]
+        all_clients = [client for pair in pairs for client in pair]
         read_as = {
-            queue: client.wire_format.value
-            for pair in pairs
-            for client in pair
-            for queue in client.inboxes
+            queue: client.wire_format.value for client in all_clients for queue in client.inboxes
         }
         self.formats = tuple(read_as[queue] for queue in self._inboxes)
         """The format of each inbox, `json` or `xml`, indexed by a journal record's `place`."""
         # Another run has other numbers, whatever its machine's clock says. All have 18 digits.
         first = (10**7 + secrets.randbelow(9 * 10**7)) * RUN_NUMBERS
         self._send = SendJob(
-            target,
-            routes,
-            self._inboxes,
-            str(folder / f"{name}.sent"),
-            seed,
-            time.time(),
-            mix or dict(HEADLINE),
-            invalid_share,
-            rate,
-            count,
-            window,
-            bodies,
-            first,
-            burst,
-            size_bytes,
+            target=target,
+            routes=routes,
+            inboxes=self._inboxes,
+            journal=str(folder / f"{name}.sent"),
+            seed=seed,
+            started=time.time(),
+            mix=mix or dict(HEADLINE),
+            invalid_share=invalid_share,
+            rate=rate,
+            count=count,
+            window=window,
+            bodies=bodies,
+            first_number=first,
+            burst=burst,
+            size_bytes=size_bytes,
             pack=pack,
             steps=steps,
             arrivals_journal=str(folder / f"{name}.read"),
@@ -156,8 +154,7 @@ class LoadRun:
         home = target.address.vhost
         vhosts = {
             client.id: client.vhosts[0]
-            for pair in pairs
-            for client in pair
+            for client in all_clients
             if client.vhosts and home not in client.vhosts
         }
         self._read = ReadJob(
@@ -251,14 +248,14 @@ class LoadRun:
         """Return the current counts. Raises LoadError if a load process has failed."""
         sent, read = (self._counts(process) for process in (self._sending, self._reading))
         return Progress(
-            sent["published"],
-            sent["confirmed"],
-            read["received"],
-            read["reported"],
-            sent["waiting"],
-            sent["connected"],
-            read["connected"],
-            next(
+            published=sent["published"],
+            confirmed=sent["confirmed"],
+            received=read["received"],
+            reported=read["reported"],
+            waiting=sent["waiting"],
+            senders_connected=sent["connected"],
+            recipients_connected=read["connected"],
+            why=next(
                 (
                     process.why
                     for process in (self._sending, self._reading)

@@ -69,15 +69,15 @@ def read(raw_properties: bytes, body: bytes) -> Arrival | None:
     if found is None:
         return None
     return Arrival(
-        found[1].decode("utf-8", "replace"),
-        int(found[2]),
-        status_code,
-        MARKED in raw_properties,
-        crc32(body),
-        _integer(raw_properties, HEADER_PUBLISH),
-        _integer(raw_properties, HEADER_FIRST_SEEN),
-        _integer(raw_properties, "x-delivery-count"),
-        _POSITION.search(body) is not None,
+        client=found[1].decode("utf-8", "replace"),
+        number=int(found[2]),
+        status_code=status_code,
+        marked=MARKED in raw_properties,
+        digest=crc32(body),
+        publish=_integer(raw_properties, HEADER_PUBLISH),
+        first_seen=_integer(raw_properties, HEADER_FIRST_SEEN),
+        delivery_count=_integer(raw_properties, "x-delivery-count"),
+        is_position=_POSITION.search(body) is not None,
     )
 
 

@@ -184,16 +184,14 @@ class Result(ResultFile, frozen=True, kw_only=True):
 
         A violation by the shovel would mean that the bench itself has a bug.
         """
-        return tuple(
-            fault for each in self.rounds if each.forwarder not in RIVALS for fault in _faults(each)
-        )
+        own_rounds = [each for each in self.rounds if each.forwarder not in RIVALS]
+        return tuple(fault for each in own_rounds for fault in _faults(each))
 
     @property
     def rivals_faults(self) -> tuple[str, ...]:
         """The rivals' losses, duplicates and reorderings, which do not fail the run."""
-        return tuple(
-            fault for each in self.rounds if each.forwarder in RIVALS for fault in _faults(each)
-        )
+        rivals_rounds = [each for each in self.rounds if each.forwarder in RIVALS]
+        return tuple(fault for each in rivals_rounds for fault in _faults(each))
 
 
 class ResultSet(ResultFile, frozen=True, kw_only=True):

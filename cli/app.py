@@ -6,7 +6,7 @@ others.
 """
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from importlib import import_module
 from importlib.metadata import version as installed
 from io import TextIOWrapper
@@ -72,7 +72,9 @@ def assemble(arguments: list[str]) -> typer.Typer:
     return app
 
 
-def add_group(app: typer.Typer, name: str, help: str, *commands: Callable[..., None]) -> None:
+def add_group(
+    app: typer.Typer, name: str, help: str, commands: Iterable[Callable[..., None]]
+) -> None:
     """Add the command `hubex <name>` with these subcommands.
 
     Each subcommand is named after its function, without a final `_`.

@@ -95,12 +95,7 @@ def register(app: typer.Typer) -> None:
         app,
         "bench",
         "Measure the hub on a private broker, or load-test a running hub.",
-        run,
-        compare,
-        sweep,
-        soak,
-        chaos,
-        micro,
+        commands=[run, compare, sweep, soak, chaos, micro],
     )
 
 
@@ -217,9 +212,13 @@ def run(
     rate = all_rates[0]
     mix = mix or "rc-eda"
     routers_alone = invalid_share or xml_share or xml_senders or converted_share
-    against = against or (
-        "unconverted" if converted_share else "both" if prefill and not routers_alone else "none"
-    )
+    if converted_share:
+        default_against = "unconverted"
+    elif prefill and not routers_alone:
+        default_against = "both"
+    else:
+        default_against = "none"
+    against = against or default_against
     if against not in AGAINST:
         fail(f"bench run: --against is one of {', '.join(AGAINST)}, not {against!r}")
     if prefill and (rate or seconds):
@@ -494,7 +493,11 @@ def chaos(
                     err=True,
                 )
     timeline = table([timeline_row(each) for each in found.strikes], TIMELINE_HEADING)
-    code = 1 if found.faults else INCOMPLETE if found.unshown else 0
+    code = 0
+    if found.faults:
+        code = 1
+    elif found.unshown:
+        code = INCOMPLETE
     _end(("", timeline, *chaos_summary(found), f"written: {path}"), code)
 
 

@@ -72,7 +72,7 @@ def register(app: typer.Typer) -> None:
         "beside the directory's file (`directory.file`)."
     )
     commands = (add, move, remove, block, unblock, reject, list_, import_)
-    add_group(app, "clients", about, *commands)
+    add_group(app, "clients", about, commands)
 
 
 def add(

@@ -94,7 +94,10 @@ def convert(
     code = 0
     for file, body in contents(files):
         results = None if body is None else _results(file, body, judging, wanted)
-        code = max(code, 2 if body is None else 1 if results is None else 0)
+        if body is None:
+            code = 2
+        elif results is None:
+            code = max(code, 1)
         for number, (form, result) in enumerate(results or (), 1):
             name = f"{_stem(file)}{f'-{number}' if number > 1 else ''}.{form}"
             if out is None and number > 1:

@@ -24,7 +24,10 @@ Name = Annotated[str, typer.Option(help="Which local cluster; each has its own f
 
 def register(app: typer.Typer) -> None:
     add_group(
-        app, "local", "Run a private RabbitMQ that only this machine can reach.", up, down, status
+        app,
+        "local",
+        "Run a private RabbitMQ that only this machine can reach.",
+        commands=[up, down, status],
     )
 
 
@@ -105,7 +108,12 @@ def _failing() -> AbstractContextManager[None]:
 
 
 def _show(found: ClusterStatus) -> None:
-    state = "serving" if found.serving else "not whole" if found.pids else "down"
+    if found.serving:
+        state = "serving"
+    elif found.pids:
+        state = "not whole"
+    else:
+        state = "down"
     say(f"{found.name}: {state}")
     for program, pid in found.pids.items():
         say(f"  {program:<19} pid {pid}")

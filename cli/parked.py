@@ -37,10 +37,7 @@ def register(app: typer.Typer) -> None:
         app,
         "parked",
         "Inspect, replay or drop the messages that the hub could not deliver.",
-        list_,
-        show,
-        replay_,
-        drop_,
+        commands=[list_, show, replay_, drop_],
     )
 
 

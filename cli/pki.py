@@ -52,13 +52,7 @@ def register(app: typer.Typer) -> None:
         app,
         "pki",
         "Issue certificates for tests and pilots, check certificates, and fetch revocation lists.",
-        init,
-        issue,
-        renew,
-        revoke,
-        list_,
-        check_,
-        fetch,
+        commands=[init, issue, renew, revoke, list_, check_, fetch],
     )
 
 
@@ -247,13 +241,12 @@ def list_(folder: Folder = None, config: ConfigFile = None) -> None:
 
 def _row(each: Issued, now: datetime) -> tuple[str, ...]:
     days = (each.expires - now).days
-    state = (
-        f"revoked {each.revoked:%Y-%m-%d}"
-        if each.revoked
-        else "expired"
-        if now >= each.expires
-        else f"{days} days left"
-    )
+    if each.revoked:
+        state = f"revoked {each.revoked:%Y-%m-%d}"
+    elif now >= each.expires:
+        state = "expired"
+    else:
+        state = f"{days} days left"
     return each.name, each.use, f"{each.expires:%Y-%m-%d}", state, each.authority, str(each.serial)
 
 

@@ -62,9 +62,7 @@ def register(app: typer.Typer) -> None:
         app,
         "recette",
         "Test a vendor's software against the acceptance book.",
-        import_,
-        run,
-        play,
+        commands=[import_, run, play],
     )
 
 
@@ -237,12 +235,8 @@ def _say_step(step: dict[str, Any]) -> None:
     seconds = f"{step['ended_at'] - step['began_at']:6.1f} s" if step["ended_at"] else ""
     what = f"{step['id']:<4} {step['type']:<7} {step['model']:<15} {seconds}"
     say(printable(f"  {SIGNS[step['verdict']]} {what}  {'; '.join(origin_of(step))}"))
-    wrong = [
-        line
-        for each in step["values"]
-        if each["verdict"] == "non conforme"
-        for line in lines_of(each)
-    ]
+    wrong_values = [each for each in step["values"] if each["verdict"] == "non conforme"]
+    wrong = [line for each in wrong_values for line in lines_of(each)]
     for line in (*wrong, *(f"note: {printable(remark['text'])}" for remark in step["remarks"])):
         say(f"       {line}")
 

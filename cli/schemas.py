@@ -73,11 +73,7 @@ def register(app: typer.Typer) -> None:
         app,
         "schemas",
         "List, check, compare and import model packs.",
-        list_,
-        diff,
-        check,
-        import_,
-        codes,
+        commands=[list_, diff, check, import_, codes],
     )
 
 

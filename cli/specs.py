@@ -16,7 +16,10 @@ from web.sandbox.specs.site import Site
 
 def register(app: typer.Typer) -> None:
     add_group(
-        app, "specs", "Publish the specifications: models, codes, comparison, protocol.", build
+        app,
+        "specs",
+        "Publish the specifications: models, codes, comparison, protocol.",
+        commands=[build],
     )
 
 

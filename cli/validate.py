@@ -58,7 +58,10 @@ def validate(
     for file, body in contents(files):
         document = None if body is None else judge(judging, body, rootless)
         valid = document is not None and not document.faults
-        code = max(code, 2 if document is None else 0 if valid else 1)
+        if document is None:
+            code = 2
+        elif not valid:
+            code = max(code, 1)
         contradictions = []
         if document is not None:
             contradictions = contradictions_in(

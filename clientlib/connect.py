@@ -199,7 +199,14 @@ def _login(
 ) -> Login:
     broker = config.broker
     return Login(
-        broker.host, broker.port, vhost, user, password, broker.heartbeat_seconds, name, tls
+        host=broker.host,
+        port=broker.port,
+        vhost=vhost,
+        user=user,
+        password=password,
+        heartbeat_seconds=broker.heartbeat_seconds,
+        name=name,
+        tls=tls,
     )
 
 

@@ -82,7 +82,9 @@ class StructMaker:
                 return self._text(node)
             case Number(integer):
                 # A double would round a large whole number, perhaps into its limits.
-                return _INT64 if integer else _INT64 | float if node.limits else float
+                if integer:
+                    return _INT64
+                return _INT64 | float if node.limits else float
             case Boolean():
                 return bool
             case Array():

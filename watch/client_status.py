@@ -473,19 +473,20 @@ class _Inbox:
         (reason, seconds) = self._cause()
         client = self._client
         since = None if reason is Reason.SERVED else self._wall - seconds
-        waits = self._seen.messages if self._seen else None, len(self._case_hashes), self._overdue
-        about_client = client.phone, client.test
         rejections = self._rejections()
         recipients = self._late_recipients | {each.recipient for each in rejections}
         return ClientStatus(
-            client.id,
-            reason,
-            (vhost,),
-            since,
-            *waits,
-            *about_client,
-            self._earlier,
-            self._positions(),
+            client=client.id,
+            reason=reason,
+            vhosts=(vhost,),
+            since=since,
+            messages=self._seen.messages if self._seen else None,
+            cases=len(self._case_hashes),
+            overdue=self._overdue,
+            phone=client.phone,
+            is_test=client.test,
+            earlier=self._earlier,
+            positions=self._positions(),
             rejected=sum(each.messages for each in rejections),
             parties=_first_few(recipients - {client.id}) if client.speaks_for else (),
         )

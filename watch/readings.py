@@ -21,12 +21,11 @@ def observe_clients(monitor: Monitor, content: Content) -> dict[ClientKey, Clien
     vhosts = [vhost.name for vhost in content.vhosts]
     inboxes = {(vhost, each.name): each for vhost in vhosts for each in monitor.inboxes(vhost)}
     # The API goes on listing the consumers of a deleted queue, without their channel.
-    consumed_queues = {
-        (vhost, each.queue.name)
-        for vhost in vhosts
-        for each in monitor.consumers(vhost)
-        if each.channel_details.user
-    }
+    consumed_queues = set()
+    for vhost in vhosts:
+        for consumer in monitor.consumers(vhost):
+            if consumer.channel_details.user:
+                consumed_queues.add((vhost, consumer.queue.name))
     logged_in = {(each.vhost, each.user) for each in monitor.connections()}
     links = list(link_states(content.shovels, monitor))
     is_sending = {

@@ -140,16 +140,16 @@ def _state(
     announced = announced if isinstance(announced, Mapping) else {}
     library = " ".join(str(announced[key]) for key in ("product", "version") if announced.get(key))
     return ConnectionState(
-        client.id,
-        vhost,
-        datetime.fromtimestamp(since / 1000, UTC) if isinstance(since, int) else None,
+        client_id=client.id,
+        vhost=vhost,
+        connected_at=datetime.fromtimestamp(since / 1000, UTC) if isinstance(since, int) else None,
         # The connection's name begins with the address: "10.0.0.7:4711 -> 10.0.0.1:5671".
-        str(connection.get("name") or UNKNOWN).partition(" -> ")[0]
+        address=str(connection.get("name") or UNKNOWN).partition(" -> ")[0]
         + ("" if connection["user"] == client.id else f" as {connection['user']}"),
-        printable(library)[:_MOST_CHARACTERS],
-        str(connection.get("ssl_protocol") or "") if connection.get("ssl") else "",
-        waiting,
-        None if end is None else (end - now).days,
+        library=printable(library)[:_MOST_CHARACTERS],
+        tls=str(connection.get("ssl_protocol") or "") if connection.get("ssl") else "",
+        waiting=waiting,
+        days_left=None if end is None else (end - now).days,
     )
 
 

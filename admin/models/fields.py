@@ -118,25 +118,25 @@ class Models:
         item = self._resolved(node["items"], schema) if is_list else node
         codes = item.get("enum")
         title = node.get("title") or item.get("title") or (path[-1] if path else "")
+        own_note = node.get(NOTE) or item.get(NOTE)
         return Field(
-            path,
-            title,
-            node.get("description") or item.get("description") or title,
-            KINDS.get(item["type"], item["type"]),
-            max(1, node.get("minItems", 1)) if is_required else 0,
-            node.get("maxItems") if is_list else 1,
-            is_list,
-            node.get("minItems", 0),
-            item.get("format") == "date-time",
-            item.get("pattern", ""),
-            None if codes is None else tuple(codes),
-            item.get(NOMENCLATURE, ""),
-            item["type"] == "object" and item.get("additionalProperties", True) is not False,
-            (own, own)
-            if (own := node.get(NOTE) or item.get(NOTE))
-            else note_of(schema.get("$id", ""), path),
-            item.get("format") == "date",
-            limits_of(item),
+            path=path,
+            french=title,
+            english=node.get("description") or item.get("description") or title,
+            kind=KINDS.get(item["type"], item["type"]),
+            low=max(1, node.get("minItems", 1)) if is_required else 0,
+            high=node.get("maxItems") if is_list else 1,
+            is_list=is_list,
+            fewest=node.get("minItems", 0),
+            is_date=item.get("format") == "date-time",
+            pattern=item.get("pattern", ""),
+            codes=None if codes is None else tuple(codes),
+            nomenclature=item.get(NOMENCLATURE, ""),
+            is_open=item["type"] == "object"
+            and item.get("additionalProperties", True) is not False,
+            note=(own_note, own_note) if own_note else note_of(schema.get("$id", ""), path),
+            is_day=item.get("format") == "date",
+            limits=limits_of(item),
         )
 
     def _resolved(self, node: Any, schema: Any) -> Any:

@@ -21,7 +21,11 @@ _SIGNS: Final = {">=": "≥", "<=": "≤"}
 
 def shape_of(field: Field) -> str:
     """Return a field's type as `KINDS` names it, followed by `[]` for a list."""
-    kind = "date" if field.is_date else "day" if field.is_day else field.kind
+    kind = field.kind
+    if field.is_date:
+        kind = "date"
+    elif field.is_day:
+        kind = "day"
     return f"{kind}[]" if field.is_list else kind
 
 
@@ -31,10 +35,12 @@ def limits(field: Field, lang: Lang) -> str:
         f"{_SIGNS.get(each.kind.sign, each.kind.sign)} {each.number}" for each in field.limits
     )
     is_length = any(each.keyword in LENGTHS for each in field.limits)
-    return f"{'length' if lang == 'en' else 'longueur'} {text}" if is_length else text
+    length = "length" if lang == "en" else "longueur"
+    return f"{length} {text}" if is_length else text
 
 
 def shape(of: str, lang: Lang) -> str:
     """Translate a result of `shape_of` into words."""
     kind = KINDS[of.removesuffix("[]")][lang == "en"]
-    return f"{'list' if lang == 'en' else 'liste'} ({kind})" if of.endswith("[]") else kind
+    list_word = "list" if lang == "en" else "liste"
+    return f"{list_word} ({kind})" if of.endswith("[]") else kind

@@ -106,7 +106,11 @@ class NationalFiles:
             return
         keys = {plain(key) for entry in clients for key in entry}
         has_versions = any(key.endswith("perimeterversions") for key in keys)
-        implied = _WHOLE_ENTRY if "perimeters" in keys else _HELM_ENTRY if has_versions else ()
+        implied: tuple[str, ...] = ()
+        if "perimeters" in keys:
+            implied = _WHOLE_ENTRY
+        elif has_versions:
+            implied = _HELM_ENTRY
         self._read_entries(
             file, {f"client {at}": entry for at, entry in enumerate(clients, 1)}, implied
         )

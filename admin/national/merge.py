@@ -541,11 +541,10 @@ def _speaks_for(partner: Client, party: str) -> bool:
 
 def _with_users(client: Client, users: Iterable[str]) -> Client:
     logins = tuple(dict.fromkeys(users))
-    return (
-        client
-        if logins == client.users
-        else replace(client, logins=() if logins == (client.id,) else logins)
-    )
+    if logins == client.users:
+        return client
+    has_only_own_login = logins == (client.id,)
+    return replace(client, logins=() if has_only_own_login else logins)
 
 
 def _listings(

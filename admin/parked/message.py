@@ -53,15 +53,15 @@ def as_delivery(tag: int, redelivered: bool, raw_properties: bytes, body: bytes)
     """Wrap the answer to `basic.get` in a `Delivery`."""
     # The role is arbitrary here: only a router's worker reads it.
     return Delivery(
-        names.PARKED,
-        Role.DEAD_PARKED,
-        tag,
-        redelivered,
-        names.PARKED,
-        names.PARKED,
-        raw_properties,
-        body,
-        0.0,
+        queue=names.PARKED,
+        role=Role.DEAD_PARKED,
+        tag=tag,
+        redelivered=redelivered,
+        exchange=names.PARKED,
+        routing_key=names.PARKED,
+        raw_properties=raw_properties,
+        body=body,
+        received_at=0.0,
     )
 
 
@@ -74,20 +74,20 @@ def describe(delivery: Delivery, vhost: str) -> Parked:
         # and can be dropped.
         empty = parked_id(body, 0, "")
         return Parked(
-            empty,
-            vhost,
-            "",
-            "?",
-            names.NO_REFERENCE,
-            "",
-            "",
-            0,
-            0,
-            0,
-            0,
-            "?",
-            len(body),
-            sha256(body).hexdigest(),
+            id=empty,
+            vhost=vhost,
+            client="",
+            reason="?",
+            reference=names.NO_REFERENCE,
+            history="",
+            origin="",
+            parked_at_ms=0,
+            first_seen_ms=0,
+            attempt=0,
+            expires_at_ms=0,
+            content_type="?",
+            body_bytes=len(body),
+            body_sha256=sha256(body).hexdigest(),
         )
     parked_at = properties.number(names.HEADER_PARKED_AT)
     client_id = delivery.publisher

@@ -84,6 +84,11 @@ class Actual(Struct, frozen=True):
     user_limits: Mapping[str, UserLimits] | None = None
     can_delay: bool = False
 
+    def queues(self) -> dict[tuple[str, str], ActualQueue]:
+        """Return the queues of all vhosts, by vhost and name."""
+        vhosts = self.vhosts.values()
+        return {(vhost.name, queue.name): queue for vhost in vhosts for queue in vhost.queues}
+
 
 def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
     """Read the broker's users, its free disk and these vhosts. Raises ManagementError."""

@@ -75,9 +75,8 @@ def shut_out(actual: Actual, wanted: Content) -> list[str]:
         if names.ENTRANCE in {each.name for each in vhost.exchanges}
     ]
     queues = {queue.name for vhost in opened for queue in vhost.queues}
-    reads = {
-        rights.read for vhost in opened for rights in vhost.rights if is_client_permission(rights)
-    }
+    all_rights = [rights for vhost in opened for rights in vhost.rights]
+    reads = {rights.read for rights in all_rights if is_client_permission(rights)}
     readable = {queue for pattern in reads for queue in permitted(pattern, queues)}
     inboxes = {
         each.id: queues.intersection(names.all_inboxes(each.id))
@@ -104,12 +103,7 @@ def inboxes_on_broker(actual: Actual, client: Client) -> list[tuple[str, str]]:
     left.
     """
     own = names.all_inboxes(client.id)
-    return [
-        (vhost.name, queue.name)
-        for vhost in actual.vhosts.values()
-        for queue in vhost.queues
-        if queue.name in own
-    ]
+    return [(vhost, name) for vhost, name in actual.queues() if name in own]
 
 
 def closing(actual: Actual, client: Client) -> Iterable[Operation]:

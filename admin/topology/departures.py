@@ -53,12 +53,13 @@ def removed_memberships(were: Iterable[Client], content: Content) -> tuple[Membe
     Only the vhosts of `content` are considered.
     """
     now = {client.id: client for client in content.clients}
-    return tuple(
-        Membership(client, vhost.name)
-        for client in were
-        for vhost in content.vhosts
-        if client.is_on(vhost.name) and not (client.id in now and now[client.id].is_on(vhost.name))
-    )
+    removed = []
+    for client in were:
+        for vhost in content.vhosts:
+            stays = client.id in now and now[client.id].is_on(vhost.name)
+            if client.is_on(vhost.name) and not stays:
+                removed.append(Membership(client, vhost.name))
+    return tuple(removed)
 
 
 def with_kept(wanted: Content, kept: Iterable[Membership]) -> Content:
@@ -149,28 +150,14 @@ def expired_formers(
     entry is forgotten once its retention time is over, its dispatch queue is empty, and its old
     inboxes are empty and have no consumer.
     """
-    idle = {
-        (vhost.name, queue.name)
-        for vhost in actual.vhosts.values()
-        for queue in vhost.queues
-        if queue.messages == 0 and queue.consumers == 0
-    }
-    existing = {
-        (vhost.name, queue.name) for vhost in actual.vhosts.values() for queue in vhost.queues
-    }
-    current = {
-        (vhost, inbox)
-        for vhost in actual.vhosts
-        for client in wanted.clients
-        if client.is_on(vhost)
-        for inbox in client.inboxes
-    }
-    undelivered = {
-        queue.name
-        for vhost in actual.vhosts.values()
-        for queue in vhost.queues
-        if queue.messages != 0
-    }
+    queues = actual.queues()
+    idle = {key for key, queue in queues.items() if queue.messages == 0 and queue.consumers == 0}
+    existing = set(queues)
+    current: set[tuple[str, str]] = set()
+    for client in wanted.clients:
+        for vhost in filter(client.is_on, actual.vhosts):
+            current.update((vhost, inbox) for inbox in client.inboxes)
+    undelivered = {queue.name for queue in queues.values() if queue.messages != 0}
 
     def can_be_forgotten(former: Former) -> bool:
         inboxes = {(vhost, inbox) for vhost in actual.vhosts for inbox in former.client.inboxes}

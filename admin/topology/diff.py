@@ -419,12 +419,8 @@ def _users_to_delete(
     """
     kept = {*actual.other_rights, *config.own_users}
     kept |= {login for client in version.content.clients for login in client.users}
-    had = {
-        rights.user
-        for vhost in actual.vhosts.values()
-        for rights in vhost.rights
-        if is_client_permission(rights)
-    }
+    all_rights = [rights for vhost in actual.vhosts.values() for rights in vhost.rights]
+    had = {rights.user for rights in all_rights if is_client_permission(rights)}
     # The login of a blocked client has no permissions, so only the directory can identify it.
     former = (each.client for each in (*version.former, *(before.former if before else ())))
     had |= {login for client in (*content_of(before).clients, *former) for login in client.users}

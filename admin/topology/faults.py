@@ -252,12 +252,8 @@ def budget_faults(config: Config, content: Content, actual: Actual) -> Iterable[
 
 
 def _own_bytes_now(actual: Actual) -> int:
-    return sum(
-        queue.message_bytes or 0
-        for vhost in actual.vhosts.values()
-        for queue in vhost.queues
-        if queue.name.startswith(names.HUB_PREFIXES)
-    )
+    own = [queue for queue in actual.queues().values() if queue.name.startswith(names.HUB_PREFIXES)]
+    return sum(queue.message_bytes or 0 for queue in own)
 
 
 def _mib(count: int) -> str:

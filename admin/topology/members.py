@@ -29,12 +29,16 @@ def planned_members(api: Management) -> list[str]:
 
     A node in maintenance mode is skipped.
     """
-    return [
-        f"+ [{vhost}] members on {node.name}: {lack.count}, such as that of {lack.first}"
-        for node in Monitor(api).nodes()
-        if node.running and not node.being_drained and (guard := node.guard())
-        for vhost, lack in sorted((guard.lacks or {}).items())
-    ]
+    lines = []
+    for node in Monitor(api).nodes():
+        is_serving = node.running and not node.being_drained
+        guard = node.guard() if is_serving else None
+        if guard is None or not guard.lacks:
+            continue
+        for vhost, lack in sorted(guard.lacks.items()):
+            members = f"{lack.count}, such as that of {lack.first}"
+            lines.append(f"+ [{vhost}] members on {node.name}: {members}")
+    return lines
 
 
 def repair_members(config: Config, api: Management, say: Callable[[str], None]) -> bool:

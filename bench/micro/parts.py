@@ -57,7 +57,15 @@ def deliveries(count: int, in_use: Rules) -> list[Delivery]:
     for number in range(count):
         body = bodies.message(0, SENDER, RECIPIENT, number).body
         delivery = Delivery(
-            QUEUE, Role.DISPATCH, number + 1, False, "hubsante", KEY, PROPERTIES, body, 0.0
+            queue=QUEUE,
+            role=Role.DISPATCH,
+            tag=number + 1,
+            redelivered=False,
+            exchange="hubsante",
+            routing_key=KEY,
+            raw_properties=PROPERTIES,
+            body=body,
+            received_at=0.0,
         )
         delivery.decision = decide(delivery, in_use, started)
         assert delivery.decision.facts.use_case

@@ -104,7 +104,17 @@ class Parts:
                 place = folder / f"node-{address}"
                 own = Ports(ports.base, len(nodes))
                 nodes.append(
-                    Node(names, address, own, place, tag, environment, secrets, certificates, enter)
+                    Node(
+                        names=names,
+                        address=address,
+                        ports=own,
+                        folder=place,
+                        tag=tag,
+                        environment=environment,
+                        secrets=secrets,
+                        certificates=certificates,
+                        enter=enter,
+                    )
                 )
         return cls(network, epmds, nodes, _balancer(layout, ports, folder, tag, network))
 

@@ -101,17 +101,8 @@ class Network:
     def partition(self, one: str, other: str) -> None:
         """Cut the connection between two addresses in both directions, until `heal`."""
         for here, there in ((one, other), (other, one)):
-            self._neighbours(
-                here,
-                "replace",
-                there,
-                "lladdr",
-                NOBODY,
-                "nud",
-                "permanent",
-                "dev",
-                self._device(here),
-            )
+            unreachable = ("lladdr", NOBODY, "nud", "permanent")
+            self._neighbours(here, "replace", there, *unreachable, "dev", self._device(here))
 
     def heal(self) -> None:
         """Undo every partition."""
@@ -136,7 +127,8 @@ class Network:
 
     def _make_part(self, name: str, addresses: tuple[str, ...]) -> None:
         _ip("netns", "add", name)
-        _ip("link", "add", name, "type", "veth", "peer", "name", INSIDE, "netns", name)
+        peer = ("peer", "name", INSIDE, "netns", name)
+        _ip("link", "add", name, "type", "veth", *peer)
         _ip("link", "set", name, "master", self._bridge, "up")
         for address in addresses:
             _ip("-n", name, "address", "add", f"{address}/{BRIDGE_BITS}", "dev", INSIDE)

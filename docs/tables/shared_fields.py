@@ -43,7 +43,9 @@ def describe(field: Field) -> str:
         return "time"
     if field.codes:
         return "code"
-    return "id" if field.path[-1] in KINDS else "fixed form" if field.pattern else "**free text**"
+    if field.path[-1] in KINDS:
+        return "id"
+    return "fixed form" if field.pattern else "**free text**"
 
 
 def find_changes(root: str) -> dict[str, str]:

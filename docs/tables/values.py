@@ -65,12 +65,8 @@ def build_table() -> str:
                 if {(row.root, *pair) for pair in (row.becomes or {}).items()} - said
             ]
             lines += write_rows(way.replace("fire", f"fire {release}"), own, rows)
-    notes = {
-        (row.path, row.read): None
-        for name in STEPS
-        for row in step(name).rows
-        if row.sent == A_NOTE
-    }
+    all_rows = [row for name in STEPS for row in step(name).rows]
+    notes = {(row.path, row.read): None for row in all_rows if row.sent == A_NOTE}
     for path, read in notes:
         field = name_fields(step(TO_FIRE), [Row("createCaseHealth", path, "", "", "")])
         lines.append(

@@ -242,7 +242,7 @@ class Inbound:
             tag, bit = _TAG_AND_BIT(data, at)
             if not tag:
                 raise FrameError("a delivery without a tag")
-            return self._open(channel, tag, bit & 1 == 1, 0, data, at + 9, end, events)
+            return self._open(channel, data, at + 9, end, events, tag=tag, redelivered=bit & 1 == 1)
         elif method == _ACK or method == _NACK:
             number, bits = _TAG_AND_BIT(data, at + 4)
             if at + 13 != end:
@@ -250,9 +250,8 @@ class Inbound:
             events.append(Confirm(channel, number, bits & 1 == 1, method == _ACK))
         elif method == _RETURN:
             (reply_code,) = _U16(data, at + 4)
-            return self._open(
-                channel, 0, False, reply_code, data, at + 7 + data[at + 6], end, events
-            )
+            names_at = at + 7 + data[at + 6]
+            return self._open(channel, data, names_at, end, events, reply_code=reply_code)
         else:
             if method == _CLOSE:
                 events.append(Closed(channel))
@@ -262,13 +261,13 @@ class Inbound:
     def _open(
         self,
         channel: int,
-        tag: int,
-        redelivered: bool,
-        reply_code: int,
         data: bytes,
         at: int,
         end: int,
         events: list[Event],
+        tag: int = 0,
+        redelivered: bool = False,
+        reply_code: int = 0,
     ) -> int:
         """Start reading a delivered or returned message; return the next offset.
 
@@ -298,19 +297,28 @@ class Inbound:
                 body = data[behind_header + 7 : after - 1]
                 events.append(
                     ReceivedMessage(
-                        channel,
-                        tag,
-                        redelivered,
-                        reply_code,
-                        exchange,
-                        routing_key,
-                        properties,
-                        body,
+                        channel=channel,
+                        tag=tag,
+                        redelivered=redelivered,
+                        reply_code=reply_code,
+                        exchange=exchange,
+                        routing_key=routing_key,
+                        raw_properties=properties,
+                        body=body,
                     )
                 )
                 return after
         self._partial[channel] = _Partial(
-            ReceivedMessage(channel, tag, redelivered, reply_code, exchange, routing_key, b"", b"")
+            ReceivedMessage(
+                channel=channel,
+                tag=tag,
+                redelivered=redelivered,
+                reply_code=reply_code,
+                exchange=exchange,
+                routing_key=routing_key,
+                raw_properties=b"",
+                body=b"",
+            )
         )
         return at
 

@@ -113,7 +113,12 @@ class Context(Struct):
             self._write_medical_note(element, text)
         elif into.endswith("[]"):
             start, slash, name = into[:-2].rpartition("/")
-            holder = self.outer if start else self.root if slash else element
+            if start:
+                holder = self.outer
+            elif slash:
+                holder = self.root
+            else:
+                holder = element
             is_later_call = "id" in element and element is not self.root.get("initialAlert")
             if slash and is_later_call:
                 text = about_call(text, element["id"])

@@ -196,7 +196,9 @@ class Fitting:
             if self._find_place(way) is None:  # a vehicle or a position may not vanish
                 return [*kept, *surplus]
             self._lose(surplus, way)
-        return kept if kept or not items else items if is_required else None
+        if kept or not items:
+            return kept
+        return items if is_required else None
 
     def _can_fit(self, element: Element, model: Object, way: FieldPath) -> bool:
         """Return whether each required code of an object is valid or has a substitute."""

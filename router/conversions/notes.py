@@ -200,7 +200,9 @@ def _render_value(value: Any) -> str:
         return ", ".join(_render_fields(value, " "))
     if kind is list:
         return " ; ".join(map(_render_value, value))
-    return ("oui" if value else "non") if kind is bool else str(value)
+    if kind is bool:
+        return "oui" if value else "non"
+    return str(value)
 
 
 def _render_fields(fields: dict[str, Any], separator: str) -> list[str]:

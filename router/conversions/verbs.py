@@ -162,7 +162,8 @@ def differ(field: Field, like: FieldPath, note: Note, rows: Mapping[str, str] | 
         other = get(element, like)
         if value is None:
             return
-        own: Any = None if value == (other if rows is None else _follow(other, rows)) else value
+        implied = other if rows is None else _follow(other, rows)
+        own: Any = None if value == implied else value
         if type(own) is dict:
             own = {name: inner for name, inner in own.items() if (other or {}).get(name) != inner}
         if own or rows is not None:
@@ -188,9 +189,9 @@ def read_back(field: Field, label: str, source: Field, form: str) -> Rule:
 
     def rule(element: Element, context: Context) -> None:
         source_value = get(element, source.way)
-        items = (
-            source_value if type(source_value) is list else [source_value] if source_value else []
-        )
+        if not source_value:
+            return
+        items = source_value if type(source_value) is list else [source_value]
         for index in reversed(range(len(items))):
             text = items[index].get("freetext", "") if type(items[index]) is dict else items[index]
             if matches := list(line.finditer(text)):

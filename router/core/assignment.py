@@ -281,12 +281,8 @@ class Assignment:
         if self._failing_since is not None and now - self._failing_since >= AWAY_SECONDS:
             self._asked = {}
             self.settled = True
-            return {
-                queue: Move.STAND_IN
-                for group in self._groups
-                for queue in group
-                if queue not in held
-            }
+            queues = (queue for group in self._groups for queue in group)
+            return {queue: Move.STAND_IN for queue in queues if queue not in held}
 
         wanted = self._wanted(now)
         listed = _with_owner_active(seen or {}, wanted)

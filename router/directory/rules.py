@@ -49,16 +49,18 @@ def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dic
 
     return {
         name: Rules(
-            name,
-            directories[name],
-            pack,
-            config.delivery.max_message_bytes,
-            KEPT_MAX_MS,
-            sharing,
-            other_vhosts(name),
-            tuple(dict.fromkeys((*TRACE_HEADERS, *config.delivery.forwarded_headers))),
-            content.deadlines,
-            queue_limits(config, len(content.vhosts)),
+            vhost=name,
+            directory=directories[name],
+            pack=pack,
+            max_message_bytes=config.delivery.max_message_bytes,
+            inbox_ttl_ms=KEPT_MAX_MS,
+            sharing=sharing,
+            other_vhosts=other_vhosts(name),
+            forwarded_headers=tuple(
+                dict.fromkeys((*TRACE_HEADERS, *config.delivery.forwarded_headers))
+            ),
+            deadlines=content.deadlines,
+            limits=queue_limits(config, len(content.vhosts)),
         )
         for name, pack in usable.items()
     }

@@ -116,18 +116,18 @@ class MessageMetrics:
         Alerts about these names do not call the on-call operator (docs/alerts.md#who-is-paged). A
         login that an ordinary client also uses is not muted.
         """
-        paging = {
-            login
-            for client in all_clients
-            if not (client.test or client.blocked)
-            for login in client.users
-        }
+        muted_clients = []
+        paging: set[str] = set()
+        for client in all_clients:
+            if client.test or client.blocked:
+                muted_clients.append(client)
+            else:
+                paging.update(client.users)
         for cell in self._muted:
             cell.n = 0
         self._muted = [
             self._counts.cell("hubex_muted", client.id, name)
-            for client in all_clients
-            if client.test or client.blocked
+            for client in muted_clients
             for name in {*client.users, *client.inboxes} - paging
         ]
         for cell in self._muted:

@@ -89,7 +89,8 @@ def cpu_limits(proc: Path = PROC) -> Iterator[float]:
         # Quota and period in microseconds: "150000 100000" in version 2, two files in version 1;
         # "max" or -1 for none.
         files = (group / name for name in ("cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us"))
-        words = [word for file in files for line in lines(file) for word in line.split()]
+        all_lines = [line for file in files for line in lines(file)]
+        words = " ".join(all_lines).split()
         if len(words) == 2 and all(map(str.isdigit, words)):
             yield int(words[0]) / int(words[1])
 

@@ -85,12 +85,8 @@ class Supervisor:
     def _next_turn(self, now: float) -> float:
         """Wait for a signal, a worker's message or the next deadline, then return the time."""
         due = [self._deadline] if self._deadline is not None else []
-        due += [
-            at
-            for child in self._children
-            for at in (child.restart_at, child.kill_at)
-            if at is not None
-        ]
+        for child in self._children:
+            due += [at for at in (child.restart_at, child.kill_at) if at is not None]
         wait_seconds = max(0.0, min([now + self._turn_seconds, *due]) - self._clock())
         ready = self._selector.select(wait_seconds)
         after = self._clock()
@@ -164,7 +160,8 @@ class Supervisor:
         facts |= {"exit_code": code} if code >= 0 else {"signal": _signal_name(-code)}
         if running and child.restart_at is not None:
             facts["restart_in_seconds"] = round(child.restart_at - now, 3)
-        text = "ended" if expected else f"died ({cause})" + (f": {why}" if code == REFUSED else "")
+        refusal = f": {why}" if code == REFUSED else ""
+        text = "ended" if expected else f"died ({cause}){refusal}"
         self._log_event("info" if expected else "error", "worker_ended", text, child, facts)
         if refused:
             self.refused = why

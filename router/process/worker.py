@@ -245,16 +245,16 @@ class Worker:
         max_body_bytes = 2 * config.delivery.max_message_bytes
         confirm_timeout = config.delivery.confirm_timeout_seconds
         session = VhostSession(
-            lambda role: self._url(vhost, role),
-            rules,
-            Assignment(
+            url=lambda role: self._url(vhost, role),
+            rules=rules,
+            assignment=Assignment(
                 self._id(self._index),
                 {self._id(index) for index in range(self._workers)},
                 (),
                 vhost,
             ),
-            self._statistics(vhost, recorder, len(rules.directory)),
-            Settings(
+            statistics=self._statistics(vhost, recorder, len(rules.directory)),
+            settings=Settings(
                 worker=self._id(self._index),
                 prefetch=config.workers.prefetch,
                 confirm_timeout_seconds=confirm_timeout,
@@ -262,11 +262,11 @@ class Worker:
                 unsettled_max_bytes=UNSETTLED_MAX_BYTES,
                 max_body_bytes=max_body_bytes,
             ),
-            recorder,
-            self._marks,
-            lambda ready, why: self._session_status(vhost, ready, why),
-            lambda: next_context(self._tls),
-            OtherVhosts(
+            observer=recorder,
+            marks=self._marks,
+            status=lambda ready, why: self._session_status(vhost, ready, why),
+            tls=lambda: next_context(self._tls),
+            others=OtherVhosts(
                 vhost,
                 self._url,
                 lambda: next_context(self._tls),

@@ -113,15 +113,15 @@ class Flow:
             queue, role = pipeline.source
             pipeline.inputs.arrive(
                 Delivery(
-                    queue,
-                    role,
-                    event.tag,
-                    event.redelivered,
-                    event.exchange,
-                    event.routing_key,
-                    event.raw_properties,
-                    event.body,
-                    now,
+                    queue=queue,
+                    role=role,
+                    tag=event.tag,
+                    redelivered=event.redelivered,
+                    exchange=event.exchange,
+                    routing_key=event.routing_key,
+                    raw_properties=event.raw_properties,
+                    body=event.body,
+                    received_at=now,
                 )
             )
             pipeline.delivered_at = now

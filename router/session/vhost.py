@@ -214,29 +214,29 @@ class VhostSession:
         settings = self._settings
         scope = ConnectionScope(self.broken, self._observer.task_failed)
         shared = SessionState(
-            self.rules,
-            self._breaker,
-            self._quotas,
-            self._observer,
-            self._marks,
-            settings.pending_max_bytes,
-            time.monotonic,
-            time.time,
-            time.thread_time,
-            self._others.relay,
-            self._others.fleets,
+            rules=self.rules,
+            breaker=self._breaker,
+            quotas=self._quotas,
+            observer=self._observer,
+            marks=self._marks,
+            pending_max_bytes=settings.pending_max_bytes,
+            clock=time.monotonic,
+            wall=time.time,
+            processor=time.thread_time,
+            relay=self._others.relay,
+            fleets=self._others.fleets,
         )
         flow = Flow(shared, settings.unsettled_max_bytes)
         connections = Connections(
-            self._url,
-            self._tls,
-            settings,
-            scope,
-            flow,
-            self._alarm,
-            self._others,
-            self._measuring,
-            self._isolate,
+            url=self._url,
+            tls=self._tls,
+            settings=settings,
+            scope=scope,
+            flow=flow,
+            alarm=self._alarm,
+            others=self._others,
+            measuring=self._measuring,
+            isolate=self._isolate,
         )
         self._connections = connections
         try:

@@ -78,7 +78,8 @@ class Nodes:
         closed = self.disconnected(nodes)
         parts = []
         for node in nodes:
-            ends = sorted(end for link in cut if node.name in link for end in link - {node.name})
+            own_links = [link for link in cut if node.name in link]
+            ends = sorted(end for link in own_links for end in link - {node.name})
             faults = [f"its link to {end} is cut" for end in ends]
             if node.running:
                 faults += _faults(node, nodes, modules)

@@ -35,7 +35,9 @@ def revocations_of(nodes: Sequence[ListedNode]) -> dict[str, Revocations]:
 def list_ends(by_node: dict[str, Revocations]) -> dict[str, int]:
     """Return each accepted revocation list's earliest expiry on any node, in epoch seconds."""
     ends: dict[str, int] = {}
-    for each in (each for report in by_node.values() for each in report.lists if not each.refusal):
+    all_lists = [each for report in by_node.values() for each in report.lists]
+    accepted = [each for each in all_lists if not each.refusal]
+    for each in accepted:
         ends[_name(each)] = min(each.ends, ends.get(_name(each), each.ends))
     return ends
 

@@ -286,7 +286,9 @@ def with_name(value: Body, health: Body, fire: Body | None, roots: tuple[Body, B
         part, theirs = resolved(schema, roots[0]), (fire or {}).get("properties", {}).get(key)
         is_list = schema.get("type") == "array"
         if "properties" in part:
-            given = (value[key] if is_list else [value[key]]) if key in value else [{}]
+            given = [{}]
+            if key in value:
+                given = value[key] if is_list else [value[key]]
             items = [
                 with_name(each, part, theirs and resolved(theirs, roots[1]), roots)
                 for each in given

@@ -53,4 +53,17 @@ FORMATS = ("json", "xml")
 
 
 def record(kind: RecordKind, number: int, at_ms: float, place: int = 0, client: int = 0) -> Record:
-    return Record(kind, 0, client, place, 0, 0, 0, 0, 0, 0, number, int(at_ms * MS))
+    return Record(
+        kind=kind,
+        marked=0,
+        client=client,
+        place=place,
+        redelivered=0,
+        delivery_count=0,
+        connection=0,
+        digest=0,
+        publish=0,
+        first_seen=0,
+        number=number,
+        nanoseconds=int(at_ms * MS),
+    )

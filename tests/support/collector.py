@@ -44,11 +44,9 @@ class Collector:
 
     def spans(self) -> list[Span]:
         """Every span so far."""
-        return [
-            span
-            for path, body in list(self.posts)
-            if path == "/v1/traces"
-            for resource in ExportTraceServiceRequest.FromString(body).resource_spans
-            for scope in resource.scope_spans
-            for span in scope.spans
-        ]
+        spans: list[Span] = []
+        for path, body in list(self.posts):
+            if path == "/v1/traces":
+                for resource in ExportTraceServiceRequest.FromString(body).resource_spans:
+                    spans += [span for scope in resource.scope_spans for span in scope.spans]
+        return spans

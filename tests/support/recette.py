@@ -92,18 +92,18 @@ def new_run(case: Case, *, is_attended: bool = False, partner: str = ROBOT) -> R
     attempts = [Attempt() for _ in case.steps]
     edition = Edition("essai", "a" * 64, "b" * 64)
     run = Run(
-        "r1",
-        EDITOR,
-        partner,
-        "v",
-        "v3",
-        edition,
-        0,
-        case,
-        attempts,
-        NOW,
-        60.0,
-        is_attended,
+        id="r1",
+        client=EDITOR,
+        partner=partner,
+        vhost="v",
+        pack="v3",
+        edition=edition,
+        number=0,
+        case=case,
+        attempts=attempts,
+        started_at=NOW,
+        timeout_seconds=60.0,
+        is_attended=is_attended,
         people=["Marie"],
     )
     run.health_side = tuple(each for each in (EDITOR, partner) if each.startswith("fr.health."))

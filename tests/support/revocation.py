@@ -43,7 +43,15 @@ def signed(
     )
     builder = builder.add_extension(x509.BasicConstraints(is_authority, None), critical=True)
     usage = x509.KeyUsage(
-        True, False, False, False, False, is_authority, is_authority, False, False
+        digital_signature=True,
+        content_commitment=False,
+        key_encipherment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=is_authority,
+        crl_sign=is_authority,
+        encipher_only=False,
+        decipher_only=False,
     )
     builder = builder.add_extension(usage, critical=True)
     builder = builder.add_extension(

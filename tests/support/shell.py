@@ -31,7 +31,7 @@ class Shell:
             command_line.assemble(list(arguments))(list(arguments))
         out, err = self._capsys.readouterr()
         code = ended.value.code
-        return (code if isinstance(code, int) else 0 if code is None else 1), out.splitlines(), err
+        return exit_status(code), out.splitlines(), err
 
 
 def in_process(*arguments: str) -> CompletedProcess[str]:
@@ -43,3 +43,10 @@ def in_process(*arguments: str) -> CompletedProcess[str]:
 
 
 NOWHERE = '[broker]\nport = 1\n[management]\nurl = "http://127.0.0.1:1"\n'
+
+
+def exit_status(code: object) -> int:
+    """Return the status with which Python exits after a `SystemExit` that has this code."""
+    if isinstance(code, int):
+        return code
+    return 0 if code is None else 1

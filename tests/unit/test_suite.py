@@ -17,14 +17,14 @@ def test_every_test_file_is_in_one_of_the_five_test_folders() -> None:
 
 
 def test_no_file_imports_a_test_file_or_a_conftest() -> None:
-    found = [
-        f"{file.relative_to(TESTS)} imports {name}"
-        for file in TESTS.rglob("*.py")
+    found = []
+    for file in TESTS.rglob("*.py"):
         # Parsing every file would take seconds.
-        if re.search(r"(?<!def )\btest_|conftest", file.read_text("utf-8"))
-        for name in _imports(file)
-        if name.startswith("tests.") and (".test_" in name or ".conftest" in name)
-    ]
+        if not re.search(r"(?<!def )\btest_|conftest", file.read_text("utf-8")):
+            continue
+        for name in _imports(file):
+            if name.startswith("tests.") and (".test_" in name or ".conftest" in name):
+                found.append(f"{file.relative_to(TESTS)} imports {name}")
     assert found == [], "move what they share to tests/support"
 
 

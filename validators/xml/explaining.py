@@ -210,11 +210,8 @@ class _Walk:
         own = element.tag[: -len(_local(element.tag))]
         for child, tag, name in zip(children, tags, names, strict=True):
             many = name in repeated or name in lists
-            where: Location = (
-                (way, name, len(out.get(name, ())) if many else None)
-                if level < _NAMED_LEVELS
-                else way
-            )
+            index = len(out.get(name, ())) if many else None
+            where: Location = (way, name, index) if level < _NAMED_LEVELS else way
             if tag != own + name:
                 self.warn(where, LEFT_OUT, "", "another namespace")
             if child.keys():

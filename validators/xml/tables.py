@@ -178,7 +178,16 @@ class Tables:
         inner = self._class(inside, namespace, name) if isinstance(inside, Object) else None
         element = XML_NAMES.get(name, name) if in_envelope else name
         convert = lexical.token if in_envelope and isinstance(inside, Text) else _convert(inside)
-        slot = Slot(name, element, namespace, position, many, convert, inner, inside)
+        slot = Slot(
+            name=name,
+            element=element,
+            namespace=namespace,
+            position=position,
+            many=many,
+            convert=convert,
+            inner=inner,
+            kind=inside,
+        )
         if in_envelope and name == DESCRIPTOR:
             slot.link = "resource"
         elif in_envelope and name == MESSAGE:
@@ -194,7 +203,15 @@ class Tables:
         item.link = "resource"
         inner.add(item)
         return Slot(
-            CONTENT, CONTENT, namespace, position, False, None, inner, node, link="resource"
+            name=CONTENT,
+            element=CONTENT,
+            namespace=namespace,
+            position=position,
+            many=False,
+            convert=None,
+            inner=inner,
+            kind=node,
+            link="resource",
         )
 
     def _class(self, node: Object, namespace: str, name: str) -> Class:

@@ -136,12 +136,8 @@ class Overview:
             watch_error = str(error)
         broker = self._broker
         statuses = summary.verdicts if summary and summary.hears else None
-        down = {
-            (vhost, link_status.client)
-            for link_status in statuses or ()
-            if link_status.reason is Reason.LINK_DOWN
-            for vhost in link_status.vhosts
-        }
+        broken_links = [each for each in statuses or () if each.reason is Reason.LINK_DOWN]
+        down = {(vhost, link.client) for link in broken_links for vhost in link.vhosts}
         called_links = {
             link.name for link in content.links if link.sends and (link.vhost, link.client) in down
         }

@@ -202,12 +202,8 @@ class _ComponentStatuses:
         """Return whether the partners consume their inboxes; add each inbox to `components`."""
         statuses: list[Status] = []
         for vhost in (each.name for each in self._snapshot.content.vhosts):
-            inboxes = [
-                each.inbox(kind)
-                for each in partners
-                if each.receives_on(vhost)
-                for kind in WATCHED_KINDS
-            ]
+            readers = [each for each in partners if each.receives_on(vhost)]
+            inboxes = [each.inbox(kind) for each in readers for kind in WATCHED_KINDS]
             read = {
                 f"{vhost}-{inbox}-consumers": self._seen((vhost, inbox) in self._read)
                 for inbox in inboxes
@@ -243,12 +239,8 @@ class _ComponentStatuses:
                 statuses += moving
         if statuses:
             return _joined(statuses)
-        places = {
-            (vhost.name, user)
-            for vhost in content.vhosts
-            if partner.is_on(vhost.name)
-            for user in partner.users
-        }
+        own_vhosts = [vhost.name for vhost in content.vhosts if partner.is_on(vhost.name)]
+        places = {(vhost, user) for vhost in own_vhosts for user in partner.users}
         return self._seen(not places.isdisjoint(self._snapshot.broker.connected))
 
     def _seen(self, is_there: bool) -> Status:

@@ -190,12 +190,11 @@ def ask_broker(
             (each.vhost, each.user) for each in (monitor.connections() if needs_connections else ())
         )
         linked = {link.vhost for link in links}
-        moving = {
-            (vhost, each.name)
-            for vhost in linked
-            for each in monitor.shovels(vhost)
-            if each.state in MOVING
-        }
+        moving: set[tuple[str, str]] = set()
+        for vhost in linked:
+            moving.update(
+                (vhost, each.name) for each in monitor.shovels(vhost) if each.state in MOVING
+            )
     except ManagementError as error:
         return BrokerView(
             error=str(error), is_unreachable=isinstance(error, Unreachable)

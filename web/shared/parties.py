@@ -170,20 +170,15 @@ class Parties:
         content = await self.newest_content()
         # A robot is not playable, because its inboxes hold the messages of all guests.
         ihm = self.config.ihm
-        found = [
-            Party(
-                client,
-                vhost.name,
-                vhost.pack,
-                client.test
-                and not client.is_bench
-                and vhost.name in ihm.vhosts
-                and client_id not in ihm.robots,
-            )
-            for client in content.clients
-            for vhost in content.vhosts
-            if client.id == client_id and client.is_on(vhost.name)
-        ]
+        found = []
+        for client in content.clients:
+            if client.id != client_id:
+                continue
+            is_guest = client.test and not client.is_bench and client_id not in ihm.robots
+            for vhost in content.vhosts:
+                if client.is_on(vhost.name):
+                    is_playable = is_guest and vhost.name in ihm.vhosts
+                    found.append(Party(client, vhost.name, vhost.pack, is_playable))
         return sorted(
             found, key=lambda party: (not party.playable, not party.client.receives_on(party.vhost))
         )

@@ -311,7 +311,8 @@ class _UseCase:
             fate = self._name_fate(path, each, result, has_text)
             told = each.tell(path) or ("" if each.root else "lost")
             is_parent = result is not None and name.startswith(f"{result.removesuffix('.00')}.")
-            groups["parent" if is_parent else result if told else "same", fate, told][name] = result
+            change = result if told else "same"
+            groups["parent" if is_parent else change, fate, told][name] = result
         for (kind, fate, told), becomes in groups.items():
             if kind is None and len(becomes) == len(probes):
                 yield self._explain_loss(path, next(iter(probes.values())), fate, told)

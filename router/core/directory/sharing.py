@@ -101,15 +101,13 @@ def policy_faults(
 
 def use_case_faults(policy: SharingPolicy, known: Collection[str]) -> tuple[SharingFault, ...]:
     """Return an error for each message type that the rules name but no schema of the hub has."""
-    return tuple(
-        SharingFault(
-            f"sharing.rule[{number}].use_cases",
-            f"{use_case!r} is in no model pack that a vhost names",
-        )
-        for number, rule in enumerate(policy.rule)
-        for use_case in rule.use_cases or ()
-        if use_case not in known
-    )
+    faults = []
+    for number, rule in enumerate(policy.rule):
+        for use_case in rule.use_cases or ():
+            if use_case not in known:
+                text = f"{use_case!r} is in no model pack that a vhost names"
+                faults.append(SharingFault(f"sharing.rule[{number}].use_cases", text))
+    return tuple(faults)
 
 
 def _party_faults(

@@ -80,7 +80,16 @@ _NO_JSON: Final = ("json", "utf8", "surrogate")
 
 _decode = msgspec.json.Decoder(Envelope).decode
 _QUOTES: Final = msgspec.json.encode(
-    Envelope("", "", "", "", "", "", Descriptor("", ExplicitAddress("", "")), Raw(b"0"))
+    Envelope(
+        distributionID="",
+        senderID="",
+        dateTimeSent="",
+        dateTimeExpires="",
+        distributionStatus="",
+        distributionKind="",
+        descriptor=Descriptor("", ExplicitAddress("", "")),
+        content=Raw(b"0"),
+    )
 ).count(b'"')
 """The number of quotes in an envelope without its content."""
 _CONTENT: Final = b'"content":'

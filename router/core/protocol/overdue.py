@@ -205,7 +205,12 @@ def overdue_cause(overdue: Overdue, phone: str) -> Cause:
     elif overdue.reason is Reason.ACK_REFUSED:
         sentences = [_ACK_REFUSED]
     else:
-        outlook = _LEFT if overdue.has_left else _EXPIRED if overdue.has_expired else _MAY_ARRIVE
+        if overdue.has_left:
+            outlook = _LEFT
+        elif overdue.has_expired:
+            outlook = _EXPIRED
+        else:
+            outlook = _MAY_ARRIVE
         sentences = [_WHY.get(overdue.reason, _NO_RECORD_BY), outlook]
     if overdue.distributionID.startswith(DIGEST):
         sentences += [_WHICH, _CASE] if overdue.case_id else [_WHICH]

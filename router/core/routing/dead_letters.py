@@ -141,6 +141,14 @@ def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
     if client is not None and client.reports and not (client.notices or is_lost):
         client = None  # the client wants no notices, so this one is only logged
     report = Refuse(
-        Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, "", is_lost, identity
+        code=Code.DEAD_LETTER_QUEUED,
+        cause=text,
+        reference=reference,
+        client=client,
+        client_id=client_id,
+        facts=facts,
+        rule="",
+        is_final=is_lost,
+        identity=identity,
     )
     return Discard(overdue.reason.value, client_id, facts, report)

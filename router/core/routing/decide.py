@@ -268,7 +268,14 @@ def _parse_and_check(
     kind = names.KIND_OF_DISTRIBUTION[envelope.distributionKind]
     life_ms = (parsed.expires - now) * 1000.0
     message = _Message(
-        delivery, owner, parsed, recipient, kind, life_ms, rules.directory.route(recipient), now
+        delivery=delivery,
+        owner=owner,
+        reading=parsed,
+        recipient=recipient,
+        kind=kind,
+        life_ms=life_ms,
+        route=rules.directory.route(recipient),
+        now=now,
     )
     if message.route is not None:
         reader = message.route.reader
@@ -330,15 +337,15 @@ def _route(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decis
         if other is None:
             return Retry(names.REASON_PACK_MISSING, client.id, facts)
         return Convert(
-            other,
-            route.reader,
-            reading,
-            queue,
-            expiration_ms,
-            client,
-            client.id,
-            facts,
-            message.is_bare_answer,
+            other=other,
+            reader=route.reader,
+            reading=reading,
+            queue=queue,
+            expiration_ms=expiration_ms,
+            client=client,
+            client_id=client.id,
+            facts=facts,
+            is_bare_answer=message.is_bare_answer,
         )
 
     try:
@@ -357,18 +364,18 @@ def _route(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decis
     content_type = CONTENT_TYPE[route.format]
     drops_properties = message.is_bare_answer or message.leaves_health
     return Forward(
-        queue,
-        expiration_ms,
-        body,
-        content_type,
-        converted_to,
-        warnings,
-        client,
-        client.id,
-        facts,
-        lost,
-        filled,
-        drops_properties,
+        queue=queue,
+        expiration_ms=expiration_ms,
+        body=body,
+        content_type=content_type,
+        converted_to=converted_to,
+        warnings=warnings,
+        client=client,
+        client_id=client.id,
+        facts=facts,
+        lost=lost,
+        filled=filled,
+        drops_properties=drops_properties,
     )
 
 

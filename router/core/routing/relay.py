@@ -137,21 +137,21 @@ def convert_for_reader(
             convert, Refusal(rules.conversion_code(convert.client), converted.left_out)
         )
     return Relay(
-        other.name,
-        convert.queue,
-        convert.expiration_ms,
-        tuple(bodies),
-        wanted,
-        other.conversion.name,
-        mask_unknown_names(lost, rules.pack, other.pack),
-        convert.client,
-        convert.client_id,
-        facts,
-        converted.fleet,
-        drops_properties,
-        convert.reading.warnings,
-        filled,
-        left_out,
+        vhost=other.name,
+        queue=convert.queue,
+        expiration_ms=convert.expiration_ms,
+        bodies=tuple(bodies),
+        format=wanted,
+        conversion=other.conversion.name,
+        lost=mask_unknown_names(lost, rules.pack, other.pack),
+        client=convert.client,
+        client_id=convert.client_id,
+        facts=facts,
+        fleet=converted.fleet,
+        drops_properties=drops_properties,
+        warnings=convert.reading.warnings,
+        filled=filled,
+        left_out=left_out,
     )
 
 

@@ -58,13 +58,9 @@ def write(
     other one has."""
     pack = VHOSTS[message.vhost].pack
     case = use_cases(pack)[message.use_case]
-    life_seconds = (
-        -60.0
-        if message.flaw == "expired"
-        else SHORT_LIFE_SECONDS
-        if message.short_lived
-        else 3600.0
-    )
+    life_seconds = SHORT_LIFE_SECONDS if message.short_lived else 3600.0
+    if message.flaw == "expired":
+        life_seconds = -60.0
     whole = messages.message(
         message.sender, message.to, identifier=identifier, expires_in_seconds=life_seconds
     )

@@ -231,11 +231,9 @@ class Clients:
         key = _key(
             message.client, self._directory.members[message.client], INBOX_OF_KIND[message.kind]
         )
-        content_type = (
-            "text/plain"
-            if message.flaw == "content_type"
-            else f"application/{'xml' if message.xml else 'json'}"
-        )
+        content_type = "application/xml" if message.xml else "application/json"
+        if message.flaw == "content_type":
+            content_type = "text/plain"
         properties = Properties(
             content_type=content_type, delivery_mode=1 if message.flaw == "transient" else 2
         )

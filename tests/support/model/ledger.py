@@ -241,9 +241,10 @@ class Ledger:
         else:
             sent.untold.add(NO_INBOX)
         info = verdict.inbox if message.kind == "Error" else report_inbox
-        sent.untold |= (
-            {READS_NO_REPORTS} if info == LOG else {INBOX_FULL} if info in self.full else set()
-        )
+        if info == LOG:
+            sent.untold |= {READS_NO_REPORTS}
+        elif info in self.full:
+            sent.untold |= {INBOX_FULL}
         sent.is_excused |= (
             bool(sent.codes)
             if report_inbox is None

@@ -408,13 +408,8 @@ class World(Stage):
                 sum(each.overdue for each in verdicts),
             )
             if member.blocked or (client in self.clients.absent and member.login != PLATFORM):
-                return reasons == {
-                    "blocked"
-                    if member.blocked
-                    else "link_down"
-                    if member.speaks_for
-                    else "not_connected"
-                }
+                absence = "link_down" if member.speaks_for else "not_connected"
+                return reasons == {"blocked" if member.blocked else absence}
             waiting = (
                 each.inboxes
                 for each in sent

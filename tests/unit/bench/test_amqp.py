@@ -207,7 +207,16 @@ def test_the_bench_consumer_acks_the_newest_delivery_of_each_channel_in_one_writ
         link = FakeLink.made[0]
         link.events(
             [
-                ReceivedMessage(c, tag, False, 0, "x", "k", b"", b"%d" % tag)
+                ReceivedMessage(
+                    channel=c,
+                    tag=tag,
+                    redelivered=False,
+                    reply_code=0,
+                    exchange="x",
+                    routing_key="k",
+                    raw_properties=b"",
+                    body=b"%d" % tag,
+                )
                 for c, tag in ((1, 1), (2, 1), (1, 2))
             ]
         )

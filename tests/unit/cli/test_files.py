@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from cli import app as command_line
+from tests.support.shell import exit_status
 from tests.unit.router.conversions.making import use_case_in
 from tests.unit.validators.support import (
     OWN,
@@ -44,11 +45,7 @@ def shell(
         sys.stdout.flush()
         out, err = capfdbinary.readouterr()
         code = ended.value.code
-        return (
-            code if isinstance(code, int) else 0 if code is None else 1,
-            out.decode(),
-            err.decode(),
-        )
+        return exit_status(code), out.decode(), err.decode()
 
     return run
 

@@ -12,6 +12,7 @@ from cli import app as command_line
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.packs import Packs, PacksError
+from tests.support.shell import exit_status
 from tests.unit.validators.published_form import published, written, xsds
 from tests.unit.validators.support import content_bytes, own_message
 from validators import load_pack
@@ -31,11 +32,7 @@ def shell(
             command_line.assemble(["schemas"])(["schemas", *arguments])
         out, err = capsys.readouterr()
         code = ended.value.code
-        return (
-            (code if isinstance(code, int) else 0 if code is None else 1),
-            out.splitlines(),
-            err.splitlines(),
-        )
+        return exit_status(code), out.splitlines(), err.splitlines()
 
     return run
 

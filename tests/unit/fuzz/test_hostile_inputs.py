@@ -54,9 +54,16 @@ def through(seed: int) -> str:
     with no_stall():
         event = read_back(data, rnd)
         one = Delivery(
-            "dispatch.00", role, 1, event.redelivered, event.exchange, event.routing_key,
-            event.raw_properties, event.body, 100.0,
-        )  # fmt: skip
+            queue="dispatch.00",
+            role=role,
+            tag=1,
+            redelivered=event.redelivered,
+            exchange=event.exchange,
+            routing_key=event.routing_key,
+            raw_properties=event.raw_properties,
+            body=event.body,
+            received_at=100.0,
+        )
         decision, made = judged(one, now)
     holds(one, decision, made, rnd)
     return type(decision).__name__

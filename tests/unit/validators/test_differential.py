@@ -164,9 +164,8 @@ def some_message(name: str, rnd: Random) -> Any:
         whole["content"] *= 2
     # Most mutations aim below the message, where the models are.
     for _ in range(rnd.choice([0, 0, 1, 1, 2, 3])):
-        mutate(
-            whole if rnd.random() < 0.3 else whole["content"] if "content" in whole else whole, rnd
-        )
+        mutates_whole = rnd.random() < 0.3 or "content" not in whole
+        mutate(whole if mutates_whole else whole["content"], rnd)
     return whole
 
 

@@ -227,13 +227,11 @@ def test_a_model_pack_whose_envelope_has_no_path_to_the_message_is_rejected(
 
 def places(value: Any) -> list[tuple[Any, Any]]:
     """Return every (container, key) pair in a JSON value."""
-    keys = (
-        list(value)
-        if isinstance(value, dict)
-        else range(len(value))
-        if isinstance(value, list)
-        else ()
-    )
+    keys = []
+    if isinstance(value, dict):
+        keys = list(value)
+    elif isinstance(value, list):
+        keys = list(range(len(value)))
     return [place for key in keys for place in [(value, key), *places(value[key])]]
 
 

@@ -146,15 +146,15 @@ def test_an_overdue_notice_says_when_the_outage_began_and_whether_the_message_is
         for count, life in ((1, 0), (0, 69))
     )
     assert held == Overdue(
-        "id-70",
-        SDIS,
-        SAMU.id,
-        Reason.NOT_CONNECTED,
-        int(NOW - 40),
-        False,
-        "RC-EDA",
-        "",
-        int(NOW - 70),
+        distributionID="id-70",
+        senderID=SDIS,
+        recipient=SAMU.id,
+        reason=Reason.NOT_CONNECTED,
+        since=int(NOW - 40),
+        has_expired=False,
+        use_case="RC-EDA",
+        case_id="",
+        delivered_at=int(NOW - 70),
     )
     assert left == replace(held, has_expired=True, has_left=True)
 

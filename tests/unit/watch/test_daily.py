@@ -41,7 +41,19 @@ def test_daily_client_statistics_survive_a_restart_of_the_delivery_watch(
 def test_daily_statistics_older_than_a_day_are_deleted(store: Store) -> None:
     take(store, event("old", NOW - 3600), answer("old", NOW - 3599), event("new", NOW))
     store.trim(NOW + DAY_SECONDS - 1)
-    assert store.daily.clients([SAMU.id]) == [ClientDay(SAMU.id, 0, 0, 0, 1, {}, 0, None, None)]
+    assert store.daily.clients([SAMU.id]) == [
+        ClientDay(
+            client=SAMU.id,
+            connected_seconds=0,
+            observed_seconds=0,
+            sent=0,
+            received=1,
+            refused={},
+            acknowledged=0,
+            median_seconds=None,
+            p95_seconds=None,
+        )
+    ]
     assert [(minute.at, minute.forwarded) for minute in store.daily.minutes()] == [
         (NOW // 60 * 60, 1)
     ]

@@ -338,12 +338,8 @@ def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
         categories = msgspec.json.decode(strip_bom(text), type=_Raw)
     except (msgspec.MsgspecError, UnicodeError, RecursionError):
         return {}
-    named = {
-        str(step.get("file"))
-        for each in categories
-        for case in each.test_cases
-        for step in case.steps
-    }
+    cases = [case for category in categories for case in category.test_cases]
+    named = {str(step.get("file")) for case in cases for step in case.steps}
     paths = {name: folder / name for name in named if "\0" not in name}
     if not all(path.is_file() for path in paths.values()):
         below = {path.name: path for path in sorted(folder.rglob("*.json"))}

@@ -22,7 +22,7 @@ from web.sandbox.recette.step_content import (
     reference_in,
 )
 from web.sandbox.recette.story import Story, abridged, envelope_faults, story_faults
-from web.sandbox.recette.times import too_early
+from web.sandbox.recette.times import Time, too_early
 from web.sandbox.recette.values import (
     Kind,
     Value,
@@ -80,13 +80,16 @@ def _judge_in_story(
     story = Story(sent, [*(step.content for step, _ in earlier), due], pack, now)
     faults = story_faults(story, content, comparison.extras)
 
-    editors = [time for step, each in earlier if step.type == "send" for time in each.times]
-    robots = [time for step, each in earlier if step.type == "receive" for time in each.times]
+    vendors: list[Time] = []
+    robots: list[Time] = []
+    for step, earlier_attempt in earlier:
+        of_author = vendors if step.type == "send" else robots
+        of_author.extend(earlier_attempt.times)
     why = (
         "Cette heure précède une heure qu'elle suit dans le cahier.",
         "This time precedes one that it follows in the book.",
     )
-    for time in too_early([*comparison.times], editors, robots):
+    for time in too_early([*comparison.times], vendors, robots):
         faults.append(
             Value(path_of(time.place), Kind.CONTRADICTION, None, comparison.times[time], why)
         )

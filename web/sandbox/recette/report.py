@@ -134,29 +134,24 @@ def as_junit(report: View) -> bytes:
     return written.getvalue()
 
 
+def _lines_with(verdict: Verdict, step: View) -> list[str]:
+    values = [value for value in step["values"] if value["verdict"] == verdict]
+    return [line for value in values for line in lines_of(value)]
+
+
 def _test(case_name: str, step: View) -> TestCase:
     seconds = max(0.0, step["ended_at"] - step["began_at"])
     test = TestCase(
         _plain(f"{step['id']} {step['type']} {step['model']}"), case_name, round(seconds, 3)
     )
-    wrong = [
-        line
-        for value in step["values"]
-        if value["verdict"] == Verdict.WRONG
-        for line in lines_of(value)
-    ]
+    wrong = _lines_with(Verdict.WRONG, step)
     if step["verdict"] == Verdict.WRONG:
         failure = Failure(wrong[0], Verdict.WRONG.value)
         failure.text = "\n".join(wrong)
         test.result = [failure]
     elif step["verdict"] == Verdict.INCOMPLETE:
         test.result = [Error("the software has not done this step", Verdict.INCOMPLETE.value)]
-    close = [
-        line
-        for value in step["values"]
-        if value["verdict"] == Verdict.CLOSE
-        for line in lines_of(value)
-    ]
+    close = _lines_with(Verdict.CLOSE, step)
     if notes := [*origin_of(step), *close, *(_plain(remark["text"]) for remark in step["remarks"])]:
         test.system_out = "\n".join(notes)
     return test

@@ -204,24 +204,19 @@ def id_key(place: FieldPath, value: Any, side: str) -> str:
     """
     family = family_of(place) if isinstance(value, str) else ""
     # The files of a published case disagree about the case id, so all case ids share one key.
-    return (
-        family if family in ("", CASE) else f"{family} {side if family == 'local' else ''} {value}"
-    )
+    if family in ("", CASE):
+        return family
+    owner = side if family == "local" else ""
+    return f"{family} {owner} {value}"
 
 
 def case_of(content: dict[str, Any]) -> str:
     """Return the id of the emergency case in a message's content, or "" if it has none."""
     bodies = [body for body in content.values() if isinstance(body, dict)]
-    parts = [
-        part
-        for body in bodies
-        for part in (body, *islice(body.values(), 50))
-        if isinstance(part, dict)
-    ]
-    return next(
-        (part[name] for part in parts for name in _CASE_FIELDS if isinstance(part.get(name), str)),
-        "",
-    )
+    parts = [part for body in bodies for part in (body, *islice(body.values(), 50))]
+    objects = [part for part in parts if isinstance(part, dict)]
+    candidates = (each.get(name) for each in objects for name in _CASE_FIELDS)
+    return next((each for each in candidates if isinstance(each, str)), "")
 
 
 def moment_of(place: FieldPath, value: Any) -> datetime | None:

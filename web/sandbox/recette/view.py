@@ -123,6 +123,7 @@ def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
     attempt = run.attempts[at]
     side = lang == "en"
     names = "began_at sent_at ended_at number message_ids answer_id supplier".split()
+    sender = attempt.supplier if step.type == "send" else "robot"
     view = {
         **{
             name: getattr(step, name) or ""
@@ -131,9 +132,7 @@ def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
         **{name: getattr(attempt, name) for name in names},
         "verdict": verdict_of_step(attempt, run.is_attended),
         "is_answer": step.is_answer,
-        "sent_by": _SUPPLIERS[attempt.supplier if step.type == "send" else "robot"][side]
-        if attempt.sent_at
-        else "",
+        "sent_by": _SUPPLIERS[sender][side] if attempt.sent_at else "",
         "answered_by": _SUPPLIERS[attempt.supplier][side] if attempt.answer_id else "",
         "strict": _STRICT[side] if run.case.is_strict and step.type == "send" else "",
         "values": [_value(value, run, at, models, lang) for value in attempt.values],
@@ -165,7 +164,9 @@ def _value(value: Value, run: Run, at: int, models: Models, lang: Lang) -> View:
     for name, index in _PART.findall(value.path)[1:]:
         dotted.append(name)
         field = fields.get(".".join(dotted))
-        title = name if field is None else field.english if lang == "en" else field.french
+        title = name
+        if field is not None:
+            title = field.english if lang == "en" else field.french
         titles.append(f"{title} {int(index) + 1}" if index else title)
     if len(titles) > 1 and dotted[-1] in ("label", "code"):  # "Motif", not "Libellé"
         titles[-2:] = [titles[-2] + " (code)" * (dotted[-1] == "code")]
@@ -178,11 +179,12 @@ def _value(value: Value, run: Run, at: int, models: Models, lang: Lang) -> View:
     received = _text(value.received, labels, lang)
     is_spelled = value.kind in (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.FAULT) and due and received
     due_pieces, received_pieces = difference(due, received) if is_spelled else ([], [])
+    own_title = titles[-1] if titles else value.path.rpartition(".")[2]
     return {
         "path": value.path,
         "kind": value.kind,
         "group": "" if is_sentence else " › ".join(titles[:-1]),
-        "label": why if is_sentence else titles[-1] if titles else value.path.rpartition(".")[2],
+        "label": why if is_sentence else own_title,
         "why": "" if is_sentence else why,
         "due": value.due,
         "received": value.received,

@@ -212,14 +212,13 @@ class Robots:
 
     async def _all(self) -> list[Party]:
         ihm = self._parties.config.ihm
-        return [
-            robot
-            for robot_id in ihm.robots
-            for robot in await self._parties.of(robot_id)
-            if robot.client.test
-            and robot.vhost in ihm.vhosts
-            and robot.client.receives_on(robot.vhost)
-        ]
+        active = []
+        for robot_id in ihm.robots:
+            for robot in await self._parties.of(robot_id):
+                is_in_sandbox = robot.client.test and robot.vhost in ihm.vhosts
+                if is_in_sandbox and robot.client.receives_on(robot.vhost):
+                    active.append(robot)
+        return active
 
     async def _play(self, robot: Party) -> None:
         """Keep one robot connected and answering, until cancelled."""

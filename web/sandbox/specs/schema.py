@@ -98,9 +98,15 @@ def table(models: Models, root: str) -> Iterator[tuple[str, ...]]:
     for field in models.by_name[models.entries[root].model].values():
         if field.path:
             codes = field.codes if field.codes is not None else models.codes_of(field.nomenclature)
-            strict = "" if not codes else "refusés" if field.codes is not None else "avertissement"
+            strict = ""
+            if codes:
+                strict = "refusés" if field.codes is not None else "avertissement"
             listed = " ".join(codes)
-            kind = "date-time" if field.is_date else "date" if field.is_day else field.kind
+            kind = field.kind
+            if field.is_date:
+                kind = "date-time"
+            elif field.is_day:
+                kind = "date"
             form = " ; ".join(filter(None, (field.pattern, words.limits(field, "fr"))))
             yield (
                 *(field.name, field.french, field.english, field.cardinality, kind),

@@ -237,12 +237,11 @@ def _lists(models: Models) -> Iterator[tuple[str, dict[str, Any]]]:
     for name, key in _named_lists(models).items():
         labels = models.codes_of(key[1]) if key[1] else {}
         codes = key[0] if key[0] is not None else tuple(labels)
-        used = [
-            [model, field.name]
-            for model, fields in models.by_name.items()
-            for field in fields.values()
-            if (field.codes, field.nomenclature) == key
-        ]
+        used = []
+        for model, fields in models.by_name.items():
+            for field in fields.values():
+                if (field.codes, field.nomenclature) == key:
+                    used.append([model, field.name])
         listed = [
             [code, labels.get(code.strip(), ""), *parents(code.strip(), labels)]
             for code in dict.fromkeys(codes)

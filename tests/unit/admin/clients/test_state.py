@@ -28,14 +28,14 @@ def test_the_client_list_shows_connection_tls_queue_depth_and_certificate_expiry
         NOW,
     )
     assert state == ConnectionState(
-        "fr.health.a",
-        "v",
-        datetime(2026, 11, 18, 11, 6, 40, 500_000, tzinfo=UTC),
-        "10.0.0.7:4711",
-        "lib 1.2",
-        "tlsv1.3",
-        3,
-        29,
+        client_id="fr.health.a",
+        vhost="v",
+        connected_at=datetime(2026, 11, 18, 11, 6, 40, 500_000, tzinfo=UTC),
+        address="10.0.0.7:4711",
+        library="lib 1.2",
+        tls="tlsv1.3",
+        waiting=3,
+        days_left=29,
     )
     assert state.row() == (
         "fr.health.a",

@@ -4,20 +4,20 @@ from admin.parked.formatting import HEADING, details, history, moment, row
 from admin.parked.message import Parked
 
 PARKED = Parked(
-    "0123456789ab",
-    "v",
-    "fr.health.a",
-    "inbox_full",
-    "fr.health.a_1",
-    "1700000000000 nacked;",
-    "client",
-    1_700_000_000_000,
-    1_699_999_999_000,
-    3,
-    0,
-    "application/json",
-    3312,
-    "f" * 64,
+    id="0123456789ab",
+    vhost="v",
+    client="fr.health.a",
+    reason="inbox_full",
+    reference="fr.health.a_1",
+    history="1700000000000 nacked;",
+    origin="client",
+    parked_at_ms=1_700_000_000_000,
+    first_seen_ms=1_699_999_999_000,
+    attempt=3,
+    expires_at_ms=0,
+    content_type="application/json",
+    body_bytes=3312,
+    body_sha256="f" * 64,
 )
 
 

@@ -428,15 +428,15 @@ def test_trace_output_fits_80_columns_without_breaking_ids() -> None:
 )
 def test_the_status_text_of_an_overdue_client_fits_80_columns(reason: Reason) -> None:
     verdict = ClientStatus(
-        SAMU,
-        reason,
-        ("15-15_v3", "15-nexsis_v1.9", "15-smur_v1.7"),
-        90,
-        None,
-        12345,
-        12345,
-        "15",
-        True,
+        client=SAMU,
+        reason=reason,
+        vhosts=("15-15_v3", "15-nexsis_v1.9", "15-smur_v1.7"),
+        since=90,
+        messages=None,
+        cases=12345,
+        overdue=12345,
+        phone="15",
+        is_test=True,
     )
     assert max(
         map(len, client_status_text(verdict).splitlines())
@@ -445,7 +445,16 @@ def test_the_status_text_of_an_overdue_client_fits_80_columns(reason: Reason) ->
 
 def test_the_status_text_of_an_overdue_client_gives_reason_vhost_backlog_and_phone_number() -> None:
     assert client_status_text(
-        ClientStatus(SAMU, Reason.NOT_READING, ("v",), 90, 3, 2, 1, "02 33 00 00 15")
+        ClientStatus(
+            client=SAMU,
+            reason=Reason.NOT_READING,
+            vhosts=("v",),
+            since=90,
+            messages=3,
+            cases=2,
+            overdue=1,
+            phone="02 33 00 00 15",
+        )
     ).splitlines() == [
         f"{SAMU}: is connected and does not read",
         "  vhost v  at least since 1970-01-01 00:01:30Z",

@@ -15,7 +15,20 @@ def reading(
     client: int = 0,
     marked: int = 0,
 ) -> Record:
-    return Record(kind, marked, client, 1, 1, 2, 3, 99, publish, 17, number, 1_500_000_000)
+    return Record(
+        kind=kind,
+        marked=marked,
+        client=client,
+        place=1,
+        redelivered=1,
+        delivery_count=2,
+        connection=3,
+        digest=99,
+        publish=publish,
+        first_seen=17,
+        number=number,
+        nanoseconds=1_500_000_000,
+    )
 
 
 def test_the_evidence_of_a_chaos_run_lists_only_duplicates_that_lack_the_duplicate_flag() -> None:

@@ -105,7 +105,17 @@ def test_the_certificate_check_requires_one_common_name_that_is_a_known_login() 
 
 def test_the_certificate_check_reports_wrong_key_usage_and_missing_host_names() -> None:
     assert found(unusual()).faults == ()
-    signing = x509.KeyUsage(False, True, False, False, False, False, False, False, False)
+    signing = x509.KeyUsage(
+        digital_signature=False,
+        content_commitment=True,
+        key_encipherment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=False,
+        crl_sign=False,
+        encipher_only=False,
+        decipher_only=False,
+    )
     client_auth = x509.ExtendedKeyUsage([x509.ExtendedKeyUsageOID.CLIENT_AUTH])
     assert found(unusual(client_auth, signing)).faults == ("key usage lacks digitalSignature",)
     server_auth = x509.ExtendedKeyUsage([x509.ExtendedKeyUsageOID.SERVER_AUTH])

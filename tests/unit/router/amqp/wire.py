@@ -49,7 +49,14 @@ def deliver(
     method = Basic.Deliver("hubex.1.0.dispatch.00", tag, redelivered, exchange, routing_key)
     data = frame.marshal(method, channel) + content(values, payload, channel)
     return data, ReceivedMessage(
-        channel, tag, redelivered, 0, exchange, routing_key, raw(values), payload
+        channel=channel,
+        tag=tag,
+        redelivered=redelivered,
+        reply_code=0,
+        exchange=exchange,
+        routing_key=routing_key,
+        raw_properties=raw(values),
+        body=payload,
     )
 
 
@@ -60,7 +67,14 @@ def returned(
     method = Basic.Return(312, "NO_ROUTE", "hub.inbox", "fr.x.in.message")
     data = frame.marshal(method, channel) + content(values, payload, channel)
     return data, ReceivedMessage(
-        channel, 0, False, 312, "hub.inbox", "fr.x.in.message", raw(values), payload
+        channel=channel,
+        tag=0,
+        redelivered=False,
+        reply_code=312,
+        exchange="hub.inbox",
+        routing_key="fr.x.in.message",
+        raw_properties=raw(values),
+        body=payload,
     )
 
 

@@ -66,7 +66,14 @@ def confirm(number: int = 1, stored: bool = True) -> Confirm:
 
 def returned(publish: Publish) -> ReceivedMessage:
     return ReceivedMessage(
-        5, 0, False, 312, publish.exchange, publish.key, publish.raw, publish.body
+        channel=5,
+        tag=0,
+        redelivered=False,
+        reply_code=312,
+        exchange=publish.exchange,
+        routing_key=publish.key,
+        raw_properties=publish.raw,
+        body=publish.body,
     )
 
 

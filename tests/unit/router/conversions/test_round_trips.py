@@ -142,13 +142,9 @@ def list_more_general(path: str, code: Any) -> Iterator[str]:
     if not isinstance(code, str):
         return
     nodes = (find_node(model, path) for model in pack("v3").classes()[2].values())
-    whole = (
-        each
-        for node in nodes
-        if isinstance(node, Text)
-        for each in node.codes or ()
-        if each.endswith(f".{code}")
-    )
+    text_nodes = [node for node in nodes if isinstance(node, Text)]
+    all_codes = (each for node in text_nodes for each in node.codes or ())
+    whole = (each for each in all_codes if each.endswith(f".{code}"))
     words = next(whole, code).split(".")
     for length in range(1, len(words)):
         yield from (".".join(words[:length] + ["00"] * zeros) for zeros in (0, 1, 2))

@@ -196,15 +196,16 @@ def delivery(
 ) -> Delivery:
     """Return a delivery; by default a client's message in that client's dispatch queue."""
     return Delivery(
-        queue or names.dispatch_queue(names.sender_of(key)[0].encode(errors="replace").decode()),
-        role,
-        tag,
-        redelivered,
-        exchange,
-        key,
-        raw_properties(**values) if raw is None else raw,
-        payload,
-        received_at,
+        queue=queue
+        or names.dispatch_queue(names.sender_of(key)[0].encode(errors="replace").decode()),
+        role=role,
+        tag=tag,
+        redelivered=redelivered,
+        exchange=exchange,
+        routing_key=key,
+        raw_properties=raw_properties(**values) if raw is None else raw,
+        body=payload,
+        received_at=received_at,
     )
 
 

@@ -54,7 +54,17 @@ def decided(decision: Decision = UNDECIDED) -> Delivery:
 
 
 def forward(queue: str = INBOX, facts: Facts = FACTS, client: Client = A) -> Forward:
-    return Forward(queue, None, b"", "", None, (), client, client.id, facts)
+    return Forward(
+        queue=queue,
+        expiration_ms=None,
+        body=b"",
+        content_type="",
+        converted_to=None,
+        warnings=(),
+        client=client,
+        client_id=client.id,
+        facts=facts,
+    )
 
 
 def test_a_forwarded_message_is_counted_by_sender_and_by_message_type() -> None:

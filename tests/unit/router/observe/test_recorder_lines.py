@@ -80,7 +80,19 @@ WITH_REPORT: dict[str, tuple[Role, Decision]] = {
     "lost": (Role.OVERDUE, Discard("lost", SAMU.id, FACTS, REPORT)),
     "forwarded": (
         Role.DISPATCH,
-        Relay("w", "q", None, (), Format.JSON, "", (), SAMU, SAMU.id, FACTS, left_out=REPORT),
+        Relay(
+            vhost="w",
+            queue="q",
+            expiration_ms=None,
+            bodies=(),
+            format=Format.JSON,
+            conversion="",
+            lost=(),
+            client=SAMU,
+            client_id=SAMU.id,
+            facts=FACTS,
+            left_out=REPORT,
+        ),
     ),
 }
 """Each action of an input that has a report, with its queue's role and its decision."""

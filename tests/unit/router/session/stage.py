@@ -212,16 +212,16 @@ class Stage:
         self.measures: list[Measure] = []
         self.rests: list[Rest] = []
         self.shared = SessionState(
-            rules_in_use or rules(EasyPack(), (*CLIENTS, NOWHERE)),
-            self.breaker,
-            Quotas(),
-            observer or self,
-            CrashMarkers(),
-            pending_max_bytes,
-            lambda: self.now + decision_seconds * len(self.received_from),
-            lambda: self.wall,
-            lambda: 0.0 if without_processor else self.shared.clock(),
-            lambda outputs: self.relayed.extend(outputs),
+            rules=rules_in_use or rules(EasyPack(), (*CLIENTS, NOWHERE)),
+            breaker=self.breaker,
+            quotas=Quotas(),
+            observer=observer or self,
+            marks=CrashMarkers(),
+            pending_max_bytes=pending_max_bytes,
+            clock=lambda: self.now + decision_seconds * len(self.received_from),
+            wall=lambda: self.wall,
+            processor=lambda: 0.0 if without_processor else self.shared.clock(),
+            relay=lambda outputs: self.relayed.extend(outputs),
         )
         self.flow = Flow(self.shared, unsettled_max_bytes)
         self.broker, self.tasks = Broker(), Tasks(self.shared.clock)
@@ -435,7 +435,14 @@ class Stage:
         tag = self._tags[channel] = self._tags.get(channel, 0) + 1
         raw = raw_properties(**values)
         return ReceivedMessage(
-            channel, tag, redelivered, 0, exchange, key, raw, body() if payload is None else payload
+            channel=channel,
+            tag=tag,
+            redelivered=redelivered,
+            reply_code=0,
+            exchange=exchange,
+            routing_key=key,
+            raw_properties=raw,
+            body=body() if payload is None else payload,
         )
 
     def from_hub(
@@ -485,7 +492,14 @@ class Stage:
 
     def return_of(self, publish: Publish) -> ReceivedMessage:
         return ReceivedMessage(
-            publish.channel, 0, False, 312, publish.exchange, publish.key, publish.raw, publish.body
+            channel=publish.channel,
+            tag=0,
+            redelivered=False,
+            reply_code=312,
+            exchange=publish.exchange,
+            routing_key=publish.key,
+            raw_properties=publish.raw,
+            body=publish.body,
         )
 
     def block(self, blocked: bool = True) -> None:

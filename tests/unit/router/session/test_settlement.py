@@ -457,17 +457,18 @@ class StrictBooks(Books):
     @invariant()
     def nothing_overtakes(self) -> None:
         for pipeline in self.stage.pipelines:
-            tags = [
-                found.tag
-                for one in self.stage.published
-                if one.channel == pipeline.outputs.channel and one.kind != "retry"
-                # Its message is parked, so the next one may go.
-                if names.HEADER_NOT_FINAL not in one.headers
-                for found in [
-                    self.input_of(one.body if one.kind != "report" else one.about.encode())
-                ]
-                if found.channel == pipeline.consume_number and found.kind not in ("unknown", ENDED)
-            ]
+            tags = []
+            for one in self.stage.published:
+                if one.channel != pipeline.outputs.channel or one.kind == "retry":
+                    continue
+                if names.HEADER_NOT_FINAL in one.headers:
+                    continue  # Its message is parked, so the next one may go.
+                found = self.input_of(one.body if one.kind != "report" else one.about.encode())
+                if found.channel == pipeline.consume_number and found.kind not in (
+                    "unknown",
+                    ENDED,
+                ):
+                    tags.append(found.tag)
             assert tags == sorted(tags)
 
 

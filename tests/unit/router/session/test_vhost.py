@@ -340,16 +340,16 @@ def test_held_strict_order_messages_delay_a_queue_handover_by_up_to_a_minute() -
 
 def session(status: Callable[[bool, str], None], statistics: Any = NOTHING_KNOWN) -> VhostSession:
     return VhostSession(
-        lambda role: URL("amqp://nowhere"),
-        rules(EasyPack()),
-        Assignment("me", {"me"}, (), "v"),
-        statistics,
-        Settings("me", 256, 30.0, 1000, 1000, 1000),
-        Stage(),
-        CrashMarkers(),
-        status,
-        lambda: None,
-        OtherVhosts(
+        url=lambda role: URL("amqp://nowhere"),
+        rules=rules(EasyPack()),
+        assignment=Assignment("me", {"me"}, (), "v"),
+        statistics=statistics,
+        settings=Settings("me", 256, 30.0, 1000, 1000, 1000),
+        observer=Stage(),
+        marks=CrashMarkers(),
+        status=status,
+        tls=lambda: None,
+        others=OtherVhosts(
             "v",
             lambda _, __: URL("amqp://nowhere"),
             lambda: None,

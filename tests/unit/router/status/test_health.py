@@ -102,7 +102,17 @@ def test_directory_health_is_degraded_while_any_worker_cannot_apply_all_of_it() 
 def test_health_is_degraded_and_names_the_streams_and_their_ports_when_streams_do_not_confirm() -> (
     None
 ):
-    worker = WorkerStatus(0, 1, True, True, "", 0.0, {}, DirectorySummary(7), (STREAMS_SILENT,))
+    worker = WorkerStatus(
+        index=0,
+        pid=1,
+        live=True,
+        ready=True,
+        why="",
+        last_beat_at=0.0,
+        restarts={},
+        layout=DirectorySummary(7),
+        faults=(STREAMS_SILENT,),
+    )
     found = report(hub_parts(HubStatus(0.0, Phase.RUNNING, (worker,)), 0.0))
     (why,) = found.why
     assert found.health is Health.DEGRADED and why.startswith("queues streams: ")

@@ -139,7 +139,20 @@ A = Client("fr.health.a", vhosts=("v",), phone="15")
 def test_the_overview_lists_a_flooding_sender_until_it_stops_and_reads_its_reports(
     seconds: int, reports: int, found: list[tuple[str, int]]
 ) -> None:
-    day = ClientDay(A.id, 0, 0, 0, 0, {BY_QUOTA: 7, "300": 1}, 0, None, None, 3, 100.0, 100.0)
+    day = ClientDay(
+        client=A.id,
+        connected_seconds=0,
+        observed_seconds=0,
+        sent=0,
+        received=0,
+        refused={BY_QUOTA: 7, "300": 1},
+        acknowledged=0,
+        median_seconds=None,
+        p95_seconds=None,
+        unreported=3,
+        over_quota_at=100.0,
+        not_listening_at=100.0,
+    )
     broker = BrokerView(
         queues=(QueueDepth(A.inbox("info"), "v", reports), QueueDepth(A.inbox("info"), "w", 0))
     )
@@ -150,8 +163,32 @@ def test_the_overview_lists_a_flooding_sender_until_it_stops_and_reads_its_repor
 def test_the_overview_names_the_recipient_for_a_quota_problem_but_not_for_unread_answers() -> None:
     other = Client("fr.health.b", vhosts=("v",), phone="16")
     refused = {BY_QUOTA: 7, UNREAD_ANSWERS: 5}
-    day = ClientDay(A.id, 0, 0, 0, 0, refused, 0, None, None, 0, 100.0, None, other.id, 99.0)
+    day = ClientDay(
+        client=A.id,
+        connected_seconds=0,
+        observed_seconds=0,
+        sent=0,
+        received=0,
+        refused=refused,
+        acknowledged=0,
+        median_seconds=None,
+        p95_seconds=None,
+        unreported=0,
+        over_quota_at=100.0,
+        not_listening_at=None,
+        over_quota_recipient=other.id,
+        unread_answers_at=99.0,
+    )
     assert find_sender_calls(Content((A, other)), BrokerView(), {A.id: day}, 110.0) == [
-        causes.SenderCall(A.id, "15", False, "over_quota", 7, 100.0, other.id, "16"),
+        causes.SenderCall(
+            client=A.id,
+            phone="15",
+            is_test=False,
+            reason="over_quota",
+            count=7,
+            last_at=100.0,
+            recipient=other.id,
+            recipient_phone="16",
+        ),
         causes.SenderCall(A.id, "15", False, "unread_answers", 5, 99.0),
     ]

@@ -109,13 +109,9 @@ def test_the_directory_remembers_every_client_removed_from_a_vhost_and_its_queue
         assert directory.removed & ever == ever - {client.id for client in history[-1].clients}
         assert all(directory.owners.get(client_id) is not None for client_id in ever)
         known = [*here, *(former.client for former in last.former if former.client.is_on(vhost))]
-        queues = {
-            inbox
-            for content in history
-            for each in content.clients
-            if each.is_on(vhost)
-            for inbox in each.inboxes
-        }
+        ever_known = [each for content in history for each in content.clients]
+        ever_on_vhost = [each for each in ever_known if each.is_on(vhost)]
+        queues = {inbox for each in ever_on_vhost for inbox in each.inboxes}
         assert queues == {inbox for client in known for inbox in client.inboxes}
 
 

@@ -504,19 +504,27 @@ def test_headers_of_forwarded_and_converted_messages_fit_in_the_smallest_frame_m
         body(), headers=table, message_id="m" * 255, correlation_id="c" * 255, redelivered=True
     )
     forward = Forward(
-        "q", 10**12, b"{}", "application/json", Format.JSON, (), longest, longest.id, Facts()
+        queue="q",
+        expiration_ms=10**12,
+        body=b"{}",
+        content_type="application/json",
+        converted_to=Format.JSON,
+        warnings=(),
+        client=longest,
+        client_id=longest.id,
+        facts=Facts(),
     )
     relay = Relay(
-        "w",
-        "q",
-        10**12,
-        (b"{}",),
-        Format.JSON,
-        "v3 > v1",
-        ("é" * 99,) * 99,
-        longest,
-        longest.id,
-        Facts(),
+        vhost="w",
+        queue="q",
+        expiration_ms=10**12,
+        bodies=(b"{}",),
+        format=Format.JSON,
+        conversion="v3 > v1",
+        lost=("é" * 99,) * 99,
+        client=longest,
+        client_id=longest.id,
+        facts=Facts(),
     )
     for output in (
         outputs.forward(given, forward, in_use, NOW),
@@ -534,7 +542,18 @@ def test_headers_of_forwarded_and_converted_messages_fit_in_the_smallest_frame_m
 
 
 def relayed(given: Delivery, *bodies: bytes, **changes: Any) -> list[Output]:
-    way = Relay("there", "inbox", 5, bodies, Format.XML, "v3 to v2", (), SAMU, SAMU.id, Facts())
+    way = Relay(
+        vhost="there",
+        queue="inbox",
+        expiration_ms=5,
+        bodies=bodies,
+        format=Format.XML,
+        conversion="v3 to v2",
+        lost=(),
+        client=SAMU,
+        client_id=SAMU.id,
+        facts=Facts(),
+    )
     return outputs.relay(given, replace(way, **changes), RULES, NOW)
 
 
@@ -643,7 +662,16 @@ def test_a_report_is_published_as_a_notice_only_if_its_message_is_still_stored(
     role: Role, reason: str, kind: OutputKind
 ) -> None:
     is_final = kind is OutputKind.REPORT
-    said = Refuse(Code.DEAD_LETTER_QUEUED, "c / c", "id", SAMU, SAMU.id, Facts(), "", is_final)
+    said = Refuse(
+        code=Code.DEAD_LETTER_QUEUED,
+        cause="c / c",
+        reference="id",
+        client=SAMU,
+        client_id=SAMU.id,
+        facts=Facts(),
+        rule="",
+        is_final=is_final,
+    )
     given = delivery(b"x", role=role)
     output = report_for(given, Discard(reason, SAMU.id, Facts(), said), RULES, NOW)
     assert (output.kind, output.vhost, output.goes_to_info) == (kind, "", True)

@@ -33,7 +33,16 @@ def to_fire_service(use_case: str, case_id: str) -> Convert:
     rules = rules_between(Side("v3"), Side("v3", FIRE_PERIMETER), [SAMU], [SDIS])
     reading = replace(read_json(body(), pack()), use_cases=(use_case,))
     facts = Facts(case_id=case_id)
-    return Convert(rules.other_vhosts["there"], SDIS, reading, "inbox", None, SAMU, SAMU.id, facts)
+    return Convert(
+        other=rules.other_vhosts["there"],
+        reader=SDIS,
+        reading=reading,
+        queue="inbox",
+        expiration_ms=None,
+        client=SAMU,
+        client_id=SAMU.id,
+        facts=facts,
+    )
 
 
 class Channel:

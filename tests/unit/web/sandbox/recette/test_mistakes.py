@@ -237,13 +237,12 @@ def change_a_value(step: Step, content: Content, known: set[str]) -> Iterator[Co
     for place, value in leaves(content):
         is_free = is_within(place, ignored) or moment_of(place, value) or family_of(place)
         if not is_free or place[-1] == "owner" or (value in known and family_of(place) in WORDS):
-            other = (
-                f"{value}1"
-                if isinstance(value, str)
-                else not value
-                if isinstance(value, bool)
-                else value + 1
-            )
+            if isinstance(value, str):
+                other: Any = f"{value}1"
+            elif isinstance(value, bool):
+                other = not value
+            else:
+                other = value + 1
             yield changed(content, {place: other})
 
 
@@ -272,14 +271,15 @@ def drop_an_element(step: Step, content: Content, known: set[str]) -> Iterator[C
 @cache
 def all_of(book: str, mistake: Mistake) -> list[tuple[int, int, Content]]:
     """Return each variant of a mistake that the schemas accept, with its case and step indexes."""
-    return [
-        (number, at, wrong)
-        for number, case in enumerate(cases_of(book))
-        for at, step in enumerate(case.steps)
-        if step.type == "send"
-        for wrong in mistake(step, *right_messages(book, number)[at])
-        if not PACK.check_case(step.root, wrong[step.root], "$")
-    ]
+    variants = []
+    for number, case in enumerate(cases_of(book)):
+        for at, step in enumerate(case.steps):
+            if step.type != "send":
+                continue
+            for wrong in mistake(step, *right_messages(book, number)[at]):
+                if not PACK.check_case(step.root, wrong[step.root], "$"):
+                    variants.append((number, at, wrong))
+    return variants
 
 
 def wrong_times(book: str) -> Iterator[tuple[int, int, Content]]:

@@ -58,13 +58,12 @@ def root_of(name: str, model: str) -> str | None:
 def refusals(taking: str, refusing: str, root: str, field: str) -> set[str]:
     """Return the rules by which pack `refusing` rejects bodies that are valid in pack `taking`."""
     places = (field, f"{field}.unheardOf".removeprefix("."))
-    return {
-        rule
-        for body in bodies(pack(taking), root, field)
-        if not faults(pack(taking), root, body)
-        for place, rule in faults(pack(refusing), root, body)
-        if place in places
-    }
+    rules = set()
+    for body in bodies(pack(taking), root, field):
+        if not faults(pack(taking), root, body):
+            refused = faults(pack(refusing), root, body)
+            rules |= {rule for place, rule in refused if place in places}
+    return rules
 
 
 @pytest.mark.parametrize(("old", "new"), PAIRS[:2])
