@@ -131,22 +131,23 @@ def read_facts(
         identifier = redact(identifier)
     # Ids in the directory may have unusual characters and are never redacted.
     known = rules.directory.routes.clients
+    # The arguments are positional for speed (docs/reference/figures.md#cost-of-a-message).
     return Facts(
-        distribution_id=identifier,
-        sender=sender if sender in known else redact(sender),
-        recipient=recipient if recipient in known else redact(recipient),
-        kind=envelope.distributionKind,
-        use_case=use_case,
-        references=first.about,
-        message_id=message_id,
-        case_id=first_id(content, CASE_ID),
-        reference=reference,
-        ack_refused=first.refused,
-        ack_step=first.step,
-        status_code=first.code,
-        sent_at=envelope.sent_at,
-        more_references=tuple(answers[1:]),
-        is_exercise=envelope.distributionStatus == "Exercise",
+        identifier,
+        sender if sender in known else redact(sender),
+        recipient if recipient in known else redact(recipient),
+        envelope.distributionKind,
+        use_case,
+        first.about,
+        message_id,
+        first_id(content, CASE_ID),
+        reference,
+        first.refused,
+        first.step,
+        first.code,
+        envelope.sent_at,
+        tuple(answers[1:]),
+        envelope.distributionStatus == "Exercise",
     )
 
 
