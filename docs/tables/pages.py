@@ -87,13 +87,6 @@ def list_error_codes(language: str) -> str:
     )
 
 
-def copy_measurements() -> str:
-    """Return the README's measurements, with links that work from docs/reference/."""
-    readme = (ROOT / "README.md").read_text("utf-8")
-    _, measured, _ = re.split(r"<!-- (?:end of )?measured -->", readme)
-    return measured.replace("](docs/", "](../").replace('src="docs/', 'src="../')
-
-
 def tabulate_instructions() -> str:
     heading, *rows = csv.reader(LAST_RELEASE.read_text("utf-8").splitlines())
     rule = ["---"] * len(heading)
@@ -108,7 +101,6 @@ TABLES = {
     "commands": list_commands,
     "shared_fields": shared_fields.build_lists,
     "converted_values": values.build_table,
-    "measurements": copy_measurements,
     "instructions": tabulate_instructions,
 }
 
