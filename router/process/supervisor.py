@@ -85,8 +85,8 @@ class Supervisor:
     def _next_turn(self, now: float) -> float:
         """Wait for a signal, a worker's message or the next deadline, then return the time."""
         due = [self._deadline] if self._deadline is not None else []
-        for child in self._children:
-            due += [at for at in (child.restart_at, child.kill_at) if at is not None]
+        for each in self._children:
+            due += [at for at in (each.restart_at, each.kill_at) if at is not None]
         wait_seconds = max(0.0, min([now + self._turn_seconds, *due]) - self._clock())
         ready = self._selector.select(wait_seconds)
         after = self._clock()
