@@ -1,5 +1,5 @@
 # The quick checks of .ci/run before each commit: `pre-commit install`. They use the locked tools of .venv, which
-# `./hubex test` makes, so no version is named twice.
+# `./hubex test` makes, and those of package-lock.json, so no version is named twice.
 repos:
   - repo: local
     hooks:
@@ -13,6 +13,12 @@ repos:
         entry: .venv/bin/ruff format --force-exclude
         language: system
         types_or: [python, markdown]
+      - id: javascript
+        name: eslint and prettier
+        entry: bash .ci/javascript --fix
+        language: system
+        types_or: [javascript, css]
+        pass_filenames: false
       - id: lint-imports
         name: rooms import downwards
         entry: .venv/bin/lint-imports --no-cache --no-logo

@@ -24,6 +24,14 @@ updates:
     groups:
       pages: {patterns: ["*"]}
 
+  # Run `bash .ci/javascript --fix` on its branch.
+  - package-ecosystem: npm
+    directory: /
+    schedule: {interval: monthly}
+    cooldown: {default-days: 7}
+    groups:
+      checks: {patterns: ["*"]}
+
   - package-ecosystem: maven
     directory: /examples
     schedule: {interval: monthly}

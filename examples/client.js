@@ -5,31 +5,47 @@
 //
 // Le dossier boite/ tient lieu de base de données : dans votre logiciel, ce sont trois tables.
 
-const amqp = require('amqplib');
-const { DOMParser, XMLSerializer } = require('@xmldom/xmldom');
-const { createHash, randomUUID } = require('crypto');
-const dns = require('dns/promises');
-const fs = require('fs');
-const { dirname, join } = require('path');
-const { setTimeout: sleep } = require('timers/promises');
+const amqp = require("amqplib");
+const { DOMParser, XMLSerializer } = require("@xmldom/xmldom");
+const { createHash, randomUUID } = require("crypto");
+const dns = require("dns/promises");
+const fs = require("fs");
+const { dirname, join } = require("path");
+const { setTimeout: sleep } = require("timers/promises");
 
-const HOST = '@HOST@', PORT = Number('@PORT@');
-const VHOST = '@VHOST@'; // celui de vos envois
-const VHOSTS = '@VHOSTS@'.split(', '); // avec ceux où vous recevez
-const VHOSTS_WITH_STEP = '@VHOSTS_WITH_STEP@'.split(', '); // le RC-REF des modèles v1 et v2 n'a pas de step
-const CLIENT = '@CLIENT@';
-const KEYS = new Map([['message', '@KEY_MESSAGE@'], ['Ack', '@KEY_ACK@'], ['Error', '@KEY_INFO@']]);
-const QUEUES = ['@QUEUE_MESSAGE@', '@QUEUE_ACK@', '@QUEUE_INFO@'];
-const SAMPLE = '@SAMPLE@';
-const MAX_BYTES = Number('@MAX_BYTES@');
-const CONFIRM_MS = 30_000, REMIND_MS = 30_000, RESUBSCRIBE_MS = 600_000, MAX_PAUSE_MS = 30_000, DAY_MS = 86_400_000;
+const HOST = "@HOST@";
+const PORT = Number("@PORT@");
+const VHOST = "@VHOST@"; // celui de vos envois
+const VHOSTS = "@VHOSTS@".split(", "); // avec ceux où vous recevez
+// le RC-REF des modèles v1 et v2 n'a pas de step
+const VHOSTS_WITH_STEP = "@VHOSTS_WITH_STEP@".split(", ");
+const CLIENT = "@CLIENT@";
+const KEYS = new Map([
+  ["message", "@KEY_MESSAGE@"],
+  ["Ack", "@KEY_ACK@"],
+  ["Error", "@KEY_INFO@"],
+]);
+const QUEUES = ["@QUEUE_MESSAGE@", "@QUEUE_ACK@", "@QUEUE_INFO@"];
+const SAMPLE = "@SAMPLE@";
+const MAX_BYTES = Number("@MAX_BYTES@");
+const CONFIRM_MS = 30_000;
+const REMIND_MS = 30_000;
+const RESUBSCRIBE_MS = 600_000;
+const MAX_PAUSE_MS = 30_000;
+const DAY_MS = 86_400_000;
 const HEARTBEAT_SECONDS = 5; // amqplib voit une machine morte en 3 × 5 s au plus
 const CONNECT_MS = 4_000; // puis l'adresse suivante du hub
-const ANSWERS = ['Ack', 'Error'];
-const KIND_NAMES = { Update: 'mise à jour', Cancel: 'annulation', Ack: 'acquittement', Error: "rapport d'erreur" };
+const ANSWERS = ["Ack", "Error"];
+const KIND_NAMES = {
+  Update: "mise à jour",
+  Cancel: "annulation",
+  Ack: "acquittement",
+  Error: "rapport d'erreur",
+};
 
-const BOX = join(__dirname, 'boite');
-const RECEIVED = join(BOX, 'recus'), UNACKNOWLEDGED = join(BOX, 'sans-acquittement');
+const BOX = join(__dirname, "boite");
+const RECEIVED = join(BOX, "recus");
+const UNACKNOWLEDGED = join(BOX, "sans-acquittement");
 let sequence = 0;
 
 /** Un message JSON ou XML, ou une de ses parties. Un chemin s'écrit 'errorCode/statusCode'. */
@@ -42,58 +58,88 @@ class Message {
   /** Rend toutes les parties qui ont ce chemin, quels que soient leurs préfixes XML. */
   all(path) {
     const children = (node, name) =>
-      (this.isXml ? Array.from(node.childNodes).filter((child) => child.localName === name) : node?.[name] ?? []);
+      this.isXml
+        ? Array.from(node.childNodes).filter((child) => child.localName === name)
+        : (node?.[name] ?? []);
     let nodes = [this.node];
-    for (const name of path.split('/')) nodes = nodes.flatMap((node) => children(node, name));
+    for (const name of path.split("/")) {
+      nodes = nodes.flatMap((node) => children(node, name));
+    }
     return nodes.map((node) => new Message(node, this.isXml));
   }
 
   contents() {
-    const above = this.isXml ? 'contentObject/contentXML/embeddedXMLContent' : 'jsonContent/embeddedJsonContent';
+    const above = this.isXml
+      ? "contentObject/contentXML/embeddedXMLContent"
+      : "jsonContent/embeddedJsonContent";
     return this.all(`content/${above}/message`);
   }
 
   /** Rend un identifiant ou un code en texte, ou ''. En XML, l'indentation n'en fait pas partie. */
   get(path) {
     const [part] = this.all(path);
-    if (!part) return '';
-    return this.isXml ? part.node.textContent.split(/[ \t\r\n]+/).filter(Boolean).join(' ') : String(part.node);
+    if (!part) {
+      return "";
+    }
+    return this.isXml
+      ? part.node.textContent
+          .split(/[ \t\r\n]+/)
+          .filter(Boolean)
+          .join(" ")
+      : String(part.node);
   }
 
   /** Change la valeur d'un champ, s'il est là. */
   replace(name, value) {
     for (const part of this.all(name)) {
-      if (this.isXml) part.node.textContent = value;
-      else this.node[name] = value;
+      if (this.isXml) {
+        part.node.textContent = value;
+      } else {
+        this.node[name] = value;
+      }
     }
   }
 
   body() {
-    return Buffer.from(this.isXml ? new XMLSerializer().serializeToString(this.node) : JSON.stringify(this.node));
+    return Buffer.from(
+      this.isXml ? new XMLSerializer().serializeToString(this.node) : JSON.stringify(this.node),
+    );
   }
 }
 
-/** Réécrit les noms qu'un contenu libre peut avoir et que le lecteur XML refuse : <xmlns> devient <_x78_mlns>. */
+/**
+ * Réécrit les noms qu'un contenu libre peut avoir et que le lecteur XML refuse : <xmlns> devient
+ * <_x78_mlns>.
+ */
 function withPlainNames(xml) {
   const texts = /<!\[CDATA\[.*?\]\](?=>)|<!--.*?--(?=>)|>[^<]*|"[^"]*"|'[^']*'/;
   const rare = /(?<=<\?).+?(?=\?>)|[^\x00-\xff]|_(?=x)|(?<=<\/?)x(?=mlns[ \t\r\n/>])/;
-  const either = new RegExp(`(${texts.source})|${rare.source}`, 'gs');
+  const either = new RegExp(`(${texts.source})|${rare.source}`, "gs");
   return xml.replace(either, (found, text) => text ?? `_x${found.charCodeAt(0).toString(16)}_`);
 }
 
 /** Lit un corps en UTF-8, quoi que dise sa déclaration XML. Lève une erreur s'il est illisible. */
 function parse(body, prepareXml = String) {
-  const text = new TextDecoder('utf-8', { fatal: true }).decode(body).replace(/^<\?xml\s[^>]*>/, '').trimStart();
-  if (!text.startsWith('<')) return new Message(JSON.parse(text));
-  const normalizeLineEndings = (xml) => xml.replace(/\r\n?/g, '\n'); // celles de XML 1.0 : xmldom en voit d'autres
-  const document = new DOMParser({ normalizeLineEndings }).parseFromString(prepareXml(text), 'text/xml');
+  const text = new TextDecoder("utf-8", { fatal: true })
+    .decode(body)
+    .replace(/^<\?xml\s[^>]*>/, "")
+    .trimStart();
+  if (!text.startsWith("<")) {
+    return new Message(JSON.parse(text));
+  }
+  // celles de XML 1.0 : xmldom en voit d'autres
+  const normalizeLineEndings = (xml) => xml.replace(/\r\n?/g, "\n");
+  const document = new DOMParser({ normalizeLineEndings }).parseFromString(
+    prepareXml(text),
+    "text/xml",
+  );
   return new Message(document.documentElement, true);
 }
 
 /** Écrit une ligne. Un texte reçu ne peut pas en ajouter une. */
-const say = (line) => console.log(line.replace(/[\p{Cc}\u2028\u2029]/gu, ' '));
+const say = (line) => console.log(line.replace(/[\p{Cc}\u2028\u2029]/gu, " "));
 /** Un identifiant peut contenir tout caractère, un nom de fichier non. */
-const fileName = (id) => createHash('sha256').update(id).digest('hex');
+const fileName = (id) => createHash("sha256").update(id).digest("hex");
 /** Les modèles demandent un décalage horaire, et refusent « Z ». */
 const dateTime = (ms) => `${new Date(ms).toISOString().slice(0, 19)}+00:00`;
 
@@ -106,112 +152,147 @@ function store(file, body) {
   };
   const draft = join(BOX, `${randomUUID()}.tmp`);
   fs.writeFileSync(draft, body);
-  flush(draft, 'r+');
+  flush(draft, "r+");
   fs.renameSync(draft, file);
-  if (process.platform !== 'win32') flush(dirname(file), 'r');
+  if (process.platform !== "win32") {
+    flush(dirname(file), "r");
+  }
 }
 
 /** Chaque vhost a sa file d'envoi, car un message est écrit dans les modèles d'un vhost. */
-const outbox = (vhost) => join(BOX, vhost === VHOST ? 'a-envoyer' : `a-envoyer-${encodeURIComponent(vhost)}`);
+const outbox = (vhost) =>
+  join(BOX, vhost === VHOST ? "a-envoyer" : `a-envoyer-${encodeURIComponent(vhost)}`);
 
 /** Donne au message un identifiant et des dates, et le met dans la file d'envoi du vhost. */
 function send(message, vhost) {
-  const id = `${CLIENT}_${randomUUID()}`, now = Date.now();
-  message.replace('distributionID', id);
-  message.replace('dateTimeSent', dateTime(now));
-  message.replace('dateTimeExpires', dateTime(now + DAY_MS));
+  const id = `${CLIENT}_${randomUUID()}`;
+  const now = Date.now();
+  message.replace("distributionID", id);
+  message.replace("dateTimeSent", dateTime(now));
+  message.replace("dateTimeExpires", dateTime(now + DAY_MS));
   for (const content of message.contents()) {
-    content.replace('messageId', id);
-    content.replace('sentAt', dateTime(now));
+    content.replace("messageId", id);
+    content.replace("sentAt", dateTime(now));
   }
   const body = message.body();
   // Le broker fermerait le canal à chaque tentative.
-  if (body.length > MAX_BYTES) return say(`non envoyé : plus de ${MAX_BYTES} octets`);
-  if (!ANSWERS.includes(message.get('distributionKind'))) store(join(UNACKNOWLEDGED, fileName(id)), id);
-  store(join(outbox(vhost), `${now}-${String(sequence++).padStart(9, '0')}`), body);
+  if (body.length > MAX_BYTES) {
+    return say(`non envoyé : plus de ${MAX_BYTES} octets`);
+  }
+  if (!ANSWERS.includes(message.get("distributionKind"))) {
+    store(join(UNACKNOWLEDGED, fileName(id)), id);
+  }
+  store(join(outbox(vhost), `${now}-${String(sequence++).padStart(9, "0")}`), body);
 }
 
 function acknowledgement(message, vhost) {
-  const step = VHOSTS_WITH_STEP.includes(vhost) ? { step: 'RECU' } : {};
-  const sender = message.get('senderID');
-  const status = message.get('distributionStatus') === 'Exercise' ? 'Exercise' : 'Actual';
+  const step = VHOSTS_WITH_STEP.includes(vhost) ? { step: "RECU" } : {};
+  const sender = message.get("senderID");
+  const status = message.get("distributionStatus") === "Exercise" ? "Exercise" : "Actual";
   const content = {
-    messageId: '',
+    messageId: "",
     sender: { name: CLIENT, URI: `hubex:${CLIENT}` },
-    sentAt: '',
-    kind: 'Ack',
+    sentAt: "",
+    kind: "Ack",
     status,
     recipient: [{ name: sender, URI: `hubex:${sender}` }],
-    reference: { distributionID: message.get('distributionID'), ...step },
+    reference: { distributionID: message.get("distributionID"), ...step },
   };
   return new Message({
-    distributionID: '',
+    distributionID: "",
     senderID: CLIENT,
-    dateTimeSent: '',
-    dateTimeExpires: '',
+    dateTimeSent: "",
+    dateTimeExpires: "",
     distributionStatus: status,
-    distributionKind: 'Ack',
-    descriptor: { language: 'fr-FR', explicitAddress: { explicitAddressScheme: 'hubex', explicitAddressValue: sender } },
+    distributionKind: "Ack",
+    descriptor: {
+      language: "fr-FR",
+      explicitAddress: { explicitAddressScheme: "hubex", explicitAddressValue: sender },
+    },
     content: [{ jsonContent: { embeddedJsonContent: { message: content } } }],
   });
 }
 
 function showAcknowledgement(reference) {
-  const about = reference.get('distributionID').trim();
-  const isRefused = ['true', '1'].includes(reference.get('refused')) || reference.get('step') === 'ERREUR';
-  say(`${isRefused ? 'refusé par le destinataire' : 'acquitté'} ${about}`);
+  const about = reference.get("distributionID").trim();
+  const isRefused =
+    ["true", "1"].includes(reference.get("refused")) || reference.get("step") === "ERREUR";
+  say(`${isRefused ? "refusé par le destinataire" : "acquitté"} ${about}`);
   fs.rmSync(join(UNACKNOWLEDGED, fileName(about)), { force: true });
 }
 
-/** Écrit une ligne par faute. Le hub écrit « français / anglais » ; le texte d'un autre client reste entier. */
+/**
+ * Écrit une ligne par faute. Le hub écrit « français / anglais » ; le texte d'un autre client reste
+ * entier.
+ */
 function showFaults(title, error, headers) {
-  const code = error.get('errorCode/statusCode'), pieces = error.get('errorCause').split(' / ');
-  const cause = ('x-hub-client' in headers ? pieces : pieces.slice(0, Math.ceil(pieces.length / 2))).join(' / ');
+  const code = error.get("errorCode/statusCode");
+  const pieces = error.get("errorCause").split(" / ");
+  const cause = (
+    "x-hub-client" in headers ? pieces : pieces.slice(0, Math.ceil(pieces.length / 2))
+  ).join(" / ");
   say(title);
-  for (const fault of cause.split(/(?<=\.) (?=\$|\/\w|Autres erreurs)/)) say(`  ${code} ${fault}`);
+  for (const fault of cause.split(/(?<=\.) (?=\$|\/\w|Autres erreurs)/)) {
+    say(`  ${code} ${fault}`);
+  }
 }
 
-/** Règle 5 : montrez la cause à vos utilisateurs. Un message en retard peut encore arriver : il reste attendu. */
+/**
+ * Règle 5 : montrez la cause à vos utilisateurs. Un message en retard peut encore arriver : il
+ * reste attendu.
+ */
 function showError(error, headers) {
-  const about = error.get('referencedDistributionID').trim(), awaited = join(UNACKNOWLEDGED, fileName(about));
-  if (!headers['x-hub-not-final']) {
+  const about = error.get("referencedDistributionID").trim();
+  const awaited = join(UNACKNOWLEDGED, fileName(about));
+  if (!headers["x-hub-not-final"]) {
     showFaults(`non remis ${about}`, error, headers);
     fs.rmSync(awaited, { force: true });
   } else if (fs.existsSync(awaited)) {
     showFaults(`en retard, téléphonez ${about}`, error, headers);
     store(awaited, `${about} : en retard, téléphonez`);
-  } else { // la réponse a pu doubler l'avis
+  } else {
+    // la réponse a pu doubler l'avis
     say(`avis ignoré, aucun acquittement n'est attendu pour ${about}`);
   }
 }
 
 /** Traite un message, qui est dans les modèles de ce vhost, et l'acquitte sur le même vhost. */
 function processMessage(message, body, headers, vhost) {
-  const kind = message.get('distributionKind'), id = message.get('distributionID');
-  const file = join(RECEIVED, fileName(`${message.get('senderID')} ${id}`));
-  if (fs.existsSync(file)) { // règle 3 : une seule fois, même après un redémarrage
+  const kind = message.get("distributionKind");
+  const id = message.get("distributionID");
+  const file = join(RECEIVED, fileName(`${message.get("senderID")} ${id}`));
+  if (fs.existsSync(file)) {
+    // règle 3 : une seule fois, même après un redémarrage
     say(`doublon ${id}`);
   } else {
     for (const content of ANSWERS.includes(kind) ? message.contents() : []) {
-      for (const reference of content.all('reference')) showAcknowledgement(reference);
-      for (const error of content.all('error')) showError(error, headers);
+      for (const reference of content.all("reference")) {
+        showAcknowledgement(reference);
+      }
+      for (const error of content.all("error")) {
+        showError(error, headers);
+      }
     }
     store(file, body); // votre logiciel traite ici chaque contenu, dans la même transaction
-    say(`reçu ${KIND_NAMES[kind] ?? 'message'} ${id}`);
+    say(`reçu ${KIND_NAMES[kind] ?? "message"} ${id}`);
   }
   // Règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse.
-  if (!ANSWERS.includes(kind)) send(acknowledgement(message, vhost), vhost);
+  if (!ANSWERS.includes(kind)) {
+    send(acknowledgement(message, vhost), vhost);
+  }
 }
 
 /** Règle 2 : lit les trois files du vhost, et n'acquitte un message qu'une fois enregistré. */
 async function readInboxes(channel, vhost, signal, end) {
   function delivered(delivery) {
-    if (delivery === null) return end('abonnement annulé par le broker');
+    if (delivery === null) {
+      return end("abonnement annulé par le broker");
+    }
     let message;
     try {
       message = parse(delivery.content, withPlainNames);
     } catch {
-      say('message illisible, rendu à son émetteur');
+      say("message illisible, rendu à son émetteur");
       return channel.reject(delivery, false);
     }
     processMessage(message, delivery.content, delivery.properties.headers ?? {}, vhost);
@@ -221,7 +302,9 @@ async function readInboxes(channel, vhost, signal, end) {
   for (const queue of QUEUES) {
     await channel.consume(queue, (delivery) => {
       try {
-        if (!signal.aborted) delivered(delivery);
+        if (!signal.aborted) {
+          delivered(delivery);
+        }
       } catch (error) {
         end(error);
       }
@@ -230,7 +313,7 @@ async function readInboxes(channel, vhost, signal, end) {
   say(`à l'écoute sur ${vhost}`);
   // Après une panne entre ses nœuds, le broker peut se taire sur un ancien canal.
   await sleep(RESUBSCRIBE_MS, null, { signal });
-  end('réabonnement périodique');
+  end("réabonnement périodique");
 }
 
 /** Règle 1 : un message ne quitte la file d'envoi que confirmé. Sinon il repart tel quel. */
@@ -238,47 +321,76 @@ async function publishOutbox(channel, vhost, signal, end) {
   let isBlocked = false;
   function alarm(hasBegun) {
     isBlocked = hasBegun;
-    say(isBlocked ? 'envoi suspendu : le broker a une alarme' : 'envoi repris');
+    say(isBlocked ? "envoi suspendu : le broker a une alarme" : "envoi repris");
   }
-  channel.connection.on('blocked', () => alarm(true)).on('unblocked', () => alarm(false));
-  channel.on('return', () => end('le broker a rendu le message'));
+  channel.connection.on("blocked", () => alarm(true)).on("unblocked", () => alarm(false));
+  channel.on("return", () => end("le broker a rendu le message"));
   for (;;) {
     for (const name of fs.readdirSync(outbox(vhost)).sort()) {
-      const body = fs.readFileSync(join(outbox(vhost), name)), message = parse(body);
-      const key = KEYS.get(message.get('distributionKind')) ?? KEYS.get('message');
-      const contentType = message.isXml ? 'application/xml' : 'application/json';
-      channel.publish('hubsante', key, body, { contentType, persistent: true, mandatory: true });
+      const body = fs.readFileSync(join(outbox(vhost), name));
+      const message = parse(body);
+      const key = KEYS.get(message.get("distributionKind")) ?? KEYS.get("message");
+      const contentType = message.isXml ? "application/xml" : "application/json";
+      channel.publish("hubsante", key, body, { contentType, persistent: true, mandatory: true });
       // Attend tant que dure une alarme : une nouvelle connexion serait bloquée aussi.
-      const timer = setInterval(() => isBlocked || end('sans confirmation'), CONFIRM_MS);
+      const timer = setInterval(() => isBlocked || end("sans confirmation"), CONFIRM_MS);
       await channel.waitForConfirms().finally(() => clearInterval(timer));
       signal.throwIfAborted();
       fs.rmSync(join(outbox(vhost), name));
-      say(`envoyé ${message.get('distributionID')}`);
+      say(`envoyé ${message.get("distributionID")}`);
     }
     await sleep(100, null, { signal });
   }
 }
 
-/** Cite l'erreur de la bibliothèque telle quelle : documentation/premier-jour.md explique ces textes. */
+/**
+ * Cite l'erreur de la bibliothèque telle quelle : documentation/premier-jour.md explique ces
+ * textes.
+ */
 const explain = (error) => `connexion impossible ou perdue, la bibliothèque dit « ${error} »`;
 
-/** Rend l'adresse du hub qui n'a pas servi depuis le plus longtemps : celle qui vient d'échouer passe en dernier. */
+/**
+ * Rend l'adresse du hub qui n'a pas servi depuis le plus longtemps : celle qui vient d'échouer
+ * passe en dernier.
+ */
 async function nextAddress(triedAt) {
   const lastTry = ({ address }) => triedAt.get(address) ?? 0;
-  const [next] = (await dns.lookup(HOST, { all: true })).sort((one, other) => lastTry(one) - lastTry(other));
+  const [next] = (await dns.lookup(HOST, { all: true })).sort(
+    (one, other) => lastTry(one) - lastTry(other),
+  );
   triedAt.set(next.address, Date.now());
   return next;
 }
 
 /** Donne un canal à `work`, et rend la raison pour laquelle la connexion a fini. */
 async function connectAnd(work, vhost, { address, family }) {
-  const [ca, cert, key] = ['autorite.pem', 'certificat.pem', 'cle.pem'].map((name) => fs.readFileSync(join(__dirname, name)));
-  const server = { protocol: 'amqps', hostname: HOST, port: PORT, vhost: encodeURIComponent(vhost), heartbeat: HEARTBEAT_SECONDS };
+  const [ca, cert, key] = ["autorite.pem", "certificat.pem", "cle.pem"].map((name) =>
+    fs.readFileSync(join(__dirname, name)),
+  );
+  const server = {
+    protocol: "amqps",
+    hostname: HOST,
+    port: PORT,
+    vhost: encodeURIComponent(vhost),
+    heartbeat: HEARTBEAT_SECONDS,
+  };
   const credentials = amqp.credentials.external(); // l'utilisateur est le CN du certificat
-  const ending = new AbortController(), socket = new AbortController();
-  const options = { ca, cert, key, credentials, noDelay: true, timeout: CONNECT_MS, signal: socket.signal };
+  const ending = new AbortController();
+  const socket = new AbortController();
+  const options = {
+    ca,
+    cert,
+    key,
+    credentials,
+    noDelay: true,
+    timeout: CONNECT_MS,
+    signal: socket.signal,
+  };
   // La connexion va à cette seule adresse, et le certificat du broker doit toujours nommer HOST.
-  const route = { autoSelectFamily: false, lookup: (_host, _options, found) => setImmediate(found, null, address, family) };
+  const route = {
+    autoSelectFamily: false,
+    lookup: (_host, _options, found) => setImmediate(found, null, address, family),
+  };
   const connection = await amqp.connect(server, { ...options, ...route }).catch((error) => {
     socket.abort();
     throw error;
@@ -286,12 +398,16 @@ async function connectAnd(work, vhost, { address, family }) {
   const reason = await new Promise((resolve) => {
     const end = (why) => {
       ending.abort();
-      resolve(why ?? 'connexion fermée');
+      resolve(why ?? "connexion fermée");
     };
-    connection.on('error', end).on('close', end);
-    connection.createConfirmChannel().then((channel) => work(channel.on('error', end), vhost, ending.signal, end)).catch(end);
+    connection.on("error", end).on("close", end);
+    connection
+      .createConfirmChannel()
+      .then((channel) => work(channel.on("error", end), vhost, ending.signal, end))
+      .catch(end);
   });
-  await Promise.race([connection.close(), sleep(5000)]).catch(() => {}); // elle peut être déjà fermée
+  // elle peut être déjà fermée
+  await Promise.race([connection.close(), sleep(5000)]).catch(() => {});
   socket.abort(); // sans réponse du broker, amqplib la garderait ouverte
   return reason;
 }
@@ -301,31 +417,43 @@ async function keepConnected(name, work, vhost) {
   const triedAt = new Map();
   for (let pause = 1000; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
     const began = Date.now();
-    const reason = await nextAddress(triedAt).then((address) => connectAnd(work, vhost, address)).catch((error) => error);
-    if (Date.now() - began > MAX_PAUSE_MS) pause = 1000;
-    say(`reconnexion (${name}, ${vhost}) : ${typeof reason === 'string' ? reason : explain(reason)}`);
+    const reason = await nextAddress(triedAt)
+      .then((address) => connectAnd(work, vhost, address))
+      .catch((error) => error);
+    if (Date.now() - began > MAX_PAUSE_MS) {
+      pause = 1000;
+    }
+    say(
+      `reconnexion (${name}, ${vhost}) : ${typeof reason === "string" ? reason : explain(reason)}`,
+    );
     await sleep(pause * (0.5 + Math.random() / 2));
   }
 }
 
 /** Règle 4 : montrez à vos utilisateurs ce qui n'a pas d'acquittement. */
 function remind() {
-  for (const name of fs.readdirSync(UNACKNOWLEDGED)) say(`sans acquittement ${fs.readFileSync(join(UNACKNOWLEDGED, name))}`);
+  for (const name of fs.readdirSync(UNACKNOWLEDGED)) {
+    say(`sans acquittement ${fs.readFileSync(join(UNACKNOWLEDGED, name))}`);
+  }
 }
 
-for (const folder of [RECEIVED, UNACKNOWLEDGED, ...VHOSTS.map(outbox)]) fs.mkdirSync(folder, { recursive: true });
+for (const folder of [RECEIVED, UNACKNOWLEDGED, ...VHOSTS.map(outbox)]) {
+  fs.mkdirSync(folder, { recursive: true });
+}
 remind();
 for (const name of process.argv.length > 2 ? process.argv.slice(2) : [join(__dirname, SAMPLE)]) {
   try {
     send(parse(fs.readFileSync(name)), VHOST);
   } catch (error) {
-    console.error(`${name} : fichier absent ou illisible, la bibliothèque dit « ${error.message} »`);
+    console.error(
+      `${name} : fichier absent ou illisible, la bibliothèque dit « ${error.message} »`,
+    );
     process.exit(1);
   }
 }
 // Deux connexions par vhost : quand le broker freine celle qui publie, l'autre lit encore.
 for (const vhost of VHOSTS) {
-  keepConnected('lecture', readInboxes, vhost);
-  keepConnected('envoi', publishOutbox, vhost);
+  keepConnected("lecture", readInboxes, vhost);
+  keepConnected("envoi", publishOutbox, vhost);
 }
 setInterval(remind, REMIND_MS);

@@ -1,10 +1,15 @@
-// npm's oidc-provider with three people: node provider.mjs ISSUER REDIRECT_URI SECRET, with its key on standard input.
+// npm's oidc-provider with three people: node provider.mjs ISSUER REDIRECT_URI SECRET, with its key
+// on standard input.
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import Provider from "oidc-provider";
 
 const [issuer, redirect, secret] = process.argv.slice(2);
-const GROUPS = { marie: ["staff", "hub-operators"], paul: ["staff", "hub-operators-trainees"], lea: undefined };
+const GROUPS = {
+  marie: ["staff", "hub-operators"],
+  paul: ["staff", "hub-operators-trainees"],
+  lea: undefined,
+};
 
 const provider = new Provider(issuer, {
   clients: [{ client_id: "hubex", client_secret: secret, redirect_uris: [redirect] }],
@@ -23,17 +28,28 @@ const provider = new Provider(issuer, {
 async function interact(request, response) {
   if (request.method === "GET") {
     response.setHeader("Content-Type", "text/html");
-    return response.end('<link rel="icon" href="data:,"><form method="post"><input name="name"></form>');
+    return response.end(
+      '<link rel="icon" href="data:,"><form method="post"><input name="name"></form>',
+    );
   }
   let form = "";
-  for await (const chunk of request) form += chunk;
-  const name = new URLSearchParams(form).get("name"), accountId = `id-${name}`;
-  if (!(name in GROUPS)) return provider.interactionFinished(request, response, { error: "access_denied" });
+  for await (const chunk of request) {
+    form += chunk;
+  }
+  const name = new URLSearchParams(form).get("name");
+  const accountId = `id-${name}`;
+  if (!(name in GROUPS)) {
+    return provider.interactionFinished(request, response, { error: "access_denied" });
+  }
   const grant = new provider.Grant({ accountId, clientId: "hubex" });
   grant.addOIDCScope("openid profile groups");
-  return provider.interactionFinished(request, response, { login: { accountId }, consent: { grantId: await grant.save() } });
+  return provider.interactionFinished(request, response, {
+    login: { accountId },
+    consent: { grantId: await grant.save() },
+  });
 }
 
 const answer = provider.callback();
-createServer((request, response) => (request.url.startsWith("/interaction/") ? interact : answer)(request, response))
-  .listen(new URL(issuer).port, "127.0.0.1");
+createServer((request, response) =>
+  (request.url.startsWith("/interaction/") ? interact : answer)(request, response),
+).listen(new URL(issuer).port, "127.0.0.1");

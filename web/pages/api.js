@@ -2,7 +2,8 @@
 
 import { text, told } from "./texts.js";
 
-const AGAIN_MS = 2000, TIMEOUT_MS = 30000;
+const AGAIN_MS = 2000;
+const TIMEOUT_MS = 30000;
 const pause = () => new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
 
 /** What the server refused, with its sentence in the page's language. */
@@ -13,43 +14,63 @@ export class Refused extends Error {
   }
 }
 
-/** What only reads is asked again until the server answers; with `options`, a server that is away is an error. */
+/**
+ * What only reads is asked again until the server answers; with `options`, a server that is away is
+ * an error.
+ */
 async function asked(address, options) {
   let answer = null;
   while (!answer) {
     try {
       answer = await fetch(address, options);
     } catch {
-      if (options) throw Object.assign(new Error(text("away")), { status: 0 });
+      if (options) {
+        throw Object.assign(new Error(text("away")), { status: 0 });
+      }
       await pause();
     }
   }
-  if (answer.ok) return answer;
-  if (answer.status === 401 && !options) { // the invitation ended: the first page says how to enter
+  if (answer.ok) {
+    return answer;
+  }
+  if (answer.status === 401 && !options) {
+    // the invitation ended: the first page says how to enter
     location.assign("/");
     return new Promise(() => {});
   }
   let body = null;
   try {
     body = await answer.json();
-  } catch { /* nothing that a person could read */ }
+  } catch {
+    /* nothing that a person could read */
+  }
   throw new Refused(answer.status, body);
 }
 
 export const get = async (address, options) => (await asked(address, options)).json();
 export const getText = async (address) => (await asked(address)).text();
 export const getFile = async (address) => (await asked(address, {})).blob();
-export const post = async (address, body = "") => (await asked(address, { method: "POST", body })).json();
-export const postText = async (address, body) => (await asked(address, { method: "POST", body })).text();
+export const post = async (address, body = "") =>
+  (await asked(address, { method: "POST", body })).json();
+export const postText = async (address, body) =>
+  (await asked(address, { method: "POST", body })).text();
 
-/** Asks again and again while the page is seen. `take` gets the last answer (null before the first), and what failed since. */
+/**
+ * Asks again and again while the page is seen. `take` gets the last answer (null before the first),
+ * and what failed since.
+ */
 export async function poll(address, take) {
-  for (let last = null, problem; ; await pause()) {
-    if (last && document.hidden) continue;
+  for (let last = null; ; await pause()) {
+    if (last && document.hidden) {
+      continue;
+    }
+    let problem = "";
     try {
-      [last, problem] = [await get(address, { signal: AbortSignal.timeout(TIMEOUT_MS) }), ""];
+      last = await get(address, { signal: AbortSignal.timeout(TIMEOUT_MS) });
     } catch (error) {
-      if (error.status === 401) return location.assign("/");
+      if (error.status === 401) {
+        return location.assign("/");
+      }
       problem = error.status ? error.message : text("silent");
     }
     await take(last, problem);
@@ -57,13 +78,17 @@ export async function poll(address, take) {
 }
 
 /**
- * Follows server-sent events while the page is seen: browsers allow six connections a host, and a hidden tab would hold
- * one. `address(last)` is asked for each connection; `on` has a function for each kind of event.
+ * Follows server-sent events while the page is seen: browsers allow six connections a host, and a
+ * hidden tab would hold one. `address(last)` is asked for each connection; `on` has a function for
+ * each kind of event.
  */
 export function follow(address, on, lost = () => {}) {
-  let source = null, last = null;
+  let source = null;
+  let last = null;
   const open = () => {
-    if (source || document.hidden) return;
+    if (source || document.hidden) {
+      return;
+    }
     source = new EventSource(address(last));
     source.onopen = () => lost(false);
     source.onerror = () => {
@@ -81,9 +106,12 @@ export function follow(address, on, lost = () => {}) {
     }
   };
   // An EventSource does not tell why it was refused: the invitation may have ended.
-  const reopen = () => get("/api/me", {}).then((guest) => (guest ? open() : location.assign("/")), open);
+  const reopen = () =>
+    get("/api/me", {}).then((guest) => (guest ? open() : location.assign("/")), open);
   document.addEventListener("visibilitychange", () => {
-    if (!document.hidden) return open();
+    if (!document.hidden) {
+      return open();
+    }
     source?.close();
     source = null;
   });

@@ -3,61 +3,128 @@
 import { html, render } from "/vendor/lit-html.js";
 import { get, post } from "./api.js";
 import { short } from "./names.js";
-import { empty, failed } from "./parts.js";
+import { alertLine, empty, failed } from "./parts.js";
 import { main, of, openShell, OPERATOR_PLACES } from "./shell.js";
 import { text } from "./texts.js";
 
 const AGAIN_MS = 3000;
-const CLIENT_PAGES = { "": "exchanges", m: "exchanges", demarrer: "start", ecrire: "write", robot: "robot" };
+const PAGES_IN_FOLDERS = ["exchanges", "overview", "recette", "write"];
+const CLIENT_PAGES = {
+  "": "exchanges",
+  "m": "exchanges",
+  "demarrer": "start",
+  "ecrire": "write",
+  "robot": "robot",
+};
 
-/** Returns what the address says: /c/CLIENT@VHOST/ecrire → {page, name}; `rest` follows the page. */
+/**
+ * Returns what the address says: /c/CLIENT@VHOST/ecrire → {page, name}; `rest` follows the page.
+ */
 function place() {
-  const [first, name, third = "", ...rest] = location.pathname.split("/").slice(1).map(decodeURIComponent);
-  if (first === "c") return { page: CLIENT_PAGES[third], name, rest };
-  if (first === "recette") return { page: first, name, rest: [third] };
-  if (first === "exploitation") return { page: name || location.search ? "operations" : "overview" };
-  return { page: { "": "home", verifier: "check" }[first] };
+  const [first, name, third = "", ...rest] = location.pathname
+    .split("/")
+    .slice(1)
+    .map(decodeURIComponent);
+  if (first === "c") {
+    return { page: CLIENT_PAGES[third], name, rest };
+  }
+  if (first === "recette") {
+    return { page: first, name, rest: [third] };
+  }
+  if (first === "exploitation") {
+    return { page: name || location.search ? "operations" : "overview" };
+  }
+  return { page: { "": "home", "verifier": "check" }[first] };
 }
 
-/** Leads to a client's start until one of its recent messages is acknowledged, and then to its exchanges. */
+/**
+ * Leads to a client's start until one of its recent messages is acknowledged, and then to its
+ * exchanges.
+ */
 async function goHome(name) {
-  if (!name) return location.replace(OPERATOR_PLACES.overview);
-  const { messages } = await get(`/api${of(name, "messages")}`).catch(() => ({ messages: [] })); // the start says what failed
-  location.replace(of(name, messages.some((message) => message.state === "acknowledged") ? "" : "demarrer"));
+  if (!name) {
+    return location.replace(OPERATOR_PLACES.overview);
+  }
+  // the start says what failed
+  const { messages } = await get(`/api${of(name, "messages")}`).catch(() => ({ messages: [] }));
+  location.replace(
+    of(name, messages.some((message) => message.state === "acknowledged") ? "" : "demarrer"),
+  );
 }
 
-const door = (title, content) => render(html`<div class="box stack narrow">
-    <h1>${text(title)}</h1><p class="quiet">${text("enterWhat")}</p>${content}</div>`, main);
+const door = (title, content) =>
+  render(
+    html`<div class="box stack narrow">
+      <h1>${text(title)}</h1>
+      <p class="quiet">${text("enterWhat")}</p>
+      ${content}
+    </div>`,
+    main,
+  );
 
 /** Draws the page of an invitation: entering needs a click, for mail scanners open links. */
 function invitation(token, wrong = "") {
-  const enter = () => post("/api/enter", token).then(({ clients }) => goHome(clients[0]), (error) => invitation(token, error.message));
-  door("enterTitle", html`${wrong ? html`<p class="note bad" role="alert">${wrong}</p>` : ""}
-    <button class="main" @click=${enter}>${text("enter")}</button>`);
+  const enter = () =>
+    post("/api/enter", token).then(
+      ({ clients }) => goHome(clients[0]),
+      (error) => invitation(token, error.message),
+    );
+  door(
+    "enterTitle",
+    html`${alertLine(wrong, "note bad")}
+      <button class="main" @click=${enter}>${text("enter")}</button>`,
+  );
 }
 
-const welcome = (login) => door("welcome", html`<p>${text("invitation")}</p>
-  ${login.is_offered ? html`<button class="main" @click=${() => location.assign("/login")}>${text("logIn")}</button>` : ""}
-  <p><a href="/verifier">${text("checkFree")}</a></p>`);
+const logInButton = () =>
+  html`<button class="main" @click=${() => location.assign("/login")}>${text("logIn")}</button>`;
+
+const welcome = (login) =>
+  door(
+    "welcome",
+    html`<p>${text("invitation")}</p>
+      ${login.is_offered ? logInButton() : ""}
+      <p><a href="/verifier">${text("checkFree")}</a></p>`,
+  );
 
 async function start() {
-  const { page, name, rest } = place(), { guest, client, login } = await openShell(page, name);
-  if (page === "home") addEventListener("hashchange", () => location.reload()); // an invitation, pasted over this page
-  if (page === "home" && location.hash) return invitation(location.hash.slice(1));
-  if (!guest && page !== "check") return welcome(login);
-  if (page === "home" || (page in OPERATOR_PLACES && !guest.is_operator)) {
-    return client || guest.is_operator ? goHome(client?.name) : render(empty(text("clientGone"), text("askInvitation")), main);
+  const { page, name, rest } = place();
+  const { guest, client, login } = await openShell(page, name);
+  if (page === "home") {
+    addEventListener("hashchange", () => location.reload()); // an invitation, pasted over this page
+    if (location.hash) {
+      return invitation(location.hash.slice(1));
+    }
   }
+  if (!guest && page !== "check") {
+    return welcome(login);
+  }
+  if (page === "home" || (page in OPERATOR_PLACES && !guest.is_operator)) {
+    return client || guest.is_operator
+      ? goHome(client?.name)
+      : render(empty(text("clientGone"), text("askInvitation")), main);
+  }
+  await showPage(page, client, rest);
+}
+
+async function showPage(page, client, rest) {
   if (!page || (rest && !client)) {
-    return render(empty(text("pageMissing"), text("pageMissingAdvice"), html`<a class="button" href="/">${text("home")}</a>`), main);
+    const home = html`<a class="button" href="/">${text("home")}</a>`;
+    return render(empty(text("pageMissing"), text("pageMissingAdvice"), home), main);
   }
   document.title = [rest && short(client.id), text(page), "hubex"].filter(Boolean).join(" · ");
-  await (await import(`./${page}.js`)).show(main, { client, rest, of });
+  const file = PAGES_IN_FOLDERS.includes(page) ? `./${page}/page.js` : `./${page}.js`;
+  const { show } = await import(file);
+  await show(main, { client, rest });
 }
 
 start().catch((error) => {
   main.className = "page";
   render(failed(error.status === 0 ? text("silent") : error.message), main);
-  if (error.status === undefined) throw error;
-  if ([0, 502, 503, 504].includes(error.status)) setTimeout(() => location.reload(), AGAIN_MS);
+  if (error.status === undefined) {
+    throw error;
+  }
+  if ([0, 502, 503, 504].includes(error.status)) {
+    setTimeout(() => location.reload(), AGAIN_MS);
+  }
 });

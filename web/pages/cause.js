@@ -14,18 +14,50 @@ export function halfOf(both) {
   return halves.length === 2 ? halves[language() === "fr" ? 0 : 1] : both;
 }
 
-/** The sentences of a cause. One about a field has its `path`, from the use case's root where it lies in the content. */
-export const sentencesOf = (cause) => halfOf(cause).split(NEXT_FAULT).map((sentence) => {
-  const [, path = "", message = sentence] = FAULT.exec(sentence) ?? [];
-  return { path: path.replaceAll("/", ".").replace(IN_CONTENT, "").replace(/^\$?\.?/, ""), message };
-});
+/**
+ * The sentences of a cause. One about a field has its `path`, from the use case's root where it
+ * lies in the content.
+ */
+export const sentencesOf = (cause) =>
+  halfOf(cause)
+    .split(NEXT_FAULT)
+    .map((sentence) => {
+      const [, path = "", message = sentence] = FAULT.exec(sentence) ?? [];
+      return {
+        path: path
+          .replaceAll("/", ".")
+          .replace(IN_CONTENT, "")
+          .replace(/^\$?\.?/, ""),
+        message,
+      };
+    });
 
 /** `known` is the model that has the fields' labels, or null. */
-export const causeList = (cause, known) => html`<ul class="cause">${sentencesOf(cause).map(({ path, message }) => {
-  const label = path && labelsOf(known, path);
-  return html`<li>${path ? html`<b>${label || path}</b> : ` : ""}${message} ${label ? html`<span class="quiet code">${path}</span>` : ""}</li>`;
-})}</ul>`;
+export const causeList = (cause, known) =>
+  html`<ul class="cause">
+    ${sentencesOf(cause).map((sentence) => causeLine(sentence, known))}
+  </ul>`;
 
-/** Draws the fields that a conversion has lost or filled, under the text `title`. `known` is as for `causeList`. */
-export const fieldList = (title, paths, known) => (paths.length ? html`<div><h3>${text(title)}</h3>
-  <ul>${paths.map((path) => html`<li>${labelsOf(known, path)} <span class="quiet code">${path}</span></li>`)}</ul></div>` : "");
+function causeLine({ path, message }, known) {
+  const label = path && labelsOf(known, path);
+  const subject = path ? html`<b>${label || path}</b> : ` : "";
+  return html`<li>${subject}${message} ${label ? quietPath(path) : ""}</li>`;
+}
+
+const quietPath = (path) => html`<span class="quiet code">${path}</span>`;
+
+/**
+ * Draws the fields that a conversion has lost or filled, under the text `title`. `known` is as for
+ * `causeList`.
+ */
+export function fieldList(title, paths, known) {
+  if (!paths.length) {
+    return "";
+  }
+  return html`<div>
+    <h3>${text(title)}</h3>
+    <ul>
+      ${paths.map((path) => html`<li>${labelsOf(known, path)} ${quietPath(path)}</li>`)}
+    </ul>
+  </div>`;
+}

@@ -1,8 +1,28 @@
-// <hub-editor>: CodeMirror for a message's text. Inside a shadow root, where its styles keep to the page's policy.
+// <hub-editor>: CodeMirror for a message's text. Inside a shadow root, where its styles keep to the
+// page's policy.
 
 import {
-  bracketMatching, defaultKeymap, drawSelection, EditorState, EditorView, foldGutter, foldKeymap, HighlightStyle, highlightActiveLine,
-  history, historyKeymap, indentOnInput, json, keymap, lineNumbers, lintGutter, searchKeymap, setDiagnostics, syntaxHighlighting, tags, xml,
+  bracketMatching,
+  defaultKeymap,
+  drawSelection,
+  EditorState,
+  EditorView,
+  foldGutter,
+  foldKeymap,
+  HighlightStyle,
+  highlightActiveLine,
+  history,
+  historyKeymap,
+  indentOnInput,
+  json,
+  keymap,
+  lineNumbers,
+  lintGutter,
+  searchKeymap,
+  setDiagnostics,
+  syntaxHighlighting,
+  tags,
+  xml,
 } from "/vendor/codemirror.js";
 import { text } from "./texts.js";
 
@@ -13,23 +33,39 @@ const COLOURS = HighlightStyle.define([
   { tag: tags.invalid, color: "var(--bad)" },
 ]);
 const LOOK = EditorView.theme({
-  "&": { height: "100%", backgroundColor: "var(--ground)", color: "var(--text)", fontSize: "var(--small)" },
+  "&": {
+    height: "100%",
+    backgroundColor: "var(--ground)",
+    color: "var(--text)",
+    fontSize: "var(--small)",
+  },
   ".cm-scroller": { fontFamily: "var(--mono)" },
   ".cm-gutters": { backgroundColor: "var(--raised)", color: "var(--quiet)", border: "0" },
   ".cm-activeLine, .cm-activeLineGutter": { backgroundColor: "transparent" },
   ".cm-content": { caretColor: "var(--text)" },
-  ".cm-line:only-child:has(> br)::before": { content: JSON.stringify(text("pasteHere")), position: "absolute", color: "var(--quiet)" },
+  ".cm-line:only-child:has(> br)::before": {
+    content: JSON.stringify(text("pasteHere")),
+    position: "absolute",
+    color: "var(--quiet)",
+  },
   ".cm-cursor": { borderLeftColor: "var(--text)" },
   "&.cm-focused": { outline: "0" },
-  ".cm-selectionBackground, &.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground": { backgroundColor: "var(--chosen)" },
-  ".cm-tooltip": { backgroundColor: "var(--raised)", color: "var(--text)", border: "1px solid var(--line)" },
+  ".cm-selectionBackground, &.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground":
+    { backgroundColor: "var(--chosen)" },
+  ".cm-tooltip": {
+    backgroundColor: "var(--raised)",
+    color: "var(--text)",
+    border: "1px solid var(--line)",
+  },
 });
 
 export const isXml = (written) => written.trimStart().startsWith("<");
 
 class Editor extends HTMLElement {
   connectedCallback() {
-    if (this.view) return;
+    if (this.view) {
+      return;
+    }
     const root = this.attachShadow({ mode: "open", delegatesFocus: true });
     this.view = new EditorView({ root, parent: root, state: this.#state("") });
   }
@@ -38,41 +74,77 @@ class Editor extends HTMLElement {
     return EditorState.create({
       doc: written,
       extensions: [
-        lineNumbers(), foldGutter(), lintGutter(), history(), drawSelection(), indentOnInput(), bracketMatching(), highlightActiveLine(),
-        syntaxHighlighting(COLOURS), LOOK, EditorView.lineWrapping, isXml(written) ? xml() : json(),
+        lineNumbers(),
+        foldGutter(),
+        lintGutter(),
+        history(),
+        drawSelection(),
+        indentOnInput(),
+        bracketMatching(),
+        highlightActiveLine(),
+        syntaxHighlighting(COLOURS),
+        LOOK,
+        EditorView.lineWrapping,
+        isXml(written) ? xml() : json(),
         keymap.of([...defaultKeymap, ...searchKeymap, ...historyKeymap, ...foldKeymap]),
-        EditorView.contentAttributes.of({ "aria-label": text("messages"), tabindex: "0" }),
+        EditorView.contentAttributes.of({ "aria-label": text("messages"), "tabindex": "0" }),
         EditorView.updateListener.of((update) => {
-          if (update.docChanged && !this.quiet) this.dispatchEvent(new Event("input"));
+          if (update.docChanged && !this.quiet) {
+            this.dispatchEvent(new Event("input"));
+          }
         }),
       ],
     });
   }
 
-  get value() { return this.view.state.doc.toString(); }
+  get value() {
+    return this.view.state.doc.toString();
+  }
 
   /** Replaces only what differs, so that cursor and history stay; no `input` event follows. */
   set value(written) {
     const before = this.value;
-    if (written === before) return;
-    if (!before || isXml(before) !== isXml(written)) return this.view.setState(this.#state(written));
-    let from = 0, end = 0;
+    if (written === before) {
+      return;
+    }
+    if (!before || isXml(before) !== isXml(written)) {
+      this.view.setState(this.#state(written));
+      return;
+    }
+    let from = 0;
+    let end = 0;
     const most = Math.min(before.length, written.length);
-    while (from < most && before[from] === written[from]) from++;
-    while (end < most - from && before[before.length - 1 - end] === written[written.length - 1 - end]) end++;
+    while (from < most && before[from] === written[from]) {
+      from++;
+    }
+    while (
+      end < most - from &&
+      before[before.length - 1 - end] === written[written.length - 1 - end]
+    ) {
+      end++;
+    }
     this.quiet = true;
-    this.view.dispatch({ changes: { from, to: before.length - end, insert: written.slice(from, written.length - end) } });
+    this.view.dispatch({
+      changes: { from, to: before.length - end, insert: written.slice(from, written.length - end) },
+    });
     this.quiet = false;
   }
 
   /** Marks faults: {from, to, message, severity}. */
-  set marks(found) { this.view.dispatch(setDiagnostics(this.view.state, found)); }
+  set marks(found) {
+    this.view.dispatch(setDiagnostics(this.view.state, found));
+  }
 
-  lineOf(position) { return this.view.state.doc.lineAt(Math.min(position, this.view.state.doc.length)).number; }
+  lineOf(position) {
+    return this.view.state.doc.lineAt(Math.min(position, this.view.state.doc.length)).number;
+  }
 
   /** Goes to a place in the text. */
   show(position) {
-    this.view.dispatch({ selection: { anchor: position }, effects: EditorView.scrollIntoView(position, { y: "center" }) });
+    this.view.dispatch({
+      selection: { anchor: position },
+      effects: EditorView.scrollIntoView(position, { y: "center" }),
+    });
     this.view.focus();
   }
 }

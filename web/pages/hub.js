@@ -39,36 +39,63 @@ const FRENCH = [
   [/^its recipient is blocked by an operator$/, "son destinataire est bloqué par un exploitant"],
   [/^its recipient is not connected$/, "son destinataire n'est pas connecté"],
   [/^its recipient has its link down$/, "son destinataire a sa liaison coupée"],
-  [/^its recipient is connected and does not read$/, "son destinataire est connecté mais ne lit pas"],
+  [
+    /^its recipient is connected and does not read$/,
+    "son destinataire est connecté mais ne lit pas",
+  ],
   [/^its recipient does not acknowledge$/, "son destinataire n'acquitte pas"],
   [/^its recipient is working through a backlog$/, "son destinataire rattrape son retard"],
   [/^its recipient rejects its cases$/, "son destinataire rejette ses dossiers"],
   // Who was not told, and why.
   [/^(\S+) was not told( \(\d+\))?: (.*)$/, "$1 n'a pas été prévenu$2 : $3"],
-  [/^(\S+) was not told that it is overdue( \(\d+\))?: (.*)$/, "$1 n'a pas été prévenu du retard$2 : $3"],
-  [/^(\S+) was not told what was left out( \(\d+\))?: (.*)$/, "$1 n'a pas été prévenu de ce qui a été omis$2 : $3"],
+  [
+    /^(\S+) was not told that it is overdue( \(\d+\))?: (.*)$/,
+    "$1 n'a pas été prévenu du retard$2 : $3",
+  ],
+  [
+    /^(\S+) was not told what was left out( \(\d+\))?: (.*)$/,
+    "$1 n'a pas été prévenu de ce qui a été omis$2 : $3",
+  ],
   [/^its info inbox was full$/, "sa file info était pleine"],
   [/^it reads no reports$/, "il ne lit pas de rapports"],
   [/^its info inbox was missing$/, "sa file info n'existait pas"],
   [/^the broker did not store the report$/, "le broker n'a pas stocké le rapport"],
-  [/^nobody gets a report about such a message$/, "personne ne reçoit de rapport sur un tel message"],
+  [
+    /^nobody gets a report about such a message$/,
+    "personne ne reçoit de rapport sur un tel message",
+  ],
   [/^the hub failed to make the report$/, "le hub n'a pas pu faire le rapport"],
   // How far it is.
   [/^overdue, and nothing else is known$/, "en retard, et rien d'autre n'est connu"],
   [/^in the router's hands$/, "en cours de traitement par le routeur"],
   [/^put into its inbox$/, "déposé dans sa file"],
   [/^put into its inbox; no acknowledgement$/, "déposé dans sa file ; pas d'acquittement"],
-  [/^no acknowledgement, and the broker has lost data: its sender (.*)$/, "pas d'acquittement, et le broker a perdu des données : son émetteur $1"],
+  [
+    /^no acknowledgement, and the broker has lost data: its sender (.*)$/,
+    "pas d'acquittement, et le broker a perdu des données : son émetteur $1",
+  ],
   [/^was told to send it again \(500\)$/, "a été prié de le renvoyer (500)"],
   [/^was not told$/, "n'a pas été prévenu"],
   [/^only recorded, put into no inbox$/, "seulement consigné, déposé dans aucune file"],
   [/^(.*), but another copy was refused$/, "$1, mais une autre copie a été refusée"],
   [/^delivered and acknowledged \((.*)\)$/, "remis et acquitté ($1)"],
   [/^answered with an error \((.*)\)$/, "une erreur en réponse ($1)"],
-  [/^delivered and refused by its recipient \((.*)\)$/, "remis et refusé par son destinataire ($1)"],
-  [/^delivered and failed at its recipient \((.*)\)$/, "remis, en échec chez son destinataire ($1)"],
-  [/^not delivered: (\S+) in (\S+), its sender was told \(500\)$/, "pas remis : $1 dans $2, son émetteur a été prévenu (500)"],
-  [/^not delivered: (\S+) in (\S+), its sender was not told$/, "pas remis : $1 dans $2, son émetteur n'a pas été prévenu"],
+  [
+    /^delivered and refused by its recipient \((.*)\)$/,
+    "remis et refusé par son destinataire ($1)",
+  ],
+  [
+    /^delivered and failed at its recipient \((.*)\)$/,
+    "remis, en échec chez son destinataire ($1)",
+  ],
+  [
+    /^not delivered: (\S+) in (\S+), its sender was told \(500\)$/,
+    "pas remis : $1 dans $2, son émetteur a été prévenu (500)",
+  ],
+  [
+    /^not delivered: (\S+) in (\S+), its sender was not told$/,
+    "pas remis : $1 dans $2, son émetteur n'a pas été prévenu",
+  ],
   [/^refused (\d+.*)$/, "refusé $1"],
   [/^waits for another try \((.*)\)$/, "attend une nouvelle tentative ($1)"],
   [/^parked \((.*)\)$/, "mis de côté ($1)"],
@@ -77,15 +104,31 @@ const FRENCH = [
   [/^(\d+) (\S+) in (\S+)$/, "$1 $2 dans $3"],
   // What limits a search.
   [/^this machine only: (.*)$/, "cette machine seulement : $1"],
-  [/^`hubex watch` has no event of it, .*$/, "`hubex watch` n'en a aucun événement, et n'en garde aucun plus de 24 heures"],
-  [/^`hubex watch` runs, but is not up to date: .*$/, "`hubex watch` n'est pas à jour : les derniers événements peuvent manquer"],
+  [
+    /^`hubex watch` has no event of it, .*$/,
+    "`hubex watch` n'en a aucun événement, et n'en garde aucun plus de 24 heures",
+  ],
+  [
+    /^`hubex watch` runs, but is not up to date: .*$/,
+    "`hubex watch` n'est pas à jour : les derniers événements peuvent manquer",
+  ],
   [/^`hubex watch` does not answer at (\S+).*$/, "`hubex watch` ne répond pas à $1"],
-  [/^these are the last (\d+) events only: ask for a shorter time$/, "seulement les $1 derniers événements : demandez une durée plus courte"],
+  [
+    /^these are the last (\d+) events only: ask for a shorter time$/,
+    "seulement les $1 derniers événements : demandez une durée plus courte",
+  ],
   [/^(.*) is damaged: not all of it can be read$/, "$1 est abîmé : tout n'a pas pu être lu"],
 ];
 
-export const said = (sentence = "") => (language() === "en" ? sentence : inFrench(sentence, FRENCH));
+export const said = (sentence = "") =>
+  language() === "en" ? sentence : inFrench(sentence, FRENCH);
 
-/** Returns the half of a refusal's cause ("French / English") that is in the page's language, with short paths. */
-export const causeOf = (cause) => (cause.split(" / ")[language() === "en" ? 1 : 0] ?? cause)
-  .replaceAll("$.content[0].jsonContent.embeddedJsonContent.message.", "");
+/**
+ * Returns the half of a refusal's cause ("French / English") that is in the page's language, with
+ * short paths.
+ */
+export const causeOf = (cause) =>
+  (cause.split(" / ")[language() === "en" ? 1 : 0] ?? cause).replaceAll(
+    "$.content[0].jsonContent.embeddedJsonContent.message.",
+    "",
+  );

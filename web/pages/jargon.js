@@ -1,16 +1,23 @@
-// What French control rooms say, and what the nomenclatures call it: words of a label, or a code. The best comes first.
-// It helps to search and is no medical rule: the person sees the label, and chooses.
+// What French control rooms say, and what the nomenclatures call it: words of a label, or a code.
+// The best comes first. It helps to search and is no medical rule: the person sees the label, and
+// chooses.
 
 export const JARGON = {
   // Reasons for a call
-  "ACR, ACC, AC, RCP, arrêt cardio-respiratoire, arrêt cardio-circulatoire, ne respire pas, ne respire plus": "arrêt cardiaque",
-  "IDM, SCA, DT, infarctus, infarctus du myocarde, syndrome coronarien, syndrome coronarien aigu, angor, crise cardiaque": "douleur thoracique",
+  "ACR, ACC, AC, RCP, arrêt cardio-respiratoire, arrêt cardio-circulatoire, ne respire pas, ne respire plus":
+    "arrêt cardiaque",
+  "IDM, SCA, DT, infarctus, infarctus du myocarde, syndrome coronarien, syndrome coronarien aigu, angor, crise cardiaque":
+    "douleur thoracique",
   "poitrine, thorax": "thoracique",
-  "AIT, accident vasculaire cérébral, attaque cérébrale, hémiplégie, aphasie, paralysie faciale": "AVC",
-  "OAP, DRA, œdème pulmonaire, œdème aigu du poumon, asphyxie, étouffement, fausse route, arrêt respiratoire": "détresse respiratoire",
-  "dyspnée, essoufflement, asthme, crise d'asthme, BPCO, difficulté respiratoire, respire mal, bronchiolite": "gêne respiratoire, détresse respiratoire",
+  "AIT, accident vasculaire cérébral, attaque cérébrale, hémiplégie, aphasie, paralysie faciale":
+    "AVC",
+  "OAP, DRA, œdème pulmonaire, œdème aigu du poumon, asphyxie, étouffement, fausse route, arrêt respiratoire":
+    "détresse respiratoire",
+  "dyspnée, essoufflement, asthme, crise d'asthme, BPCO, difficulté respiratoire, respire mal, bronchiolite":
+    "gêne respiratoire, détresse respiratoire",
   "PC, PCI, PDC, syncope, évanouissement, perte de conscience": "perte de connaissance",
-  "coma, inconscient, inconscience, trouble de la conscience, non conscient, sans connaissance": "altération de la conscience",
+  "coma, inconscient, inconscience, trouble de la conscience, non conscient, sans connaissance":
+    "altération de la conscience",
   "convulsion, crise convulsive, crise d'épilepsie, comitialité": "épilepsie",
   "HTA, hypertension, palpitation, tachycardie": "cardio-vasculaire",
   "allergie, anaphylaxie, choc anaphylactique, Quincke, œdème de Quincke, urticaire": "allergique",
@@ -26,23 +33,29 @@ export const JARGON = {
   "infection, sepsis, hyperthermie": "fièvre",
   "idées suicidaires, dépression": "problème psychiatrique",
   "angoisse, crise d'angoisse": "anxiété",
-  "grossesse, femme enceinte, MAP, contractions, accouchement, obstétrique, obstétrical": "obstétrique, obstétrical",
+  "grossesse, femme enceinte, MAP, contractions, accouchement, obstétrique, obstétrical":
+    "obstétrique, obstétrical",
   "hémorragie, hémorragique": "hémorragie, saignement",
   "AEG": "altération de l'état général",
   "DCD, décédé, décès": "décès, décédé, cadavre",
   "relevage": "personne restant à terre, chute de faible hauteur",
-  "TC, traumatisme crânien, trauma crânien, trauma, fracture, entorse": "C02.08.00, M02.00, traumatisme",
+  "TC, traumatisme crânien, trauma crânien, trauma, fracture, entorse":
+    "C02.08.00, M02.00, traumatisme",
   "polytraumatisé, polytrauma": "traumatisme grave",
   "amputation": "section de membre",
   "grave, sévère, gravité": "grave, sévère, gravité",
   "léger, bénin, bénigne, non grave, sans gravité": "bénin, sans gravité",
-  "IMV, TS médicamenteuse, intoxication médicamenteuse volontaire": "suicide médicamenteuse, intoxication volontaire",
-  "TS, TDS, autolyse, suicide, tentative de suicide": "tentative de suicide, problème psychiatrique",
-  "CO, monoxyde, monoxyde de carbone, intoxication CO, intox CO": "produits toxiques, présence de matière chimique",
+  "IMV, TS médicamenteuse, intoxication médicamenteuse volontaire":
+    "suicide médicamenteuse, intoxication volontaire",
+  "TS, TDS, autolyse, suicide, tentative de suicide":
+    "tentative de suicide, problème psychiatrique",
+  "CO, monoxyde, monoxyde de carbone, intoxication CO, intox CO":
+    "produits toxiques, présence de matière chimique",
   "OH, alcool, alcoolisé, ivre, IPM": "ivresse, éthylique",
   "IEA, coma éthylique": "intoxication éthylique",
   // Events
-  "AVP, accident de la voie publique, accident de la route": "accident routier, voie publique, M02.00",
+  "AVP, accident de la voie publique, accident de la route":
+    "accident routier, voie publique, M02.00",
   "VL, voiture, auto": "véhicule léger",
   "PL, poids lourd, camion": "camion, véhicule routier de marchandises",
   "2RM, 2R, deux roues, moto, motard, scooter, vélo, cycliste, trottinette": "2-roues",
@@ -59,7 +72,8 @@ export const JARGON = {
   "pendu": "pendaison",
   "noyé": "noyade",
   "guêpe, frelon, abeille": "hyménoptères, insectes",
-  "PNRPA, ne répond pas, ne répond pas aux appels, personne ne répondant pas aux appels": "absence de réponse aux appels",
+  "PNRPA, ne répond pas, ne répond pas aux appels, personne ne répondant pas aux appels":
+    "absence de réponse aux appels",
   "désincarcération": "incarcéré, secours routiers",
   "TMD": "matière dangereux",
   // Places, people and vehicles

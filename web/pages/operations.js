@@ -1,70 +1,53 @@
-// The search of "Exploitation": whose message, and where is it. Rows of all clients, never a body.
+// The operators' search: whose message, and where is it. Rows of all clients, never a body.
 
 import { html, render } from "/vendor/lit-html.js";
 import { get } from "./api.js";
+import { drawWith, redraw, update } from "./drawing.js";
 import { causeOf, said } from "./hub.js";
 import { counted, exact, exerciseMark, learnNames, short, sign } from "./names.js";
-import { command, empty, loading } from "./parts.js";
+import { alertLine, command, empty, loading } from "./parts.js";
+import { main } from "./shell.js";
 import { text } from "./texts.js";
 
+export const DAY_SECONDS = 86400;
 const ROWS = 20;
-const STATES = ["overdue", "refused", "parked", "unreported", "lost", "failed", "retried", "expired", "discarded", "delivered", "acknowledged"];
-const PERIODS = [["600", "minutes"], ["3600", "hour"], ["21600", "sixHours"], ["86400", "day"]];
+const STATES = [
+  "overdue",
+  "refused",
+  "parked",
+  "unreported",
+  "lost",
+  "failed",
+  "retried",
+  "expired",
+  "discarded",
+  "delivered",
+  "acknowledged",
+];
+const PERIODS = [
+  ["600", "minutes"],
+  ["3600", "hour"],
+  ["21600", "sixHours"],
+  ["86400", "day"],
+];
+const DEFAULTS = { since: "600" };
 
-export const messagesAt = (wanted) => `/exploitation/messages?${new URLSearchParams(wanted)}`;
+const state = {
+  criteria: {},
+  found: null,
+  problem: "",
+  unfolded: null, // the message whose trace is shown
+  rowCount: ROWS,
+};
 
-export function show(main) {
-  let asked = Object.fromEntries(new URLSearchParams(location.search));
-  let found = null, problem = "", open = null, rows = ROWS;
+export const messagesAt = (criteria) => `/exploitation/messages?${new URLSearchParams(criteria)}`;
+export const openSearch = (criteria) => location.assign(messagesAt(criteria));
 
-  async function search(wanted) {
-    asked = wanted;
-    const given = Object.fromEntries(Object.entries(wanted).filter(([, value]) => value));
-    history.replaceState(null, "", messagesAt(given));
-    for (const each of main.querySelectorAll("[name]")) each.value = wanted[each.name] ?? (each.name === "since" ? PERIODS[0][0] : "");
-    const until = given.until ? { until: new Date(given.until) / 1000 + 60 } : {}; // to the end of that minute
-    const answer = await get(`/api/operations?${new URLSearchParams({ ...given, ...until })}`).catch((error) => error);
-    await learnNames(answer.messages?.flatMap((each) => [each.sender, each.client, each.recipient]) ?? []);
-    if (asked !== wanted) return;
-    [found, problem, rows] = answer instanceof Error ? [null, answer.message, ROWS] : [answer, "", ROWS];
-    open = wanted.to && found?.messages.length === 1 ? found.messages[0] : null; // the one case that waits for a client
-    draw();
-  }
-  function submit(event) {
-    event.preventDefault();
-    search(Object.fromEntries([...new FormData(event.target)].map(([name, value]) => [name, value.trim()])));
-  }
-  const field = (name, label, type = "text") => html`<label>${text(label)}<br><input name=${name} type=${type}></label>`;
-  const choice = (name, label, options) => html`<label>${text(label)}<br><select name=${name}>${options.map(([value, word]) => html`<option value=${value}>${text(word)}</option>`)}</select></label>`;
-  const row = (message) => html`<tr>
-      <td>${exact(message.stages[0]?.at)}</td>
-      <td><button class="plain" aria-expanded=${open === message} @click=${() => { open = open === message ? null : message; draw(); }}>${short(message.sender ?? message.client ?? "?")} → ${short(message.recipient ?? "?")}</button></td>
-      <td>${message.use_case} ${exerciseMark(message)}</td><td class=${message.outcome}>${sign(message.outcome)} ${text(message.outcome)}${message.unreported ? html`<br><b class="bad">${text("unreported")}</b>` : ""}</td></tr>
-    ${open === message ? html`<tr><td colspan="4"><p class="code">${message.distribution_id}</p><p class="quiet">${said(message.state)}</p>
-        ${message.case_id ? html`<p>${text("case")} <a class="code" href=${messagesAt({ id: message.case_id })}>${message.case_id}</a></p>` : ""}
-        ${message.cause ? html`<p class="bad cause">${causeOf(message.cause)}</p>` : ""}
-        ${message.unreported ? html`<p class="bad">${said(message.unreported)}</p>` : ""}
-        ${message.stages.map((stage) => html`<p>${exact(stage.at)} ${said(stage.what)} ${said(stage.detail)} <span class="quiet code">${stage.queue ?? ""} ${stage.replica ?? ""}</span></p>`)}
-        ${message.command ? command(message.command) : ""}
-      </td></tr>` : ""}`;
-
-  function draw() {
-    render(html`<div id="search" class="stack"><h1>${text("operations")}</h1>
-      <form class="box stack" role="search" @submit=${submit}>
-        <div class="criteria">${field("id", "clientOrId", "search")}${choice("state", "state", [["", "all"], ...STATES.map((state) => [state, state])])}
-          ${choice("since", "period", PERIODS)}<button class="main">${text("find")}</button></div>
-        <details ?open=${asked.from || asked.to || asked.model || asked.until}><summary>${text("moreFilters")}</summary>
-          <div class="criteria">${field("from", "sender")}${field("to", "recipient")}${field("model", "model")}${field("until", "until", "datetime-local")}</div></details>
-      </form>
-      ${problem ? html`<p class="note warn" role="alert">${problem}</p>` : ""}
-      ${found?.notes.map((note) => html`<p class="note warn">${said(note)}</p>`) ?? ""}
-      ${found || problem ? "" : loading()}${found?.messages.length === 0 ? empty(text("noMatch"), text("widen")) : ""}
-      ${found?.messages.length ? html`<div class="box"><h2>${counted(found.messages.length, "caseMessages")}</h2><table><tr><th>${text("time")}</th><th>${text("sender")} → ${text("recipient")}</th><th>${text("model")}</th><th>${text("state")}</th></tr>
-        ${found.messages.slice(0, rows).map(row)}</table></div>` : ""}
-      ${found?.messages.length > rows ? html`<button @click=${() => { rows += ROWS; draw(); }}>${text("more")} (${found.messages.length - rows})</button>` : ""}</div>`, main);
-  }
-  draw();
-  search(asked);
+export function show() {
+  state.criteria = Object.fromEntries(new URLSearchParams(location.search));
+  drawWith(() => render(page(state), main));
+  redraw();
+  search(state.criteria);
   addEventListener("keydown", (event) => {
     if (event.key === "/" && !event.target.closest("input, select")) {
       event.preventDefault();
@@ -72,3 +55,144 @@ export function show(main) {
     }
   });
 }
+
+// ---- requests ----
+
+function submit(event) {
+  event.preventDefault();
+  const fields = [...new FormData(event.target)].map(([name, value]) => [name, value.trim()]);
+  search(Object.fromEntries(fields));
+}
+
+async function search(criteria) {
+  state.criteria = criteria;
+  const given = Object.fromEntries(Object.entries(criteria).filter(([, value]) => value));
+  history.replaceState(null, "", messagesAt(given));
+  for (const field of main.querySelectorAll("[name]")) {
+    field.value = criteria[field.name] ?? DEFAULTS[field.name] ?? "";
+  }
+
+  const { found, problem } = await find(given);
+  if (state.criteria !== criteria) {
+    return;
+  }
+  const isOnlyOneWaiting = criteria.to && found?.messages.length === 1;
+  const unfolded = isOnlyOneWaiting ? found.messages[0] : null;
+  update(state, { found, problem, unfolded, rowCount: ROWS });
+}
+
+async function find(criteria) {
+  const query = new URLSearchParams(criteria);
+  if (criteria.until) {
+    query.set("until", new Date(criteria.until) / 1000 + 60); // to the end of that minute
+  }
+  try {
+    const found = await get(`/api/operations?${query}`);
+    await learnNames(found.messages.flatMap((each) => [each.sender, each.client, each.recipient]));
+    return { found, problem: "" };
+  } catch (error) {
+    return { found: null, problem: error.message };
+  }
+}
+
+// ---- views ----
+
+const page = ({ criteria, found, problem }) =>
+  html`<div id="search" class="stack">
+    <h1>${text("operations")}</h1>
+    ${searchForm(criteria)} ${alertLine(problem, "note warn")}
+    ${found?.notes.map((note) => html`<p class="note warn">${said(note)}</p>`)}
+    ${found ? results(found.messages) : ""} ${found || problem ? "" : loading()}
+  </div>`;
+
+const searchForm = ({ from, to, model, until }) =>
+  html`<form class="box stack" role="search" @submit=${submit}>
+    <div class="criteria">
+      ${input("id", "clientOrId", "search")}
+      ${choice("state", "state", [["", "all"], ...STATES.map((name) => [name, name])])}
+      ${choice("since", "period", PERIODS)} <button class="main">${text("find")}</button>
+    </div>
+    <details ?open=${from || to || model || until}>
+      <summary>${text("moreFilters")}</summary>
+      <div class="criteria">
+        ${input("from", "sender")} ${input("to", "recipient")} ${input("model", "model")}
+        ${input("until", "until", "datetime-local")}
+      </div>
+    </details>
+  </form>`;
+
+const input = (name, label, type = "text") =>
+  html`<label>${text(label)}<br /><input name=${name} type=${type} /></label>`;
+
+const choice = (name, label, options) =>
+  html`<label>
+    ${text(label)}<br />
+    <select name=${name}>
+      ${options.map(([value, word]) => html`<option value=${value}>${text(word)}</option>`)}
+    </select>
+  </label>`;
+
+function results(messages) {
+  if (!messages.length) {
+    return empty(text("noMatch"), text("widen"));
+  }
+  const further = messages.length - state.rowCount;
+  const showMore = () => update(state, { rowCount: state.rowCount + ROWS });
+  return html`
+    <div class="box">
+      <h2>${counted(messages.length, "caseMessages")}</h2>
+      <table>
+        <tr>
+          <th>${text("time")}</th>
+          <th>${text("sender")} → ${text("recipient")}</th>
+          <th>${text("model")}</th>
+          <th>${text("state")}</th>
+        </tr>
+        ${messages.slice(0, state.rowCount).map(row)}
+      </table>
+    </div>
+    ${further > 0 ? html`<button @click=${showMore}>${text("more")} (${further})</button>` : ""}
+  `;
+}
+
+function row(message) {
+  const { sender, client, recipient, outcome } = message;
+  const isUnfolded = state.unfolded === message;
+  const toggle = () => update(state, { unfolded: isUnfolded ? null : message });
+  return html`
+    <tr>
+      <td>${exact(message.stages[0]?.at)}</td>
+      <td>
+        <button class="plain" aria-expanded=${isUnfolded} @click=${toggle}>
+          ${short(sender ?? client ?? "?")} → ${short(recipient ?? "?")}
+        </button>
+      </td>
+      <td>${message.use_case} ${exerciseMark(message)}</td>
+      <td class=${outcome}>
+        ${sign(outcome)} ${text(outcome)}
+        ${message.unreported ? html`<br /><b class="bad">${text("unreported")}</b>` : ""}
+      </td>
+    </tr>
+    ${isUnfolded ? trace(message) : ""}
+  `;
+}
+
+const trace = (message) =>
+  html`<tr>
+    <td colspan="4">
+      <p class="code">${message.distribution_id}</p>
+      <p class="quiet">${said(message.state)}</p>
+      ${message.case_id ? caseLink(message.case_id) : ""}
+      ${message.cause ? html`<p class="bad cause">${causeOf(message.cause)}</p>` : ""}
+      ${message.unreported ? html`<p class="bad">${said(message.unreported)}</p>` : ""}
+      ${message.stages.map(stage)} ${message.command ? command(message.command) : ""}
+    </td>
+  </tr>`;
+
+const caseLink = (id) =>
+  html`<p>${text("case")} <a class="code" href=${messagesAt({ id })}>${id}</a></p>`;
+
+const stage = ({ at, what, detail, queue, replica }) =>
+  html`<p>
+    ${exact(at)} ${said(what)} ${said(detail)} <span class="quiet code">${queue} ${replica}</span>
+  </p>`;

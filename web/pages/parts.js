@@ -6,25 +6,61 @@ import { text } from "./texts.js";
 const COPIED_MS = 1500;
 
 /** Returns what stands where there is nothing to show: why, what to do, and the buttons for it. */
-export const empty = (title, advice, actions = "") => html`<div class="empty stack">
-    <h2>${title}</h2><p class="quiet">${advice}</p><div class="row">${actions}</div></div>`;
+export const empty = (title, advice, actions = "") =>
+  html`<div class="empty stack">
+    <h2>${title}</h2>
+    <p class="quiet">${advice}</p>
+    <div class="row">${actions}</div>
+  </div>`;
 
 export const loading = () => html`<p class="loading quiet" role="status">${text("loading")}</p>`;
 
-export const failed = (why) => html`<div role="alert">
-    ${empty(why, text("failedAdvice"), html`<button @click=${() => location.reload()}>${text("retry")}</button>`)}</div>`;
+export function failed(why) {
+  const retry = html`<button @click=${() => location.reload()}>${text("retry")}</button>`;
+  return html`<div role="alert">${empty(why, text("failedAdvice"), retry)}</div>`;
+}
+
+/** Draws what went wrong, and nothing for "". */
+export const alertLine = (problem, look = "bad") =>
+  problem ? html`<p class=${look} role="alert">${problem}</p>` : "";
+
+export const plainButton = (words, click) =>
+  html`<button class="plain" @click=${click}>${words}</button>`;
+
+export const options = (names, chosen) =>
+  names.map((name) => html`<option ?selected=${name === chosen}>${name}</option>`);
+
+/** Returns a link's handler that calls `follow`, unless the person asks for a new tab. */
+export const inThisTab = (follow) => (event) => {
+  if (!event.ctrlKey && !event.metaKey) {
+    event.preventDefault();
+    follow();
+  }
+};
 
 export function copyButton(words, label = text("copy")) {
   const copy = async ({ target }) => {
     try {
       await navigator.clipboard.writeText(words);
       target.textContent = text("copied");
-    } catch { // browsers have no clipboard for a page without TLS
+    } catch {
+      // browsers have no clipboard for a page without TLS
       prompt(label, words);
     }
-    setTimeout(() => { target.textContent = label; }, COPIED_MS);
+    setTimeout(() => {
+      target.textContent = label;
+    }, COPIED_MS);
   };
-  return html`<button class="plain" aria-live="polite" .textContent=${label} @click=${copy}></button>`;
+  return html`<button
+    class="plain"
+    aria-live="polite"
+    .textContent=${label}
+    @click=${copy}
+  ></button>`;
 }
 
-export const command = (lines) => html`<div class="command"><pre>${lines}</pre>${copyButton(lines)}</div>`;
+export const command = (lines) =>
+  html`<div class="command">
+    <pre>${lines}</pre>
+    ${copyButton(lines)}
+  </div>`;

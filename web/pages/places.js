@@ -1,4 +1,5 @@
-// Where a fault's path stands in a text: "$.content[0].jsonContent" in JSON, "/edxlDistribution/content[1]" in XML.
+// Where a fault's path stands in a text: "$.content[0].jsonContent" in JSON,
+// "/edxlDistribution/content[1]" in XML.
 
 /** {from, to} of the value at a path, or of the nearest one above it. */
 export function place(written, path) {
@@ -6,68 +7,150 @@ export function place(written, path) {
   return found ?? { from: 0, to: Math.min(1, written.length) };
 }
 
-const steps = (path) => [...path.matchAll(/([^.[\]/$]+)|\[(\d+)\]/g)].map((each) => (each[2] === undefined ? each[1] : Number(each[2])));
+const steps = (path) =>
+  [...path.matchAll(/([^.[\]/$]+)|\[(\d+)\]/g)].map((each) =>
+    each[2] === undefined ? each[1] : Number(each[2]),
+  );
 
 function inJson(written, path) {
-  const wanted = steps(path);
-  let at = 0, best = null;
-  const blanks = () => { while (/\s/.test(written[at] ?? "")) at++; };
-  const word = () => {
-    const from = at++;
-    while (at < written.length && written[at] !== '"') at += written[at] === "\\" ? 2 : 1;
-    at++;
-    return written.slice(from, at);
-  };
-  // Reads one value; `depth` steps of the path lead here, -1 when others do.
-  function value(depth) {
-    blanks();
-    const from = at, opening = written[at];
-    if (opening === "{" || opening === "[") {
-      at++;
-      for (let index = 0; at < written.length; index++) {
-        blanks();
-        if (written[at] === "}" || written[at] === "]") { at++; break; }
-        let name = index, start = at;
-        if (opening === "{") {
-          if (written[at] !== '"') return;
-          try { name = JSON.parse(word()); } catch { return; }
-          blanks();
-          if (written[at++] !== ":") return;
-        }
-        const inside = depth >= 0 && wanted[depth] === name ? depth + 1 : -1;
-        value(inside);
-        if (inside >= 0 && (!best || inside > best.depth)) best = { depth: inside, from: start, to: at };
-        blanks();
-        if (written[at] === ",") at++;
-        else if (!"}]".includes(written[at] ?? "x")) return;
-      }
-    } else if (opening === '"') word();
-    else while (at < written.length && !/[\s,}\]]/.test(written[at])) at++;
-    if (!depth && !best) best = { depth: 0, from, to: Math.min(at, from + 1) };
+  const scanner = new JsonScanner(written, steps(path));
+  scanner.readValue(0);
+  return scanner.best;
+}
+
+/** Reads JSON as far as it is well-formed, and keeps the place that is `best` for a path. */
+class JsonScanner {
+  best = null;
+  #at = 0;
+  #text;
+  #wanted;
+
+  constructor(text, wanted) {
+    this.#text = text;
+    this.#wanted = wanted;
   }
-  value(0);
+
+  /** `depth` steps of the path lead to this value. It is -1 if other steps do. */
+  readValue(depth) {
+    const opening = this.#peek();
+    const from = this.#at;
+    if (opening === "{" || opening === "[") {
+      this.#at++;
+      if (!this.#readMembers(depth, opening === "{")) {
+        return;
+      }
+    } else if (opening === '"') {
+      this.#readString();
+    } else {
+      this.#skip(/[^\s,}\]]/);
+    }
+    if (depth === 0) {
+      this.best ??= { depth, from, to: Math.min(this.#at, from + 1) };
+    }
+  }
+
+  /** Reads to the end of an object or a list. Returns false at a fault of syntax. */
+  #readMembers(depth, hasNames) {
+    for (let index = 0; this.#at < this.#text.length; index++) {
+      if (this.#isAtClosing()) {
+        this.#at++;
+        break;
+      }
+      const from = this.#at;
+      const name = hasNames ? this.#readName() : index;
+      if (name === null) {
+        return false;
+      }
+      const inner = depth >= 0 && this.#wanted[depth] === name ? depth + 1 : -1;
+      this.readValue(inner);
+      if (inner > (this.best?.depth ?? -1)) {
+        this.best = { depth: inner, from, to: this.#at };
+      }
+      if (this.#peek() === ",") {
+        this.#at++;
+      } else if (!this.#isAtClosing()) {
+        return false;
+      }
+    }
+    return true;
+  }
+
+  /** Reads a name and its colon. Returns null at a fault of syntax. */
+  #readName() {
+    if (this.#peek() !== '"') {
+      return null;
+    }
+    try {
+      const name = JSON.parse(this.#readString());
+      const separator = this.#peek();
+      this.#at++;
+      return separator === ":" ? name : null;
+    } catch {
+      return null;
+    }
+  }
+
+  #readString() {
+    const from = this.#at++;
+    while (this.#at < this.#text.length && this.#text[this.#at] !== '"') {
+      this.#at += this.#text[this.#at] === "\\" ? 2 : 1;
+    }
+    this.#at++;
+    return this.#text.slice(from, this.#at);
+  }
+
+  #isAtClosing() {
+    return ["}", "]"].includes(this.#peek());
+  }
+
+  /** Skips blanks, and returns the next character. */
+  #peek() {
+    this.#skip(/\s/);
+    return this.#text[this.#at];
+  }
+
+  #skip(pattern) {
+    while (pattern.test(this.#text.charAt(this.#at))) {
+      this.#at++;
+    }
+  }
+}
+
+const XML_TAG = /<!--[\s\S]*?-->|<[!?][^>]*>|<(\/?)(?:[\w.-]+:)?([\w.-]+)[^>]*?(\/?)>/g;
+
+function inXml(written, path) {
+  const wanted = steps(path);
+  const open = [{ matched: 0, counts: {} }];
+  let best = null;
+  for (const tag of written.matchAll(XML_TAG)) {
+    const [whole, isClosing, name, isEmpty] = tag;
+    if (isClosing && open.length > 1) {
+      open.pop();
+    }
+    if (isClosing || !name) {
+      continue;
+    }
+    const parent = open.at(-1);
+    parent.counts[name] = (parent.counts[name] ?? 0) + 1;
+    const matched = stepsMatched(wanted, parent, name);
+    if (matched > (best?.matched ?? 0)) {
+      best = { matched, from: tag.index, to: tag.index + whole.length };
+    }
+    if (!isEmpty) {
+      open.push({ matched, counts: {} });
+    }
+  }
   return best;
 }
 
-function inXml(written, path) {
-  const wanted = steps(path), open = [{ matched: 0, counts: {} }];
-  let best = null;
-  for (const tag of written.matchAll(/<!--[\s\S]*?-->|<[!?][^>]*>|<(\/?)(?:[\w.-]+:)?([\w.-]+)[^>]*?(\/?)>/g)) {
-    if (!tag[2]) continue;
-    if (tag[1]) {
-      if (open.length > 1) open.pop();
-      continue;
-    }
-    const above = open.at(-1), name = tag[2];
-    const number = (above.counts[name] = (above.counts[name] ?? 0) + 1);
-    let matched = -1;
-    if (above.matched >= 0 && wanted[above.matched] === name) {
-      const next = wanted[above.matched + 1];
-      if (typeof next !== "number") matched = above.matched + 1;
-      else if (next === number) matched = above.matched + 2;
-    }
-    if (matched > (best?.matched ?? 0)) best = { matched, from: tag.index, to: tag.index + tag[0].length };
-    if (!tag[3]) open.push({ matched, counts: {} });
+/** Returns how many steps of the path lead to a parent's latest child, or -1 if others do. */
+function stepsMatched(wanted, { matched, counts }, name) {
+  if (wanted[matched] !== name) {
+    return -1;
   }
-  return best;
+  const next = wanted[matched + 1];
+  if (typeof next !== "number") {
+    return matched + 1;
+  }
+  return next === counts[name] ? matched + 2 : -1;
 }

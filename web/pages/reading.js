@@ -1,65 +1,123 @@
 // A message's content as labels and values, with its faults where they are.
 
 import { html } from "/vendor/lit-html.js";
-import { label, model } from "./model.js";
+import { DATE_TIME } from "./form/dates.js";
+import { CONTENT_PATH, contentOf, label, messageIn, model, rootsBeside } from "./model.js";
 import { age, exact } from "./names.js";
 import { text } from "./texts.js";
 
-const HEADER = new Set(["messageId", "sender", "sentAt", "kind", "status", "recipient"]);
+const NO_MODEL = { schema: {}, resolve: (node) => node };
 const models = new Map();
-const DATE_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d$/;
 
 /** Returns the value of the field `name` as a person reads it. */
 function word(given, name) {
-  if (typeof given === "boolean") return text(given ? "yes" : "no");
-  if (DATE_TIME.test(given) && !Number.isNaN(Date.parse(given))) return exact(given);
+  if (typeof given === "boolean") {
+    return text(given ? "yes" : "no");
+  }
+  if (DATE_TIME.test(given) && !Number.isNaN(Date.parse(given))) {
+    return exact(given);
+  }
   return name === "age" ? age(String(given)) : String(given);
+}
+
+/** Returns a model, or null while it is loading. */
+function loadedModel(pack, root, redraw) {
+  const key = `${pack} ${root}`;
+  if (!models.has(key)) {
+    models.set(key, null);
+    model(pack, root).then((found) => {
+      models.set(key, found ?? NO_MODEL);
+      redraw();
+    });
+  }
+  return models.get(key);
 }
 
 /** `redraw` is called when a model has come that was not there yet. */
 export function reading(pack, content, verdict, redraw) {
-  let message = null;
-  try {
-    message = JSON.parse(content.texts.json).content[0].jsonContent.embeddedJsonContent.message;
-  } catch { /* its faults say what is wrong */ }
-  const faults = [...verdict.errors, ...verdict.warnings];
-  const roots = message && typeof message === "object" ? Object.keys(message).filter((name) => !HEADER.has(name)) : [];
-  const shown = roots.map((root) => {
-    const key = `${pack} ${root}`;
-    if (!models.has(key)) {
-      models.set(key, null);
-      model(pack, root).then((found) => { models.set(key, found ?? { schema: {}, resolve: (node) => node }); redraw(); });
+  const message = contentOf(messageIn(content));
+  const faults = new Set([...verdict.errors, ...verdict.warnings]); // those not yet drawn
+  const roots = message instanceof Object ? rootsBeside(message) : [];
+  const useCases = roots.map((root) => {
+    const known = loadedModel(pack, root, redraw);
+    if (!known) {
+      return html`<p>${text("loading")}</p>`;
     }
-    const known = models.get(key);
-    return known ? value(message[root], known.schema, known, `$.content[0].jsonContent.embeddedJsonContent.message.${root}`, faults) : html`<p>${text("loading")}</p>`;
+    const context = { resolve: known.resolve, faults };
+    return value(context, message[root], known.schema, `${CONTENT_PATH}.${root}`);
   });
-  const elsewhere = verdict.errors.filter((fault) => faults.includes(fault));
-  return html`${elsewhere.map((fault) => html`<p class="fault"><span class="code">${fault.path}</span> ${fault.message}</p>`)}${shown}`;
+  const elsewhere = verdict.errors.filter((fault) => faults.has(fault));
+  return html`${elsewhere.map(faultWithPath)}${useCases}`;
 }
 
-/** Tells the faults that stand here, and takes them out of `faults`. */
-function told(faults, isHere) {
-  const found = faults.filter((fault) => isHere(fault.path));
-  for (const fault of found) faults.splice(faults.indexOf(fault), 1);
+const faultWithPath = ({ path, message }) =>
+  html`<p class="fault"><span class="code">${path}</span> ${message}</p>`;
+
+/** Draws the faults that stand here, and takes them out of `faults`. */
+function takeFaults({ faults }, isHere) {
+  const found = [...faults].filter((fault) => isHere(fault.path));
+  for (const fault of found) {
+    faults.delete(fault);
+  }
   return found.map((fault) => html`<div class="fault">${fault.message}</div>`);
 }
 
-function value(given, schema, known, path, faults) {
-  const node = known.resolve(schema ?? {});
-  if (Array.isArray(given)) return given.map((item, index) => value(item, node.items, known, `${path}[${index}]`, faults));
-  if (given === null || typeof given !== "object") return html`${String(given)}`;
-  const plain = [], deep = [];
-  const missing = faults.map((fault) => /^(.*)[.](\w+)$/.exec(fault.path)).filter((found) => found?.[1] === path).map((found) => found[2]);
-  for (const name of new Set([...Object.keys(given), ...missing])) {
-    const inner = name in given ? given[name] : "", here = `${path}.${name}`;
-    const target = node.properties?.[name] ?? {}, title = label(known.resolve(target), name, known.resolve);
-    const wrong = told(faults, (at) => at === here), within = (at) => at.startsWith(`${here}.`) || at.startsWith(`${here}[`);
-    const items = Array.isArray(inner) ? inner : [inner];
-    if (items.some((item) => item && typeof item === "object")) {
-      if (items.every((item) => typeof item?.label === "string")) {
-        plain.push([title, items.map((item) => html`<div>${item.label} <span class="quiet code">${item.code}</span></div>`), wrong, told(faults, within)]);
-      } else deep.push(html`<section><h3>${title}</h3>${wrong}${value(inner, target, known, here, faults)}</section>`);
-    } else plain.push([title, Array.isArray(inner) ? inner.join(" · ") : wrong.length ? String(inner) : word(inner, name), wrong, told(faults, within)]);
+function value(context, given, schema, path) {
+  const node = context.resolve(schema ?? {});
+  if (Array.isArray(given)) {
+    return given.map((item, index) => value(context, item, node.items, `${path}[${index}]`));
   }
-  return html`${plain.length ? html`<dl>${plain.map(([title, ...shown]) => html`<dt>${title}</dt><dd>${shown}</dd>`)}</dl>` : ""}${deep}`;
+  if (!(given instanceof Object)) {
+    return String(given);
+  }
+  const names = new Set([...Object.keys(given), ...faultyNames(context, path)]);
+  const fields = [...names].map((name) => field(context, { given, node, path }, name));
+  const rows = fields.flatMap((each) => each.row ?? []);
+  const sections = fields.flatMap((each) => each.section ?? []);
+  return html`${rows.length ? html`<dl>${rows}</dl>` : ""}${sections}`;
 }
+
+/** Returns the names of a group's fields that have a fault, so that a missing one is shown too. */
+const faultyNames = ({ faults }, path) =>
+  [...faults]
+    .map((fault) => /^(.*)[.](\w+)$/.exec(fault.path))
+    .filter((found) => found?.[1] === path)
+    .map((found) => found[2]);
+
+/** Draws a group's field as a `row`, or as a `section` if it has fields of its own. */
+function field(context, owner, name) {
+  const given = name in owner.given ? owner.given[name] : "";
+  const path = `${owner.path}.${name}`;
+  const node = owner.node.properties?.[name] ?? {};
+  const title = label(context.resolve(node), name, context.resolve);
+  const faults = takeFaults(context, (at) => at === path);
+
+  const items = [given].flat();
+  const hasGroups = items.some((item) => item instanceof Object);
+  if (hasGroups && !items.every((item) => typeof item?.label === "string")) {
+    return { section: section(title, [faults, value(context, given, node, path)]) };
+  }
+  const shown = hasGroups ? items.map(coded) : plainText(given, name, faults.length > 0);
+  const isWithin = (at) => at.startsWith(`${path}.`) || at.startsWith(`${path}[`);
+  return { row: row(title, [shown, faults, takeFaults(context, isWithin)]) };
+}
+
+function plainText(given, name, isWrong) {
+  if (Array.isArray(given)) {
+    return given.join(" · ");
+  }
+  return isWrong ? String(given) : word(given, name);
+}
+
+const coded = (item) => html`<div>${item.label} <span class="quiet code">${item.code}</span></div>`;
+
+const row = (title, content) => html`
+  <dt>${title}</dt>
+  <dd>${content}</dd>
+`;
+
+const section = (title, content) =>
+  html`<section>
+    <h3>${title}</h3>
+    ${content}
+  </section>`;

@@ -2,69 +2,189 @@
 
 import { html, render } from "/vendor/lit-html.js";
 import { get, post } from "./api.js";
+import { drawWith, redraw, update } from "./drawing.js";
 import { command, empty } from "./parts.js";
+import { of } from "./shell.js";
 import { say, text, told } from "./texts.js";
 
 const BEHAVIOURS = {
-  answers: [["Il répond", "It answers"], ["Il acquitte, accepte vos demandes, puis envoie ses véhicules et leurs statuts.", "It acknowledges, accepts your requests, then sends its vehicles and their statuses."]],
-  refuses: [["Il refuse", "It refuses"], ["Son acquittement dit « refusé ». Votre opérateur le voit-il ?", "Its acknowledgement says “refused”. Does your dispatcher see it?"]],
-  silent: [["Il se tait", "It stays silent"], ["Il lit et n'acquitte rien. Pour un dossier, le hub vous avertit à l'échéance.", "It reads and acknowledges nothing. For a case, the hub tells you when the time is over."]],
-  twice: [["Il envoie tout deux fois", "It sends everything twice"], ["Le même distributionID, la seconde fois marqué doublon possible.", "The same distributionID, marked as a possible duplicate the second time."]],
+  answers: [
+    ["Il répond", "It answers"],
+    [
+      "Il acquitte, accepte vos demandes, puis envoie ses véhicules et leurs statuts.",
+      "It acknowledges, accepts your requests, then sends its vehicles and their statuses.",
+    ],
+  ],
+  refuses: [
+    ["Il refuse", "It refuses"],
+    [
+      "Son acquittement dit « refusé ». Votre opérateur le voit-il ?",
+      "Its acknowledgement says “refused”. Does your dispatcher see it?",
+    ],
+  ],
+  silent: [
+    ["Il se tait", "It stays silent"],
+    [
+      "Il lit et n'acquitte rien. Pour un dossier, le hub vous avertit à l'échéance.",
+      "It reads and acknowledges nothing. For a case, the hub tells you when the time is over.",
+    ],
+  ],
+  twice: [
+    ["Il envoie tout deux fois", "It sends everything twice"],
+    [
+      "Le même distributionID, la seconde fois marqué doublon possible.",
+      "The same distributionID, marked as a possible duplicate the second time.",
+    ],
+  ],
 };
 
-export async function show(main, { client, of }) {
-  const address = `/api/c/${encodeURIComponent(client.name)}/robot`;
-  let [state, groups] = await Promise.all([get(address), get("/api/stories")]);
-  let sent = null, wrong = "", from = state.robots[0]?.id;
-  const cases = new Map(); // by robot and group: its next story continues the case
+const WORDS = {
+  none: say("Pas de robot sur ce vhost", "No robot on this vhost"),
+  noneAdvice: say(
+    "L'équipe du hub peut en nommer un dans ihm.robots.",
+    "The hub's team can name one in ihm.robots.",
+  ),
+  writeToIt: say(
+    "Écrivez-lui comme à un autre centre :",
+    "Write to it as to another control room:",
+  ),
+  away: say("Le robot n'est pas connecté :", "The robot is not connected:"),
+  token: say(
+    "TOKEN est ce qui suit # dans votre invitation.",
+    "TOKEN is what follows # in your invitation.",
+  ),
+};
 
-  const attempt = async (work) => {
-    try {
-      wrong = "";
-      await work();
-    } catch (error) {
-      wrong = error.message;
-    }
-    draw();
-  };
-  const behave = (behaviour) => attempt(async () => { state = await post(address, JSON.stringify({ behaviour })); });
-  const send = (group, story) => attempt(async () => {
-    const key = `${from} ${group.name}`, continued = story === group.stories[0] ? "" : cases.get(key) ?? "";
-    sent = { ...(await post(`${address}/send`, JSON.stringify({ story: story.name, from, case: continued }))), story };
-    cases.set(key, sent.case);
-  });
+const state = {
+  client: null,
+  robots: [],
+  behaviour: "",
+  storyGroups: [],
+  from: "", // the id of the robot that sends
+  caseIds: new Map(), // by robot and group: the group's next story continues the case
+  sent: null,
+  problem: "",
+};
 
-  function draw() {
-    const robot = state.robots.find((each) => each.id === from);
-    const back = html`<a href=${of(client.name)}>← ${text("exchanges")}</a>`;
-    if (!robot) {
-      const advice = say("L'équipe du hub peut en nommer un dans ihm.robots.", "The hub's team can name one in ihm.robots.");
-      return render(empty(say("Pas de robot sur ce vhost", "No robot on this vhost"), advice, back), main);
-    }
-    const cards = (group) => group.stories.filter((story) => robot.stories.includes(story.name));
-    render(html`<div class="stack robot">${back}
-        <h1>${say("Un partenaire qui répond", "A partner that answers")}</h1>
-        <p class="quiet">${say("Écrivez-lui comme à un autre centre :", "Write to it as to another control room:")}
-          ${state.robots.map((each, at) => html`${at ? " · " : ""}<code>${each.id}</code> (${each.is_health ? "SAMU" : "SDIS"})`)}</p>
-        ${robot.trouble ? html`<p class="note warn">${say("Le robot n'est pas connecté :", "The robot is not connected:")} ${robot.trouble}</p>` : ""}
-        <fieldset class="box cards"><legend>${say("Quand vous lui écrivez", "When you write to it")}</legend>
-          ${Object.entries(BEHAVIOURS).map(([name, [title, what]]) => html`<label class="choice">
-            <input type="radio" name="behaviour" .checked=${state.behaviour === name} @change=${() => behave(name)}>
-            <span>${say(...title)} <span class="hint">${say(...what)}</span></span></label>`)}
-        </fieldset>
-        <div class="row"><h2>${say("Faites-vous envoyer un message", "One click, and it sends you")}</h2>
-          ${state.robots.length > 1 ? html`<select aria-label=${say("Quel robot", "Which robot")} @change=${(event) => { from = event.target.value; draw(); }}>
-            ${state.robots.map((each) => html`<option value=${each.id}>${each.id}</option>`)}</select>` : ""}</div>
-        ${groups.filter((group) => cards(group).length).map((group) => html`<section><h3>${told(group.title)}</h3><div class="cards">
-          ${cards(group).map((story) => html`<button @click=${() => send(group, story)}><b>${told(story.title)}</b><span class="hint">${story.model} · ${told(story.what)}</span></button>`)}
-        </div></section>`)}
-        <details class="box stack"><summary>${say("Depuis un script", "From a script")}</summary>
-        <p>${say("TOKEN est ce qui suit # dans votre invitation.", "TOKEN is what follows # in your invitation.")}</p>
-        ${[["/send", `{"story": "${robot.stories[0]}"}`], ["", '{"behaviour": "silent"}']].map(([path, body]) =>
-          command(`curl -H "Authorization: Bearer $TOKEN" -d '${body}' ${location.origin}/api/c/${client.name}/robot${path}`))}</details>
-        <div class="outcome" role="status">${wrong ? html`<p class="note bad">${wrong}</p>` : sent ? html`<p class="note good">✓ ${say("Envoyé :", "Sent:")}
-          <a href=${of(client.name, `m/${encodeURIComponent(sent.id)}`)}>${told(sent.story.title)}</a></p>` : ""}</div>
-      </div>`, main);
+export async function show(main, { client }) {
+  state.client = client;
+  drawWith(() => render(page(state), main));
+  const [{ robots, behaviour }, storyGroups] = await Promise.all([get(api()), get("/api/stories")]);
+  update(state, { robots, behaviour, storyGroups, from: robots[0]?.id });
+}
+
+// ---- requests ----
+
+const api = () => `/api${of(state.client.name, "robot")}`;
+
+async function attempt(request) {
+  state.problem = "";
+  try {
+    await request;
+  } catch (error) {
+    state.problem = error.message;
   }
-  draw();
+  redraw();
+}
+
+async function setBehaviour(wanted) {
+  const { robots, behaviour } = await post(api(), JSON.stringify({ behaviour: wanted }));
+  Object.assign(state, { robots, behaviour });
+}
+
+async function sendStory(group, story) {
+  const key = `${state.from} ${group.name}`;
+  const caseId = story === group.stories[0] ? "" : state.caseIds.get(key);
+  const order = { story: story.name, from: state.from, case: caseId ?? "" };
+  const sent = await post(`${api()}/send`, JSON.stringify(order));
+  state.sent = { id: sent.id, story };
+  state.caseIds.set(key, sent.case);
+}
+
+// ---- views ----
+
+function page({ client, robots, from, storyGroups }) {
+  const robot = robots.find((each) => each.id === from);
+  const back = html`<a href=${of(client.name)}>← ${text("exchanges")}</a>`;
+  if (!robot) {
+    return empty(WORDS.none, WORDS.noneAdvice, back);
+  }
+  return html`<div class="stack robot">
+    ${back}
+    <h1>${say("Un partenaire qui répond", "A partner that answers")}</h1>
+    <p class="quiet">${WORDS.writeToIt} ${robots.map(robotName)}</p>
+    ${robot.trouble ? html`<p class="note warn">${WORDS.away} ${robot.trouble}</p>` : ""}
+    <fieldset class="box cards">
+      <legend>${say("Quand vous lui écrivez", "When you write to it")}</legend>
+      ${Object.entries(BEHAVIOURS).map(behaviourOption)}
+    </fieldset>
+    <div class="row">
+      <h2>${say("Faites-vous envoyer un message", "One click, and it sends you")}</h2>
+      ${robots.length > 1 ? robotChoice(robots) : ""}
+    </div>
+    ${storyGroups.map((group) => storyGroup(group, robot))} ${scriptHelp(robot)}
+    <div class="outcome" role="status">${outcome(state)}</div>
+  </div>`;
+}
+
+const robotName = ({ id, is_health }, index) =>
+  html`${index ? " · " : ""}<code>${id}</code> (${is_health ? "SAMU" : "SDIS"})`;
+
+const behaviourOption = ([name, [title, what]]) =>
+  html`<label class="choice">
+    <input
+      type="radio"
+      name="behaviour"
+      .checked=${state.behaviour === name}
+      @change=${() => attempt(setBehaviour(name))}
+    />
+    <span>${say(...title)} <span class="hint">${say(...what)}</span></span>
+  </label>`;
+
+const robotChoice = (robots) =>
+  html`<select
+    aria-label=${say("Quel robot", "Which robot")}
+    @change=${(event) => update(state, { from: event.target.value })}
+  >
+    ${robots.map(({ id }) => html`<option value=${id}>${id}</option>`)}
+  </select>`;
+
+function storyGroup(group, robot) {
+  const stories = group.stories.filter((story) => robot.stories.includes(story.name));
+  if (!stories.length) {
+    return "";
+  }
+  return html`<section>
+    <h3>${told(group.title)}</h3>
+    <div class="cards">${stories.map((story) => storyCard(group, story))}</div>
+  </section>`;
+}
+
+const storyCard = (group, story) =>
+  html`<button @click=${() => attempt(sendStory(group, story))}>
+    <b>${told(story.title)}</b> <span class="hint">${story.model} · ${told(story.what)}</span>
+  </button>`;
+
+function scriptHelp(robot) {
+  const address = `${location.origin}/api/c/${state.client.name}/robot`;
+  const curl = (body, url) => command(`curl -H "Authorization: Bearer $TOKEN" -d '${body}' ${url}`);
+  return html`<details class="box stack">
+    <summary>${say("Depuis un script", "From a script")}</summary>
+    <p>${WORDS.token}</p>
+    ${curl(`{"story": "${robot.stories[0]}"}`, `${address}/send`)}
+    ${curl('{"behaviour": "silent"}', address)}
+  </details>`;
+}
+
+function outcome({ client, problem, sent }) {
+  if (problem) {
+    return html`<p class="note bad">${problem}</p>`;
+  }
+  if (!sent) {
+    return "";
+  }
+  return html`<p class="note good">
+    ✓ ${say("Envoyé :", "Sent:")}
+    <a href=${of(client.name, `m/${encodeURIComponent(sent.id)}`)}>${told(sent.story.title)}</a>
+  </p>`;
 }

@@ -28,7 +28,11 @@ async function work(connection) {
   });
   for (;;) {
     const body = Buffer.from(BODY.replaceAll("NUMBER", number));
-    channel.publish("hubsante", KEY, body, { contentType: "application/json", persistent: true, messageId: `${number}` });
+    channel.publish("hubsante", KEY, body, {
+      contentType: "application/json",
+      persistent: true,
+      messageId: `${number}`,
+    });
     await channel.waitForConfirms();
     console.log("confirmed", number++);
     await sleep(200);

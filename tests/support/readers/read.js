@@ -2,12 +2,14 @@
 const [, , url, queue, count] = process.argv;
 
 (async () => {
-  const connection = await require('amqplib').connect(url);
+  const connection = await require("amqplib").connect(url);
   const channel = await connection.createChannel();
   let left = Number(count);
   const print = (message) => {
     console.log(message.properties.headers.traceparent, message.content.toString());
-    if (--left === 0) connection.close();
+    if (--left === 0) {
+      connection.close();
+    }
   };
   await channel.consume(queue, print, { noAck: true });
 })();

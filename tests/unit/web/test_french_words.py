@@ -5,7 +5,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[3]
 FRENCH_FILES = (
-    *("docs/fr/*", "docs/start/premiers-pas.md", "web/pages/*.js", "web/sandbox/specs/pages/*.js"),
+    *("docs/fr/*", "docs/start/premiers-pas.md", "web/pages/**/*.js", "web/sandbox/**/*.js"),
     *("web/sandbox/**/*.py", "web/sandbox/**/*.html", "demo/*.py", "examples/[Cc]lient.*"),
 )
 SYNONYMS = re.compile(r"\b(?:boîte|salle|répartiteur|essai|[Ee]xpéditeur)s?\b(?!-)")

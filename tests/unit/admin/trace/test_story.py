@@ -481,7 +481,7 @@ def test_trace_shows_an_undelivered_overdue_notice_without_hiding_a_later_acknow
 def test_each_reason_for_an_undelivered_report_has_an_english_and_a_french_text() -> None:
     french = (Path(__file__).parents[4] / "web" / "pages" / "hub.js").read_text()
     assert [
-        why for why in UndeliverableReason if f"[/^{UNDELIVERABLE_TEXTS[why]}$/, " not in french
+        why for why in UndeliverableReason if f"/^{UNDELIVERABLE_TEXTS[why]}$/," not in french
     ] == []
 
 

@@ -107,7 +107,8 @@ def test_the_overview_shows_a_broken_link_unless_its_partner_is_already_listed()
 @pytest.mark.parametrize("kind", [*PartKind, causes.BROKER, causes.ALARM, causes.MANAGEMENT])
 def test_each_kind_of_health_component_has_a_french_and_an_english_text(kind: str) -> None:
     texts = r",\s+".join(['"([^"]+)"', '"[^"]*"'] * 2)
-    found = re.search(rf'^  "{kind}": \[{texts}\]', (PAGES / "health.js").read_text(), re.MULTILINE)
+    source = re.sub(r'" \+\s+"', "", (PAGES / "health.js").read_text())  # joins long texts
+    found = re.search(rf'^  "{kind}": \[\s*{texts},?\s*\]', source, re.MULTILINE)
     assert found and found[1] != found[2], "add it to KINDS in web/pages/health.js"
 
 

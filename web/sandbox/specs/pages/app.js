@@ -1,20 +1,57 @@
-// The specifications within the pages' frame: their links, the search, and the module of the page that the address names.
+// The specifications within the pages' frame: their links, the search, and the module of the page
+// that the address names.
 
 import { html, render } from "./vendor/lit-html.js";
-import { failed, loading } from "./pages/parts.js";
+import { failed, loading, options } from "./pages/parts.js";
 import { main, openShell, referenceLinks, side, SPECIFICATIONS as PAGES } from "./pages/shell.js";
-import { place, to } from "./data.js";
+import { inPack, packNames, place, to } from "./data.js";
 import { missing } from "./missing.js";
 import { search } from "./search.js";
 import { say } from "./words.js";
 
+const addressIn = (here, pack) => to(inPack(here, pack), here.page, ...here.rest);
+
 function tools(here) {
+  function choosePack(event) {
+    location.hash = addressIn(here, event.target.value);
+  }
   return html`
     ${referenceLinks(PAGES.includes(here.page) ? here.page : "models", (page) => to(here, page))}
     <search></search>
-    <select aria-label=${say("pack")} @change=${(event) => { location.hash = to({ ...here, pack: here.all.find((each) => each.name === event.target.value) }, here.page, ...here.rest); }}>
-      ${here.all.map((each) => html`<option ?selected=${each === here.pack}>${each.name}</option>`)}
-    </select>`;
+    <select aria-label=${say("pack")} @change=${choosePack}>
+      ${options(packNames(here), here.pack.name)}
+    </select>
+  `;
+}
+
+function showMissingPack(here) {
+  main.className = "page";
+  main.dataset.page = "";
+  render(
+    missing(here.wanted, packNames(here), (name) => addressIn(here, name)),
+    main,
+  );
+}
+
+function moduleOf(page) {
+  if (PAGES.includes(page)) {
+    return page;
+  }
+  return page ? "model" : "models";
+}
+
+async function showPage(here) {
+  const name = moduleOf(here.page);
+  const { show } = await import(`./${name}.js`);
+  if (main.dataset.page !== name) {
+    // Each page keeps what it drew; another one begins empty.
+    render(loading(), main);
+    main.dataset.page = name;
+    main.scrollTop = 0;
+  }
+  const title = PAGES.includes(here.page) ? say(here.page) : here.page;
+  document.title = [here.rest[0], title, "hubex"].filter(Boolean).join(" · ");
+  await show(main, here);
 }
 
 async function draw() {
@@ -23,21 +60,10 @@ async function draw() {
     render(tools(here), side);
     search(side.querySelector("search"), here);
     if (here.wanted && here.wanted !== here.pack.name) {
-      const address = (name) => to({ ...here, pack: here.all.find((each) => each.name === name) }, here.page, ...here.rest);
-      main.className = "page";
-      main.dataset.page = "";
-      return render(missing(here.wanted, here.all.map((each) => each.name), address), main);
+      showMissingPack(here);
+    } else {
+      await showPage(here);
     }
-    const name = PAGES.includes(here.page) ? here.page : here.page ? "model" : "models";
-    const page = await import(`./${name}.js`);
-    if (main.dataset.page !== name) {
-      // Each page keeps what it drew; another one begins empty.
-      render(loading(), main);
-      main.dataset.page = name;
-      main.scrollTop = 0;
-    }
-    document.title = [here.rest[0] ?? "", PAGES.includes(here.page) ? say(here.page) : here.page, "hubex"].filter(Boolean).join(" · ");
-    await page.show(main, here);
   } catch (error) {
     console.warn(error);
     main.dataset.page = "";
@@ -45,6 +71,7 @@ async function draw() {
   }
 }
 
-await openShell("reference", "", "exported" in document.body.dataset).catch(console.warn); // they need no guest
+// they need no guest
+await openShell("reference", "", "exported" in document.body.dataset).catch(console.warn);
 addEventListener("hashchange", draw);
 draw();

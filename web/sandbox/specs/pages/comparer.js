@@ -1,43 +1,108 @@
 // What changes from one pack to another, and whom it breaks: #/comparer/v2/v3
 
 import { html, render } from "./vendor/lit-html.js";
-import { load, to } from "./data.js";
+import { inPack, load, packNames, pathsDownTo, to } from "./data.js";
 import { missing } from "./missing.js";
+import { options } from "./pages/parts.js";
 import { label, say } from "./words.js";
 
-const SIDES = ["both", "senders", "recipients", "nobody"], MOST = 300;
-const side = (change) => SIDES[(change.breaks_senders ? 0 : 2) + (change.breaks_recipients ? 0 : 1)];
+const SIDES = ["both", "senders", "recipients", "nobody"];
+const MOST = 300;
+const side = (change) =>
+  SIDES[(change.breaks_senders ? 0 : 2) + (change.breaks_recipients ? 0 : 1)];
 
 export async function show(main, here) {
-  const names = here.all.map((each) => each.name);
+  const names = packNames(here);
   const [old = names.at(-2) ?? names[0], now = names.at(-1)] = here.rest;
   main.className = "page stack";
-  if (!names.includes(old)) return render(missing(old, names, (name) => to(here, "comparer", name, now)), main);
-  if (!names.includes(now)) return render(missing(now, names, (name) => to(here, "comparer", old, name)), main);
+  if (!names.includes(old)) {
+    return render(
+      missing(old, names, (name) => to(here, "comparer", name, now)),
+      main,
+    );
+  }
+  if (!names.includes(now)) {
+    return render(
+      missing(now, names, (name) => to(here, "comparer", old, name)),
+      main,
+    );
+  }
   const changes = old === now ? [] : await load(`data/${old}-${now}.json`);
-  const choose = (name, other, go) => html`<label>${say(name)} <select @change=${(event) => { location.hash = go(event.target.value); }}>${names.map((each) => html`<option ?selected=${each === other}>${each}</option>`)}</select></label>`;
-  // A field is shown in the pack that has it.
-  const there = here.all.find((each) => each.name === now), before = here.all.find((each) => each.name === old);
-  const packOf = (change) => (change.what.endsWith("removed") && change.what !== "codes_removed" ? before : there);
-  const fields = { [old]: await load(`data/${old}/models.json`), [now]: await load(`data/${now}/models.json`) };
-  const labels = (change) => {
-    const all = fields[packOf(change).name][change.model] ?? fields[old][change.model] ?? [], steps = change.field.split(".");
-    const above = steps.map((_, at) => all.find((field) => (field.path ?? "") === steps.slice(0, at + 1).join(".")));
-    return above.filter(Boolean).map(label).join(" › ");
+  const fields = {
+    [old]: await load(`data/${old}/models.json`),
+    [now]: await load(`data/${now}/models.json`),
   };
-  const link = (change) => to({ ...here, pack: packOf(change) }, change.model, ...(change.field ? [change.field] : []));
-  const named = (change) => {
-    const name = html`<b>${change.model}</b> ${labels(change)} <code>${change.field}</code>`;
-    return change.what === "namespace" ? name : html`<a href=${link(change)}>${name}</a>`;
-  };
-  const found = SIDES.map((name) => [name, changes.filter((change) => side(change) === name)]).filter(([, all]) => all.length);
+  render(page({ here, old, now, fields }, changes), main);
+}
 
-  render(html`
+// ---- views ----
+
+function page(comparison, changes) {
+  const { here, old, now } = comparison;
+  const groupOf = (name) => ({ name, changes: changes.filter((change) => side(change) === name) });
+  const groups = SIDES.map(groupOf).filter((group) => group.changes.length);
+  return html`
     <h1>${say("choosePacks")}</h1>
-    <div class="row">${choose("from", old, (name) => to(here, "comparer", name, now))}${choose("to", now, (name) => to(here, "comparer", old, name))}</div>
-    ${changes.length ? html`<ul class="row counts">${found.map(([name, all]) => html`<li><button class="plain ${name}" @click=${() => main.querySelector(`#${name}`).scrollIntoView()}>${say(name)} : <b>${all.length}</b></button></li>`)}</ul>
-      <ul class="quiet"><li>${say("senders")} : ${say("sendersWhat")}</li><li>${say("recipients")} : ${say("recipientsWhat")}</li></ul>` : html`<p>${say("equal")}</p>`}
-    ${found.map(([name, all]) => html`<section><h2 id=${name} class=${name}>${say(name)} (${all.length})</h2>
-      <ul class="changes">${all.slice(0, MOST).map((change) => html`<li>${named(change)} <span>${label(change)}</span></li>`)}</ul>
-      ${all.length > MOST ? html`<p class="quiet">… ${all.length - MOST}</p>` : ""}</section>`)}`, main);
+    <div class="row">
+      ${packChoice(here, "from", old, (name) => [name, now])}
+      ${packChoice(here, "to", now, (name) => [old, name])}
+    </div>
+    ${changes.length ? counts(groups) : html`<p>${say("equal")}</p>`}
+    ${groups.map((group) => section(comparison, group))}
+  `;
+}
+
+function packChoice(here, title, chosen, pairWith) {
+  function choose(event) {
+    location.hash = to(here, "comparer", ...pairWith(event.target.value));
+  }
+  return html`<label>
+    ${say(title)}
+    <select @change=${choose}>
+      ${options(packNames(here), chosen)}
+    </select>
+  </label>`;
+}
+
+const counts = (groups) => html`
+  <ul class="row counts">
+    ${groups.map(countButton)}
+  </ul>
+  <ul class="quiet">
+    <li>${say("senders")} : ${say("sendersWhat")}</li>
+    <li>${say("recipients")} : ${say("recipientsWhat")}</li>
+  </ul>
+`;
+
+const countButton = ({ name, changes }) =>
+  html`<li>
+    <button class="plain ${name}" @click=${() => document.getElementById(name).scrollIntoView()}>
+      ${say(name)} : <b>${changes.length}</b>
+    </button>
+  </li>`;
+
+function section(comparison, { name, changes }) {
+  const line = (change) =>
+    html`<li>${changedField(comparison, change)} <span>${label(change)}</span></li>`;
+  return html`<section>
+    <h2 id=${name} class=${name}>${say(name)} (${changes.length})</h2>
+    <ul class="changes">
+      ${changes.slice(0, MOST).map(line)}
+    </ul>
+    ${changes.length > MOST ? html`<p class="quiet">… ${changes.length - MOST}</p>` : ""}
+  </section>`;
+}
+
+/** Draws a field's name, as a link into the pack that has it. */
+function changedField({ here, old, now, fields }, { what, model, field }) {
+  const pack = what.endsWith("removed") && what !== "codes_removed" ? old : now;
+  const known = fields[pack][model] ?? fields[old][model] ?? [];
+  const way = pathsDownTo(field).map((path) => known.find((each) => (each.path ?? "") === path));
+  const labels = way.filter(Boolean).map(label).join(" › ");
+  const name = html`<b>${model}</b> ${labels} <code>${field}</code>`;
+  if (what === "namespace") {
+    return name;
+  }
+  const parts = field ? [model, field] : [model];
+  return html`<a href=${to(inPack(here, pack), ...parts)}>${name}</a>`;
 }

@@ -5,15 +5,26 @@ import { plain } from "./pages/ranking.js";
 import { say } from "./words.js";
 
 const MOST = 3;
-const pairs = (name) => new Set([...plain(name)].map((letter, at, all) => letter + (all[at + 1] ?? "")));
+const pairs = (name) =>
+  new Set([...plain(name)].map((letter, at, all) => letter + (all[at + 1] ?? "")));
 
 /** The names that share most pairs of letters with the wanted one, for their length. */
 function nearest(wanted, names) {
   const own = pairs(wanted);
-  const likeness = (name) => { const all = pairs(name); return [...all].filter((pair) => own.has(pair)).length / (own.size + all.size); };
-  return names.map((name) => [likeness(name), name]).sort(([one], [other]) => other - one).slice(0, MOST).map(([, name]) => name);
+  const likeness = (name) => {
+    const all = pairs(name);
+    return [...all].filter((pair) => own.has(pair)).length / (own.size + all.size);
+  };
+  return names
+    .map((name) => [likeness(name), name])
+    .sort(([one], [other]) => other - one)
+    .slice(0, MOST)
+    .map(([, name]) => name);
 }
 
 /** `address` gives each name's. */
-export const missing = (wanted, names, address) => html`<p role="alert">${say("missing")} ${say("near")}
-  ${nearest(wanted, names).map((name, at) => html`${at ? ", " : ""}<a href=${address(name)}>${name}</a>`)}</p>`;
+export function missing(wanted, names, address) {
+  const link = (name, index) => html`${index ? ", " : ""}<a href=${address(name)}>${name}</a>`;
+  const links = nearest(wanted, names).map(link);
+  return html`<p role="alert">${say("missing")} ${say("near")} ${links}</p>`;
+}

@@ -1,95 +1,249 @@
-// One model: its fields as a tree, and all of the chosen one beside it, or beneath its row where the page is narrow.
+// One model: its fields as a tree, and all of the chosen one beside it, or beneath its row where
+// the page is narrow.
 
 import { html, nothing, render } from "./vendor/lit-html.js";
-import { load, to } from "./data.js";
+import { load, pathsDownTo, to } from "./data.js";
 import { details } from "./field.js";
 import { missing } from "./missing.js";
+import { options, plainButton } from "./pages/parts.js";
 import { printed } from "./print.js";
 import { label, say } from "./words.js";
 
 const SMALL = 60; // a model with fewer fields is shown open
 const narrow = matchMedia("(max-width: 900px)");
 
-let shown = { key: "", open: new Set(), required: false, earlier: null };
-let redraw = () => {};
-narrow.addEventListener("change", () => { if (document.querySelector("main .tree")) redraw(); }); // not over another page
+/** The reader's choices, which stay from one field of a model to the next. */
+const state = {
+  key: "", // the pack and the model that they are about
+  open: new Set(),
+  isRequiredOnly: false,
+  earlier: null, // the name of the pack whose differences are marked
+  page: null, // what was drawn last
+};
 
-const above = (path) => path.split(".").slice(0, -1).map((_, at, steps) => steps.slice(0, at + 1).join("."));
+narrow.addEventListener("change", () => {
+  if (document.querySelector("main .tree")) {
+    draw();
+  }
+});
+
+const above = (path) => pathsDownTo(path).slice(0, -1);
 const isRequired = (field) => !field.times.startsWith("0");
 
 export async function show(main, here) {
   const model = here.pack.models.find((each) => each.name === here.page || each.root === here.page);
   main.className = model ? "specs" : "page";
-  if (!model) return render(missing(here.page, here.pack.models.map((each) => each.name), (name) => to(here, name)), main);
-  const data = `data/${here.pack.name}`, all = (await load(`${data}/models.json`))[model.name];
-  const fields = all.filter((field) => field.path), by = new Map(fields.map((field) => [field.path, field]));
-  const parents = new Set(fields.flatMap((field) => above(field.path)));
-  const chosen = by.get(here.rest[0]);
-  const key = `${here.pack.name} ${model.name}`;
-  if (shown.key !== key) {
-    const before = here.all.slice(0, here.all.indexOf(here.pack)).filter((each) => each.models.some((other) => other.root === model.root));
-    shown = { ...shown, key, open: new Set(fields.length < SMALL ? parents : []), earlier: before.at(-1)?.name ?? null, before };
+  if (!model) {
+    const names = here.pack.models.map((each) => each.name);
+    return render(
+      missing(here.page, names, (name) => to(here, name)),
+      main,
+    );
   }
-  if (chosen) above(chosen.path).forEach((path) => shown.open.add(path));
+  const page = { main, here, model, ...(await loadFields(here, model)) };
+  adaptChoices(page);
+  Object.assign(page, await loadChanges(page));
+  page.pane = page.chosen && (await details(page, state.earlier));
+  state.page = page;
 
-  const changes = shown.earlier ? (await load(`data/${shown.earlier}-${here.pack.name}.json`)).filter((each) => each.model === model.name) : [];
-  const differing = new Set(changes.map((each) => each.field));
-  const inside = new Set([...differing].flatMap(above)); // a folded group shows that something in it differs
-  const pane = chosen ? await details(here, model, chosen, by, changes.filter((each) => each.field === chosen.path), shown.earlier) : null;
-
-  const isSeen = (field) => above(field.path).every((path) => (shown.required ? isRequired(by.get(path)) : shown.open.has(path))) && (!shown.required || isRequired(field));
-  const toggle = (path) => { if (!shown.open.delete(path)) shown.open.add(path); draw(); };
-  const type = (field) => (field.count ? `${say("listOf")} ${field.count}` : field.kind === "group" ? "" : say(field.kind));
-
-  const row = (field) => {
-    const isGroup = parents.has(field.path), isOpen = shown.required || shown.open.has(field.path);
-    const marked = differing.has(field.path) || (isGroup && !isOpen && inside.has(field.path));
-    return html`<li class="row-${Math.min(7, field.path.split(".").length)}">
-      ${isGroup ? html`<button class="plain" tabindex="-1" aria-label="${say(isOpen ? "close" : "open")} ${label(field)}" aria-expanded=${isOpen} @click=${() => toggle(field.path)}>${isOpen ? "▾" : "▸"}</button>` : ""}
-      <a href=${to(here, model.name, field.path)} data-path=${field.path} aria-current=${field === chosen ? "true" : nothing}>${label(field)} <code>${field.path.split(".").at(-1)}</code></a>
-      <span>${field.times}</span><span>${type(field)}</span>${marked ? html`<i title="${say("differs")} ${shown.earlier}"></i>` : ""}
-    </li>${narrow.matches && field === chosen ? html`<li class="under">${pane}</li>` : ""}`;
-  };
-
-  function keys(event) {
-    const link = event.target.closest("a[data-path]");
-    if (!link) return;
-    const links = [...event.currentTarget.querySelectorAll("a[data-path]")], at = links.indexOf(link), path = link.dataset.path;
-    if (event.key === "ArrowDown") links[at + 1]?.focus();
-    else if (event.key === "ArrowUp") links[at - 1]?.focus();
-    else if (event.key === "ArrowRight" && parents.has(path) && !shown.open.has(path)) toggle(path);
-    else if (event.key === "ArrowLeft") {
-      if (parents.has(path) && shown.open.has(path)) toggle(path);
-      else links.find((each) => each.dataset.path === above(path).at(-1))?.focus();
-    } else return;
-    event.preventDefault();
-  }
-
-  function draw() {
-    const file = `${data}/${model.name}`;
-    render(html`
-      <section class="scrolled" aria-label=${model.name}>
-        <p><a href=${to(here, "")}>${say("back")}</a></p>
-        <h1>${model.name} ${label(model)} ${model.since === here.all[0].name ? "" : html`<span class="quiet">${say("since")} ${model.since}</span>`}</h1>
-        ${here.rest[0] && !chosen ? missing(here.rest[0], [...by.keys()], (path) => to(here, model.name, path)) : ""}
-        <div class="row choices">
-          <label><input type="checkbox" .checked=${shown.required} @change=${(event) => { shown.required = event.target.checked; draw(); }}> ${say("required")}</label>
-          <button class="plain" @click=${() => { shown.open = new Set(shown.open.size < parents.size ? parents : []); draw(); }}>${say(shown.open.size < parents.size ? "openAll" : "closeAll")}</button>
-          ${shown.before.length ? html`<label><i></i> ${say("marked")} <select @change=${(event) => { shown.earlier = event.target.value || null; show(main, here); }}>
-            <option value="">${say("none")}</option>${shown.before.map((each) => html`<option ?selected=${each.name === shown.earlier}>${each.name}</option>`)}</select></label>` : ""}
-        </div>
-        <ul class="tree" @keydown=${keys}>${fields.filter(isSeen).map(row)}</ul>
-        ${model.is_case ? html`<p class="row files">${say("download")}
-          <a download href="${file}.schema.json">${say("schema")}</a> <a download href="${file}.xsd">${say("xsd")}</a>
-          <a download href="${file}.csv">${say("table")}</a> <a download href="${data}/codes.csv">${say("codesTable")}</a>
-          <a download href="${file}.example.json">${say("sampleJson")}</a> <a download href="${file}.example.xml">${say("sampleXml")}</a>
-          <button @click=${() => print()}>${say("print")}</button></p>` : ""}
-      </section>
-      ${narrow.matches ? "" : html`<aside class="scrolled field-pane">${pane ?? html`<p class="quiet">${say("chooseField")}</p>`}</aside>`}`, main);
-  }
-  redraw = draw;
-  printed(() => ({ model, fields, pack: here.pack }));
-  const isNew = !main.querySelector(`a[data-path="${CSS.escape(chosen?.path ?? "")}"]`);
+  printed(() => ({ model, fields: page.fields, pack: here.pack }));
+  const isNewlyShown = page.chosen && !linkTo(page.chosen.path);
   draw();
-  if (chosen && isNew) main.querySelector('.tree a[aria-current="true"]')?.scrollIntoView({ block: "center" });
+  if (isNewlyShown) {
+    linkTo(page.chosen.path)?.scrollIntoView({ block: "center" });
+  }
 }
+
+// ---- requests ----
+
+async function loadFields(here, model) {
+  const models = await load(`data/${here.pack.name}/models.json`);
+  const fields = models[model.name].filter((field) => field.path);
+  const byPath = new Map(fields.map((field) => [field.path, field]));
+  const groups = new Set(fields.flatMap((field) => above(field.path)));
+  return { fields, byPath, groups, chosen: byPath.get(here.rest[0]) };
+}
+
+async function loadChanges({ here, model }) {
+  const all = state.earlier ? await load(`data/${state.earlier}-${here.pack.name}.json`) : [];
+  const changes = all.filter((each) => each.model === model.name);
+  const differing = new Set(changes.map((each) => each.field));
+  return { changes, differing, differingGroups: new Set([...differing].flatMap(above)) };
+}
+
+// ---- the reader's choices ----
+
+const earlierPacks = ({ here, model }) =>
+  here.all
+    .slice(0, here.all.indexOf(here.pack))
+    .filter((pack) => pack.models.some((other) => other.root === model.root))
+    .map((pack) => pack.name);
+
+/** Begins afresh for another model, and opens the way to the chosen field. */
+function adaptChoices(page) {
+  const key = `${page.here.pack.name} ${page.model.name}`;
+  if (state.key !== key) {
+    state.key = key;
+    state.open = new Set(page.fields.length < SMALL ? page.groups : []);
+    state.earlier = earlierPacks(page).at(-1) ?? null;
+  }
+  if (page.chosen) {
+    above(page.chosen.path).forEach((path) => state.open.add(path));
+  }
+}
+
+function isSeen({ path }) {
+  if (state.isRequiredOnly) {
+    return pathsDownTo(path).every((each) => isRequired(state.page.byPath.get(each)));
+  }
+  return above(path).every((each) => state.open.has(each));
+}
+
+const areAllOpen = () => state.open.size >= state.page.groups.size;
+
+function toggle(path) {
+  if (!state.open.delete(path)) {
+    state.open.add(path);
+  }
+  draw();
+}
+
+function toggleAll() {
+  state.open = new Set(areAllOpen() ? [] : state.page.groups);
+  draw();
+}
+
+function chooseRequiredOnly(event) {
+  state.isRequiredOnly = event.target.checked;
+  draw();
+}
+
+function chooseEarlier(event) {
+  state.earlier = event.target.value || null;
+  show(state.page.main, state.page.here);
+}
+
+const linkTo = (path = "") => document.querySelector(`main a[data-path="${CSS.escape(path)}"]`);
+
+function onKey(event) {
+  const link = event.target.closest("a[data-path]");
+  if (!link) {
+    return;
+  }
+  const { path } = link.dataset;
+  const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+  const toggleKey = state.open.has(path) ? "ArrowLeft" : "ArrowRight";
+  if (step) {
+    const links = [...event.currentTarget.querySelectorAll("a[data-path]")];
+    links[links.indexOf(link) + step]?.focus();
+  } else if (event.key === toggleKey && state.page.groups.has(path)) {
+    toggle(path);
+  } else if (event.key === "ArrowLeft") {
+    linkTo(above(path).at(-1))?.focus();
+  } else {
+    return;
+  }
+  event.preventDefault();
+}
+
+// ---- views ----
+
+const draw = () => render(modelPage(state.page), state.page.main);
+
+function modelPage({ here, model, fields, byPath, chosen, pane }) {
+  const [wanted] = here.rest;
+  const since = html`<span class="quiet">${say("since")} ${model.since}</span>`;
+  return html`
+    <section class="scrolled" aria-label=${model.name}>
+      <p><a href=${to(here, "")}>${say("back")}</a></p>
+      <h1>${model.name} ${label(model)} ${model.since === here.all[0].name ? "" : since}</h1>
+      ${wanted && !chosen ? missing(wanted, [...byPath.keys()], addressOf) : ""} ${choices()}
+      <ul class="tree" @keydown=${onKey}>
+        ${fields.filter(isSeen).map(row)}
+      </ul>
+      ${model.is_case ? downloads(`data/${here.pack.name}`, model.name) : ""}
+    </section>
+    ${narrow.matches ? "" : sidePane(pane)}
+  `;
+}
+
+const addressOf = (path) => to(state.page.here, state.page.model.name, path);
+
+const sidePane = (pane) =>
+  html`<aside class="scrolled field-pane">
+    ${pane ?? html`<p class="quiet">${say("chooseField")}</p>`}
+  </aside>`;
+
+function choices() {
+  const packs = earlierPacks(state.page);
+  return html`<div class="row choices">
+    <label>
+      <input type="checkbox" .checked=${state.isRequiredOnly} @change=${chooseRequiredOnly} />
+      ${say("required")}
+    </label>
+    ${plainButton(say(areAllOpen() ? "closeAll" : "openAll"), toggleAll)}
+    ${packs.length ? earlierChoice(packs) : ""}
+  </div>`;
+}
+
+const earlierChoice = (packs) =>
+  html`<label>
+    <i></i> ${say("marked")}
+    <select @change=${chooseEarlier}>
+      <option value="">${say("none")}</option>
+      ${options(packs, state.earlier)}
+    </select>
+  </label>`;
+
+function row(field) {
+  const { groups, differing, differingGroups, chosen, pane } = state.page;
+  const { path } = field;
+  const steps = path.split(".");
+  const isOpen = state.isRequiredOnly || state.open.has(path);
+  const hidesDifference = groups.has(path) && !isOpen && differingGroups.has(path);
+  const isMarked = differing.has(path) || hidesDifference;
+  return html`
+    <li class="row-${Math.min(7, steps.length)}">
+      ${groups.has(path) ? foldButton(field, isOpen) : ""}
+      <a
+        href=${addressOf(path)}
+        data-path=${path}
+        aria-current=${field === chosen ? "true" : nothing}
+      >
+        ${label(field)} <code>${steps.at(-1)}</code>
+      </a>
+      <span>${field.times}</span><span>${typeOf(field)}</span>
+      ${isMarked ? html`<i title="${say("differs")} ${state.earlier}"></i>` : ""}
+    </li>
+    ${narrow.matches && field === chosen ? html`<li class="under">${pane}</li>` : ""}
+  `;
+}
+
+function typeOf({ count, kind }) {
+  if (count) {
+    return `${say("listOf")} ${count}`;
+  }
+  return kind === "group" ? "" : say(kind);
+}
+
+const foldButton = (field, isOpen) =>
+  html`<button
+    class="plain"
+    tabindex="-1"
+    aria-label="${say(isOpen ? "close" : "open")} ${label(field)}"
+    aria-expanded=${isOpen}
+    @click=${() => toggle(field.path)}
+  >
+    ${isOpen ? "▾" : "▸"}
+  </button>`;
+
+const downloads = (folder, name) =>
+  html`<p class="row files">
+    ${say("download")} <a download href="${folder}/${name}.schema.json">${say("schema")}</a>
+    <a download href="${folder}/${name}.xsd">${say("xsd")}</a>
+    <a download href="${folder}/${name}.csv">${say("table")}</a>
+    <a download href="${folder}/codes.csv">${say("codesTable")}</a>
+    <a download href="${folder}/${name}.example.json">${say("sampleJson")}</a>
+    <a download href="${folder}/${name}.example.xml">${say("sampleXml")}</a>
+    <button @click=${() => print()}>${say("print")}</button>
+  </p>`;

@@ -17,10 +17,14 @@ export class Headings {
   /** Returns a case's heading as far as it is known. Asks for one case at a time. */
   of({ key, messages, lead, title }) {
     const versions = messages.filter((each) => SITUATION_MODELS.includes(each.use_case));
-    if (versions.length < 2) return title;
+    if (versions.length < 2) {
+      return title;
+    }
     const version = `${lead.id} ${Math.max(...versions.map((each) => each.changed))}`;
     const known = this.#known.get(key);
-    if (known?.version !== version && !this.#isAsking) this.#ask(key, version, lead);
+    if (known?.version !== version && !this.#isAsking) {
+      this.#ask(key, version, lead);
+    }
     return known?.title || title;
   }
 

@@ -1,0 +1,184 @@
+// What the page of exchanges asks of the server, and what it does with the answers.
+
+import { follow, get, post, Refused } from "../api.js";
+import { sentencesOf } from "../cause.js";
+import { redraw, update } from "../drawing.js";
+import { guided, rootIn } from "../model.js";
+import { learnNames } from "../names.js";
+import { of, showPlayer } from "../shell.js";
+import { text } from "../texts.js";
+import { Headings } from "./headings.js";
+import { addMessages, addressOf, casesUnder, chosenKey, keyOf, state } from "./state.js";
+
+let isLoadingOlder = false;
+let lastRequest = 0;
+let drawnRequest = 0;
+
+const api = (path) => `/api${of(state.client.name, path)}`;
+const partiesOf = (messages) => messages.flatMap(({ sender, recipient }) => [sender, recipient]);
+const getCase = ({ id, case_id }) =>
+  get(api(`cases/${encodeURIComponent(case_id)}?message=${encodeURIComponent(id)}`));
+
+export const headings = new Headings(getCase, () => redraw("list"));
+
+export async function loadModels() {
+  const packs = await get("/specs/data/packs.json").catch(() => []);
+  state.models = packs.flatMap((pack) => pack.models);
+}
+
+// ---- the list ----
+
+function take(messages) {
+  addMessages(messages);
+  arrange();
+  learnNames(partiesOf(messages)).then(() => redraw("list"));
+}
+
+/** Applies the filter and the search, and opens the newest case unless one is pinned. */
+export function arrange() {
+  state.shown = casesUnder(state.filter);
+  const [newest] = state.shown;
+  if (!state.isPinned && newest && newest.lead.id !== state.chosenId) {
+    state.chosenId = newest.lead.id;
+    loadChosen();
+  }
+  redraw("list");
+}
+
+export async function loadOlder() {
+  if (state.hasOldest || isLoadingOlder) {
+    return;
+  }
+  isLoadingOlder = true;
+  const known = [...state.messages.values()];
+  const oldest = known.reduce((earliest, { at }) => Math.min(earliest, at), Infinity);
+  const before = known.length ? `&before=${oldest}` : "";
+  try {
+    const found = await get(api(`messages?words=${before}`));
+    state.hasOldest = found.messages.length === 0;
+    state.lastChange ||= found.last;
+    take(found.messages);
+  } finally {
+    isLoadingOlder = false;
+  }
+}
+
+export async function search(words) {
+  state.words = words;
+  if (!words) {
+    state.matching = null;
+    return arrange();
+  }
+  const found = await get(api(`messages?words=${encodeURIComponent(words)}`));
+  if (words !== state.words) {
+    return;
+  } // typed on meanwhile
+  state.matching = new Set(found.messages.map((message) => message.id));
+  take(found.messages);
+}
+
+export function followChanges() {
+  const address = (seen) => api(`stream?after=${seen ?? state.lastChange}`);
+  follow(address, { messages: takeChanged, state: takeReader }, (isStreamLost) => {
+    if (isStreamLost !== state.isStreamLost) {
+      update(state, { isStreamLost }, "list");
+    }
+  });
+}
+
+function takeChanged(messages) {
+  const chosenBefore = state.chosenId;
+  take(messages);
+  const isOfOpenCase = (each) => each.about === state.chosenId || keyOf(each) === chosenKey();
+  if (state.chosenId === chosenBefore && messages.some(isOfOpenCase)) {
+    loadChosen();
+  }
+}
+
+function takeReader(reader) {
+  showPlayer(reader.player);
+  update(state, { reader }, "list");
+}
+
+// ---- the open case ----
+
+/** Opens a message, or for null goes back to the list, as a step of the browser's history. */
+export function goTo(id) {
+  history.pushState(null, "", id ? addressOf(id) : of(state.client.name));
+  choose(id);
+}
+
+export function choose(id) {
+  state.chosenId = id ?? state.shown[0]?.lead.id;
+  state.isPinned = Boolean(id);
+  state.hidesList = Boolean(id);
+  redraw("list");
+  loadChosen();
+}
+
+export async function loadChosen() {
+  const id = state.chosenId;
+  if (!id) {
+    return redraw("detail");
+  }
+  const request = ++lastRequest;
+  try {
+    const opened = await getOpened(id);
+    if (request < drawnRequest) {
+      return;
+    } // a later answer has overtaken this one
+    drawnRequest = request;
+    if (id !== state.chosenId) {
+      return;
+    }
+    update(state, { opened }, "detail");
+    await loadLabels(opened);
+  } catch (error) {
+    if (!(error instanceof Refused)) {
+      throw error;
+    }
+    if (id === state.chosenId) {
+      update(state, { opened: { id, refusal: error.message } }, "detail");
+    }
+  }
+}
+
+/** Returns the server's answer about a message, with that about its case as `whole`. */
+async function getOpened(id) {
+  const found = await get(api(`messages/${encodeURIComponent(id)}`));
+  const whole = found.message.case_id ? await getCase(found.message) : null;
+  await learnNames(partiesOf([found.message, ...found.answers, ...(whole?.messages ?? [])]));
+  return { ...found, id, whole, ackOutcome: "", models: {} };
+}
+
+/** Loads the models that label the fields of a cause or a conversion. They are large. */
+async function loadLabels({ cause, conversion, models }) {
+  const roots = sentencesOf(cause).map(({ path }) => /^(\w+)(?:\[\d+\])?\./.exec(path)?.[1]);
+  const root = roots.find(Boolean);
+  if (!root && !conversion) {
+    return;
+  }
+  if (root) {
+    models.cause = await guided(state.client.pack, root);
+  }
+  if (conversion) {
+    [models.sent, models.arrived] = await Promise.all([
+      modelFor(conversion.lost, conversion.sent),
+      modelFor(conversion.filled, conversion.arrived),
+    ]);
+  }
+  redraw("detail");
+}
+
+const modelFor = (paths, [content]) =>
+  paths.length && content ? guided(content.pack, rootIn(content)) : null;
+
+export async function acknowledge(opened, step) {
+  try {
+    await post(api(`messages/${encodeURIComponent(opened.message.id)}/ack?step=${step}`));
+    opened.ackOutcome = text("sentNow");
+  } catch (error) {
+    opened.ackOutcome = error.message;
+  }
+  redraw("detail");
+}

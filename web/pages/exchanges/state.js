@@ -1,0 +1,103 @@
+// What the page of exchanges knows, and how its messages make cases.
+
+import { troubleOf } from "../names.js";
+import { of } from "../shell.js";
+import { told } from "../texts.js";
+
+export const state = {
+  client: null,
+  models: [], // of all packs
+  messages: new Map(), // all that this page has heard of, by id
+  hasOldest: false,
+  lastChange: 0, // where the stream begins
+  cases: [], // newest first
+  shown: [], // the cases that pass the filter and the search
+  filter: "all",
+  words: "",
+  matching: null, // the ids that the search has found, or null without a search
+  chosenId: null,
+  isPinned: false, // until a message is chosen or touched, the newest case is open
+  hidesList: false, // a narrow window shows the list or the open case
+  opened: null, // the server's answers about the chosen message
+  tab: "reading", // stays from one message to the next
+  scrollsToId: "", // the message that was chosen in the timeline, until it is drawn
+  unfoldedCaseId: "", // the case whose earlier lines were asked for
+  reader: {}, // {player, reading, hub}: who reads the inboxes, and why the hub is not heard
+  isStreamLost: false,
+};
+
+export const isOwn = (message) => message.publisher === state.client.id;
+export const isReceived = (message) => message.recipient === state.client.id;
+export const isAnswer = (message) => ["Ack", "Error"].includes(message.kind);
+export const addressOf = (id) => of(state.client.name, `m/${encodeURIComponent(id)}`);
+
+/** Returns what the messages of one row share. A message in no case has its own row. */
+export const keyOf = (message) =>
+  message.case_id ? `case ${message.is_exercise} ${message.case_id}` : message.id;
+
+export function chosenKey() {
+  const chosen = state.messages.get(state.chosenId);
+  return chosen && keyOf(chosen);
+}
+
+/** Returns the name and the label of a message's model. */
+export function modelOf({ use_case }) {
+  const model = state.models.findLast(({ name }) => name === use_case);
+  return `${use_case || "Message"} ${told(model)}`;
+}
+
+const FILTERS = { all: () => true, received: isReceived, sentOnes: isOwn, wrong: troubleOf };
+
+/** Returns the cases that pass a filter and the search. */
+export function casesUnder(filter) {
+  const isFound = ({ id }) => !state.matching || state.matching.has(id);
+  return state.cases.filter(
+    ({ messages }) => messages.some(FILTERS[filter]) && messages.some(isFound),
+  );
+}
+
+/** Stores new or changed messages, and groups all into cases again. */
+export function addMessages(messages) {
+  for (const message of messages) {
+    state.messages.set(message.id, message);
+  }
+  const isListed = (message) => !(isAnswer(message) && state.messages.has(message.about));
+  const listed = [...state.messages.values()].filter(isListed);
+
+  const byKey = new Map();
+  for (const message of listed.sort((one, other) => one.at - other.at)) {
+    const key = keyOf(message);
+    if (!byKey.has(key)) {
+      byKey.set(key, []);
+    }
+    byKey.get(key).push(message);
+  }
+  state.cases = [...byKey]
+    .map(([key, all]) => ({ key, messages: all, at: all.at(-1).at, ...summarise(all) }))
+    .sort((one, other) => other.at - one.at);
+}
+
+/**
+ * Returns what stands for a case, from its messages, oldest first: its `title`, the message that it
+ * opens on (`lead`), and the one whose state it shows (`worst`). A message in trouble is both; an
+ * overdue one comes before a failed one.
+ */
+export function summarise(messages) {
+  const overdue = messages.findLast((each) => troubleOf(each) === "overdue");
+  const trouble = overdue ?? messages.findLast(troubleOf);
+  const unacknowledged = messages.findLast((each) => each.state !== "acknowledged");
+  return {
+    title: agreedTitle(messages),
+    lead: trouble ?? messages[0],
+    worst: trouble ?? unacknowledged ?? messages.at(-1),
+  };
+}
+
+/** Returns what the messages' titles have in common. It stands in where the state gives none. */
+function agreedTitle(messages) {
+  const titled = messages.filter((each) => each.title);
+  const sound = titled.filter((each) => troubleOf(each) !== "wrong");
+  const counting = sound.length ? sound : titled;
+  const [first = [], ...others] = counting.map((each) => each.title.split(", "));
+  return first.filter((part) => others.every((parts) => parts.includes(part))).join(", ");
+}

@@ -1,0 +1,58 @@
+// A line for each message of a case, with its contradictions.
+
+import { html, nothing } from "/vendor/lit-html.js";
+import { update } from "../drawing.js";
+import { badge, exact, hour, short } from "../names.js";
+import { inThisTab } from "../parts.js";
+import { text, told } from "../texts.js";
+import { goTo } from "./requests.js";
+import { addressOf, isOwn, modelOf, state } from "./state.js";
+
+const LINES_SHOWN = 60;
+
+export function timeline({ messages, sentences = {}, contradictions = [], is_cut }, chosen) {
+  const isUnfolded = state.unfoldedCaseId === chosen.case_id;
+  const folded = isUnfolded ? 0 : Math.max(0, messages.length - LINES_SHOWN);
+  const unfold = () => update(state, { unfoldedCaseId: chosen.case_id }, "detail");
+  const entries = messages.map((message) => ({
+    message,
+    sentence: told(sentences[message.id]) || modelOf(message),
+    isChosen: message.id === chosen.id,
+    faults: contradictions.filter((each) => each.message_id === message.id),
+  }));
+  const isShown = ({ isChosen, faults }, index) => index >= folded || isChosen || faults.length;
+  return html`<section class="box timeline" aria-label=${text("timeline")}>
+    ${folded ? html`<button class="plain" @click=${unfold}>${text("more")}</button>` : ""}
+    ${is_cut && !folded ? html`<p class="hint">${text("olderLeftOut")}</p>` : ""}
+    <ol>
+      ${entries.filter(isShown).map(line)}
+    </ol>
+  </section>`;
+}
+
+function line({ message, sentence, isChosen, faults }) {
+  const partner = isOwn(message)
+    ? `→ ${short(message.recipient) || "?"}`
+    : `← ${short(message.sender)}`;
+  function openMessage() {
+    state.scrollsToId = message.id;
+    goTo(message.id);
+  }
+  return html`<li aria-current=${isChosen ? "true" : nothing}>
+    <span class="hint" title=${exact(1000 * message.at)}>${hour(message.at, "medium")}</span>
+    <span class="hint">${partner}</span>
+    <a href=${addressOf(message.id)} title=${modelOf(message)} @click=${inThisTab(openMessage)}>
+      ${message.kind === "Cancel" ? cancellation(sentence) : sentence}
+    </a>
+    ${badge(message)} ${faults.map(contradiction)}
+  </li>`;
+}
+
+const cancellation = (sentence) =>
+  html`<b class="bad">${text("cancellation")}</b> <s>${sentence}</s>`;
+
+const contradiction = (fault) =>
+  html`<p class="warn contradiction">
+    <b>${text("contradiction")}</b> ${told(fault)}
+    <span class="code">${fault.path.replace(/^.*?\.message\./, "")}</span>
+  </p>`;

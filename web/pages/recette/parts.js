@@ -1,0 +1,35 @@
+// What both the list of cases and a run show.
+
+import { html } from "/vendor/lit-html.js";
+import { say } from "../texts.js";
+import { state } from "./state.js";
+
+export const VERDICTS = {
+  "conforme": { sign: "✓", colour: "good", english: "passed" },
+  "avec réserves": { sign: "≈", colour: "warn", english: "with reservations" },
+  "sans contrôle visuel": { sign: "◌", colour: "warn", english: "nobody has looked" },
+  "non conforme": { sign: "✕", colour: "bad", english: "failed" },
+  "incomplet": { sign: "○", colour: "quiet", english: "not finished" },
+};
+
+export function verdict(name) {
+  const { sign, colour, english } = VERDICTS[name];
+  return html`<span class=${colour}>${sign} ${say(name, english)}</span>`;
+}
+
+/** Says on which of these vhosts the broker has no connection of the client. */
+export function absence(vhosts) {
+  const missing = vhosts.filter((vhost) => state.connected && !(vhost in state.connected));
+  if (!missing.length) {
+    return "";
+  }
+  const names = missing.join(", ");
+  return warning(
+    say(
+      `Votre logiciel n'est pas connecté au vhost ${names}. Lancez-le, ou voyez « Démarrer ».`,
+      `Your software is not connected to the vhost ${names}. Run it, or see “Start”.`,
+    ),
+  );
+}
+
+export const warning = (words) => html`<p class="warn" role="status">${words}</p>`;

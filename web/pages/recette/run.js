@@ -1,0 +1,171 @@
+// One run: its steps, what has happened in the shown one, and the buttons that lead on.
+
+import { html, nothing } from "/vendor/lit-html.js";
+import { clock, duration } from "../names.js";
+import { alertLine } from "../parts.js";
+import { say } from "../texts.js";
+import { absence, verdict, VERDICTS, warning } from "./parts.js";
+import { act, goToStep, markRest, startRun } from "./requests.js";
+import { isLive, pageAddress, reportAddress, shownIndex, state } from "./state.js";
+import { objections, work } from "./values.js";
+
+const WORDS = {
+  send: say("Votre logiciel envoie", "Your software sends"),
+  receive: say("Votre logiciel reçoit", "Your software receives"),
+  closed: say("Cette exécution est terminée.", "This run is closed."),
+  unattended: say(
+    "Cette exécution se déroule sans navigateur.",
+    "This run is played without a browser.",
+  ),
+  hubAway: say(
+    "Le hub ne transmet plus les messages : le délai est suspendu.",
+    "The hub passes no messages; the clock is stopped.",
+  ),
+  byPage: say(
+    "La page ne compte pas : recommencez avec votre logiciel.",
+    "The page does not count: start over with your software.",
+  ),
+  rest: say("Tout le reste est juste", "All the rest is right"),
+  report: say("Voir le rapport", "See the report"),
+};
+
+export function runPage(run) {
+  const step = run.steps[shownIndex()];
+  return html`<div class="recette run">
+    ${topRow(run)} ${stepBox(run, step)}
+    <section class="work">${objections(step)}${work(step)}${wayOn(run, step)}</section>
+    ${footer(run)}
+  </div>`;
+}
+
+const topRow = (run) =>
+  html`<div class="row top">
+    <a href=${pageAddress()}>${say("← Cas", "← Cases")}</a>
+    <h1>${run.label}</h1>
+    <ol class="dots">
+      ${run.steps.map(dot)}
+    </ol>
+    <span>${shownIndex() + 1} ${say("sur", "of")} ${run.steps.length}</span>
+    <span class="push verdict-now">${verdict(run.verdict)}</span>
+    <a href=${reportAddress("html")}>${say("Rapport", "Report")}</a>
+  </div>`;
+
+function dot(step, index) {
+  const { sign, colour } = VERDICTS[step.verdict];
+  const isUnderWay = step.verdict === "incomplet" && step.began_at;
+  return html`<li>
+    <button
+      class=${colour}
+      aria-current=${index === shownIndex() ? "step" : nothing}
+      title="${step.id} ${step.model}"
+      aria-label="${say("Étape", "Step")} ${step.id}, ${step.verdict}"
+      @click=${() => goToStep(index)}
+    >
+      ${isUnderWay ? "◐" : sign}
+    </button>
+  </li>`;
+}
+
+const stepBox = (run, step) =>
+  html`<section class="stack step">
+    <h2 tabindex="-1">${step.id} · ${WORDS[step.type]} ${step.model}</h2>
+    <p>${step.description} <i>${step.strict}</i></p>
+    ${run.case_id ? caseLine(run.case_id) : ""} ${events(run, step)} ${presence(run, step)}
+    ${run.hub_away && !step.ended_at ? warning(WORDS.hubAway) : ""}
+    <div class="row">${repeatButtons(run, step)}</div>
+  </section>`;
+
+const caseLine = (id) => html`<p class="hint">${say("Dossier", "Case")} <code>${id}</code></p>`;
+
+function presence(run, step) {
+  if (!isLive()) {
+    return html`<p class="quiet">${run.is_closed ? WORDS.closed : WORDS.unattended}</p>`;
+  }
+  const hasSoftwareActed = step.answer_id || (step.type === "send" && step.sent_at);
+  return hasSoftwareActed ? "" : absence([run.vhost]);
+}
+
+function repeatButtons(run, step) {
+  const button = (words, click) => html`<button @click=${click}>${words}</button>`;
+  if (!isLive()) {
+    const replay = () => startRun(run.book.key, run.number);
+    return button(say("Rejouer ce cas", "Play this case again"), replay);
+  }
+  const resend = button(say("Renvoyer", "Send again"), () => act({ action: "resend" }));
+  const redo = button(say("Recommencer", "Start over"), () => act({ action: "redo" }));
+  return [step.type === "receive" ? resend : "", redo];
+}
+
+function events(run, step) {
+  const fault = step.values.find((value) => value.kind === "fault");
+  const isWaiting = step.began_at && !step.ended_at && !run.is_closed;
+  const line = (colour, words) => html`<li class=${colour}>${words}</li>`;
+  return html`<ul class="events" aria-live="polite">
+    ${step.sent_at ? line("good", sending(step)) : ""}
+    ${step.answer_id && !fault ? line("good", acknowledgement(step)) : ""}
+    ${step.supplier === "page" ? line("warn", WORDS.byPage) : ""}
+    ${isWaiting ? line("quiet", `◐ ${awaited(step)}`) : ""}
+    ${fault ? line("bad", failure(fault)) : ""}
+    ${step.remarks.map(({ at, text }) => line("warn", `${clock(at, "medium")} ${text}`))}
+  </ul>`;
+}
+
+function sending({ type, sent_at, sent_by }) {
+  const time = clock(sent_at, "medium");
+  if (type === "send") {
+    return say(`✓ reçu ${time}, envoyé ${sent_by}`, `✓ received ${time}, sent ${sent_by}`);
+  }
+  return `✓ ${say("envoyé", "sent")} ${time} ${sent_by}`;
+}
+
+function acknowledgement({ sent_at, ended_at, answered_by }) {
+  const delay = duration(1000 * Math.max(0, ended_at - sent_at));
+  return `✓ ${say("acquitté en", "acknowledged in")} ${delay} ${answered_by}`;
+}
+
+function awaited(step) {
+  if (step.type === "send") {
+    return say("nous attendons votre message…", "waiting for your message…");
+  }
+  if (step.sent_at) {
+    return say("nous attendons l'acquittement…", "waiting for the acknowledgement…");
+  }
+  return say("envoi…", "sending…");
+}
+
+const failure = ({ label, path, received_text }) =>
+  html`✕ ${label} ${path ? html`<code>${path}: ${received_text}</code>` : ""}`;
+
+function wayOn(run, step) {
+  const hasRest = isLive() && step.values.some((value) => value.kind === "shown" && !value.mark);
+  return html`<div class="row actions">
+    ${alertLine(state.problem)}
+    ${hasRest ? html`<button class="main" @click=${markRest}>${WORDS.rest}</button>` : ""}
+    ${nextButton(run, step)}
+  </div>`;
+}
+
+function nextButton(run, step) {
+  const next = shownIndex() + 1;
+  if (next === run.steps.length) {
+    return html`<a class="push next" href=${reportAddress("html")}>${WORDS.report}</a>`;
+  }
+  const look = step.verdict === "incomplet" ? "" : "main";
+  return html`<button class="push next ${look}" @click=${() => goToStep(next)}>
+    ${say("Suivant", "Next")}
+  </button>`;
+}
+
+function footer({ software, book, vhost, pack, people }) {
+  const rename = (event) => act({ action: "software", text: event.target.value });
+  const facts = [book.origin, vhost, pack, people.join(", ")].join(" · ");
+  return html`<p class="row foot">
+    <label>
+      ${say("Logiciel et version", "Software and version")}
+      <input maxlength="200" ?disabled=${!isLive()} .value=${software} @change=${rename} />
+    </label>
+    <span class="hint">${say("Cahier", "Book")} ${facts}</span>
+    <a class="push" download href=${reportAddress("json")}>JSON</a>
+    <a download href=${reportAddress("xml")}>JUnit</a>
+  </p>`;
+}

@@ -1,0 +1,40 @@
+// The message that is being written. The editor's text is the truth, and the form shows what it
+// parses to.
+
+import "../editor.js";
+import { newMemory } from "../form.js";
+import { contentOf } from "../model.js";
+
+export const editor = document.createElement("hub-editor");
+
+export const state = {
+  client: null,
+  peers: [],
+  storyGroups: [],
+  useCases: [],
+  answered: { caseId: "", status: "" }, // of the message that this one replies to
+  to: "",
+  message: null, // the last text that was JSON, parsed
+  root: "", // of its use case
+  model: null,
+  memory: newMemory(),
+  verdict: null, // of the models
+  outcome: null, // what the hub would do with it
+  problem: "",
+  isSending: false,
+  isLenient: false, // while the form alone is used, a missing field is no error until it was left
+};
+
+/** Returns the message's header and use case. */
+export const content = () => contentOf(state.message);
+export const hasText = () => Boolean(editor.value.trim());
+export const draftKey = () => `draft ${state.client.name}`;
+
+/** Returns whether a fault is only a field that the person has not reached yet. */
+export const isStillToFill = (fault) =>
+  state.isLenient && fault.rule === "required" && !state.memory.left.has(fault.path);
+
+export const shownFaults = () => ({
+  errors: state.verdict?.errors.filter((fault) => !isStillToFill(fault)) ?? [],
+  warnings: state.verdict?.warnings ?? [],
+});
