@@ -24,7 +24,7 @@ from tests.support.hub import FENCE, S, wait_until
 from tests.support.ihm import Site, enter, running_site, say
 from tests.support.messages import inner
 from tests.support.pages import Guest
-from web.sandbox.messages.history import id_of_digest
+from web.sandbox.messages.rows import id_of_digest
 
 OWN, PEER, ABSENT, LISTED = (f"fr.health.samu{code}" for code in ("140", "010", "100", "76A"))
 HEALTH, FIRE = "cases", "cases-fire"

@@ -124,7 +124,7 @@ def test_the_trace_command_and_the_web_ui_derive_the_same_message_state_from_eve
     with closing(History(tmp_path / "history")) as history:
         for event in events:
             history.take([event])
-        row = history.message("v", SDIS, "a_1")
+        row = history.lists.message("v", SDIS, "a_1")
         assert row is not None and row.state == state
 
 
@@ -185,7 +185,7 @@ def test_the_web_ui_history_reaches_the_same_state_for_any_event_order_and_batch
         with TemporaryDirectory() as folder, closing(History(Path(folder, "history"))) as history:
             for batch in batches:
                 history.take(batch)
-            row = history.message("v", SDIS, "a_1")
+            row = history.lists.message("v", SDIS, "a_1")
             return row and row.state
 
     assert stored([both[0]]) == stored([[event] for event in both[1]])

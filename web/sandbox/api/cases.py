@@ -14,7 +14,9 @@ from validators.case.timeline import sentence_of
 from validators.documents import judge
 from validators.model import Text, find_node
 from web.sandbox.messages.contents import title_of
-from web.sandbox.messages.history import CASE_ROWS, Copy, History, MessageRow
+from web.sandbox.messages.history import History
+from web.sandbox.messages.lists import CASE_ROWS
+from web.sandbox.messages.rows import Copy, MessageRow
 from web.sandbox.state import sandbox_of
 from web.shared.fairness import turn
 from web.shared.parties import Party
@@ -47,14 +49,14 @@ async def case(request: Request) -> Response:
     party = await party_of(request)
     sandbox = sandbox_of(request)
     async with turn(guest_of(request)):
-        rows = sandbox.history.case_messages(
+        rows = sandbox.history.lists.case_messages(
             party.vhost, party.client.id, request.path_params["id"]
         )
         copies = _delivered_copies(sandbox.history, party, rows)
         hidden = [
             CaseMessage(Pair((event.sender, event.recipient)), event.use_case, [], event.exercise)
             for row in rows
-            for event in sandbox.history.recipients_hidden_by(row, party.client.id)
+            for event in sandbox.history.copies.recipients_hidden_by(row, party.client.id)
             if event.case_id == row.case_id
         ]
     chosen_id = request.query_params.get("message")
@@ -84,7 +86,7 @@ def _delivered_copies(
     found: list[list[Copy] | None] = []
     size_bytes = 0
     for row in reversed(rows):
-        copies = history.delivered_copies(row, party.client.id)
+        copies = history.copies.delivered_copies(row, party.client.id)
         size_bytes += sum(len(copy.body) for copy in copies or ())
         is_withheld = size_bytes > MOST_FOLDED_BYTES or not party.playable
         found.append([] if copies and is_withheld else copies)

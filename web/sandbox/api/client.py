@@ -35,7 +35,7 @@ from web.sandbox.connection.players import Player
 from web.sandbox.connection.sheet import checklist, connected_and_reading, facts
 from web.sandbox.connection.software import PAGE_CONNECTION_NAME
 from web.sandbox.messages.contents import as_published, cause_in, published_message, written_in
-from web.sandbox.messages.history import Copy, MessageRow
+from web.sandbox.messages.rows import Copy, MessageRow
 from web.sandbox.specs.kit import COMMANDS, robot_for
 from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
@@ -125,7 +125,7 @@ async def messages(request: Request) -> Response:
     before = number_of(request, "before", float("inf"))
     async with turn(guest_of(request)):
         last = history.last_change
-        rows = history.messages(party.vhost, party.client.id, words, before)
+        rows = history.lists.messages(party.vhost, party.client.id, words, before)
     return answer({"last": last, "messages": rows})
 
 
@@ -139,7 +139,7 @@ async def message(request: Request) -> Response:
     sandbox = sandbox_of(request)
     row = _row_or_404(sandbox, party, request.path_params["id"])
     status = sandbox.history.status(row, party.client.id)
-    answers = sandbox.history.answers(row, party.client.id)
+    answers = sandbox.history.lists.answers(row, party.client.id)
     return answer(
         {
             "message": row,
@@ -169,7 +169,7 @@ def _cause(sandbox: Sandbox, party: Party, status: Status, answers: list[Message
         # An id may be reused, so an earlier report is about another body. Allow one second for the
         # difference between two clocks.
         if report.publisher == author and report.at > status.last.at.timestamp() - 1:
-            body = sandbox.history.body(report, party.client.id)
+            body = sandbox.history.copies.body(report, party.client.id)
             if body and (cause := cause_in(body, sandbox.parties.packs[party.vhost])):
                 return cause
     return describe(status).cause
@@ -190,14 +190,14 @@ def _notice(
         is_notice = is_from_hub and report.title.startswith("500 ")
         if is_notice and report.at > status.delivered_at.timestamp():
             return cause_in(
-                sandbox.history.body(report, party.client.id) or b"",
+                sandbox.history.copies.body(report, party.client.id) or b"",
                 sandbox.parties.packs[party.vhost],
             )
     return ""
 
 
 def _row_or_404(sandbox: Sandbox, party: Party, identifier: str) -> MessageRow:
-    row = sandbox.history.message(party.vhost, party.client.id, identifier)
+    row = sandbox.history.lists.message(party.vhost, party.client.id, identifier)
     if row is None:
         raise ApiError(404, "Ce client n'a pas ce message.", "This client has no such message.")
     return row
@@ -205,7 +205,7 @@ def _row_or_404(sandbox: Sandbox, party: Party, identifier: str) -> MessageRow:
 
 async def _content_for(request: Request, party: Party, row: MessageRow) -> dict[str, Any] | None:
     """Return a message's content from the client's copy or a robot's; None if there is no copy."""
-    copy = sandbox_of(request).history.copy(row, party.client.id)
+    copy = sandbox_of(request).history.copies.copy(row, party.client.id)
     return next(iter(await _contents(request, [copy] if copy else [])), None)
 
 
@@ -227,11 +227,11 @@ async def _conversion(
     if party.playable:
         history = sandbox_of(request).history
         other_id = row.recipient if is_sender else row.publisher
-        own = history.copies_at(row, party.client.id)
-        other = history.copies_at(row, party.client.id, by_robot=True)
+        own = history.copies.copies_at(row, party.client.id)
+        other = history.copies.copies_at(row, party.client.id, by_robot=True)
         # What the other client's page wrote or read is for that client's guests only.
         if not other and other_id in guest_of(request).clients:
-            other = history.copies_at(row, other_id)
+            other = history.copies.copies_at(row, other_id)
     sent, arrived = (own, other) if is_sender else (other, own)
     return {
         "sent": await _contents(request, sent),
@@ -310,7 +310,7 @@ async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerato
                 last_state = state
                 yield b"event: state\ndata: %b\n\n" % msgspec.json.encode(state)
             async with turn((_changes, party.client.id)):
-                changed = sandbox.history.changed_since(number, party.vhost, party.client.id)
+                changed = sandbox.history.lists.changed_since(number, party.vhost, party.client.id)
             # Skip past other clients' changes too, so that they are not scanned again.
             number = changed[-1].changed if changed else sandbox.history.last_change
             if changed:
@@ -341,7 +341,7 @@ async def acknowledge(request: Request) -> Response:
     party = await playable_of(request)
     sandbox = sandbox_of(request)
     row = _row_or_404(sandbox, party, request.path_params["id"])
-    body = sandbox.history.body(row, party.client.id)
+    body = sandbox.history.copies.body(row, party.client.id)
     if body is None or row.recipient != party.client.id:
         raise ApiError(
             409, "Ce message n'a pas été reçu ici.", "This message was not received here."
@@ -440,10 +440,12 @@ async def draft(request: Request) -> Response:
     pack = sandbox.parties.packs[party.vhost]
     recipient = asked.get("to", "")
     case_id = asked.get("case", "")
-    is_real = sandbox.history.is_real_case(party.vhost, party.client.id, case_id)
+    is_real = sandbox.history.lists.is_real_case(party.vhost, party.client.id, case_id)
     status = asked.get("status") or ("Actual" if is_real else "Exercise")
     if identifier := asked.get("again", ""):
-        body = old = sandbox.history.body(_row_or_404(sandbox, party, identifier), party.client.id)
+        body = old = sandbox.history.copies.body(
+            _row_or_404(sandbox, party, identifier), party.client.id
+        )
         with suppress(ClientError):  # without an envelope it stays as it was sent
             body = await off_loop(
                 request,
@@ -480,7 +482,9 @@ async def sheet(request: Request) -> Response:
         by, readers = await asyncio.to_thread(
             connected_and_reading, sandbox.parties.config, party, receiving_vhosts
         )
-        steps = checklist(by, readers, sandbox.history.by_software(party.vhost, party.client.id))
+        steps = checklist(
+            by, readers, sandbox.history.lists.by_software(party.vhost, party.client.id)
+        )
     robot = robot_for(
         sandbox.parties.config, await sandbox.parties.directory(party.vhost), party.client
     )

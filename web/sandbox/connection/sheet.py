@@ -14,7 +14,7 @@ from router.core.message.formats import JSON_TYPE, XML_TYPE
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from web.sandbox.connection.software import software_connections
-from web.sandbox.messages.history import Software
+from web.sandbox.messages.rows import Software
 from web.shared.parties import Party
 
 

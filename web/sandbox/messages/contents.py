@@ -18,7 +18,7 @@ from validators import Pack
 from validators.case import Case, fold_case
 from validators.documents import Format, convert_document, judge
 from validators.xml.writing import Unwritable
-from web.sandbox.messages.history import MessageRow, id_of_digest, new_message
+from web.sandbox.messages.rows import MessageRow, id_of_digest, new_message
 
 TITLE_CHARACTERS: Final = 120
 

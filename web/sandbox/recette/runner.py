@@ -181,7 +181,7 @@ class Runner:
                         transitions.take_report(run, content["error"], now)
                         self.save(run)
             return Claim.NONE
-        is_the_pages = self._history.is_sent_by_page(received.publisher, read.distribution_id)
+        is_the_pages = self._history.lists.is_sent_by_page(received.publisher, read.distribution_id)
         supplier: Supplier = "page" if is_the_pages else "software"
         # A second copy, or a late answer, of a case that has just ended must not count for the next
         # one.
@@ -296,7 +296,7 @@ class Runner:
                 self.save(run)
 
     def _refusals(self, heard: int, vhost: str, client: str) -> Iterator[Remark]:
-        changed = self._history.changed_since(heard, vhost, client)
+        changed = self._history.lists.changed_since(heard, vhost, client)
         refused = [
             each for each in changed if each.publisher == client and each.state == State.REFUSED
         ]

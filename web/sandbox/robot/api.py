@@ -92,7 +92,7 @@ async def send_story(request: Request) -> Response:
             f"This robot cannot send this story to this client. Possible: {known}.",
         )
     pack = hub.parties.packs[party.vhost]
-    is_real = _robots(request).history.is_real_case(party.vhost, party.client.id, order.case)
+    is_real = _robots(request).history.lists.is_real_case(party.vhost, party.client.id, order.case)
     status = "Actual" if is_real else "Exercise"
     body = stories.message(
         order.story, pack, robot.client.id, party.client.id, order.case, status=status

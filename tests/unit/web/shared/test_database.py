@@ -59,9 +59,11 @@ def test_web_ui_databases_of_release_3_0_0_are_migrated_without_data_loss(
             and access.bearer("token") == guest
         )
         assert players.get(A) is Player.SOFTWARE
-        (message,) = history.messages("v", B)
+        (message,) = history.lists.messages("v", B)
         status = history.status(message, A)
-        assert status and status.state is State.DELIVERED and history.body(message, A) == b"{}"
+        assert (
+            status and status.state is State.DELIVERED and history.copies.body(message, A) == b"{}"
+        )
         access.revoke("Ada")
     assert rows(file, "SELECT * FROM session") == [], "a session goes with its invitation"
     with closing(RunStore(file)) as store:
@@ -79,7 +81,7 @@ def test_the_migration_finds_the_exercises_among_the_stored_bodies(
     with closing(sqlite3.connect(file)) as database, database:
         database.execute("UPDATE body SET content = ?", [(body % status).encode()])
     with closing(History(file)) as history:
-        (message,) = history.messages("v", B)
+        (message,) = history.lists.messages("v", B)
     assert message.is_exercise is (status == "Exercise")
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from web.sandbox.connection.sheet import checklist
-from web.sandbox.messages.history import Software
+from web.sandbox.messages.rows import Software
 
 
 @pytest.mark.parametrize(

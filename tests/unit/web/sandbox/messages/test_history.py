@@ -13,17 +13,12 @@ from msgspec.structs import replace
 
 from router.observe.events import MessageEvent
 from watch.state import State
-from web.sandbox.messages import history as history_module
-from web.sandbox.messages.history import (
-    KEPT_SECONDS,
-    PAGE_ROWS,
-    Copy,
-    History,
-    MessageRow,
-    Software,
-    id_of_digest,
-)
+from web.sandbox.messages import retention
+from web.sandbox.messages.history import History
+from web.sandbox.messages.lists import PAGE_ROWS
 from web.sandbox.messages.recent import EVENTS_MAX
+from web.sandbox.messages.retention import KEPT_SECONDS
+from web.sandbox.messages.rows import Copy, MessageRow, Software, id_of_digest
 
 SENDER, RECIPIENT, STRANGER = "fr.health.samu050", "fr.fire.sdis50", "fr.health.samu330"
 
@@ -66,7 +61,7 @@ def test_history_pagination_skips_no_message_with_an_equal_timestamp(
         history.keep_body(written(identifier, float(number // at_once)), SENDER, b"{}")
     listed: list[str] = []
     before = float("inf")
-    while found := history.messages("v", SENDER, before=before):
+    while found := history.lists.messages("v", SENDER, before=before):
         listed += [message.id for message in found]
         before = min(message.at for message in found)
     assert len(listed) == len(wanted) and set(listed) == wanted
@@ -82,20 +77,20 @@ def test_reusing_the_message_id_of_another_client_reveals_nothing_in_the_history
     history.take([line(stolen, "forwarded"), line(answer, "forwarded", RECIPIENT, **back)])
     history.keep_body(written(stolen, 2.0, STRANGER), STRANGER, b"the stranger's")
     history.take([line(stolen, "refused", STRANGER, at=3.0)])
-    assert [message.publisher for message in history.messages("v", RECIPIENT)] == [SENDER], (
+    assert [message.publisher for message in history.lists.messages("v", RECIPIENT)] == [SENDER], (
         "he too sees the first one"
     )
 
-    own, attempt = (history.message("v", client, stolen) for client in (SENDER, STRANGER))
+    own, attempt = (history.lists.message("v", client, stolen) for client in (SENDER, STRANGER))
     assert own is not None and (own.recipient, own.state) == (RECIPIENT, State.ACKNOWLEDGED)
     assert actions(history, own) == ["forwarded"]
-    assert history.body(own, SENDER) == b"the owner's"
-    assert [message.id for message in history.answers(own, SENDER)] == [answer]
+    assert history.copies.body(own, SENDER) == b"the owner's"
+    assert [message.id for message in history.lists.answers(own, SENDER)] == [answer]
     assert attempt is not None and attempt.state == State.REFUSED
     assert actions(history, attempt) == ["refused"]
-    assert history.body(attempt, STRANGER) == b"the stranger's"
-    assert history.answers(attempt, STRANGER) == []
-    assert [message.id for message in history.messages("v", STRANGER)] == [stolen]
+    assert history.copies.body(attempt, STRANGER) == b"the stranger's"
+    assert history.lists.answers(attempt, STRANGER) == []
+    assert [message.id for message in history.lists.messages("v", STRANGER)] == [stolen]
 
 
 def test_the_history_keeps_the_message_type_of_a_sent_message_that_the_hub_could_not_parse(
@@ -106,7 +101,7 @@ def test_the_history_keeps_the_message_type_of_a_sent_message_that_the_hub_could
         replace(written(identifier, 1.0), use_case="createCase", kind="Report"), SENDER, b"{}"
     )
     history.take([line(identifier, "refused", status_code=300)])
-    found = history.message("v", SENDER, identifier)
+    found = history.lists.message("v", SENDER, identifier)
     assert found is not None and (found.state, found.use_case, found.kind) == (
         State.REFUSED,
         "createCase",
@@ -119,11 +114,15 @@ def test_the_history_hides_an_undelivered_message_from_its_recipient(
     history: History, last: str
 ) -> None:
     history.keep_body(replace(written("sent", 1.0), title="Malaise, Nantes"), SENDER, b"{}")
-    assert history.changed_since(0, "v", RECIPIENT) == []
+    assert history.lists.changed_since(0, "v", RECIPIENT) == []
     history.take([line("sent", "received"), line("sent", last)])
-    assert history.messages("v", RECIPIENT) == history.changed_since(0, "v", RECIPIENT) == []
-    assert history.message("v", RECIPIENT, "sent") is None
-    assert [message.title for message in history.messages("v", SENDER, "nantes")] == [
+    assert (
+        history.lists.messages("v", RECIPIENT)
+        == history.lists.changed_since(0, "v", RECIPIENT)
+        == []
+    )
+    assert history.lists.message("v", RECIPIENT, "sent") is None
+    assert [message.title for message in history.lists.messages("v", SENDER, "nantes")] == [
         "Malaise, Nantes"
     ]
 
@@ -134,8 +133,8 @@ def test_the_history_hides_from_the_recipient_a_refused_body_that_reuses_a_deliv
     history.take([line("sent", "forwarded")])
     history.keep_body(replace(written("sent", 1.0), title="delivered"), RECIPIENT, b"{}")
     history.keep_body(replace(written("sent", 2.0), title="secret"), SENDER, b"{}")
-    assert [message.title for message in history.messages("v", RECIPIENT)] == ["delivered"]
-    assert history.messages("v", RECIPIENT, "secret") == []
+    assert [message.title for message in history.lists.messages("v", RECIPIENT)] == ["delivered"]
+    assert history.lists.messages("v", RECIPIENT, "secret") == []
 
 
 @pytest.mark.parametrize("refused_at", (1.0, 3.0))
@@ -157,7 +156,7 @@ def test_the_history_hides_from_the_recipient_refusal_events_that_reuse_a_delive
             line("sent", "refused", status_code=501, reason="X", **secret),
         ]
     )
-    (row,) = history.messages("v", RECIPIENT)
+    (row,) = history.lists.messages("v", RECIPIENT)
     assert (row.state, row.code, row.reason, row.use_case, row.case_id) == (
         State.DELIVERED,
         0,
@@ -166,7 +165,7 @@ def test_the_history_hides_from_the_recipient_refusal_events_that_reuse_a_delive
         "shared",
     )
     assert actions(history, row, RECIPIENT) == ["received", "forwarded"]
-    assert history.messages("v", RECIPIENT, "secret") == []
+    assert history.lists.messages("v", RECIPIENT, "secret") == []
     assert "refused" in actions(history, row, SENDER)
 
 
@@ -175,7 +174,7 @@ def test_the_history_lists_a_refused_message_without_an_id_for_its_publisher(
 ) -> None:
     unread: dict[str, Any] = {"sender": "", "recipient": "", "body_sha256": "ab" * 32}
     history.take([line("", "received", **unread), line("", "refused", **unread)])
-    (found,) = history.messages("v", SENDER)
+    (found,) = history.lists.messages("v", SENDER)
     assert (found.id, found.sender, found.state) == (
         id_of_digest(SENDER, "ab" * 32),
         SENDER,
@@ -198,8 +197,8 @@ def test_messages_sent_through_the_web_ui_do_not_count_as_client_software_activi
     for client in (SENDER, RECIPIENT) if by_page else ():
         history.keep_body(written("sent", 1.0), client, b"{}")
         history.keep_body(written("ack", 2.0, RECIPIENT), client, b"{}")
-    assert history.by_software("v", SENDER) == Software(not by_page, False, not by_page)
-    assert history.by_software("v", RECIPIENT) == Software(False, not by_page, False)
+    assert history.lists.by_software("v", SENDER) == Software(not by_page, False, not by_page)
+    assert history.lists.by_software("v", RECIPIENT) == Software(False, not by_page, False)
 
 
 def test_history_polling_misses_no_change_after_another_process_has_written(
@@ -208,9 +207,9 @@ def test_history_polling_misses_no_change_after_another_process_has_written(
     with closing(History(tmp_path / "history")) as other:
         for identifier in ("first", "second"):
             other.keep_body(written(identifier, 1.0), SENDER, b"{}")
-    seen = history.changed_since(0, "v", SENDER)[-1].changed
+    seen = history.lists.changed_since(0, "v", SENDER)[-1].changed
     history.keep_body(written("third", 1.0), SENDER, b"{}")
-    assert [message.id for message in history.changed_since(seen, "v", SENDER)] == ["third"]
+    assert [message.id for message in history.lists.changed_since(seen, "v", SENDER)] == ["third"]
 
 
 def test_the_history_keeps_messages_for_seven_days(history: History) -> None:
@@ -218,7 +217,7 @@ def test_the_history_keeps_messages_for_seven_days(history: History) -> None:
     for identifier, age_seconds in (("old", KEPT_SECONDS + 1), ("young", KEPT_SECONDS - 1)):
         history.keep_body(written(identifier, now - age_seconds), SENDER, b"{}")
     history.trim(now)
-    assert [message.id for message in history.messages("v", SENDER)] == ["young"]
+    assert [message.id for message in history.lists.messages("v", SENDER)] == ["young"]
 
 
 @pytest.mark.parametrize("with_bodies", [True, False])
@@ -226,7 +225,7 @@ def test_the_history_deletes_its_oldest_messages_above_its_size_limit(
     history: History, monkeypatch: pytest.MonkeyPatch, with_bodies: bool
 ) -> None:
     """The rule also applies to clients with their own software, of which only states are stored."""
-    monkeypatch.setattr(history_module, "MAX_BYTES", 600_000)
+    monkeypatch.setattr(retention, "MAX_BYTES", 600_000)
     ids = [f"{SENDER}_{number}" for number in range(1000)]
     history.take(
         [line(identifier, "forwarded", at=float(number)) for number, identifier in enumerate(ids)]
@@ -234,7 +233,7 @@ def test_the_history_deletes_its_oldest_messages_above_its_size_limit(
     for number, identifier in enumerate(ids if with_bodies else ()):
         history.keep_body(written(identifier, float(number)), SENDER, b"{}")
     history.trim(0.0)
-    kept = [identifier for identifier in ids if history.message("v", SENDER, identifier)]
+    kept = [identifier for identifier in ids if history.lists.message("v", SENDER, identifier)]
     assert 100 < len(kept) < 1000 and kept == ids[-len(kept) :]
 
 
@@ -255,9 +254,9 @@ def test_the_history_shows_the_state_of_a_cross_vhost_message_to_sender_and_reci
     dead = line(sent, "refused", at=2.0, vhost="w", dead_in=f"{RECIPIENT}.in.message")
     history.take([answer if state is State.ACKNOWLEDGED else dead])
     for vhost, client in (("v", SENDER), ("w", RECIPIENT)):
-        assert [(message.id, message.state) for message in history.messages(vhost, client)] == [
-            (sent, state)
-        ]
+        assert [
+            (message.id, message.state) for message in history.lists.messages(vhost, client)
+        ] == [(sent, state)]
 
 
 def test_the_history_matches_a_cross_vhost_acknowledgement_that_arrives_before_its_message(
@@ -272,7 +271,9 @@ def test_the_history_matches_a_cross_vhost_acknowledgement_that_arrives_before_i
     }
     history.take([line("answer", "forwarded", RECIPIENT, 2.0, vhost="w", **back)])
     history.take([line("sent", "forwarded", inbox_vhost="w")])
-    assert [message.state for message in history.messages("v", SENDER)] == [State.ACKNOWLEDGED]
+    assert [message.state for message in history.lists.messages("v", SENDER)] == [
+        State.ACKNOWLEDGED
+    ]
 
 
 def test_reusing_a_message_id_for_another_vhost_does_not_overwrite_its_history_row(
@@ -282,7 +283,7 @@ def test_reusing_a_message_id_for_another_vhost_does_not_overwrite_its_history_r
     history.take(
         [line("sent", "forwarded", at=2.0, case_id="second", recipient=STRANGER, inbox_vhost="w")]
     )
-    assert [message.case_id for message in history.messages("v", RECIPIENT)] == ["first"]
+    assert [message.case_id for message in history.lists.messages("v", RECIPIENT)] == ["first"]
 
 
 def test_a_flood_of_replies_is_capped_in_the_history_and_evicts_no_reply_of_another_client(
@@ -313,15 +314,15 @@ def test_the_copy_of_a_message_to_the_robot_partner_is_private_to_its_client_and
 ) -> None:
     message = written("sent", 1.0)
     history.keep_robot_copy(message, SENDER, b"{}")
-    assert history.messages("v", SENDER) == []
+    assert history.lists.messages("v", SENDER) == []
     history.take([line("sent", "received"), line("sent", "forwarded")])
-    assert history.by_software("v", SENDER).has_sent
-    assert [history.copy(message, client) for client in (SENDER, RECIPIENT)] == [
+    assert history.lists.by_software("v", SENDER).has_sent
+    assert [history.copies.copy(message, client) for client in (SENDER, RECIPIENT)] == [
         Copy("v", b"{}", True),
         None,
     ]
     history.trim(KEPT_SECONDS + 2.0)
-    assert history.copy(message, SENDER) is None
+    assert history.copies.copy(message, SENDER) is None
 
 
 @pytest.mark.parametrize(("gone", "stays"), [(SENDER, RECIPIENT), (RECIPIENT, SENDER)])
@@ -333,7 +334,10 @@ def test_purging_the_history_deletes_only_the_older_contents_of_the_given_client
             history.keep_body(replace(written(name, at), title=name), client, b"{}")
     history.forget_contents({gone: 2.0})
     for client, old in ((gone, ("", None)), (stays, ("old", b"{}"))):
-        found = [(each.title, history.body(each, client)) for each in history.messages("v", client)]
+        found = [
+            (each.title, history.copies.body(each, client))
+            for each in history.lists.messages("v", client)
+        ]
         assert found == [("new", b"{}"), old]
 
 
@@ -342,7 +346,7 @@ def test_the_history_does_not_show_the_sender_a_title_taken_from_the_recipients_
 ) -> None:
     for _ in range(2):  # a new row, then a known one
         history.keep_body(replace(written("sent", 1.0), title="Malaise, Nantes"), RECIPIENT, b"{}")
-        assert [message.title for message in history.messages("v", SENDER)] == [""]
+        assert [message.title for message in history.lists.messages("v", SENDER)] == [""]
 
 
 @pytest.mark.parametrize("notice", ["noticed", "unreported"])
@@ -350,13 +354,13 @@ def test_the_history_marks_a_message_as_overdue_from_the_overdue_notice_until_it
     history: History, notice: str
 ) -> None:
     history.take([line("late", "forwarded")])
-    assert [message.reason for message in history.messages("v", SENDER)] == [""]
+    assert [message.reason for message in history.lists.messages("v", SENDER)] == [""]
     history.take([line("late", notice, at=2.0)])
     for client in (SENDER, RECIPIENT):
-        assert [message.reason for message in history.messages("v", client)] == ["overdue"]
+        assert [message.reason for message in history.lists.messages("v", client)] == ["overdue"]
     back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": "late"}
     history.take([line("ack", "forwarded", RECIPIENT, at=3.0, **back)])
-    assert [message.reason for message in history.messages("v", SENDER)] == [""]
+    assert [message.reason for message in history.lists.messages("v", SENDER)] == [""]
 
 
 def test_the_history_finds_the_parts_of_a_converted_message_and_no_similar_id(
@@ -364,9 +368,9 @@ def test_the_history_finds_the_parts_of_a_converted_message_and_no_similar_id(
 ) -> None:
     for identifier in ("a:hub-10", "a", "a:hub-2", "a1", "a:x", "a:hub-x"):
         history.keep_body(written(identifier, 1.0), RECIPIENT, identifier.encode())
-    copies = history.copies_at(written("a:hub-2", 1.0), RECIPIENT)
+    copies = history.copies.copies_at(written("a:hub-2", 1.0), RECIPIENT)
     assert [copy.body for copy in copies] == [b"a", b"a:hub-2", b"a:hub-10"]
-    assert history.copies_at(written("a", 1.0), STRANGER) == []
+    assert history.copies.copies_at(written("a", 1.0), STRANGER) == []
 
 
 def test_the_history_lists_a_message_that_a_conversion_has_split_only_once(
@@ -376,9 +380,9 @@ def test_the_history_lists_a_message_that_a_conversion_has_split_only_once(
     for identifier in ("a", "a:hub-2"):
         history.keep_body(replace(written(identifier, 1.0), case_id="case"), RECIPIENT, b"{}")
     for found in (
-        history.messages("v", RECIPIENT),
-        history.changed_since(0, "v", RECIPIENT),
-        history.case_messages("v", RECIPIENT, "case"),
+        history.lists.messages("v", RECIPIENT),
+        history.lists.changed_since(0, "v", RECIPIENT),
+        history.lists.case_messages("v", RECIPIENT, "case"),
     ):
         assert [message.id for message in found] == ["a"]
 
@@ -399,4 +403,4 @@ def test_the_history_shows_the_sent_body_of_a_reused_id_only_if_its_digest_match
     second = line(message.id, "forwarded", at=2.0, body_sha256=sha256(b"second").hexdigest())
     history.take([first, replace(second, recipient=recipient)])
     history.keep_sent_copy(message, copied)
-    assert history.copy(message, SENDER) == shown
+    assert history.copies.copy(message, SENDER) == shown

@@ -1,0 +1,161 @@
+"""Finds the stored bodies of a message that a client may see.
+
+Invariant: a recipient never sees the sender's copy of a body, unless a robot wrote that body for
+the recipient.
+"""
+
+import sqlite3
+from hashlib import sha256
+from typing import Final
+
+from msgspec.structs import replace
+
+from router.conversions.context import PART_SUFFIX, own_id
+from router.core.protocol.message_ids import redact
+from router.names import dispatch_queue
+from router.observe.events import Action, MessageEvent
+from watch.state import State, Status
+from web.sandbox.messages import recent
+from web.sandbox.messages.rows import ONE_MESSAGE, Copy, MessageRow
+from web.sandbox.messages.statuses import keys_of, status_for
+
+MOST_PARTS: Final = 20
+
+_MEDICAL_FIELDS: Final = ("patient", "medicalNote", "decision", "qualification.details")
+"""The fields of a case's state that a conversion for another force leaves out."""
+
+
+class Copies:
+    """Reads the bodies that `History` has stored."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+
+    def body(self, message: MessageRow, client: str) -> bytes | None:
+        """Return a message's body as this client wrote or read it.
+
+        Return None unless the client's web page has stored that body.
+        """
+        row = self._database.execute(
+            f"SELECT content FROM body WHERE {ONE_MESSAGE} AND client = ?", (*message.key, client)
+        ).fetchone()
+        return None if row is None else bytes(row[0])
+
+    def copy(self, message: MessageRow, client: str) -> Copy | None:
+        """Return the client's own copy of a body, or else a robot's copy for this client.
+
+        Return None if neither is stored.
+        """
+        own = self._sent_copy(message, client) or self._copy_in("body", message, client)
+        return own or self._copy_in("robot_copy", message, client)
+
+    def _sent_copy(self, message: MessageRow, client: str) -> Copy | None:
+        """Return the router's copy of the last body that the client sent under this id.
+
+        Return None if that copy is not stored. If no event gives the body's digest, return any copy
+        that is stored under the id.
+        """
+        status = (
+            status_for(self._database, message, client) if client == message.publisher else None
+        )
+        digests = [
+            step.body_sha256 for step in _receptions(status) if step.queue == dispatch_queue(client)
+        ]
+        if not digests:
+            return self._copy_in("sent_copy", message, client)
+        return self._sent_copy_with(digests[-1], message)
+
+    def _sent_copy_with(self, digest: str, message: MessageRow) -> Copy | None:
+        rows = self._database.execute(
+            "SELECT vhost, content FROM sent_copy WHERE id = :id AND publisher = :publisher"
+            " AND client = :publisher AND sha256 IN (:digest, '')",
+            {"id": redact(message.id), "publisher": message.publisher, "digest": digest},
+        )
+        copies = (Copy(vhost, bytes(body)) for vhost, body in rows)
+        return next((each for each in copies if sha256(each.body).hexdigest() == digest), None)
+
+    def delivered_copies(self, message: MessageRow, client: str) -> list[Copy] | None:
+        """Return the bodies that this client may see of what the message's recipient has got.
+
+        Return None if the recipient does not have the message. Return [] if the recipient has or
+        may have the message, but no body that this client may see is known to match what was
+        delivered.
+        """
+        status = status_for(self._database, message, client)
+        is_publisher = client == message.publisher
+        if status is None:
+            # The page may read an inbox before the hub's events about the message arrive.
+            return None if is_publisher else self.copies_at(message, client)
+        if not status.is_with_recipient:
+            return [] if status.state is State.LOST else None
+
+        forwards = [event for event in status.events if event.action == Action.FORWARDED]
+        forwarded_at = {event.at for event in forwards}
+        receptions = _receptions(status)
+        delivered = {step.body_sha256 for step in receptions if step.at in forwarded_at}
+        if len(delivered) > 1:
+            return []  # The recipient may have taken any of these bodies for a duplicate.
+        robots = self.copies_at(message, client, by_robot=True)
+        if is_publisher and any(map(_arrived_in_part, forwards)):
+            return robots  # The hub left a part out, so the sender's body says too much.
+        if is_publisher and len({step.body_sha256 for step in receptions}) > 1:
+            # The hub has refused another body with this id.
+            copies = (self._sent_copy_with(digest, message) for digest in delivered)
+            return [*filter(None, copies)] or robots
+        return self.copies_at(message, client) or robots
+
+    def recipients_hidden_by(self, message: MessageRow, client: str) -> list[MessageEvent]:
+        """Return an event for each other recipient that got a message of this client with this id.
+
+        A row shows only one of the messages that share an id.
+        """
+        if client != message.publisher:
+            return []
+        return [
+            replace(each.subject, exercise=each.is_exercise)
+            for each in recent.read_statuses(self._database, redact(message.id))
+            if message.key in keys_of(each)
+            and each.is_with_recipient
+            and each.subject.recipient != message.recipient
+        ]
+
+    def _copy_in(self, table: str, message: MessageRow, client: str) -> Copy | None:
+        row = self._database.execute(
+            f"SELECT vhost, content FROM {table} WHERE id = ? AND publisher = ? AND client = ? "
+            "ORDER BY vhost != ?",
+            (redact(message.id), message.publisher, client, message.vhost),
+        ).fetchone()
+        return None if row is None else Copy(row[0], bytes(row[1]), is_robots=table == "robot_copy")
+
+    def copies_at(self, message: MessageRow, holder: str, *, by_robot: bool = False) -> list[Copy]:
+        """Return the bodies that the client `holder` has of a message.
+
+        There are several bodies if a conversion has split the message. With `by_robot`, return the
+        copies that a robot exchanged with `holder`. The caller checks who may see the bodies.
+        """
+        if not by_robot and (sent := self._sent_copy(message, holder)):
+            return [sent]
+        whole = redact(own_id(message.id))
+        rows = self._database.execute(
+            f"SELECT vhost, content FROM {'robot_copy' if by_robot else 'body'}"
+            " WHERE vhost IN (SELECT vhost FROM message WHERE id = :whole"
+            " AND publisher = :publisher)"
+            " AND id >= :whole AND id < :after AND (id = :whole OR id > :parts)"
+            " AND publisher = :publisher AND client = :holder ORDER BY length(id), id LIMIT :most",
+            # ":" follows the digits.
+            {"whole": whole, "parts": whole + PART_SUFFIX, "after": f"{whole}{PART_SUFFIX}:"}
+            | {"publisher": message.publisher, "holder": holder, "most": MOST_PARTS},
+        )
+        return [Copy(vhost, bytes(body), by_robot) for vhost, body in rows]
+
+
+def _arrived_in_part(forward: MessageEvent) -> bool:
+    """Return whether the hub reported a part as left out, or a conversion lost a medical field."""
+    is_medical = (field.startswith(_MEDICAL_FIELDS) for field in forward.lost.split(", "))
+    return bool(forward.status_code) or any(is_medical)
+
+
+def _receptions(status: Status | None) -> list[MessageEvent]:
+    """Return the events by which a router received a body of this message, oldest first."""
+    steps = (step for event in status.events for step in event.steps()) if status else ()
+    return [step for step in steps if step.action == Action.RECEIVED and step.body_sha256]

@@ -1,0 +1,104 @@
+"""Derives from the hub's events what a message's publisher and recipient may each see of it."""
+
+import sqlite3
+from typing import Final
+
+from msgspec.structs import replace
+
+from router.core.protocol.message_ids import redact
+from router.observe.events import Action, MessageEvent
+from watch.api import OVERDUE
+from watch.state import State, Status, statuses
+from web.sandbox.messages import recent
+from web.sandbox.messages.rows import Key, MessageRow, id_of_digest
+
+_NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
+"""The actions of the events by which the watch reports a delivered message as overdue."""
+
+
+def status_for(database: sqlite3.Connection, message: MessageRow, client: str) -> Status | None:
+    """Return a message's status as this client may see it, or None before the first event."""
+    if client == message.publisher:
+        found = recent.read_statuses(database, redact(message.id))
+    else:
+        found = [
+            each
+            for each in deliveries(database, redact(message.id))
+            if each.subject.recipient == client
+        ]
+    return by_key(found).get(message.key)
+
+
+def deliveries(database: sqlite3.Connection, identifier: str) -> list[Status]:
+    """Return the statuses of the messages with this id, as their recipients may see them.
+
+    Attempts that reached no inbox are left out.
+    """
+    events = recent.read_events(database, identifier)
+    reached = {
+        (event.client, event.at)  # an outcome has the time of its `received`
+        for event in events
+        if event.action == Action.FORWARDED or event.dead_in
+    }
+    found = statuses(
+        event for event in events if (event.client, event.at) in reached or event.action in _NOTICES
+    )
+    return [
+        each
+        for each in found
+        if each.subject.distribution_id == identifier and each.delivered_at is not None
+    ]
+
+
+def with_id(event: MessageEvent) -> MessageEvent:
+    if event.distribution_id or not event.body_sha256:
+        return event
+    return replace(event, distribution_id=id_of_digest(event.client, event.body_sha256))
+
+
+def event_columns(status: Status) -> tuple[object, ...]:
+    """Return the values of the columns from `sender` to `is_exercise` that a status provides."""
+    subject = status.subject
+    last = status.last
+    sender = subject.sender or subject.client  # the hub may not have read the envelope
+    is_status_known = status.is_exercise or status.delivered_at is not None
+    return (
+        sender,
+        subject.recipient,
+        subject.kind,
+        subject.use_case,
+        subject.case_id,
+        subject.references,
+        status.state,
+        last.status_code,
+        OVERDUE if _is_overdue(status) else last.reason,
+        status.is_exercise if is_status_known else None,
+    )
+
+
+def _is_overdue(status: Status) -> bool:
+    """Return whether the watch has reported a delivered, unanswered message as overdue."""
+    if status.state is not State.DELIVERED or status.delivered_at is None:
+        return False
+    notices = (event for event in status.events if event.action in _NOTICES)
+    return any(notice.at >= status.delivered_at for notice in notices)
+
+
+def keys_of(status: Status) -> list[Key]:
+    """Return the keys of a message's rows. A converted message has a row in both vhosts."""
+    vhosts = {name for event in status.events for name in (event.vhost, event.inbox_vhost) if name}
+    return [(vhost, status.subject.distribution_id, status.subject.client) for vhost in vhosts]
+
+
+def by_key(found: list[Status]) -> dict[Key, Status]:
+    """Return the status that each row shows, by the row's key.
+
+    If a client has used one id for several recipients, the row shows the first message that was
+    delivered, or the last message if none was.
+    """
+    rows: dict[Key, Status] = {}
+    for status in found:
+        for key in keys_of(status):
+            if key not in rows or rows[key].delivered_at is None:
+                rows[key] = status
+    return rows
