@@ -107,7 +107,7 @@ const TEXTS = {
     "Un logiciel lit déjà les files. Arrêtez-le, ou choisissez « joué par un logiciel » dans " +
       "le menu du client.",
     'Software already reads the inboxes. Stop it, or choose "played by software" ' +
-      'in the client\'s menu.',
+      "in the client's menu.",
   ],
   "nobodyReads": ["Les files ne sont pas lues : ", "The inboxes are not read: "],
   "statesOnly": [
@@ -140,7 +140,7 @@ const TEXTS = {
     "La page n'a pas de copie de ce contenu. Collez celui de votre logiciel dans « Vérifier »" +
       " pour voir chaque erreur à sa place.",
     'The page has no copy of this content. Paste your software\'s into "Check" ' +
-      'to see each error in its place.',
+      "to see each error in its place.",
   ],
   "caseState": ["État du dossier", "State of the case"],
   "timeline": ["Messages du dossier", "Messages of the case"],

@@ -35,7 +35,9 @@ class Played:
 
     def __init__(self, store: RunStore) -> None:
         self._around: Any = SimpleNamespace(
-            packs={"v": PACK}, last_change=0, is_sent_by_page=lambda *_: False
+            packs={"v": PACK},
+            last_change=0,
+            lists=SimpleNamespace(is_sent_by_page=lambda *_: False),
         )
         self._store = store
         run = replace(new_run(case_of(("receive", "chest-case"))), started_at=time.time())
