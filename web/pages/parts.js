@@ -6,12 +6,13 @@ import { text } from "./texts.js";
 const COPIED_MS = 1500;
 
 /** Returns what stands where there is nothing to show: why, what to do, and the buttons for it. */
-export const empty = (title, advice, actions = "") =>
-  html`<div class="empty stack">
-    <h2>${title}</h2>
-    <p class="quiet">${advice}</p>
+export function empty(title, advice, actions = "") {
+  const words = [html`<h2>${title}</h2>`, html`<p class="quiet">${advice}</p>`];
+  return html`<div class="empty stack">
+    ${words}
     <div class="row">${actions}</div>
   </div>`;
+}
 
 export const loading = () => html`<p class="loading quiet" role="status">${text("loading")}</p>`;
 
