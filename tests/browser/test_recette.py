@@ -508,6 +508,11 @@ def test_contradictory_messages_fail_an_acceptance_run_and_a_public_page_confirm
         look(page, "recette-confirmation", "light")
         assert page.request.get(f"{site.url}/rapport/0000-{report_id[5:]}").status == 404
 
+    with window(browser, locale="en-GB") as context:
+        page = context.new_page()
+        page.goto(f"{site.url}/rapport/{report_id}")
+        expect(page).to_have_title("Confirmation of a report")
+
 
 @pytest.mark.long
 def test_the_printed_report_of_an_unattended_run_fits_three_pages_and_says_no_screen_was_checked(

@@ -92,7 +92,14 @@ class _Action(Struct, forbid_unknown_fields=True):
 
 
 def _lang(request: Request) -> Lang:
-    return "en" if request.query_params.get("lang") == "en" else "fr"
+    """Return the language that the address names, or else the browser's. A script gets French."""
+    tags = request.query_params.get("lang") or request.headers.get("accept-language", "fr")
+    for tag in tags.lower().split(","):
+        if tag.strip().startswith(("fr", "*")):
+            return "fr"
+        if tag.strip().startswith("en"):
+            break
+    return "en"
 
 
 def _runner(request: Request) -> Runner:
