@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from msgspec import Struct
 
 from router.core.directory.clients import Client
+from router.core.limits.parties import is_well_formed
 from router.core.protocol.overdue import Reason
 from router.observe.metrics import OTHER
 from watch.failures import WHOLE_HUB_PARTIES, Failure
@@ -161,7 +162,9 @@ class OutageFinder:
                 blame = Blame(blame.fault)
             elif blame.party and blame not in counts and len(counts) >= PARTIES_MAX:
                 blame = Blame(blame.fault, OTHER)
-            counts[blame][recipient] += messages
+            elif blame.party:
+                blame = Blame(blame.fault, _label_of(blame.party, client))
+            counts[blame][_label_of(recipient, client)] += messages
         for blame, of_recipient in counts.items():
             others = [each for each in of_recipient if each not in (client.id, blame.party)]
             shown = tuple(others[:RECIPIENTS_SHOWN])
@@ -211,6 +214,11 @@ class OutageFinder:
             return Blame(Fault.UNACKNOWLEDGED)
         fault = Fault.SKIPPED if message.is_skipped else Fault.UNACKNOWLEDGED
         return Blame(fault, message.recipient)
+
+
+def _label_of(recipient: str, client: Client) -> str:
+    """Return a recipient as a metric may name it. Behind a partner hub, senders choose the text."""
+    return recipient if recipient == client.id or is_well_formed(recipient) else OTHER
 
 
 def failing_runs(failures: Sequence[Failure], now: float) -> dict[Blame, list[Failure]]:

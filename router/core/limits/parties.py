@@ -8,6 +8,8 @@ import re
 from collections import defaultdict
 from typing import Final
 
+from router.core.protocol.error_codes import MAX_ID_CHARACTERS
+
 PARTIES_MAX: Final = 500
 """The most senders that are counted separately behind one partner hub.
 
@@ -17,7 +19,12 @@ a faulty partner hub could create any number of metric series.
 UNPROVEN_PARTIES_MAX: Final = PARTIES_MAX // 2
 """Beyond this many senders, only a message that has passed the checks adds another."""
 
-_is_well_formed: Final = re.compile(r"[A-Za-z0-9]+(?:[._-][A-Za-z0-9]+)*").fullmatch
+_ID: Final = re.compile(r"[A-Za-z0-9]+(?:[._-][A-Za-z0-9]+)*")
+
+
+def is_well_formed(party: str) -> bool:
+    """Return whether an id may become a metric's label. One that may have been cut is no id."""
+    return len(party) < MAX_ID_CHARACTERS and _ID.fullmatch(party) is not None
 
 
 class PartnerSenders:
@@ -39,7 +46,7 @@ class PartnerSenders:
         seen = self._seen[client_id]
         if sender not in seen:
             most_parties = PARTIES_MAX if is_accepted else UNPROVEN_PARTIES_MAX
-            if len(seen) >= most_parties or not _is_well_formed(sender):
+            if len(seen) >= most_parties or not is_well_formed(sender):
                 return ""
             seen.add(sender)
         return sender

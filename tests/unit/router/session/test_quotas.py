@@ -471,7 +471,8 @@ def test_refused_reports_of_many_senders_leave_their_partner_hub_room_to_park_a_
 
 
 def test_only_a_well_formed_id_in_a_parsed_message_names_a_party(partner_stage: Stage) -> None:
-    for sender in ("fr.fire.Jean Dupont", "fr.fire.Dupont:01/02/1960", "fr.fire."):
+    too_long = "fr.fire." + "x" * 3000
+    for sender in ("fr.fire.Jean Dupont", "fr.fire.Dupont:01/02/1960", "fr.fire.", too_long):
         assert relay(partner_stage, body(sender, SAMU)) == ""
     assert relay(partner_stage, body("fr.fire.sdis-50", SAMU)[:-1]) == ""
     assert relay(partner_stage, body("fr.fire.sdis-50", SAMU)) == "fr.fire.sdis-50"
