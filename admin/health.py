@@ -12,6 +12,7 @@ from router.status.health import Health, HealthReport, Part, PartKind, report
 TIMEOUT_SECONDS: Final = 10.0
 """How long to wait for the router, which checks the balancer and Elasticsearch before it answers.
 """
+_NO_ANSWER: Final = "no answer at"
 
 
 def fetch_health(http: HttpConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> HealthReport:
@@ -31,4 +32,11 @@ def fetch_health(http: HttpConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> 
         reason = "the answer is not from a hub"
     except OSError as error:
         reason = str(getattr(error, "reason", error))
-    return report([Part(PartKind.HUB, "hubex", Health.DOWN, f"no answer at {url} ({reason})")])
+    return report([Part(PartKind.HUB, "hubex", Health.DOWN, f"{_NO_ANSWER} {url} ({reason})")])
+
+
+def is_unanswered(found: HealthReport) -> bool:
+    """Return whether `fetch_health` has made this report itself, because no router answered."""
+    return any(
+        part.kind is PartKind.HUB and part.why.startswith(_NO_ANSWER) for part in found.parts
+    )

@@ -5,7 +5,7 @@ from typing import Annotated, Final
 import msgspec
 import typer
 
-from admin.health import fetch_health
+from admin.health import fetch_health, is_unanswered
 from cli.parts.fail import fail, failing
 from cli.parts.settings import NO_CONFIGURATION, ConfigFile, is_configured, settings_of
 from cli.parts.terminal import print_table, say
@@ -36,7 +36,7 @@ def health(
     found = fetch_health(settings.http)
     # A probe needs no configuration for a hub on the default port. But silence on that port says
     # nothing about the hub that the user means.
-    if found.health is Health.DOWN and not is_configured(config):
+    if is_unanswered(found) and not is_configured(config):
         fail(NO_CONFIGURATION)
     if json:
         typer.echo(msgspec.json.encode(found))

@@ -5,6 +5,7 @@ import shlex
 import pytest
 
 from cli.parts.examples import EXAMPLES
+from router.status.health import Health, Part, PartKind, report
 from tests.support.shell import Shell
 
 NEED_NO_HUB = tuple(
@@ -49,6 +50,16 @@ def test_a_command_that_needs_a_hub_says_how_to_name_one_and_writes_nothing(
     assert err.startswith("hubex: no configuration was named")
     assert "--config FILE" in err and "export HUBEX_CONFIG=" in err
     assert list(shell.folder.iterdir()) == []
+
+
+def test_health_without_a_configuration_shows_why_a_router_that_answers_is_down(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    answer = report([Part(PartKind.HUB, "hubex", Health.DOWN, "0 of 2 workers ready")])
+    monkeypatch.setattr("cli.health.fetch_health", lambda _: answer)
+    code, lines, _ = shell("health")
+    assert (code, lines[0]) == (1, "DOWN")
+    assert "0 of 2 workers ready" in lines[1]
 
 
 def test_commands_that_need_no_hub_work_without_a_configuration(shell: Shell) -> None:
