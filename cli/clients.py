@@ -29,7 +29,7 @@ from cli.parts.authority import require_authority_machine
 from cli.parts.fail import fail, failing, tell
 from cli.parts.kit import write_kit
 from cli.parts.settings import ConfigFile, settings_of
-from cli.parts.terminal import print_table, say
+from cli.parts.terminal import print_table, progress_bar, say
 from clientlib.connect import ClientError, directory_in_force
 from router.broker.management import ManagementError, management_of
 from router.core.directory.clients import Format, Naming
@@ -197,7 +197,7 @@ def add(
 def _add_bench_clients(
     count: int, vhosts: list[str], logins: list[str], config: Path | None
 ) -> None:
-    with _failing():
+    with _failing(), progress_bar() as bar:
         settings = settings_of(config)
 
         def changed(before: Version | None) -> Content:
@@ -206,7 +206,7 @@ def _add_bench_clients(
             return with_bench_clients(content, count, vhosts, logins, settings.hub.id)
 
         facts: dict[str, AuditFact] = {"bench": str(count), "vhosts": vhosts, "logins": logins}
-        options = Options("clients add", facts)
+        options = Options("clients add", facts, progress=bar)
         done = change(settings, management_of(settings), changed, options, say)
         follow(settings, done, bench_ids(done.version.content), tell)
     say(f"`hubex bench run --hub` can use {count} clients, with the certificate of {logins[0]}.")
@@ -269,7 +269,7 @@ def remove(
     """
     if bench == bool(ids):
         fail("clients remove: give either the clients' ids or --bench")
-    with _failing():
+    with _failing(), progress_bar() as bar:
         settings = settings_of(config)
         leaving = ids or bench_ids(asyncio.run(directory_in_force(settings)).content)
 
@@ -280,7 +280,8 @@ def remove(
 
         facts: dict[str, AuditFact] = {"client": leaving}
         api = management_of(settings)
-        done = change(settings, api, changed, Options("clients remove", facts, force or bench), say)
+        options = Options("clients remove", facts, force or bench, progress=bar)
+        done = change(settings, api, changed, options, say)
         follow(settings, done, leaving, tell)
         if done.kept:
             fail(f"{'; '.join(map(str, done.kept))}; `--force` sends them back")

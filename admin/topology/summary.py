@@ -11,6 +11,8 @@ from admin.topology.operations import Operation
 
 SCREEN_LINES: Final = 20
 """A plan with at most this many operations is listed in full."""
+_LINE_CHARACTERS: Final = 200
+"""A long plan cuts a line here, because a shared login's patterns can fill several screens."""
 _NEW_CLIENT: Final = "+ client "
 
 
@@ -20,12 +22,16 @@ def format_operations(operations: Sequence[Operation]) -> list[str]:
         return [str(operation) for operation in operations]
     groups = [_group(operation) for operation in operations]
     counts = Counter(groups)
-    lines = (
-        str(operation)
-        if group is None or counts[group] == 1
-        else f"{group[0]} {counts[group]} {group[1]}"
-        for operation, group in zip(operations, groups, strict=True)
-    )
+    lines = []
+    for operation, group in zip(operations, groups, strict=True):
+        if group is None:
+            lines.append(str(operation))
+        elif counts[group] > 1:
+            lines.append(f"{group[0]} {counts[group]} {group[1]}")
+        elif len(str(operation)) > _LINE_CHARACTERS:
+            lines.append(f"{str(operation)[:_LINE_CHARACTERS]}…")
+        else:
+            lines.append(str(operation))
     return list(dict.fromkeys(lines))
 
 

@@ -37,6 +37,13 @@ def test_a_long_topology_plan_groups_additions_and_lists_each_removal() -> None:
     assert total(operations) == "25 changes on the broker: 19 to make, 2 to change, 4 to take away"
 
 
+def test_only_a_long_topology_plan_cuts_the_patterns_of_a_shared_login() -> None:
+    shared = SetRights("v", Rights("a", "", "", "inbox|" * 300))
+    assert format_operations([shared]) == [str(shared)]
+    line, _ = format_operations([shared, *[CreateQueue("v", QUEUE)] * SCREEN_LINES])
+    assert line == f"{str(shared)[:200]}…"
+
+
 def test_a_topology_plan_summarises_many_new_clients_in_one_line() -> None:
     new = [f"+ client {number}" for number in range(SCREEN_LINES + 1)]
     assert listed_clients(new[1:]) == new[1:]
