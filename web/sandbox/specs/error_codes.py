@@ -14,7 +14,10 @@ class ErrorCode(Struct, frozen=True):
     remedy: tuple[str, str]
 
 
-_MODELS: Final = ("Vérifiez le message avec ces modèles.", "Check the message with these models.")
+_MODELS: Final = (
+    "Vérifiez le message avec les modèles de son vhost, par exemple avec hubex validate.",
+    "Check the message against its vhost's models, for example with hubex validate.",
+)
 _BETWEEN_CLIENTS: Final = (
     "Dit par le logiciel du destinataire, pas par le hub.",
     "Told by the recipient's software, not by the hub.",
@@ -99,8 +102,9 @@ ERROR_CODES: Final = (
             "The recipient is not on this hub, or this message may not be sent to it.",
         ),
         (
-            "Vérifiez explicitAddressValue ; à une autre force, envoyez un modèle RC ou EMSI.",
-            "Check explicitAddressValue; send an RC model or EMSI to another force.",
+            "Vérifiez le vhost et explicitAddressValue ; "
+            "à une autre force, envoyez un modèle RC ou EMSI.",
+            "Check the vhost and explicitAddressValue; send an RC model or EMSI to another force.",
         ),
     ),
     ErrorCode(
