@@ -151,7 +151,7 @@ def record_block(
         before = lock_and_read(config, api, writer)
         if before is None:
             return None
-        planned = plan_block(before, client_id)
+        planned = plan_block(before, client_id, config.hub.id)
         if planned.is_new:
             _audit(config, planned, options, say)
         _write_version(writer, planned, say)

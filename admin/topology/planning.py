@@ -43,6 +43,7 @@ from router.core.directory.routes import changed_routes
 from router.core.directory.sharing import use_case_faults
 from router.core.directory.version import (
     Content,
+    NotPossible,
     Version,
     changes,
     completed,
@@ -186,12 +187,18 @@ def plan_change(
     )
 
 
-def plan_block(before: Version, client_id: str) -> Planned:
+def plan_block(before: Version, client_id: str, hub_id: str) -> Planned:
     """Return the version in which one client is flagged as blocked, without any operations.
 
     Nothing is validated, so that no fault of another client can stop a block. The routers already
     use the rest of the version. Raises NotPossible if the client is not in the directory.
     """
+    is_client = any(client.id == client_id for client in before.content.clients)
+    if not is_client and (partner := before.content.routes(hub_id).partner_of(client_id)):
+        raise NotPossible(
+            f"{client_id} is NOT blocked: it is no client, and the partner hub {partner.id} "
+            "can still send for it. Stop it with a sharing rule: docs/alerts.md#hubclientfloods"
+        )
     wanted = replace(before.content, clients=with_blocked(before.content.clients, client_id, True))
     version = before
     if wanted != before.content:
