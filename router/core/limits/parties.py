@@ -4,11 +4,10 @@ Quotas, floods and metrics are counted for each client and *party*. The party is
 partner hub, or "" for a message that counts against the client itself.
 """
 
-import re
 from collections import defaultdict
 from typing import Final
 
-from router.core.protocol.error_codes import MAX_ID_CHARACTERS
+from router.core.protocol.message_ids import is_well_formed
 
 PARTIES_MAX: Final = 500
 """The most senders that are counted separately behind one partner hub.
@@ -18,13 +17,6 @@ a faulty partner hub could create any number of metric series.
 """
 UNPROVEN_PARTIES_MAX: Final = PARTIES_MAX // 2
 """Beyond this many senders, only a message that has passed the checks adds another."""
-
-_ID: Final = re.compile(r"[A-Za-z0-9]+(?:[._-][A-Za-z0-9]+)*")
-
-
-def is_well_formed(party: str) -> bool:
-    """Return whether an id may become a metric's label. One that may have been cut is no id."""
-    return len(party) < MAX_ID_CHARACTERS and _ID.fullmatch(party) is not None
 
 
 class PartnerSenders:

@@ -27,6 +27,12 @@ look_like_ids: Final = re.compile(rf"{_CHARACTERS}{{0,{MAX_ID_CHARACTERS}}}").fu
 """Matches one id, or several joined, that may be logged unredacted."""
 DIGEST: Final = "sha256:"
 """The prefix of a redacted id. Senders can compute it too (docs/protocol.md#error-report)."""
+_PARTY_ID: Final = re.compile(r"[A-Za-z0-9]+(?:[._-][A-Za-z0-9]+)*")
+
+
+def is_well_formed(party: str) -> bool:
+    """Return whether an id may become a metric's label. One that may have been cut is no id."""
+    return len(party) < MAX_ID_CHARACTERS and _PARTY_ID.fullmatch(party) is not None
 
 
 def redact(identifier: str) -> str:
