@@ -53,12 +53,12 @@ async def case(request: Request) -> Response:
             party.vhost, party.client.id, request.path_params["id"]
         )
         copies = _delivered_copies(sandbox.history, party, rows)
-        hidden = [
-            CaseMessage(Pair((event.sender, event.recipient)), event.use_case, [], event.exercise)
-            for row in rows
-            for event in sandbox.history.copies.recipients_hidden_by(row, party.client.id)
-            if event.case_id == row.case_id
-        ]
+        hidden = []
+        for row in rows:
+            for event in sandbox.history.copies.recipients_hidden_by(row, party.client.id):
+                if event.case_id == row.case_id:
+                    pair = Pair((event.sender, event.recipient))
+                    hidden.append(CaseMessage(pair, event.use_case, [], event.exercise))
     chosen_id = request.query_params.get("message")
     chosen = next((row for row in rows if row.id == chosen_id), rows[0] if rows else None)
     exchange = (_parties_of(chosen), chosen.is_exercise) if chosen else (Pair(), False)
