@@ -366,9 +366,7 @@ class Brief(Connections):
 
     met_unreadable = False
 
-    def __init__(
-        self, _: Any, __: Any, settings: Settings, scope: ConnectionScope, flow: Flow, *___: Any
-    ) -> None:
+    def __init__(self, settings: Settings, scope: ConnectionScope, flow: Flow, **_: Any) -> None:
         self.scope, self.flow = scope, flow
         self.channels = Channels(scope, flow, Slow(1), Slow(1), settings.worker)  # type: ignore[arg-type]
 
