@@ -64,6 +64,8 @@ def test_docker_compose_serves_the_web_ui_and_prometheus_scrapes_all_targets(box
 def test_the_dashboards_tiles_show_an_idle_hub_as_ready_and_empty(box: Box) -> None:
     # A rate needs two scrapes.
     eventually("all have a number", lambda: shown_by_tiles(box).keys() == tile_queries().keys())
+    # Prometheus has started before the hub.
+    eventually("no alert fires", lambda: shown_by_tiles(box)["Alerts firing"] == "0")
     shown = shown_by_tiles(box)
     assert int(shown.pop("Workers ready")) > 0
     assert int(shown.pop("Connections")) > 0
