@@ -22,6 +22,10 @@ ADDRESS: Final = "mq.example.org"
 PAGES: Final = "test.hub.example.org"
 REGISTRY: Final = "registry.example.org/hubex"
 MESSAGES: Final = 20
+NO_HOURLY_BACKUP: Final = """
+  - target: {kind: CronJob, name: backup}
+    patch: '[{"op": "add", "path": "/spec/suspend", "value": true}]'"""
+"""Until a test sets up the backup, its hourly pod would wait for a Secret."""
 _T = TypeVar("_T")
 
 
@@ -51,6 +55,7 @@ class Site:
         checkout = older_checkout or self.box.checkout
         self.box.run(f'cd "{checkout}"\n{commands("cp -r deploy", guides)}')
         self.edit("kustomization.yaml", "release/kubernetes/components/logs", "pilot")
+        self.edit("kustomization.yaml", "patches:", f"patches:{NO_HOURLY_BACKUP}")
         self.edit("hubex.toml", r"\[elasticsearch\]\n.*\n", "")
         self.edit("test-interface.yaml", "nginx", "traefik")
         self.box.run(f'cd "{self.folder}"\n{commands("pilot.sh", guides)}')

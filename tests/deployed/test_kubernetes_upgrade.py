@@ -92,7 +92,6 @@ def test_the_backup_cron_job_saves_enough_to_restore_the_clients_and_the_certifi
     said = site.run(f"""daemon backups rclone serve restic --addr 10.244.0.1:8002 ~/backups
         echo RESTIC_REPOSITORY=rest:http://10.244.0.1:8002/ >backup.env
         echo RESTIC_PASSWORD=invented >>backup.env
-        kubectl delete job --all  # an hourly one cannot start without the Secret
         {commands("restic init")}
         mv pilot ~/lost
         {commands("restic restore")}""")
