@@ -27,6 +27,11 @@ The directory refuses it for all other clients. The ids are valid in 4.0.0, so a
 """
 BENCH_TTL_MS: Final = 300_000
 """How long a load test's message stays in a dispatch queue or an inbox, before it is dropped."""
+MAX_ID_CHARACTERS: Final = 256
+"""The length at which ids are truncated in logs, headers and causes.
+
+This also applies to messages that are refused for their long ids.
+"""
 FIRE_PREFIXES: Final = frozenset(("fr.fire.", "fr.cisu."))
 OTHER_FORCE_PREFIXES: Final = FIRE_PREFIXES | {"fr.police.", "fr.gendarmerie."}
 """An id that begins with one of these is known not to be a health service's."""

@@ -15,8 +15,8 @@ from typing import Final, NamedTuple
 from msgspec import Struct
 
 from router.core.directory.clients import Client
-from router.core.protocol.message_ids import is_well_formed
 from router.core.protocol.overdue import Reason
+from router.core.protocol.party_ids import is_well_formed
 from router.observe.metrics import OTHER
 from watch.failures import WHOLE_HUB_PARTIES, Failure
 

@@ -24,7 +24,7 @@ from router import names
 from router.cause import Cause
 from router.core.directory.clients import Client
 from router.core.limits.quota import Use
-from router.core.protocol.error_codes import MAX_ID_CHARACTERS, Code, cut
+from router.core.protocol.error_codes import Code, cut
 from router.core.protocol.message_ids import redact
 from router.core.protocol.overdue import Reason
 from router.core.publishing.outcomes import Outcome, OutputKind
@@ -42,6 +42,7 @@ from router.core.routing.decisions import (
 )
 from router.core.routing.delivery import Delivery, Role, UndeliverableReason
 from router.core.routing.parking import report_due
+from router.names import MAX_ID_CHARACTERS
 from router.observe import events
 from router.observe.crash_output import traceback_of
 from router.observe.events import ACTIONS, MESSAGES, Action, MessageEvent

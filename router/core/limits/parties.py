@@ -7,7 +7,7 @@ partner hub, or "" for a message that counts against the client itself.
 from collections import defaultdict
 from typing import Final
 
-from router.core.protocol.message_ids import is_well_formed
+from router.core.protocol.party_ids import is_well_formed
 
 PARTIES_MAX: Final = 500
 """The most senders that are counted separately behind one partner hub.

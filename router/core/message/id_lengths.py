@@ -8,7 +8,7 @@ import json
 from typing import Any, Final, NamedTuple
 
 from router.core.message.envelope import ValidMessage
-from router.core.protocol.error_codes import MAX_ID_CHARACTERS
+from router.names import MAX_ID_CHARACTERS
 
 ENVELOPE_ID_MAX_CHARACTERS: Final = MAX_ID_CHARACTERS
 """The longest distributionID that the hub accepts.

@@ -13,14 +13,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from router.cause import Cause
+from router.names import MAX_ID_CHARACTERS
 from validators import Fault, Pack, error_cause
 from validators.limits import RULES as LIMIT_RULES
-
-MAX_ID_CHARACTERS: Final = 256
-"""The length at which ids are truncated in logs, headers and causes.
-
-This also applies to messages that are refused for their long ids.
-"""
 
 
 class Code(IntEnum):

@@ -16,8 +16,9 @@ import msgspec
 from msgspec import Raw, Struct
 
 from router.conversions.context import PART_SUFFIX, own_id
-from router.core.protocol.error_codes import MAX_ID_CHARACTERS, cut
+from router.core.protocol.error_codes import cut
 from router.core.protocol.reference import Reference
+from router.names import MAX_ID_CHARACTERS
 from validators.xml.lexical import BLANKS
 
 _CHARACTERS: Final = "[0-9A-Za-z._:/-]"
@@ -27,12 +28,6 @@ look_like_ids: Final = re.compile(rf"{_CHARACTERS}{{0,{MAX_ID_CHARACTERS}}}").fu
 """Matches one id, or several joined, that may be logged unredacted."""
 DIGEST: Final = "sha256:"
 """The prefix of a redacted id. Senders can compute it too (docs/protocol.md#error-report)."""
-_PARTY_ID: Final = re.compile(r"[A-Za-z0-9]+(?:[._-][A-Za-z0-9]+)*")
-
-
-def is_well_formed(party: str) -> bool:
-    """Return whether an id may become a metric's label. One that may have been cut is no id."""
-    return len(party) < MAX_ID_CHARACTERS and _PARTY_ID.fullmatch(party) is not None
 
 
 def redact(identifier: str) -> str:

@@ -16,7 +16,7 @@ from router.core.directory.sharing import Sharing
 from router.core.directory.vhost_view import Directory
 from router.core.limits.quota import QueueLimits
 from router.core.message.envelope import Envelope, ValidMessage
-from router.core.protocol.error_codes import MAX_ID_CHARACTERS, Code, conversion_code
+from router.core.protocol.error_codes import Code, conversion_code
 from router.core.protocol.message_ids import (
     ABOUT_NONE,
     CASE_ID,
@@ -27,7 +27,7 @@ from router.core.protocol.message_ids import (
 )
 from router.core.protocol.overdue import Deadline
 from router.core.protocol.reference import Reference
-from router.names import TRACE_HEADERS
+from router.names import MAX_ID_CHARACTERS, TRACE_HEADERS
 from validators import Fault, Pack
 
 

@@ -6,7 +6,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from router.core.protocol.error_codes import MAX_ID_CHARACTERS, cut
+from router.core.protocol.error_codes import cut
+from router.names import MAX_ID_CHARACTERS
 from router.observe.events import ACTIONS, Event, MessageEvent, Notice, message_event, read_line
 from router.observe.logs import EventLog
 

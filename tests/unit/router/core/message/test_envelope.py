@@ -18,8 +18,7 @@ from router.core.message.envelope import (
     scan_reference,
     slow_read,
 )
-from router.core.protocol.error_codes import MAX_ID_CHARACTERS
-from router.names import KIND_OF_DISTRIBUTION, NO_REFERENCE
+from router.names import KIND_OF_DISTRIBUTION, MAX_ID_CHARACTERS, NO_REFERENCE
 from tests.support.waiting import no_stall
 from tests.unit.router.core.making import NOW, SAMU, SDIS, body, envelope, pack, when
 from validators import ContentFaults

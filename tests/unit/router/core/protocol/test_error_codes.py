@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from router.core.protocol import error_codes
-from router.core.protocol.error_codes import _SENTENCES, MAX_ID_CHARACTERS, cause, cause_of, cut
+from router.core.protocol.error_codes import _SENTENCES, cause, cause_of, cut
+from router.names import MAX_ID_CHARACTERS
 from validators import Fault
 
 CORE = Path(error_codes.__file__).parents[1]
