@@ -321,6 +321,7 @@ def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(
     need(PDF_READER)
     software, api = site.hub.party(BY_HAND), f"/api/c/{BY_HAND}/recette/runs/current"
     guest = Guest(site.invite(BY_HAND))
+    guest.ask(f"/api/c/{BY_HAND}/player", b"page")  # an earlier test's run may have changed it
 
     def acknowledge() -> None:
         about = json.loads(software.take("message").body)["distributionID"]
