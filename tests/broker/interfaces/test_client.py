@@ -216,7 +216,7 @@ def test_the_send_command_fails_with_one_line_for_an_unknown_kind_or_an_unreadab
     (tmp_path / "odd").write_text('{"distributionKind": "Odd"}')
     one_line(send(hub, "--as", S, file=str(tmp_path / "odd")), "--kind")
     one_line(send(hub, "--as", S, "--kind", "odd"), "message, ack, info")
-    one_line(send(hub, "--as", S, file=str(tmp_path / "none")), "cannot be read")
+    one_line(send(hub, "--as", S, file=str(tmp_path / "none")), "none: No such file")
 
 
 # ---- who may -------------------------------------------------------------------------------------
