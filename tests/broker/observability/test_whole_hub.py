@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from admin.trace.search import MOST_EVENTS
 from deploy.local import LocalCluster
 from deploy.local.access import settings_toml
 from deploy.local.hubex_process import HubexProcess
@@ -214,7 +215,7 @@ def test_the_operator_page_shows_the_same_message_states_as_trace(
     hub: Hub, second: Replica, operator: Guest, sent: list[str]
 ) -> None:
     same_as_the_logs(hub, second)
-    page = json.loads(operator.ask(f"/api/operations?to={S}&since=7200"))
+    page = json.loads(operator.ask(f"/api/operations?to={S}&since=7200&most={MOST_EVENTS}"))
     told = page["messages"][::-1]
     for config in (hub.config, second.config):
         done = hub.hubex("trace", "--to", S, "--since", "2h", "--json", "--config", str(config))
