@@ -101,7 +101,7 @@ class Machines:
     def set_round_trip(self, milliseconds: float) -> None:
         """Delay the network. A round trip between two machines passes a cable four times, and the
         operator's twice."""
-        (self.folder / "delay-ms").write_text(str(milliseconds / 4))
+        self._tell_rig(f"delay {milliseconds / 4:g}")
 
     def set(self, **variables: object) -> None:
         """Change the inventory."""

@@ -37,12 +37,34 @@ chroot "$cache/tools" restic-rest-server --no-auth --path /mnt --listen 10.0.0.1
 plug() {
     echo "10.0.0.1$2 $1 mq.example.org" >>/etc/hosts
     ip netns add $1
-    python3 "$(dirname "$0")/wire.py" $1 $1-far "$state/delay-ms" &
-    until ip link show $1-far &>/dev/null; do sleep 0.1; done
-    ip link set $1 master switch mtu 9000 up
-    ip link set $1-far netns $1 name eth0 mtu 9000
+    ip link add $1 mtu 9000 type veth peer name eth0 netns $1 mtu 9000
+    ip link set $1 master switch up
     ip -n $1 addr add 10.0.0.1$2/24 dev eth0
     ip -n $1 link set lo up
+
+    # A slow cable leads to a remote switch of the machine's own, which `delay` uses.
+    python3 "$(dirname "$0")/wire.py" $1-near $1-far "$state/delay-ms" &
+    until ip link show $1-far &>/dev/null; do sleep 0.1; done
+    ip link add $1-remote up type bridge
+    ip link set $1-near master switch mtu 9000 up
+    ip link set $1-far master $1-remote mtu 9000 up
+}
+
+# delay MILLISECONDS: sets the delay of each machine's cable. With 0, the frames bypass wire.py, which would take a
+# fifth of a core from the machines.
+delay() {
+    local name
+    echo $1 >"$state/delay-ms"
+    for name in mq1 mq2 mq3; do
+        if [ $1 = 0 ]; then
+            ip link set $name master switch
+        else
+            ip link set $name master $name-remote
+        fi
+        # Both switches must forget on which side the machine was.
+        ip link set $name-near type bridge_slave fdb_flush
+        ip link set $name-far type bridge_slave fdb_flush
+    done
 }
 
 # boot NAME: starts a machine with an empty disk.
