@@ -1,5 +1,5 @@
 - name: Require UP before the change
-  ansible.builtin.script: await-up.sh {{ hubex_patience_seconds }} 1
+  ansible.builtin.script: await-up.sh --rolling {{ hubex_patience_seconds }} 1
   changed_when: false
   when: not goes_first
 
@@ -14,7 +14,7 @@
   tags: backup
 
 - name: Require UP after the change
-  ansible.builtin.script: await-up.sh {{ hubex_patience_seconds }} 3 {{ services | join(' ') }}
+  ansible.builtin.script: await-up.sh --rolling {{ hubex_patience_seconds }} 3 {{ services | join(' ') }}
   changed_when: false
 
 - name: Let a node that has come back lead queues again
