@@ -251,6 +251,7 @@ class BrokerReader:
             for which in ("policies", "operator-policies")
         )
         ours = tuple(hub_policies(self._config, len(layout.vhosts), has_nack_delay(existing)))
+        # The playbook's await-up.sh recognizes these words during an upgrade.
         faults = [
             f"policy {policy.name} is not as this hub's configuration wants it: "
             "`hubex topology apply`"

@@ -2,6 +2,7 @@
 it."""
 
 import json
+import os
 import re
 import subprocess
 import sys
@@ -11,12 +12,14 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import msgspec
 import pytest
 import yaml
 
 from deploy.ansible.filter_plugins import monitoring
 from deploy.ansible.hubex.files import check_network
 from router.settings.config import Config
+from router.status.health import Health, Part, PartKind, report
 from tests.support.waiting import PATIENCE_SECONDS
 
 DEPLOY = Path(__file__).parents[3] / "deploy"
@@ -149,3 +152,55 @@ def test_the_generated_alertmanager_config_has_each_shipped_receiver_and_no_exam
     assert names[0] == names[1]
     assert "127.0.0.1" not in str(config) and "hub.example" not in str(config["receivers"])
     assert config["global"]["smtp_require_tls"]
+
+
+# ---- the wait for UP -----------------------------------------------------------------------------
+
+OTHER_POLICY = (
+    "policy hub-inbox is not as this hub's configuration wants it: `hubex topology apply`"
+)
+"""The words of release 4.0.0."""
+
+
+def policies(why: str) -> Part:
+    return Part(PartKind.POLICIES, "15-15", Health.DEGRADED, why)
+
+
+def passes_the_wait(folder: Path, parts: list[Part], *options: str) -> bool:
+    """Run await-up.sh with a `hubex health` that reports these parts."""
+    health = report([Part(PartKind.NODE, "rabbit@mq1", Health.UP), *parts])
+    (folder / "answer").write_text(f"{health.health}\n")
+    (folder / "answer--json").write_bytes(msgspec.json.encode(health))
+    (folder / "hubex").write_text('#!/bin/sh\ncat "answer$2"\n')
+    (folder / "hubex").chmod(0o755)
+    done = subprocess.run(
+        ["sh", ROLE / "files" / "await-up.sh", *options, "0", "1"],
+        cwd=folder,
+        env={"PATH": f"{folder}:{sys.prefix}/bin:{os.defpath}"},
+        timeout=PATIENCE_SECONDS,
+    )
+    return done.returncode == 0
+
+
+@pytest.mark.parametrize("why", [OTHER_POLICY, f"{OTHER_POLICY}; {OTHER_POLICY}"], ids=["1", "2"])
+def test_a_router_that_wants_other_policies_stops_the_playbook_only_at_its_end(
+    tmp_path: Path, why: str
+) -> None:
+    assert passes_the_wait(tmp_path, [policies(why)], "--rolling")
+    assert not passes_the_wait(tmp_path, [policies(why)])
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        policies(f"{OTHER_POLICY}; operator policy short-lived drops messages"),
+        policies("not known: the broker has not answered yet"),
+        Part(PartKind.NODE, "rabbit@mq3", Health.DOWN),
+        Part(PartKind.HUB, "hubex", Health.DOWN, "no worker is ready"),
+    ],
+    ids=["foreign policy", "unknown policies", "dead node", "dead router"],
+)
+def test_any_fault_beside_other_policies_stops_the_playbook_between_machines(
+    tmp_path: Path, fault: Part
+) -> None:
+    assert not passes_the_wait(tmp_path, [policies(OTHER_POLICY), fault], "--rolling")
