@@ -24,12 +24,14 @@ from router.status.certificates import CertificateExpiry
 from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.hub import A, Hub, wait_until
 from tests.support.needs import RABBITMQ_4_3
+from tests.support.policies import Policies
 from tests.support.tls import context, secret_of
 from tests.support.waiting import PATIENCE_SECONDS
 
 pytestmark = pytest.mark.long
 
 QUEUE = dispatch_queue(A)
+INBOX = f"{A}.in.message"
 MINUTE_MILLISECONDS = 60_000
 HOUR_MILLISECONDS = 60 * MINUTE_MILLISECONDS
 ERLANG_HELLO = b"N" + bytes(12) + b"\0\x0estranger@local"
@@ -127,6 +129,27 @@ def test_an_unacked_message_on_a_frozen_node_is_redelivered_to_another_consumer(
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
+def test_a_case_that_a_reader_held_on_a_lost_node_returns_to_the_head_of_its_inbox(
+    hub: Hub,
+) -> None:
+    """If the inbox took the case for nacked, it would delay it for an hour here."""
+    first, _, third = hub.cluster.nodes
+    long_delay = dict.fromkeys(("delayed-retry-min", "delayed-retry-max"), HOUR_MILLISECONDS)
+    Policies(hub).change(INBOX, "hub-inbox", **long_delay)
+    lead(hub, first, INBOX)
+    with subscribed(hub, third, INBOX) as holder, connected(hub, first) as heir:
+        for body in (b"report", b"cancel"):
+            heir.publish("", INBOX, body, Properties(delivery_mode=2))
+            assert heir.confirm()
+        assert holder.next()
+        third.kill9()
+        wait_until("the held case is ready again", lambda: heir.depth(INBOX) == 2)
+        heir.consume(INBOX)
+        arrived = heir.next(PATIENCE_SECONDS)
+        assert arrived and arrived.body == b"report"
+
+
+@pytest.mark.needs(RABBITMQ_4_3)
 def test_a_dead_consumer_left_after_two_leader_changes_stalls_its_queue_until_failover_removes_it(
     hub: Hub,
 ) -> None:
@@ -147,16 +170,20 @@ def test_a_dead_consumer_left_after_two_leader_changes_stalls_its_queue_until_fa
         assert arrived and arrived.body == b"waits"
 
 
-def subscribed(hub: Hub, node: Node) -> Amqp:
-    """Return a connection to one node, past the balancer, that consumes the dispatch queue."""
+def connected(hub: Hub, node: Node) -> Amqp:
+    """Return a connection to one node, past the balancer."""
     user = hub.cluster.admin_user
-    amqp = Amqp(node.address, node.ports.amqp, hub.vhost, user, secret_of(hub.cluster, user))
-    amqp.consume(QUEUE)
+    return Amqp(node.address, node.ports.amqp, hub.vhost, user, secret_of(hub.cluster, user))
+
+
+def subscribed(hub: Hub, node: Node, queue: str = QUEUE) -> Amqp:
+    amqp = connected(hub, node)
+    amqp.consume(queue)
     return amqp
 
 
-def lead(hub: Hub, node: Node) -> None:
-    member = f"{{'{hub.vhost}_{QUEUE}', node()}}"
+def lead(hub: Hub, node: Node, queue: str = QUEUE) -> None:
+    member = f"{{'{hub.vhost}_{queue}', node()}}"
     ask = f"ra:transfer_leadership({member}, {member})."
     wait_until("the node leads", lambda: "already_leader" in node.tool("rabbitmqctl", "eval", ask))
 

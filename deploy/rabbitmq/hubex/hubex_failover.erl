@@ -39,9 +39,17 @@ look() ->
 
 %% Return the consumers of a queue. A queue that does not answer is asked again in the next round.
 consumers(Server) ->
-    [consumer(Server, Row)
-     || {ok, {_, Rows}, _} <- [catch ra:local_query(Server, fun(State) -> rabbit_fifo:query_consumers(State) end, ?ASK_MS)],
+    Query = fun(State) -> {rabbit_fifo:query_consumers(State), delays_nacks(State)} end,
+    [maps:put(delays_nacks, DelaysNacks, consumer(Server, Row))
+     || {ok, {_, {Rows, DelaysNacks}}, _} <- [catch ra:local_query(Server, Query, ?ASK_MS)],
         Row <- maps:values(Rows)].
+
+%% Return whether a queue delays nacked messages. One whose state is still of RabbitMQ 4.2 does not.
+delays_nacks(State) ->
+    case catch rabbit_fifo:overview(State) of
+        #{config := #{delayed_retry := Delay}} -> Delay =/= disabled;
+        _ -> false
+    end.
 
 %% Describe a consumer. A consumer that is both active and `suspected_down` is stuck: it was
 %% suspected twice, and the queue will never deliver to it again.
@@ -69,8 +77,15 @@ remove(Node, Consumers) ->
     logger:warning("hubex_failover: removing ~b consumers of ~s", [length(Consumers), Node]),
     Channels = lists:usort([Channel || #{channel := Channel} <- Consumers]),
     erpc:multicast([node() | nodes()], ?MODULE, close_when_reached, [Node, Channels]),
-    [ra:pipeline_command(Server, rabbit_fifo:make_checkout({Tag, Channel}, remove, #{}))
-     || #{server := Server, tag := Tag, channel := Channel} <- Consumers].
+    [ra:pipeline_command(Server, removal(Consumer)) || #{server := Server} = Consumer <- Consumers].
+
+%% Return the command that removes a consumer. A queue treats the messages of a removed consumer as
+%% nacked, so an inbox would delay them and let later ones overtake. An inbox is therefore told that
+%% the channel has ended. That counts against a delivery limit, which only the other queues have.
+removal(#{delays_nacks := true, channel := Channel}) ->
+    {down, Channel, noproc};
+removal(#{tag := Tag, channel := Channel}) ->
+    rabbit_fifo:make_checkout({Tag, Channel}, remove, #{}).
 
 %% Kill channels, and thereby their connections. A signal that is sent over a failing link is lost,
 %% so retry until the other node confirms each kill.
