@@ -24,7 +24,6 @@ from router.status.certificates import CertificateExpiry
 from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.hub import A, Hub, wait_until
 from tests.support.needs import RABBITMQ_4_3
-from tests.support.policies import Policies
 from tests.support.tls import context, secret_of
 from tests.support.waiting import PATIENCE_SECONDS
 
@@ -135,7 +134,10 @@ def test_a_case_that_a_reader_held_on_a_lost_node_returns_to_the_head_of_its_inb
     """If the inbox took the case for nacked, it would delay it for an hour here."""
     first, _, third = hub.cluster.nodes
     long_delay = dict.fromkeys(("delayed-retry-min", "delayed-retry-max"), HOUR_MILLISECONDS)
-    Policies(hub).change(INBOX, "hub-inbox", **long_delay)
+    # The policy keeps its name, by which the broker's module knows the hub's queues.
+    policy = hub.management.get("policies", hub.vhost, "hub-inbox")
+    policy["definition"] |= long_delay
+    hub.management.put("policies", hub.vhost, "hub-inbox", body=policy)
     lead(hub, first, INBOX)
     with subscribed(hub, third, INBOX) as holder, connected(hub, first) as heir:
         for body in (b"report", b"cancel"):
