@@ -5,8 +5,21 @@ import { get, post, postText } from "./api.js";
 import { empty, options } from "./parts.js";
 import { place } from "./places.js";
 import { main, referenceLinks, side } from "./shell.js";
-import { language, text } from "./texts.js";
+import { addTexts, language, text } from "./texts.js";
 import { marks, summary } from "./verdict.js";
+
+addTexts({
+  byModels: [
+    "Valide selon les modèles. La page « Écrire » dit si le hub le remettrait.",
+    'Valid by the models. The page "Write" tells whether the hub would deliver it.',
+  ],
+  checkWhat: [
+    "Collez ou déposez un message JSON ou XML, entier ou son seul contenu. Rien n'est gardé.",
+    "Paste or drop a JSON or XML message, whole or its content alone. Nothing is kept.",
+  ],
+  line: ["ligne", "line"],
+  nothingYet: ["Rien à vérifier pour l'instant.", "Nothing to check yet."],
+});
 import "./editor.js";
 
 const PAUSE_MS = 250;

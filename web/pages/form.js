@@ -4,6 +4,7 @@
 // The message is the truth: each control shows what the message has, and a field that nobody filled
 // is not in it.
 
+import "./form/texts.js";
 import { html } from "/vendor/lit-html.js";
 import { usualField } from "./form/field.js";
 import { group } from "./form/tree.js";

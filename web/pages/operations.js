@@ -7,7 +7,19 @@ import { causeOf, said } from "./hub.js";
 import { counted, exact, exerciseMark, learnNames, short, sign } from "./names.js";
 import { alertLine, command, empty, loading } from "./parts.js";
 import { main } from "./shell.js";
-import { text } from "./texts.js";
+import { addTexts, text } from "./texts.js";
+
+addTexts({
+  moreFilters: ["Plus de filtres", "More filters"],
+  clientOrId: ["Client ou identifiant", "Client or id"],
+  period: ["Pendant", "During"],
+  sixHours: ["six heures", "six hours"],
+  until: ["Jusqu'à (sinon maintenant)", "Until (else now)"],
+  find: ["Chercher", "Search"],
+  minutes: ["dix minutes", "ten minutes"],
+  hour: ["une heure", "one hour"],
+  day: ["un jour", "one day"],
+});
 
 export const DAY_SECONDS = 86400;
 const ROWS = 20;

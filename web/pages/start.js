@@ -7,7 +7,27 @@ import { drawWith, update } from "./drawing.js";
 import { short } from "./names.js";
 import { alertLine, command, copyButton, failed } from "./parts.js";
 import { of, showPlayer } from "./shell.js";
-import { say, text } from "./texts.js";
+import { addTexts, say, text } from "./texts.js";
+
+addTexts({
+  kitFailed: ["Le kit n'a pas pu être téléchargé.", "The kit could not be downloaded."],
+  noServer: ["Le serveur ne répond pas.", "The server does not answer."],
+  address: ["Adresse (AMQP, TLS)", "Address (AMQP, TLS)"],
+  vhost: ["vhost", "vhost"],
+  user: ["Utilisateur, CN du certificat", "User, CN of the certificate"],
+  exchange: ["Publier sur l'échange", "Publish to the exchange"],
+  key_message: ["Clé des messages", "Key of messages"],
+  key_ack: ["Clé des acquittements", "Key of acknowledgements"],
+  key_info: ["Clé des erreurs", "Key of errors"],
+  queue_message: ["File des messages", "Queue of messages"],
+  queue_ack: ["File des acquittements", "Queue of acknowledgements"],
+  queue_info: ["File des rapports d'erreur", "Queue of error reports"],
+  content_type: ["content_type", "content_type"],
+  distribution_id: ["distributionID commence par", "distributionID begins with"],
+  otherVhost: ["Autre vhost à lire", "Other vhost to read"],
+  firstRecipient: ["Premier destinataire : le robot", "First recipient: the robot"],
+  largest: ["Taille maximale, octets", "Largest body, bytes"],
+});
 
 /** Each tick of web/sandbox/connection/sheet.py, and what to do while it is the next one. */
 const TICKS = {

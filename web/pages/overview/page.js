@@ -1,6 +1,7 @@
 // The operators' overview, for whoever is woken at 3 a.m. From the top: do messages pass, whom to
 // call, what went wrong. When the server is silent, the last figures stay.
 
+import "./texts.js";
 import { render } from "/vendor/lit-html.js";
 import { poll } from "../api.js";
 import { drawWith, update } from "../drawing.js";

@@ -122,7 +122,8 @@ def test_each_client_problem_and_refusal_code_has_a_text_in_the_web_ui() -> None
         for text in ("call", "sent", "advice")
         for why in (causes.OVER_QUOTA, UNREAD_ANSWERS, causes.NOT_LISTENING)
     ]
-    assert [name for name in names if f'"{name}": [' not in (PAGES / "texts.js").read_text()] == []
+    texts = (PAGES / "overview" / "texts.js").read_text()
+    assert [name for name in names if f'"{name}": [' not in texts] == []
 
 
 A = Client("fr.health.a", vhosts=("v",), phone="15")

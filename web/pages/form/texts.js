@@ -1,0 +1,32 @@
+// The sentences of the form, and of the page that writes a message with it.
+
+import { addTexts } from "../texts.js";
+
+addTexts({
+  healthOnly: [
+    "Entre deux acteurs de santé, il y en a d'autres.",
+    "There are more between two health actors.",
+  ],
+  emptyOne: ["Page blanche", "Empty message"],
+  add: ["+ Ajouter", "+ Add"],
+  remove: ["Retirer", "Remove"],
+  brokenText: ["Le texte n'est pas du JSON : ligne", "The text is no JSON: line"],
+  noOne: ["Personne d'autre n'est sur ce vhost.", "Nobody else is on this vhost."],
+  such: ["ex.", "e.g."],
+  calendar: ["Calendrier", "Calendar"],
+  moreCodes: ["de plus : précisez", "more: say more"],
+  addVictim: ["+ Ajouter une victime", "+ Add a victim"],
+  removeVictim: ["Retirer la victime et ses observations", "Remove the victim and their notes"],
+  addNote: ["+ Autre observation", "+ Another note"],
+  addCaseNote: ["+ Observation sur le dossier", "+ Note on the case"],
+  otherNotes: ["Autres observations", "Other notes"],
+  otherFields: ["Autres champs", "Other fields"],
+  ageUnits: ["ans mois semaines jours", "years months weeks days"],
+  toFill: ["À remplir.", "To be filled in."],
+  stillToFill: ["À remplir encore :", "Still to fill in:"],
+  wouldBeRefused: ["Le hub le refuserait", "The hub would refuse it"],
+  willGet: ["Ce que recevra", "What arrives at"],
+  withLoss: ["avec des pertes", "with losses"],
+  asReceived: ["Le message reçu", "The message as received"],
+  possible: ["Chercher par mots", "Search by words"],
+});
