@@ -69,6 +69,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         items.sort(key=selection.starting_order)
 
 
+def pytest_xdist_make_scheduler(config: pytest.Config) -> selection.OneClusterAtATime | None:
+    is_long = selection.chosen_tier(config) is Tier.LONG
+    return selection.OneClusterAtATime(config) if is_long else None
+
+
 def pytest_terminal_summary(
     terminalreporter: pytest.TerminalReporter, config: pytest.Config
 ) -> None:

@@ -8,6 +8,7 @@ from enum import StrEnum
 from pathlib import Path
 
 import pytest
+from xdist.scheduler import LoadFileScheduling
 
 ROOT = Path(__file__).parents[2]
 UNIT = ROOT / "tests" / "unit"
@@ -55,3 +56,14 @@ def starting_order(item: pytest.Item) -> int:
     """Return a key that puts the slowest folders first, so that all processes end together."""
     folders = [parent.name for parent in item.path.parents if parent.parent == UNIT.parent]
     return SLOWEST_FIRST.index(folders[0]) if folders else 0
+
+
+class OneClusterAtATime(LoadFileScheduling):
+    """Gives all of tests/cluster to one worker, and distributes the other tests by file.
+
+    Three clusters under load starve two cores so much that a node cannot boot in time.
+    """
+
+    def _split_scope(self, nodeid: str) -> str:
+        file = nodeid.partition("::")[0]
+        return "tests/cluster" if file.startswith("tests/cluster/") else file
