@@ -69,6 +69,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         items.sort(key=selection.starting_order)
 
 
+@pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config: pytest.Config) -> selection.OneClusterAtATime | None:
     is_long = selection.chosen_tier(config) is Tier.LONG
     return selection.OneClusterAtATime(config) if is_long else None
