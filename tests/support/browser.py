@@ -2,7 +2,6 @@
 its test."""
 
 import os
-import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -15,6 +14,7 @@ ROOT: Final = Path(__file__).parents[2]
 ARTEFACTS: Final = Path(os.environ.get("HUBEX_ARTEFACTS", ROOT / ".hubex" / "artefacts"))
 """Where screenshots are kept, to be looked at."""
 PATIENCE_MS: Final = 60_000
+LAUNCHER: Final = Path(__file__).with_name("start_chromium.py")
 ARGUMENTS: Final = ("--no-sandbox", "--no-proxy-server", "--disable-gpu")
 """The tests may run as root. Without a screen, Chromium would emulate a GPU on the processor."""
 
@@ -25,9 +25,7 @@ expect.set_options(timeout=PATIENCE_MS)
 def chromium() -> Iterator[Browser]:
     """The browser. Nothing of it is left afterwards."""
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(
-            executable_path=shutil.which("chromium"), args=list(ARGUMENTS)
-        )
+        browser = playwright.chromium.launch(executable_path=LAUNCHER, args=list(ARGUMENTS))
         try:
             yield browser
         finally:
@@ -50,7 +48,8 @@ def window(browser: Browser, *expected: str, **options: Any) -> Iterator[Browser
         context.on("weberror", lambda error: complaints.append(str(error.error)))
         try:
             yield context
-        except BaseException:
+        except BaseException as error:
+            error.add_note(f"The complaints in the console: {complaints}")
             ARTEFACTS.mkdir(parents=True, exist_ok=True)
             with suppress(Error):  # the first one is told
                 for number, page in enumerate(context.pages):

@@ -69,7 +69,11 @@ MONITORING: Final = Need(
     "prometheus prometheus-alertmanager",
     lambda: _has("prometheus", "promtool", "prometheus-alertmanager", "amtool"),
 )
-BROWSER: Final = Need("the browser Chromium", "chromium", lambda: _has("chromium"))
+BROWSER: Final = Need(
+    "the browser Chromium or Python's module seccomp",
+    "chromium python3-seccomp",
+    lambda: _has("chromium") and any(Path("/usr/lib/python3/dist-packages").glob("seccomp.*")),
+)
 PDF_READER: Final = Need(
     "the commands pdfinfo and pdftotext", "poppler-utils", lambda: _has("pdfinfo", "pdftotext")
 )
