@@ -35,6 +35,8 @@ SILENCE_SECONDS: Final = 20.0
 CONNECT_SECONDS: Final = 4.0
 """A client gives up a silent connection, and a silent address, as
 docs/protocol.md#when-a-machine-dies advises."""
+HEARTBEAT_SECONDS: Final = 4
+"""Without a heartbeat, a node would go on delivering to a reader whose balancer has died."""
 SETTLE_SECONDS: Final = 180.0
 UNREAD: Final = 100
 
@@ -99,7 +101,13 @@ class Traffic:
                 with (
                     suppress(OSError, Lost, Closed),
                     Amqp(
-                        self._host, 5671, VHOST, client, secret, connect_seconds=CONNECT_SECONDS
+                        self._host,
+                        5671,
+                        VHOST,
+                        client,
+                        secret,
+                        connect_seconds=CONNECT_SECONDS,
+                        heartbeat_seconds=HEARTBEAT_SECONDS,
                     ) as amqp,
                 ):
                     work(amqp)

@@ -3,7 +3,7 @@ thread.
 
 pika's BlockingConnection waits for each confirm before the next publish, without a deadline. Tests
 publish in bursts and stop brokers, so this turns the loop of a SelectConnection. Nothing is read
-between calls, so heartbeats are off.
+between calls, so heartbeats are off by default.
 """
 
 import ssl
@@ -140,6 +140,7 @@ class Amqp:
         *,
         password: str | None = None,
         connect_seconds: float | None = None,
+        heartbeat_seconds: int = 0,
     ) -> None:
         """`secret`: a password, or a context with the user's certificate. `password`: one to try
         behind that.
@@ -160,7 +161,7 @@ class Amqp:
             if password is None
             else _Password(user, password),
             ssl_options=None if isinstance(secret, str) else pika.SSLOptions(secret, host),
-            heartbeat=0,
+            heartbeat=heartbeat_seconds,
             socket_timeout=connect_seconds,
             stack_timeout=PATIENCE_SECONDS,
             # The plainest client: the broker tells it of no cancelled consumer and of no alarm.
