@@ -15,6 +15,16 @@ export function halfOf(both) {
 }
 
 /**
+ * Returns the half of a refusal's cause ("French / English") that is in the page's language, with
+ * short paths.
+ */
+export const causeOf = (cause) =>
+  (cause.split(" / ")[language() === "en" ? 1 : 0] ?? cause).replaceAll(
+    "$.content[0].jsonContent.embeddedJsonContent.message.",
+    "",
+  );
+
+/**
  * The sentences of a cause. One about a field has its `path`, from the use case's root where it
  * lies in the content.
  */

@@ -122,13 +122,3 @@ const FRENCH = [
 
 export const said = (sentence = "") =>
   language() === "en" ? sentence : inFrench(sentence, FRENCH);
-
-/**
- * Returns the half of a refusal's cause ("French / English") that is in the page's language, with
- * short paths.
- */
-export const causeOf = (cause) =>
-  (cause.split(" / ")[language() === "en" ? 1 : 0] ?? cause).replaceAll(
-    "$.content[0].jsonContent.embeddedJsonContent.message.",
-    "",
-  );

@@ -3,6 +3,8 @@
 import { get } from "./api.js";
 import { language, told } from "./texts.js";
 
+export const DATE_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d$/;
+
 const files = new Map();
 const once = (address) => {
   if (!files.has(address)) {

@@ -2,8 +2,9 @@
 
 import { html, render } from "/vendor/lit-html.js";
 import { get } from "./api.js";
+import { causeOf } from "./cause.js";
 import { drawWith, redraw, update } from "./drawing.js";
-import { causeOf, said } from "./hub.js";
+import { said } from "./hub.js";
 import { counted, exact, exerciseMark, learnNames, short, sign } from "./names.js";
 import { alertLine, command, empty, loading } from "./parts.js";
 import { main } from "./shell.js";

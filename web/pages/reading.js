@@ -1,8 +1,15 @@
 // A message's content as labels and values, with its faults where they are.
 
 import { html } from "/vendor/lit-html.js";
-import { DATE_TIME } from "./form/dates.js";
-import { CONTENT_PATH, contentOf, label, messageIn, model, rootsBeside } from "./model.js";
+import {
+  CONTENT_PATH,
+  contentOf,
+  DATE_TIME,
+  label,
+  messageIn,
+  model,
+  rootsBeside,
+} from "./model.js";
 import { age, exact } from "./names.js";
 import { text } from "./texts.js";
 

@@ -3,11 +3,11 @@
 import { html } from "/vendor/lit-html.js";
 import { fieldList } from "../cause.js";
 import { redraw, update } from "../drawing.js";
-import { said } from "../hub.js";
 import { rootIn } from "../model.js";
 import { counted, duration, exact, short } from "../names.js";
 import { reading } from "../reading.js";
 import { language, text } from "../texts.js";
+import { said } from "./requests.js";
 import { isOwn, state } from "./state.js";
 
 const TABS = { reading: text("reading"), json: "JSON", xml: "XML", journal: text("journal") };

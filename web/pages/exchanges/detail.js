@@ -1,8 +1,7 @@
 // The open case, and one of its messages: its trouble, its way, its answers and its buttons.
 
 import { html, render } from "/vendor/lit-html.js";
-import { causeList } from "../cause.js";
-import { causeOf } from "../hub.js";
+import { causeList, causeOf } from "../cause.js";
 import {
   ago,
   badge,

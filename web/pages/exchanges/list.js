@@ -1,12 +1,11 @@
 // The list of cases and its tools. Only the rows that are in sight are drawn.
 
 import { html, nothing, render, repeat } from "/vendor/lit-html.js";
-import { said } from "../hub.js";
 import { ago, badge, counted, exact, exerciseMark, short } from "../names.js";
 import { empty, inThisTab } from "../parts.js";
 import { main, of } from "../shell.js";
 import { text } from "../texts.js";
-import { arrange, goTo, headings, loadOlder, search } from "./requests.js";
+import { arrange, goTo, headings, loadOlder, said, search } from "./requests.js";
 import { addressOf, casesUnder, chosenKey, isOwn, modelOf, state } from "./state.js";
 
 const ROW_PIXELS = 64;

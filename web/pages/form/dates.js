@@ -1,7 +1,8 @@
 // Dates as a message has them, and as a person types them in the browser's time zone. No DOM.
 
+import { DATE_TIME } from "../model.js";
+
 export const DATE = /^\d{4}-\d\d-\d\d$/;
-export const DATE_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d$/;
 const TYPED_DATE = /^(\d\d?)\/(\d\d?)\/(\d{4})(?: +(\d\d?)[:h](\d\d)(?::(\d\d))?)?$/;
 
 const twoDigits = (number) => String(Math.trunc(Math.abs(number))).padStart(2, "0");
