@@ -111,25 +111,17 @@ def test_each_web_ui_screen_is_accessible_and_fits_wide_and_narrow_windows(
 
 
 def weight_bytes(context: BrowserContext, address: str, ready: str) -> int:
-    """Return the number of bytes that a first visit downloads until the page shows `ready`.
-
-    The page itself marks that moment. It goes on to fetch the newest case and its model, and how
-    much of that has arrived when the test looks depends on the machine's load.
-    """
+    """Return the number of bytes that a first visit of this page downloads."""
     page = context.new_page()
-    page.add_init_script(f"""new MutationObserver(
-        () => document.querySelector("{ready}") && console.info("ready")
-    ).observe(document, {{childList: true, subtree: true}})""")
-    session, came, totals = context.new_cdp_session(page), [], []
-    session.send("Runtime.enable")
-    session.on("Runtime.consoleAPICalled", lambda _: totals.append(sum(came)))
+    session, came = context.new_cdp_session(page), []
     session.send("Network.enable")
     session.send("Network.setCacheDisabled", {"cacheDisabled": True})
     session.on("Network.loadingFinished", lambda event: came.append(event["encodedDataLength"]))
     page.goto(address)
     expect(page.locator(ready).first).to_be_visible()
+    page.wait_for_load_state("networkidle" if "/c/" not in address else "load")
     page.close()
-    return round(totals[0])
+    return round(sum(came))
 
 
 def test_web_ui_pages_stay_within_their_download_size_limit(site: Site, browser: Browser) -> None:

@@ -1,39 +1,54 @@
-"""Serves static files with gzip compression.
+"""Serves static files with Brotli or gzip compression.
 
-Anybody may request these files, so each file is compressed once and cached.
+Anybody may request these files, so each file is compressed once and cached. The pages are many
+small modules, on which Brotli's built-in dictionary saves most. Browsers offer Brotli only over
+HTTPS and on loopback, so gzip is needed too.
 """
 
 import gzip
 from functools import lru_cache
 from pathlib import Path
 
+import brotli  # type: ignore[import-untyped]
 from starlette.datastructures import Headers
 from starlette.responses import FileResponse, Response
 from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
+# Brotli's best quality would block the event loop for about a second on the largest file.
+BEST_QUALITY_MAX_BYTES = 32 * 1024
+
 
 @lru_cache(maxsize=1024)
-def _compressed(file: Path, _etag: str) -> bytes:
-    return gzip.compress(file.read_bytes())
+def _compressed(file: Path, encoding: str, _etag: str) -> bytes:
+    content = file.read_bytes()
+    if encoding == "gzip":
+        return gzip.compress(content)
+    quality = 11 if len(content) <= BEST_QUALITY_MAX_BYTES else 6
+    return bytes(brotli.compress(content, quality=quality))
+
+
+def _best_encoding(accept_encoding: str) -> str | None:
+    if "br" in accept_encoding.replace(" ", "").split(","):
+        return "br"
+    return "gzip" if "gzip" in accept_encoding else None
 
 
 class CompressedFiles(StaticFiles):
-    """Serves a folder's files, gzipped if the browser accepts that."""
+    """Serves a folder's files, compressed if the browser accepts that."""
 
     async def get_response(self, path: str, scope: Scope) -> Response:
         found = await super().get_response(path, scope)
-        if not isinstance(found, FileResponse) or "gzip" not in Headers(scope=scope).get(
-            "accept-encoding", ""
-        ):
+        encoding = _best_encoding(Headers(scope=scope).get("accept-encoding", ""))
+        if not isinstance(found, FileResponse) or encoding is None:
             return found
         headers = {
             "etag": found.headers["etag"],
-            "content-encoding": "gzip",
+            "content-encoding": encoding,
             "vary": "Accept-Encoding",
         }
         return Response(
-            _compressed(Path(found.path), headers["etag"]),
+            _compressed(Path(found.path), encoding, headers["etag"]),
             headers=headers,
             media_type=found.media_type,
         )
