@@ -90,6 +90,7 @@ def test_the_backup_cron_job_saves_enough_to_restore_the_clients_and_the_certifi
     site: Site,
 ) -> None:
     said = site.run(f"""daemon backups rclone serve restic --addr 10.244.0.1:8002 ~/backups
+        curl --silent --retry 6 --retry-connrefused http://10.244.0.1:8002/  # until it listens
         echo RESTIC_REPOSITORY=rest:http://10.244.0.1:8002/ >backup.env
         echo RESTIC_PASSWORD=invented >>backup.env
         {commands("restic init")}
