@@ -6,6 +6,7 @@ HTTPS and on loopback, so gzip is needed too.
 """
 
 import gzip
+import re
 from functools import lru_cache
 from pathlib import Path
 
@@ -29,9 +30,13 @@ def _compressed(file: Path, encoding: str, _etag: str) -> bytes:
 
 
 def _best_encoding(accept_encoding: str) -> str | None:
-    if "br" in accept_encoding.replace(" ", "").split(","):
-        return "br"
-    return "gzip" if "gzip" in accept_encoding else None
+    """Return the smallest encoding that the header names, unless with weight 0 (RFC 9110)."""
+    accepted = set()
+    for offer in accept_encoding.lower().replace(" ", "").split(","):
+        encoding, _, weight = offer.partition(";q=")
+        if not re.fullmatch(r"0\.?0*", weight):
+            accepted.add(encoding)
+    return next((encoding for encoding in ("br", "gzip") if encoding in accepted), None)
 
 
 class CompressedFiles(StaticFiles):

@@ -13,7 +13,12 @@ DECOMPRESS = {"gzip": gzip.decompress, "br": brotli.decompress}
 
 @pytest.mark.parametrize(
     ("accepted", "encoding"),
-    [(b"gzip", "gzip"), (b"gzip, deflate, br, zstd", "br"), (b"gzip, br;q=0", "gzip")],
+    [
+        (b"gzip", "gzip"),
+        (b"gzip, deflate, br, zstd", "br"),
+        (b"gzip, br;q=0", "gzip"),
+        (b"BR; q=0.5, gzip;q=0.0", "br"),
+    ],
 )
 def test_a_static_file_is_compressed_once_until_it_changes(
     tmp_path: Path, accepted: bytes, encoding: str
