@@ -131,6 +131,7 @@ const TEXTS = {
     "Ce contenu est arrivé chez le logiciel du client : la page ne l'a pas lu.",
     "This content went to the client's software: the page has not read it.",
   ],
+  "originalWithSender": ["L'émetteur a l'original.", "The sender has the original."],
   "robotsCopy": ["Tel que le robot l'a lu ou écrit :", "As the robot read or wrote it:"],
   "noCopy": [
     "La page n'a pas de copie de ce contenu. Collez celui de votre logiciel dans « Vérifier »" +

@@ -71,16 +71,19 @@ function noBody(message) {
 }
 
 function bothSides({ message, conversion, models }) {
-  const side = (heading, party, contents) =>
+  const noOriginal = isOwn(message)
+    ? noBody(message)
+    : html`<p class="quiet">${text("originalWithSender")}</p>`;
+  const side = (heading, party, contents, placeholder) =>
     html`<div class="reading stack">
       <h3>${text(heading)} ${short(party)}</h3>
-      ${contents.length ? contents.map(namedBody) : noBody(message)}
+      ${contents.length ? contents.map(namedBody) : placeholder}
     </div>`;
   return html`<div class="stack conversion">
     ${changes(conversion, models)}
     <div class="pair">
-      ${side("sentBy", message.sender, conversion.sent)}
-      ${side("arrivedAt", message.recipient, conversion.arrived)}
+      ${side("sentBy", message.sender, conversion.sent, noOriginal)}
+      ${side("arrivedAt", message.recipient, conversion.arrived, noBody(message))}
     </div>
   </div>`;
 }
