@@ -377,14 +377,14 @@ def test_only_the_sender_sees_the_original_of_a_converted_message_sent_by_client
 
 
 def test_the_recipient_of_a_converted_message_is_told_who_has_the_original(
-    site: Site, page: Page
+    site: Site, page: Page, browser: Browser
 ) -> None:
     sent = say(page, OWN, S, "chest-case")
-    page.context.clear_cookies()
-    recipient = enter(page.context, site.invite(S))
-    row(recipient, sent).click()
-    sides = recipient.locator(".conversion .reading")
-    expect(sides).to_contain_text(["L'émetteur a l'original.", "RC-EDA"])
+    with window(browser) as context:
+        recipient = enter(context, site.invite(S))
+        row(recipient, sent).click()
+        sides = recipient.locator(".conversion .reading")
+        expect(sides).to_contain_text(["L'émetteur a l'original.", "RC-EDA"])
 
 
 def test_a_message_is_shown_before_and_after_conversion_only_to_a_user_of_both_its_clients(
