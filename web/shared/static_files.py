@@ -16,7 +16,7 @@ from starlette.responses import FileResponse, Response
 from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
-# Brotli's best quality would block the event loop for about a second on the largest file.
+# Brotli's best quality would block the event loop for about 2 s on the largest file.
 BEST_QUALITY_MAX_BYTES = 32 * 1024
 
 
@@ -30,13 +30,14 @@ def _compressed(file: Path, encoding: str, _etag: str) -> bytes:
 
 
 def _best_encoding(accept_encoding: str) -> str | None:
-    """Return the smallest encoding that the header names, unless with weight 0 (RFC 9110)."""
-    accepted = set()
+    """Return "br" if the header accepts Brotli, else "gzip" if it mentions gzip, else None."""
     for offer in accept_encoding.lower().replace(" ", "").split(","):
         encoding, _, weight = offer.partition(";q=")
-        if not re.fullmatch(r"0\.?0*", weight):
-            accepted.add(encoding)
-    return next((encoding for encoding in ("br", "gzip") if encoding in accepted), None)
+        if encoding == "br" and not re.fullmatch(r"0\.?0*", weight):
+            return "br"
+    # The server's GZipMiddleware has the same test. With a stricter one here, the middleware
+    # would compress the file again for each request.
+    return "gzip" if "gzip" in accept_encoding else None
 
 
 class CompressedFiles(StaticFiles):

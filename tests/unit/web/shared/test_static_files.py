@@ -15,6 +15,8 @@ DECOMPRESS = {"gzip": gzip.decompress, "br": brotli.decompress}
     ("accepted", "encoding"),
     [
         (b"gzip", "gzip"),
+        (b"x-gzip", "gzip"),
+        (b"gzip;q=0", "gzip"),
         (b"gzip, deflate, br, zstd", "br"),
         (b"gzip, br;q=0", "gzip"),
         (b"BR; q=0.5, gzip;q=0.0", "br"),
