@@ -16,6 +16,7 @@ from router.amqp import writer
 from router.broker.connection import PersistentLink
 from router.errors import BrokerError
 from router.process import worker
+from router.tasks import RestartedParts
 
 FOLDER_VARIABLE = "FAILING_TASKS_FOLDER"
 SECRET = "Mme Durand"
@@ -35,12 +36,18 @@ def _name_of(task: asyncio.Task[Any]) -> str | None:
     return f"{type(frame.f_locals.get('self')).__name__}.{frame.f_code.co_name}"
 
 
+def _waits_to_restart(task: asyncio.Task[Any]) -> bool:
+    """Return whether the task is a failed part in its pause, in which no real error can occur."""
+    coroutine = task.get_coro()
+    is_part = coroutine.cr_code is RestartedParts.run.__code__
+    return is_part and getattr(coroutine.cr_await, "cr_code", None) is asyncio.sleep.__code__
+
+
 def _obey(files: Path, main: asyncio.Task[Any]) -> None:
     asyncio.get_running_loop().call_later(0.1, _obey, files, main)
-    tasks = {_name_of(task): task for task in asyncio.all_tasks() - {main}}
+    others = asyncio.all_tasks() - {main}
+    tasks = {_name_of(task): task for task in others if not _waits_to_restart(task)}
     tasks.pop(None, None)
-    files.with_suffix(".new").write_text(json.dumps(list(tasks)))
-    files.with_suffix(".new").replace(files.with_suffix(".tasks"))
 
     strike = files.with_suffix(".strike")
     order = strike.read_text() if strike.exists() else ""
@@ -50,6 +57,11 @@ def _obey(files: Path, main: asyncio.Task[Any]) -> None:
     if type(awaited) is asyncio.Future and not awaited.done():
         strike.unlink()
         awaited.set_exception(type(error_name, (RuntimeError,), {})(SECRET))
+        # The test takes a task in the list for one that runs again.
+        del tasks[task_name]
+
+    files.with_suffix(".new").write_text(json.dumps(list(tasks)))
+    files.with_suffix(".new").replace(files.with_suffix(".tasks"))
 
 
 def install(process: type, role: str) -> None:
