@@ -187,9 +187,15 @@ class LoadTest:
         planned = len(self._pairs) * sending.counts["models"]
         probes = self._timeline.begin(time.monotonic_ns(), 0.0, planned)
         self._load.publish_probes()
+
+        def is_outcome_known() -> bool:
+            # The journals are ahead of the state that each process reports at intervals.
+            lacks_cause = probes.reported > 0 and not reading.last_cause
+            return probes.is_complete and sending.counts["confirmed"] > 0 and not lacks_cause
+
         for _ in range(ceil(TTL_SECONDS / PROBE_SECONDS)):
             leftovers = reading.counts["leftovers"]
-            self._observe(PROBE_SECONDS, until=lambda: probes.is_complete)
+            self._observe(PROBE_SECONDS, until=is_outcome_known)
             if reading.counts["leftovers"] == leftovers:
                 break
         return probes

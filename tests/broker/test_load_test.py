@@ -4,8 +4,9 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -20,6 +21,7 @@ from router.core.directory.clients import Client
 from tests.support.hub import HUBEX, TWIN, A, Hub, removed_afterwards
 from tests.support.monitoring import monitoring
 from tests.support.needs import MONITORING
+from tests.support.sabotage import late_states
 from tests.support.watch import Watch
 from watch.api import Query
 
@@ -64,14 +66,14 @@ def command(hub: Hub, words: str) -> str:
 
 @contextmanager
 def bench(
-    hub: Hub, folder: Path, options: str, vhosts: str = VHOSTS
+    hub: Hub, folder: Path, options: str, vhosts: str = VHOSTS, program: Sequence[str] = HUBEX
 ) -> Iterator[subprocess.Popen[str]]:
     words = (
         f"bench run --hub {hub.cluster.address}:{hub.cluster.amqp_port} {vhosts} --ca ca.pem "
         f"--certificate {BENCH_LOGIN}.pem --results . {options}"
     )
     with subprocess.Popen(
-        [*HUBEX, *words.split()],
+        [*program, *words.split()],
         cwd=folder,
         env=os.environ | {"HUBEX_CONFIG": "/nowhere"},
         stdout=subprocess.PIPE,
@@ -208,6 +210,16 @@ def test_a_load_test_that_cannot_start_says_why_in_one_line(
     with bench(hub, tmp_path, f"--rate 10 --seconds 1 {options}", vhosts) as running:
         (line,) = running.communicate(timeout=100)[0].splitlines()
     assert running.returncode == 2 and words in line
+
+
+@pytest.mark.long
+def test_a_load_test_starts_when_its_probes_arrive_before_their_confirms_are_counted(
+    hub: Hub, tmp_path: Path
+) -> None:
+    hub.start()
+    program = (sys.executable, "-P", late_states.__file__)
+    with bench(hub, tmp_path, f"--rate 50 --seconds 1 {PATIENT}", program=program) as running:
+        assert result_of(running, tmp_path, 0).steps[0].arrived == 50
 
 
 @pytest.mark.long
