@@ -57,7 +57,7 @@ def _obey(files: Path, main: asyncio.Task[Any]) -> None:
     if type(awaited) is asyncio.Future and not awaited.done():
         strike.unlink()
         awaited.set_exception(type(error_name, (RuntimeError,), {})(SECRET))
-        # The test takes a task in the list for one that runs again.
+        # If the task stayed in the list, the test would conclude that it has restarted.
         del tasks[task_name]
 
     files.with_suffix(".new").write_text(json.dumps(list(tasks)))
