@@ -48,9 +48,16 @@ def message(data: bytes) -> None:
     """Two bytes of length, so many of properties, then the body."""
     end = 2 + int.from_bytes(data[:2], "big")
     one = Delivery(
-        "dispatch.00", Role.DISPATCH, 1, False, names.ENTRANCE, SAMU.publish_keys[0],
-        data[2:end], data[end:], 100.0,
-    )  # fmt: skip
+        queue="dispatch.00",
+        role=Role.DISPATCH,
+        tag=1,
+        redelivered=False,
+        exchange=names.ENTRANCE,
+        routing_key=SAMU.publish_keys[0],
+        raw_properties=data[2:end],
+        body=data[end:],
+        received_at=100.0,
+    )
     decision, made = judged(one, time.time())
     holds(one, decision, made, Random(len(data)))
 

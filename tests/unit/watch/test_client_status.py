@@ -28,10 +28,23 @@ NEVER_ACKNOWLEDGES = replace(SAMU, acknowledges=False)
 
 
 def message(age_seconds: float, **fields: Any) -> WaitingMessage:
-    way = SAMU.id, SDIS, HUB.id, "v", "v", SAMU.id
-    times = NOW - age_seconds, HUB_NOW - age_seconds, 0.0
     made = WaitingMessage(
-        -int(age_seconds), f"id-{age_seconds}", *way, "RC-EDA", "", *times, False, False, False
+        rowid=-int(age_seconds),
+        id=f"id-{age_seconds}",
+        recipient=SAMU.id,
+        sender=SDIS,
+        client=HUB.id,
+        vhost="v",
+        inbox_vhost="v",
+        reader=SAMU.id,
+        use_case="RC-EDA",
+        case_id="",
+        at=NOW - age_seconds,
+        stamp=HUB_NOW - age_seconds,
+        life_seconds=0.0,
+        is_told=False,
+        is_doubtful=False,
+        is_lost=False,
     )
     return replace(made, **fields)
 
