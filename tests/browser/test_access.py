@@ -64,9 +64,8 @@ def test_the_web_ui_refuses_an_oversized_request_as_too_large_before_its_body_en
 ) -> None:
     largest = load_config(site.hub.config, {}).delivery.max_message_bytes
     small = dict.fromkeys(("/api/enter", "/api/leave", "/livez", "/nowhere"), 512)
-    for path, limit in (
-        small | dict.fromkeys(("/check", "/convert", f"/api/c/{S}/messages"), largest)
-    ).items():
+    large = dict.fromkeys(("/check", "/convert", "/api/names", f"/api/c/{S}/messages"), largest)
+    for path, limit in (small | large).items():
         with site.connect() as connection:
             if framing == "announced":
                 connection.request("POST", path, headers={"Content-Length": str(limit + 1)})

@@ -72,6 +72,19 @@ def row(page: Page, identifier: str) -> Locator:
     return page.locator(f'.rows a[title="{identifier}"]')
 
 
+def test_a_page_learns_the_names_of_a_thousand_parties_at_once(page: Page) -> None:
+    ids = [f"fr.fire.sdis{number:03d}" for number in range(1000)]
+    shown = page.evaluate(
+        """async (ids) => {
+          const { learnNames, short } = await import("/pages/names.js");
+          await learnNames(ids);
+          return ids.map(short);
+        }""",
+        ids,
+    )
+    assert [name for name in shown if not name.startswith("SDIS")] == []
+
+
 @pytest.mark.long
 def test_the_web_ui_names_an_ambulance_service_by_its_configured_name_or_by_its_district(
     site: Site, page: Page

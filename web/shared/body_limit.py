@@ -11,8 +11,13 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from web.shared.requests import answer
 
-MESSAGE_PATHS: Final = re.compile(r"/check|/convert|/api/c/[^/]+/(messages|preview|recette/books)")
-"""Paths whose body is a message or an acceptance book. The hub's message size limit applies."""
+LARGE_PATHS: Final = re.compile(
+    r"/check|/convert|/api/names|/api/c/[^/]+/(messages|preview|recette/books)"
+)
+"""Paths whose body is a message, an acceptance book, or the ids of all parties on a page.
+
+The hub's message size limit applies.
+"""
 RUN_PATHS: Final = re.compile(r"/api/c/[^/]+/recette/runs(/\w+)?")
 RUN_MAX_BYTES: Final = 8192
 """The body limit for requests about an acceptance run, which may carry a tester's comment."""
@@ -33,7 +38,7 @@ class BodyLimit:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != "http":
             return await self._app(scope, receive, send)
-        limits = (MESSAGE_PATHS, self._max_message_bytes), (RUN_PATHS, RUN_MAX_BYTES)
+        limits = (LARGE_PATHS, self._max_message_bytes), (RUN_PATHS, RUN_MAX_BYTES)
         limit_bytes = next(
             (most for paths, most in limits if paths.fullmatch(scope["path"])), OTHER_MAX_BYTES
         )

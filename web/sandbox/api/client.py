@@ -96,7 +96,7 @@ async def me(request: Request) -> Response:
 async def names(request: Request) -> Response:
     """Return the display name of each client id. The request's body has one id on each line."""
     guest_of(request)
-    ids = (await request.body()).decode(errors="replace").splitlines()
+    ids = (await request.body()).decode(errors="replace").split("\n", MOST_NAMES)
     return answer(sandbox_of(request).parties.names(ids[:MOST_NAMES]))
 
 
