@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from xdist.remote import Producer
 
 from bench.hub import make_clients
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
@@ -70,9 +71,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 @pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config: pytest.Config) -> selection.OneClusterAtATime | None:
+def pytest_xdist_make_scheduler(
+    config: pytest.Config, log: Producer
+) -> selection.OneClusterAtATime | None:
     is_long = selection.chosen_tier(config) is Tier.LONG
-    return selection.OneClusterAtATime(config) if is_long else None
+    return selection.OneClusterAtATime(config, log) if is_long else None
 
 
 def pytest_terminal_summary(
