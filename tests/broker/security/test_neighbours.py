@@ -160,11 +160,15 @@ def recorded(hub: Hub) -> set[int]:
 
 
 def is_calm(hub: Hub, watch: Watch) -> bool:
-    """Return whether no input waits, the flooder's own notices are over, the watch has read all
-    events, and health says UP.
+    """Return whether no input waits, the flood and the flooder's own notices are over, the watch
+    has read all events, and health says UP.
     """
     before = hub.metric("hubex_publishes_total", kind="notice")
+    settled_before = hub.metric("hubex_sender_messages_total", sender=FLOODER)
     time.sleep(2.0)  # asking costs the broker as much as a hundred messages
+    # A queue's depth leaves out what a worker has prefetched, and has not yet checked.
+    if hub.metric("hubex_sender_messages_total", sender=FLOODER) > settled_before:
+        return False
     if hub.metric("hubex_publishes_total", kind="notice") - before > NEIGHBOURS_NOTICES_MAX:
         return False
     behind_seconds = watch.metric("hubex_watch_behind_seconds")
