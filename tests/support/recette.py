@@ -36,6 +36,11 @@ _CHEST: Final = (
 )
 
 
+def story_content(name: str, sender: str = EDITOR, case_id: str = "") -> dict[str, Any]:
+    """Return the content of a shipped story that is sent at `NOW`, whatever the real clock says."""
+    return stories.content(name, sender, case_id, sent_at=datetime.fromtimestamp(NOW, UTC))
+
+
 def write_public_book(folder: Path) -> Path:
     """Write a book of 14 cases and 126 steps as the published one is written: its files lie in a
     folder for each model and are named without it, empty cells are null, and 14 ignored paths are

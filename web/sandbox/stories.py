@@ -88,10 +88,13 @@ def message(
     )
 
 
-def content(name: str, sender: str, case_id: str = "") -> dict[str, Any]:
+def content(
+    name: str, sender: str, case_id: str = "", *, sent_at: datetime | None = None
+) -> dict[str, Any]:
     """Return a template's content as `{root element: body}`, with new ids and times.
 
-    The content continues the case `case_id`, or belongs to a new case if `case_id` is "".
+    The content continues the case `case_id`, or belongs to a new case if `case_id` is "". Its times
+    are those of a message that is sent at `sent_at`, by default now.
     """
     unique = str(uuid4())
     case_id = case_id or f"{sender}.EX{unique[:8]}"
@@ -104,7 +107,7 @@ def content(name: str, sender: str, case_id: str = "") -> dict[str, Any]:
         _UNIQUE: unique,
     }
     parsed: dict[str, Any] = orjson.loads(
-        _renewed(_text(name), replacements, datetime.now().astimezone())
+        _renewed(_text(name), replacements, sent_at or datetime.now().astimezone())
     )
     return parsed
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from examples import MESSAGES
 from router.settings.pack_folders import shipped_packs
 from tests.support import seeds
-from tests.support.recette import EDITOR, NOW, PACK, envelope_of, header_of
+from tests.support.recette import EDITOR, NOW, PACK, envelope_of, header_of, story_content
 from tests.unit.validators.case.contents import (
     Content,
     answer,
@@ -50,7 +50,7 @@ def found(case: Case) -> list[tuple[str, str, str]]:
 
 def test_the_state_of_a_medical_emergency_case_is_computed_from_its_messages() -> None:
     names = ("case", "request", "answer", "team", "engaged", "arrived", "findings", "update")
-    case = fold(*(stories.content(f"chest-{name}", EDITOR, f"{EDITOR}.D1") for name in names))
+    case = fold(*(story_content(f"chest-{name}", EDITOR, f"{EDITOR}.D1") for name in names))
     (victim,), (vehicle,), (request,) = case.victims, case.vehicles, case.requests
     assert case.reason is not None and (case.reason.label, case.priority) == (
         "Douleur thoracique",
@@ -324,7 +324,7 @@ def test_a_header_that_disagrees_with_its_envelope_gets_a_warning(
 def test_computing_the_case_state_never_raises_on_a_malformed_value(
     name: str, data: st.DataObject
 ) -> None:
-    message = envelope_of("m", stories.content(name, EDITOR))
+    message = envelope_of("m", story_content(name, EDITOR))
     odd = st.sampled_from(
         [
             None,
@@ -370,7 +370,7 @@ def test_the_published_samples_get_warnings_only_for_their_three_real_mistakes()
 
 
 def test_the_warning_about_an_xml_file_has_an_xpath_and_quotes_no_value() -> None:
-    content = stories.content("chest-case", EDITOR)
+    content = story_content("chest-case", EDITOR)
     content["createCaseHealth"]["medicalNote"][0]["patientId"] += "9"
     document = judge(PACK, PACK.xml.write_case(orjson.dumps(content)))
     (warning,) = contradictions_in(document, PACK, NOW, "en")
