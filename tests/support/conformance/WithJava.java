@@ -9,10 +9,11 @@ import com.rabbitmq.client.ConnectionFactory;
 import com.rabbitmq.client.DefaultSaslConfig;
 import java.io.File;
 import java.io.FileInputStream;
+import java.io.IOException;
 import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
@@ -26,7 +27,7 @@ import org.springframework.amqp.rabbit.listener.SimpleMessageListenerContainer;
 
 public class WithJava {
     static final String EXCHANGE = "hubsante", KEY = getenv("KEY"), JSON = "application/json";
-    static final AtomicBoolean hasFailed = new AtomicBoolean();
+    static int outagesLeft = 2;
 
     public static void main(String[] arguments) throws Exception {
         switch (arguments[0]) {
@@ -42,14 +43,15 @@ public class WithJava {
         channel.confirmSelect();
         channel.basicQos(100);
         channel.basicConsume(getenv("INBOX"), false, (tag, delivery) -> {
+            long deliveryTag = delivery.getEnvelope().getDeliveryTag();
             try {
-                store(delivery.getProperties().getMessageId());
-            } catch (IllegalStateException error) {
+                storeWithRetries(delivery.getProperties().getMessageId());
+            } catch (RuntimeException error) {
                 // An exception that escapes closes the channel, which the library does not recover.
-                channel.basicNack(delivery.getEnvelope().getDeliveryTag(), false, true);
+                channel.basicReject(deliveryTag, false);
                 return;
             }
-            channel.basicAck(delivery.getEnvelope().getDeliveryTag(), false);
+            channel.basicAck(deliveryTag, false);
         }, tag -> {});
         for (int number = 0; ; Thread.sleep(200)) {
             var properties = new AMQP.BasicProperties.Builder().contentType(JSON).deliveryMode(2).messageId("" + number);
@@ -97,15 +99,31 @@ public class WithJava {
         var listener = new SimpleMessageListenerContainer(factory);
         listener.setQueueNames(getenv("INBOX"));
         listener.setMissingQueuesFatal(false);
-        listener.setMessageListener(message -> store(message.getMessageProperties().getMessageId()));
+        listener.setDefaultRequeueRejected(false);
+        listener.setMessageListener(message -> storeWithRetries(message.getMessageProperties().getMessageId()));
         listener.start();
         return new RabbitTemplate(factory);
     }
 
-    static void store(String id) {
-        if (id.equals(getenv("FAILS_ON")) && !hasFailed.getAndSet(true)) {
+    static void storeWithRetries(String id) {
+        while (true) {
+            try {
+                store(id);
+                return;
+            } catch (IOException storageIsDown) {
+                LockSupport.parkNanos(500_000_000);
+            }
+        }
+    }
+
+    static void store(String id) throws IOException {
+        if (id.startsWith("bad-")) {
             System.out.println("failed " + id);
-            throw new IllegalStateException("cannot store");
+            throw new IllegalArgumentException("cannot be processed");
+        }
+        if (id.equals("outage") && outagesLeft-- > 0) {
+            System.out.println("failed " + id);
+            throw new IOException("the storage is down");
         }
         System.out.println("read " + id);
     }

@@ -1,4 +1,4 @@
-<!-- The libraries of WithJava.java. -->
+<!-- The libraries of WithJava.java. tests/cluster/test_conformance.py gives the versions. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>hubex</groupId>
@@ -8,12 +8,12 @@
     <dependency>
       <groupId>org.springframework.amqp</groupId>
       <artifactId>spring-rabbit</artifactId>
-      <version>3.2.5</version>
+      <version>${spring.version}</version>
     </dependency>
     <dependency>
       <groupId>com.rabbitmq</groupId>
       <artifactId>amqp-client</artifactId>
-      <version>5.25.0</version>
+      <version>${amqp-client.version}</version>
     </dependency>
   </dependencies>
 </project>

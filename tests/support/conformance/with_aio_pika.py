@@ -9,16 +9,39 @@ import aio_pika
 TLS = ssl.create_default_context(cafile=os.environ["AUTHORITY"])
 TLS.load_cert_chain(os.environ["CERTIFICATE"])
 URL = os.path.expandvars("amqps://$HOST:$PORT/$VHOST?auth=external")
-fails_on = {os.environ["FAILS_ON"]}
+ONE_AT_A_TIME = asyncio.Lock()
+outages_left = 2
+
+
+def store(message_id: str) -> None:
+    global outages_left
+    if message_id.startswith("bad-"):
+        print("failed", message_id, flush=True)
+        raise ValueError("cannot be processed")
+    if message_id == "outage" and outages_left:
+        outages_left -= 1
+        print("failed", message_id, flush=True)
+        raise OSError("the storage is down")
+    print("read", message_id, flush=True)
+
+
+async def store_with_retries(message_id: str) -> None:
+    while True:
+        try:
+            return store(message_id)
+        except OSError:
+            await asyncio.sleep(0.5)
 
 
 async def read(message: aio_pika.abc.AbstractIncomingMessage) -> None:
-    async with message.process(requeue=True):
-        if message.message_id in fails_on:
-            fails_on.clear()
-            print("failed", message.message_id, flush=True)
-            raise OSError("cannot store")
-        print("read", message.message_id, flush=True)
+    # The library starts a task for each message, so later ones would overtake one that is retried.
+    async with ONE_AT_A_TIME:
+        try:
+            await store_with_retries(str(message.message_id))
+        except ValueError:
+            await message.reject(requeue=False)
+        else:
+            await message.ack()
 
 
 async def main() -> None:
@@ -27,6 +50,7 @@ async def main() -> None:
     await channel.set_qos(prefetch_count=100)
     # The library recovers only the consumers of queues that it has declared.
     inbox = await channel.declare_queue(os.environ["INBOX"], passive=True)
+    # `iterator()` would nack its prefetched messages when it stops, which reorders them.
     await inbox.consume(read)
     exchange = await channel.get_exchange("hubsante", ensure=False)
     number = 0

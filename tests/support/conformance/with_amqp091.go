@@ -15,7 +15,37 @@ import (
 )
 
 var number int
-var hasFailed bool
+var outagesLeft = 2
+var errStorageDown = errors.New("the storage is down")
+
+func store(id string) error {
+	if strings.HasPrefix(id, "bad-") {
+		fmt.Println("failed", id)
+		return errors.New("cannot be processed")
+	}
+	if id == "outage" && outagesLeft > 0 {
+		outagesLeft--
+		fmt.Println("failed", id)
+		return errStorageDown
+	}
+	fmt.Println("read", id)
+	return nil
+}
+
+func read(deliveries <-chan amqp.Delivery) {
+	for delivery := range deliveries {
+		err := store(delivery.MessageId)
+		for errors.Is(err, errStorageDown) {
+			time.Sleep(500 * time.Millisecond)
+			err = store(delivery.MessageId)
+		}
+		if err != nil {
+			delivery.Reject(false)
+		} else {
+			delivery.Ack(false)
+		}
+	}
+}
 
 func work(config *tls.Config) error {
 	connection, err := amqp.DialTLS_ExternalAuth(os.ExpandEnv("amqps://$HOST:$PORT/$VHOST"), config)
@@ -34,18 +64,7 @@ func work(config *tls.Config) error {
 	if err != nil {
 		return err
 	}
-	go func() {
-		for delivery := range deliveries {
-			if delivery.MessageId == os.Getenv("FAILS_ON") && !hasFailed {
-				hasFailed = true
-				fmt.Println("failed", delivery.MessageId)
-				delivery.Nack(false, true)
-				continue
-			}
-			fmt.Println("read", delivery.MessageId)
-			delivery.Ack(false)
-		}
-	}()
+	go read(deliveries)
 	for ; ; number++ {
 		id := strconv.Itoa(number)
 		confirm, err := channel.PublishWithDeferredConfirm("hubsante", os.Getenv("KEY"), false, false, amqp.Publishing{

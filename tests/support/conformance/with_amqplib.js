@@ -3,7 +3,7 @@ const amqp = require("amqplib");
 const { readFileSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 
-const { HOST, PORT, VHOST, AUTHORITY, CERTIFICATE, INBOX, KEY, BODY, FAILS_ON } = process.env;
+const { HOST, PORT, VHOST, AUTHORITY, CERTIFICATE, INBOX, KEY, BODY } = process.env;
 const options = {
   ca: [readFileSync(AUTHORITY)],
   cert: readFileSync(CERTIFICATE),
@@ -11,19 +11,42 @@ const options = {
   credentials: amqp.credentials.external(),
 };
 let number = 0;
-let hasFailed = false;
+let outagesLeft = 2;
+
+class StorageDown extends Error {}
+
+function store(id) {
+  if (id.startsWith("bad-")) {
+    console.log("failed", id);
+    throw new Error("cannot be processed");
+  }
+  if (id === "outage" && outagesLeft-- > 0) {
+    console.log("failed", id);
+    throw new StorageDown();
+  }
+  console.log("read", id);
+}
 
 async function work(connection) {
   const channel = await connection.createConfirmChannel();
   await channel.prefetch(100);
+  let isClosing = false;
   await channel.consume(INBOX, (message) => {
-    if (message.properties.messageId === FAILS_ON && !hasFailed) {
-      hasFailed = true;
-      console.log("failed", FAILS_ON);
-      channel.nack(message);
+    // Prefetched messages must not overtake the one that could not be stored.
+    if (isClosing) {
       return;
     }
-    console.log("read", message.properties.messageId);
+    try {
+      store(message.properties.messageId);
+    } catch (error) {
+      if (error instanceof StorageDown) {
+        isClosing = true;
+        channel.close().catch(() => {}); // The next publish fails, and `main` connects again.
+      } else {
+        channel.reject(message, false);
+      }
+      return;
+    }
     channel.ack(message);
   });
   for (;;) {

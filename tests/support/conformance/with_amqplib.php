@@ -6,10 +6,27 @@ use PhpAmqpLib\Connection\AMQPSSLConnection;
 use PhpAmqpLib\Exception\AMQPTimeoutException;
 use PhpAmqpLib\Message\AMQPMessage;
 
+class StorageDown extends Exception
+{
+}
+
+function store(string $id): void
+{
+    static $outagesLeft = 2;
+    if (str_starts_with($id, 'bad-')) {
+        echo "failed $id\n";
+        throw new DomainException('cannot be processed');
+    }
+    if ($id === 'outage' && $outagesLeft-- > 0) {
+        echo "failed $id\n";
+        throw new StorageDown('the storage is down');
+    }
+    echo "read $id\n";
+}
+
 $tls = ['cafile' => getenv('AUTHORITY'), 'local_cert' => getenv('CERTIFICATE')];
 $options = ['login_method' => 'EXTERNAL', 'heartbeat' => 30, 'read_write_timeout' => 60];
 $number = 0;
-$hasFailed = false;
 while (true) {
     try {
         // With EXTERNAL, the user and the password must be empty.
@@ -18,14 +35,16 @@ while (true) {
         $channel->confirm_select();
         $channel->set_nack_handler(fn () => throw new Exception('not confirmed'));
         $channel->basic_qos(0, 100, false);
-        $channel->basic_consume(getenv('INBOX'), '', false, false, false, false, function ($message) use (&$hasFailed) {
-            if ($message->get('message_id') === getenv('FAILS_ON') && !$hasFailed) {
-                $hasFailed = true;
-                echo "failed {$message->get('message_id')}\n";
-                $message->nack(true);
+        $channel->basic_consume(getenv('INBOX'), '', false, false, false, false, function ($message) use ($connection) {
+            try {
+                store($message->get('message_id'));
+            } catch (StorageDown $error) {
+                $connection->close();
+                throw $error; // The outer loop connects again.
+            } catch (DomainException) {
+                $message->reject(false);
                 return;
             }
-            echo "read {$message->get('message_id')}\n";
             $message->ack();
         });
         for (; ; $number++) {

@@ -16,16 +16,29 @@ PARAMETERS = pika.ConnectionParameters(
     pika.credentials.ExternalCredentials(),
     ssl_options=pika.SSLOptions(TLS, os.environ["HOST"]),
 )
-fails_on = {os.environ["FAILS_ON"]}
+outages_left = 2
+
+
+def store(message_id: str) -> None:
+    global outages_left
+    if message_id.startswith("bad-"):
+        print("failed", message_id, flush=True)
+        raise ValueError("cannot be processed")
+    if message_id == "outage" and outages_left:
+        outages_left -= 1
+        print("failed", message_id, flush=True)
+        raise OSError("the storage is down")
+    print("read", message_id, flush=True)
 
 
 def read(channel: Any, delivery: Any, properties: Any, _: bytes) -> None:
-    if properties.message_id in fails_on:
-        fails_on.clear()
-        print("failed", properties.message_id, flush=True)
-        raise OSError("cannot store")  # this leaves the `with` below, and closes the connection
-    print("read", properties.message_id, flush=True)
-    channel.basic_ack(delivery.delivery_tag)
+    try:
+        # An OSError leaves the `with` below, which closes the connection.
+        store(properties.message_id)
+    except ValueError:
+        channel.basic_reject(delivery.delivery_tag, requeue=False)
+    else:
+        channel.basic_ack(delivery.delivery_tag)
 
 
 number = 0
