@@ -19,7 +19,7 @@ def conversion(source: Side, target: Side, count: int) -> Callable[[], object]:
     """
     rules = load_rules(shipped_packs())
     pack = load_pack(shipped_packs() / target.generation)
-    bodies = Bodies(seed=1, started=1.8e9, mix={"rs-eda": 1.0}, count=count)
+    bodies = Bodies(seed=1, started=1.791e9, mix={"rs-eda": 1.0}, count=count)
     texts = [
         bodies.message(0, "fr.health.samu050", "fr.fire.nexsis.sdis-50", n).body
         for n in range(count)

@@ -50,7 +50,7 @@ BATCH_MESSAGES: Final = 64
 CONVERTED: Final = "converted"
 """The outcome of a message that was forwarded after a conversion."""
 
-_SENT_AT: Final = 1_800_000_000
+_SENT_AT: Final = 1_791_000_000
 _PREFETCH: Final = 256
 _MAX_MESSAGE_BYTES: Final = 1 << 20
 _MAX_BUFFER_BYTES: Final = 1 << 28

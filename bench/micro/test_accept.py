@@ -39,7 +39,7 @@ class _Envelope(msgspec.Struct):
 
 def contents(model: str) -> list[bytes]:
     """Return the raw contents of different valid messages."""
-    bodies = Bodies(seed=1, started=1.8e9, mix=dict.fromkeys(SAMPLES[model], 1.0), count=BODIES)
+    bodies = Bodies(seed=1, started=1.791e9, mix=dict.fromkeys(SAMPLES[model], 1.0), count=BODIES)
     whole = [
         bodies.message(0, "fr.health.samu050", "fr.fire.nexsis.sdis-50", n).body
         for n in range(BODIES)

@@ -15,7 +15,7 @@ def test_benchmark_times_conversion_between_json_and_xml(
     benchmark: BenchmarkFixture, to: str
 ) -> None:
     form = load_pack(PACK).xml
-    bodies = Bodies(seed=1, started=1.8e9, count=BODIES)
+    bodies = Bodies(seed=1, started=1.791e9, count=BODIES)
     messages = [
         bodies.message(0, "fr.health.samu050", "fr.fire.nexsis.sdis-50", n).body
         for n in range(BODIES)

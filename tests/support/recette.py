@@ -22,7 +22,8 @@ from web.sandbox.recette.view import models_in
 EDITOR, ROBOT = "fr.health.samu940", "fr.health.robot"
 PACK: Final = load_pack(shipped_packs() / "v3")
 MODELS: Final = models_in(shipped_packs() / "v3")
-NOW: Final = 1_800_000_000.0
+NOW: Final = 1_791_000_000.0
+"""3 October 2026. That is past, so a test that also reads the real clock fails at once."""
 _CHEST: Final = (
     "case",
     "request",
@@ -68,7 +69,7 @@ def _steps(folder: Path, number: int) -> Iterator[dict[str, Any]]:
         model = stories.cards()[f"chest-{name}"]["model"]
         if number >= 7 and model in ("RS-DR", "RS-RR"):  # 15-SMUR does not carry them
             name, model = "arrived", "RS-SR"
-        content = stories.content(
+        content = story_content(
             f"chest-{name}", "fr.health.samu770", f"fr.health.samu770.DRFR{number}"
         )
         file = folder / "examples" / model / f"{model}_histoire{number}.{at:02d}.json"
@@ -132,7 +133,7 @@ def case_of(*steps: tuple[str, str], **more: Any) -> Case:
 
 
 def _content(name: str) -> dict[str, Any]:
-    return stories.content(name, "fr.health.samu770", "fr.health.samu770.DRFR1")
+    return story_content(name, "fr.health.samu770", "fr.health.samu770.DRFR1")
 
 
 def send(run: Run, at: int, now: float = 0.0) -> dict[str, Any] | None:

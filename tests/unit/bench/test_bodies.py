@@ -27,7 +27,7 @@ from bench.templates import NUMBERS, POOLS, fill, load_samples
 from validators import load_pack
 from validators.dates import parse_date_time
 
-STARTED = 1_800_000_000.0
+STARTED = 1_791_000_000.0
 A, B = "fr.health.bench.c01", "fr.health.bench.c02"
 
 

@@ -7,7 +7,7 @@ from bench.ledger import Ledger
 
 CLIENTS = ["fr.health.a", "fr.health.b"]
 INBOXES = ["b.in.message", "a.in.info"]
-BIG = 1_800_000_000_000_000
+BIG = 1_791_000_000_000_000
 
 
 def test_bench_journal_records_are_read_back_as_written(tmp_path: Path) -> None:

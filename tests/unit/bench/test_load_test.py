@@ -64,7 +64,7 @@ def test_the_permissions_of_any_number_of_bench_clients_fit_the_brokers_limit() 
 
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])
 def test_the_realistic_mix_and_its_acknowledgements_are_valid_in_each_version(name: str) -> None:
-    bodies = Bodies(1, 1.8e9, parse_mix(MIX), count=100, xml=True, pack=name)
+    bodies = Bodies(1, 1.791e9, parse_mix(MIX), count=100, xml=True, pack=name)
     pack = load_pack(shipped_packs() / name)
     for number in range(100):
         for read in (read_json, read_xml):

@@ -13,7 +13,7 @@ from bench.job import Target, routes_of
 from bench.markers import BACK, FRONT, Markers, Moment, with_own_key
 from router.core.directory.clients import Client
 
-BODIES = Bodies(1, 1.8e9, count=5)
+BODIES = Bodies(1, 1.791e9, count=5)
 ROUTES = routes_of([(client, Client(MARKER_INBOX)) for client in make_clients(3)])
 
 

@@ -17,7 +17,7 @@ from router.names import (
 from validators import load_pack
 
 A, B = "fr.health.bench.c01", "fr.health.bench.c02"
-BODIES = Bodies(1, 1_800_000_000.0, MIXES["all"], count=300)
+BODIES = Bodies(1, 1_791_000_000.0, MIXES["all"], count=300)
 
 
 def headers(**more: int | bool | str) -> bytes:

@@ -19,7 +19,7 @@ from router.names import HEADER_FIRST_SEEN, HEADER_POSSIBLE_DUPLICATE, HEADER_PU
 FIRST = 1000
 PAIRS = ring(make_clients(2))
 A, B = (client.id for client, _ in PAIRS)
-BODIES = Bodies(1, 1.8e9, count=20)
+BODIES = Bodies(1, 1.791e9, count=20)
 
 
 def headers(publish: int, marked: bool = False, first_seen: int = 9) -> bytes:

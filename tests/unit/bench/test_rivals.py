@@ -25,11 +25,11 @@ def test_the_faststream_forwarder_accepts_valid_messages_and_refuses_one_with_a_
     checks = Checks(PACK)
     for number in range(20):
         checks.check(
-            Bodies(1, 1.8e9, MIXES["first"], count=20)
+            Bodies(1, 1.791e9, MIXES["first"], count=20)
             .message(0, "fr.health.a", "fr.health.b", number)
             .body
         )
-    spoiled = Bodies(1, 1.8e9, MIXES["first"], invalid_share=1.0, count=20)
+    spoiled = Bodies(1, 1.791e9, MIXES["first"], invalid_share=1.0, count=20)
     refused = 0
     for number in range(60):
         message = spoiled.message(0, "fr.health.a", "fr.health.b", number)

@@ -91,7 +91,7 @@ def make(folder: Path, clients: int = 2, **options: Any) -> Load:
     target = Target(Address("127.0.0.1", 1, "v"), "", "", "")
     inboxes = inboxes_of(pairs)
     job = SendJob(
-        target, routes_of(pairs), inboxes, str(folder / "journal"), 1, 1.8e9, HEADLINE, bodies=20,
+        target, routes_of(pairs), inboxes, str(folder / "journal"), 1, 1.791e9, HEADLINE, bodies=20,
         first_number=FIRST, **options,
     )  # fmt: skip
     return Load(job)

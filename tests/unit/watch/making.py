@@ -12,7 +12,7 @@ from router.observe.events import MessageEvent, message_event
 from watch.listening import StreamEntry
 from watch.store import Store, Taken
 
-NOW = 1_800_000_000.0
+NOW = 1_791_000_000.0
 SAMU = Client("fr.health.samu500", vhosts=("v",), phone="02 33 00 00 15")
 HUB = Client("fr.fire.nexsis", vhosts=("v",), naming=Naming.FLAT, speaks_for=("fr.fire",))
 SDIS = "fr.fire.nexsis.sdis-50"

@@ -20,7 +20,7 @@ from watch.metrics import Findings
 from watch.pages import WatchPages
 from watch.store import Store
 
-T0 = 1_800_000_000.0
+T0 = 1_791_000_000.0
 A, B = "fr.health.a", "fr.fire.b"
 
 

@@ -3,7 +3,7 @@
   <distributionID>fr.fire.nexsis.sdis-24_9b1c0f5e-0b5f-4a52-8a3f-24f0a6d1e001</distributionID>
   <senderID>fr.fire.nexsis.sdis-24</senderID>
   <dateTimeSent>2024-03-12T08:15:30+01:00</dateTimeSent>
-  <dateTimeExpires>2064-03-12T09:15:30+01:00</dateTimeExpires>
+  <dateTimeExpires>2026-03-12T09:15:30+01:00</dateTimeExpires>
   <distributionStatus>Exercise</distributionStatus>
   <distributionKind>Report</distributionKind>
   <descriptor xlink:type="resource">

@@ -26,7 +26,7 @@ from tests.unit.router.conversions.making import SAMU_A, SDIS, conversion, pack,
 
 CASE = f"{SAMU_A}.C1"
 VEHICLES = ("a", "b", "c", "private")
-START_SECONDS = 1_800_000_000
+START_SECONDS = 1_791_000_000
 AHEAD_SECONDS = 7200
 STEPS = 30
 

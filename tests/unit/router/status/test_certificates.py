@@ -68,15 +68,15 @@ def test_a_connected_client_is_reported_with_the_latest_expiry_among_its_certifi
     api.connections = [
         {
             "user": "fr.health.a",
-            "peer_cert_validity": "2026-11-24T13:57:50Z - 2027-11-24T14:02:50Z",
+            "peer_cert_validity": "2025-11-24T13:57:50Z - 2026-11-24T14:02:50Z",
         },
         {
             "user": "fr.health.a",
-            "peer_cert_validity": "2025-11-24T13:57:50Z - 2026-11-30T00:00:00Z",
+            "peer_cert_validity": "2024-11-24T13:57:50Z - 2025-11-30T00:00:00Z",
         },
         {
             "user": "hubex-router",
-            "peer_cert_validity": "2025-11-24T13:57:50Z - 2026-11-30T00:00:00Z",
+            "peer_cert_validity": "2024-11-24T13:57:50Z - 2025-11-30T00:00:00Z",
         },
         {"user": "by.password"},
         {"user": "odd", "peer_cert_validity": "who knows"},
@@ -84,7 +84,7 @@ def test_a_connected_client_is_reported_with_the_latest_expiry_among_its_certifi
     ]
     watch = CertificateExpiry(config, Monitor(api))
     watch.check()
-    latest = datetime(2027, 11, 24, 14, 2, 50, tzinfo=UTC).timestamp()
+    latest = datetime(2026, 11, 24, 14, 2, 50, tzinfo=UTC).timestamp()
     assert watch.expiries() == OWN | {("client", "fr.health.a"): latest}
 
 

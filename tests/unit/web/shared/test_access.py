@@ -16,7 +16,7 @@ DAY_SECONDS = 86_400
 def test_a_web_ui_invitation_and_its_cookies_expire_after_seven_days(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    access, now = Access(tmp_path / "access"), 1_800_000_000.0
+    access, now = Access(tmp_path / "access"), 1_791_000_000.0
     monkeypatch.setattr(access_module.time, "time", lambda: now)
     token = access.invite("essai", (S,), is_operator=False)
     cookie = access.enter(token)

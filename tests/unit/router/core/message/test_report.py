@@ -84,7 +84,7 @@ def test_an_error_report_id_is_the_hub_id_followed_by_a_uuid() -> None:
         st.tuples(
             st.binary(max_size=20),
             st.text(st.characters(codec="utf-8"), max_size=255),
-            st.floats(1.7e9, 1.8e9),
+            st.floats(1.7e9, 1.791e9),
         ),
         unique=True,
         max_size=30,

@@ -18,7 +18,7 @@ from router.core.publishing.duplicates import (
 )
 from router.core.routing.decisions import Facts
 
-NOW = 1_800_000_000.0
+NOW = 1_791_000_000.0
 IDS = map(str, count())
 
 

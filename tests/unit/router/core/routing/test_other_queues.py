@@ -580,7 +580,7 @@ def _writable(value: Any) -> bool:
         return False
 
 
-moments = st.floats(1.7e9, 1.8e9)
+moments = st.floats(1.7e9, 1.791e9)
 
 
 @given(st.sampled_from(list(QUEUES)), exchanges, keys, raws, payloads, st.booleans(), moments)

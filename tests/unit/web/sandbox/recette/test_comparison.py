@@ -7,7 +7,7 @@ import pytest
 from web.sandbox.recette.comparison import Comparison
 from web.sandbox.recette.values import Kind
 
-AT, LATER = "2026-01-12T15:00:00+01:00", "2027-03-01T09:30:00+00:00"
+AT, LATER = "2026-01-12T15:00:00+01:00", "2026-03-01T09:30:00+00:00"
 
 
 def differences(

@@ -51,7 +51,7 @@ def test_the_html_acceptance_report_has_its_date_hub_and_id_and_only_the_values_
     first_page = html.partition("Signature")[0]
     assert all(
         each in first_page
-        for each in ("2027-01-15", "fr.health.hub", f"hub.example/rapport/{summary['id']}")
+        for each in ("2026-10-03", "fr.health.hub", f"hub.example/rapport/{summary['id']}")
     )
     assert (
         wrong.path in html
