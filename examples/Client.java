@@ -73,6 +73,7 @@ public class Client {
     static final int CONFIRM_MS = 30_000, REMIND_MS = 30_000, RESUBSCRIBE_MS = 600_000, MAX_PAUSE_MS = 30_000;
     static final int HEARTBEAT_SECONDS = 5; // amqp-client voit une machine morte en 2,25 × 5 s
     static final int CONNECT_MS = 4_000; // puis la bibliothèque essaie l'adresse suivante du hub
+    static final Integer POSITION_PRIORITY = 0; // le hub ne la donne qu'aux positions et à ses rapports sur elles
     static final List<String> ANSWERS = List.of("Ack", "Error");
     static final Map<String, String> KIND_NAMES =
         Map.of("Update", "mise à jour", "Cancel", "annulation", "Ack", "acquittement", "Error", "rapport d'erreur");
@@ -296,7 +297,7 @@ public class Client {
         for (String queue : QUEUES) {
             channel.basicConsume(queue, false, (tag, delivery) -> {
                 try {
-                    if (!end.isDone()) delivered(channel, vhost, delivery);
+                    if (!end.isDone()) delivered(channel, vhost, delivery, end);
                 } catch (Exception error) {
                     end.complete(explain(error));
                 }
@@ -307,17 +308,30 @@ public class Client {
         end.completeOnTimeout("réabonnement périodique", RESUBSCRIBE_MS, TimeUnit.MILLISECONDS);
     }
 
-    static void delivered(Channel channel, String vhost, Delivery delivery) throws Exception {
+    /** Dit si l'erreur est une panne du stockage. Ajoutez ici celles de votre base de données. */
+    static boolean isStorageFailure(Exception error) {
+        // Un corps qui n'est pas en UTF-8 lève aussi une IOException.
+        return error instanceof IOException && !(error instanceof CharacterCodingException);
+    }
+
+    static void delivered(Channel channel, String vhost, Delivery delivery, CompletableFuture<String> end) throws Exception {
         long tag = delivery.getEnvelope().getDeliveryTag();
         Map<String, Object> headers = delivery.getProperties().getHeaders();
         try {
             Message message = parse(delivery.getBody(), Client::withPlainNames);
             process(message, delivery.getBody(), headers == null ? Map.of() : headers, vhost);
-            channel.basicAck(tag, false);
-        } catch (CharacterCodingException | SAXException | JsonParseException error) {
-            say("message illisible, rendu à son émetteur");
+        } catch (Exception error) {
+            if (isStorageFailure(error) && !POSITION_PRIORITY.equals(delivery.getProperties().getPriority())) {
+                // Fermer la connexion garde les messages dans la file, et dans leur ordre.
+                end.complete("stockage en panne : " + error);
+                return;
+            }
+            // Remis en file, ce message reviendrait sans fin et bloquerait les suivants.
+            say("message refusé définitivement : " + error);
             channel.basicReject(tag, false);
+            return;
         }
+        channel.basicAck(tag, false);
     }
 
     /** Règle 1 : un message ne quitte la file d'envoi que confirmé. Sinon il repart tel quel. */

@@ -35,6 +35,7 @@ const MAX_PAUSE_MS = 30_000;
 const DAY_MS = 86_400_000;
 const HEARTBEAT_SECONDS = 5; // amqplib voit une machine morte en 3 × 5 s au plus
 const CONNECT_MS = 4_000; // puis l'adresse suivante du hub
+const POSITION_PRIORITY = 0; // le hub ne la donne qu'aux positions et à ses rapports sur elles
 const ANSWERS = ["Ack", "Error"];
 const KIND_NAMES = {
   Update: "mise à jour",
@@ -282,20 +283,27 @@ function processMessage(message, body, headers, vhost) {
   }
 }
 
+/** Dit si l'erreur est une panne du stockage. Ajoutez ici celles de votre base de données. */
+const isStorageFailure = (error) => error.syscall !== undefined;
+
 /** Règle 2 : lit les trois files du vhost, et n'acquitte un message qu'une fois enregistré. */
 async function readInboxes(channel, vhost, signal, end) {
   function delivered(delivery) {
     if (delivery === null) {
       return end("abonnement annulé par le broker");
     }
-    let message;
     try {
-      message = parse(delivery.content, withPlainNames);
-    } catch {
-      say("message illisible, rendu à son émetteur");
+      const message = parse(delivery.content, withPlainNames);
+      processMessage(message, delivery.content, delivery.properties.headers ?? {}, vhost);
+    } catch (error) {
+      if (isStorageFailure(error) && delivery.properties.priority !== POSITION_PRIORITY) {
+        // Fermer la connexion garde les messages dans la file, et dans leur ordre.
+        return end(`stockage en panne : ${error}`);
+      }
+      // Remis en file, ce message reviendrait sans fin et bloquerait les suivants.
+      say(`message refusé définitivement : ${error}`);
       return channel.reject(delivery, false);
     }
-    processMessage(message, delivery.content, delivery.properties.headers ?? {}, vhost);
     channel.ack(delivery);
   }
   await channel.prefetch(100);

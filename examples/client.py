@@ -42,6 +42,7 @@ RESUBSCRIBE_SECONDS = 600
 MAX_PAUSE_SECONDS = 30
 HEARTBEAT_SECONDS = 4  # pika voit une machine morte en 2 × (4 + 5) s au plus
 CONNECT_SECONDS = 4  # puis l'adresse suivante du hub
+POSITION_PRIORITY = 0  # le hub ne la donne qu'aux positions et à ses rapports sur elles
 ANSWERS = ("Ack", "Error")
 KIND_NAMES = {
     "Update": "mise à jour",
@@ -269,6 +270,11 @@ def process(message, body, headers, vhost):
         send(acknowledgement(message, vhost), vhost)
 
 
+def is_storage_failure(error):
+    """Dit si l'erreur est une panne du stockage. Ajoutez ici celles de votre base de données."""
+    return isinstance(error, OSError)
+
+
 def read_inboxes(channel, vhost, end):
     """Règle 2 : lit les trois files du vhost, et n'acquitte un message qu'une fois enregistré."""
 
@@ -277,11 +283,15 @@ def read_inboxes(channel, vhost, end):
             return
         try:
             message = parse(body, with_plain_names)
-        except ValueError:
-            say("message illisible, rendu à son émetteur")
+            with PROCESSING:  # un doublon peut arriver en même temps sur un autre vhost
+                process(message, body, properties.headers or {}, vhost)
+        except Exception as error:
+            if is_storage_failure(error) and properties.priority != POSITION_PRIORITY:
+                # Fermer la connexion garde les messages dans la file, et dans leur ordre.
+                return end(f"stockage en panne : {error!r}")
+            # Remis en file, ce message reviendrait sans fin et bloquerait les suivants.
+            say(f"message refusé définitivement : {type(error).__name__}: {error}")
             return channel.basic_reject(method.delivery_tag, requeue=False)
-        with PROCESSING:  # un doublon peut arriver en même temps sur un autre vhost
-            process(message, body, properties.headers or {}, vhost)
         channel.basic_ack(method.delivery_tag)
 
     channel.basic_qos(prefetch_count=100)

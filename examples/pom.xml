@@ -5,7 +5,7 @@
   <artifactId>client</artifactId>
   <version>1</version>
   <properties>
-    <amqp-client.version>5.25.0</amqp-client.version>
+    <amqp-client.version>5.39.0</amqp-client.version>
     <gson.version>2.11.0</gson.version>
   </properties>
   <dependencies>

@@ -30,9 +30,9 @@ from tests.support.amqp import Properties
 from tests.support.delivered import SENDER, delivered
 from tests.support.hub import FENCE, A, Hub, removed_afterwards, started
 from tests.support.kit import SECONDS, Install, Program, java, node, python, running, written
-from tests.support.messages import Body, encoded, inner, message
+from tests.support.messages import Body, encoded, inner, message, position
 from tests.support.pages import Guest, page
-from tests.support.party import Party
+from tests.support.party import Party, error_of
 from tests.support.waiting import wait_until
 from tests.support.watch import Watch
 from tests.unit.validators.support import pack
@@ -257,7 +257,7 @@ def test_an_example_client_parses_every_json_and_xml_variant_that_the_hub_delive
     assert hub.admin.confirm(SECONDS)
     with kit.run() as program:
         program.wait("acquitté the last")
-        assert len(program.said("message illisible")) == 1
+        assert len(program.said("message refusé")) == 1
         said = Counter(
             (words, about)
             for words in {words for words, _ in outcomes}
@@ -265,6 +265,48 @@ def test_an_example_client_parses_every_json_and_xml_variant_that_the_hub_delive
         )
         assert not outcomes - said
         wait_acknowledged(hub.party(SENDER.id), cases)
+
+
+def break_handler(kit: Kit) -> None:
+    """Give the client's handler a bug that strikes each message whose id ends with `-bad`."""
+    source = kit.folder / kit.command[-1]
+    bug = {
+        ".py": 'if identifier.endswith("-bad"): raise KeyError()',
+        ".js": 'if (id.endsWith("-bad")) throw new TypeError();',
+        ".java": 'if (id.endsWith("-bad")) throw new IllegalStateException();',
+    }[source.suffix]
+    text, count = re.subn(r"(?m)^( +)store\(file, body\)", rf"\1{bug}\n\g<0>", source.read_text())
+    assert count == 1
+    source.write_text(text)
+
+
+@with_each_client
+def test_an_example_client_refuses_bad_messages_but_keeps_its_cases_while_its_storage_is_down(
+    hub: Hub, kit: Kit
+) -> None:
+    break_handler(kit)
+    sender, storage = hub.party(A), kit.folder / "boite" / "recus"
+    bad_case = message(A, kit.id, identifier=f"{A}_{kit.id}-bad")
+    unstored_position = position(A, kit.id)
+    cases = [message(A, kit.id) for _ in range(3)]
+    with kit.run() as program:
+        program.wait("reçu acquittement")  # It has stored its own sample, and the answer.
+        hub.admin.call("queue_purge", queue=sender.inbox("info"))
+        away = storage.rename(kit.folder / "away")
+        for body in bad_case, unstored_position:
+            sender.send(body)
+            error = error_of(json.loads(sender.take("info").body))
+            assert error["referencedDistributionID"] == body["distributionID"]
+        for body in cases:
+            sender.send(body)
+        program.wait(f"reconnexion (lecture, {hub.vhost}) : stockage en panne")
+        away.rename(storage)
+
+        program.wait(f"reçu message {A}", len(cases))
+        identifiers = [body["distributionID"] for body in cases]
+        assert program.said("reçu message")[1:] == identifiers
+        assert len(program.said("message refusé")) == 2
+        wait_acknowledged(sender, identifiers)
 
 
 @with_each_client
