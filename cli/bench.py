@@ -22,8 +22,12 @@ from bench.compare import PLAIN, REALISTIC, Comparison, as_load
 from bench.compare import markdown as comparison_table
 from bench.failure import BenchFailure, LoadError, describe
 from bench.load_test import Plan
-from bench.micro.data_path import SCENARIOS
-from bench.micro.instructions import CountError, compare_with_last_release, count_instructions
+from bench.micro.instructions import (
+    SCENARIO_NAMES,
+    CountError,
+    compare_with_last_release,
+    count_instructions,
+)
 from bench.realistic import MIX as REALISTIC_MIX
 from bench.realistic import with_realistic_mix
 from bench.results import (
@@ -513,7 +517,7 @@ def micro(
     on the machine's load.
     """
     if instructions:
-        return _print_instructions(only.split(",") if only else list(SCENARIOS))
+        return _print_instructions(only.split(",") if only else list(SCENARIO_NAMES))
     if only:
         fail("bench micro: --only needs --instructions")
     folder = checkout()

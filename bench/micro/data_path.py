@@ -34,7 +34,7 @@ from router.core.publishing.outputs import Output
 from router.core.routing.crash_markers import CrashMarkers
 from router.core.routing.decisions import OtherVhost, Rules
 from router.core.routing.delivery import Role
-from router.observe.events import Action, decode_events
+from router.observe.events import Action, MessageEvent, decode_events
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
 from router.observe.recorder import Recorder
@@ -264,10 +264,13 @@ class DataPath:
             self._flow.answered(output, Outcome.CONFIRMED, now)
         return True
 
+    def events(self) -> list[MessageEvent]:
+        """Return the events that the worker has sent to the watch so far."""
+        return decode_events(b"".join(self._event_batches))
+
     def check_outcomes(self, expected_messages: int) -> None:
         """Raise WrongOutcome unless exactly `expected_messages` had the scenario's outcome."""
-        events = decode_events(b"".join(self._event_batches))
-        ends = [event for event in events if event.action != Action.RECEIVED]
+        ends = [event for event in self.events() if event.action != Action.RECEIVED]
         outcomes = Counter(CONVERTED if event.converted else event.action for event in ends)
         if outcomes != {self._scenario.outcome: expected_messages}:
             expected = f"{expected_messages} {self._scenario.outcome}"

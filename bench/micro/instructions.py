@@ -1,4 +1,4 @@
-"""Counts the instructions that a message costs a worker, with valgrind's tool callgrind.
+"""Counts the instructions that a message costs a worker or a watch, with valgrind's tool callgrind.
 
 Unlike a time, the count does not depend on what else the machine does. `count_instructions` runs
 this module as a program under callgrind (docs/how-to/contributors/measure.md#count-instructions).
@@ -16,10 +16,13 @@ from pathlib import Path
 from typing import Final
 
 from bench.micro.data_path import BATCH_MESSAGES, SCENARIOS, DataPath, make_batches
+from bench.micro.watch_path import WatchPath, make_event_batches
 from router.process.machine import exclude_from_collections
 
 LAST_RELEASE: Final = Path(__file__).with_name("instructions.csv")
 """A CSV file with each scenario's name, description and count (thousands) in the last release."""
+WATCH: Final = "watch"
+SCENARIO_NAMES: Final = (*SCENARIOS, WATCH)
 WARM_UP_BATCHES: Final = 4
 COUNTED_BATCHES: Final = 2
 
@@ -30,9 +33,11 @@ class CountError(Exception):
 
 def count_instructions(scenarios: Sequence[str]) -> list[float]:
     """Return the instructions for one message of each scenario. Raises CountError."""
-    unknown = [name for name in scenarios if name not in SCENARIOS]
+    unknown = [name for name in scenarios if name not in SCENARIO_NAMES]
     if unknown:
-        raise CountError(f"no message is called {unknown[0]}; there are {', '.join(SCENARIOS)}")
+        raise CountError(
+            f"no message is called {unknown[0]}; there are {', '.join(SCENARIO_NAMES)}"
+        )
     if not (shutil.which("valgrind") and shutil.which("vgdb")):
         raise CountError("valgrind is not installed; on Debian, run `apt install valgrind`")
 
@@ -94,11 +99,17 @@ def _dump_counts() -> None:
     os.getppid()
 
 
+def prepare(name: str, batches: int) -> tuple[DataPath | WatchPath, list[bytes]]:
+    """Return the code that a scenario measures, and `batches` batches of input for it."""
+    if name == WATCH:
+        return WatchPath(), make_event_batches(batches)
+    return DataPath(SCENARIOS[name]), make_batches(SCENARIOS[name], batches)
+
+
 def _run(scenarios: Sequence[str]) -> None:
     prepared = []
     for name in scenarios:
-        batches = make_batches(SCENARIOS[name], WARM_UP_BATCHES + COUNTED_BATCHES)
-        path = DataPath(SCENARIOS[name])
+        path, batches = prepare(name, WARM_UP_BATCHES + COUNTED_BATCHES)
         path.process(batches[:WARM_UP_BATCHES])
         prepared.append((path, batches[WARM_UP_BATCHES:]))
     exclude_from_collections()
