@@ -1,11 +1,10 @@
 """Asks a running router for its health report."""
 
-import urllib.error
 from typing import Final
 
 import msgspec
 
-from router.settings.http_client import opener
+from router.settings import http_client
 from router.settings.sections import HttpConfig, host_and_port
 from router.status.health import Health, HealthReport, Part, PartKind, report
 
@@ -21,17 +20,13 @@ def fetch_health(http: HttpConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> 
     host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(http.host, http.host)  # noqa: S104
     url = f"http://{host_and_port(host, http.port)}/health"
     try:
-        try:
-            with opener().open(url, timeout=timeout_seconds) as answer:
-                body = answer.read()
-        except urllib.error.HTTPError as error:  # the report of a hub that is down comes with 503
-            with error:
-                body = error.read()
-        return msgspec.json.decode(body, type=HealthReport)
+        # The status does not matter: the report of a hub that is down comes with 503.
+        answer = http_client.request("GET", url, timeout_seconds=timeout_seconds)
+        return msgspec.json.decode(answer.body, type=HealthReport)
     except msgspec.MsgspecError:
         reason = "the answer is not from a hub"
-    except OSError as error:
-        reason = str(getattr(error, "reason", error))
+    except http_client.HttpError as error:
+        reason = str(error)
     return report([Part(PartKind.HUB, "hubex", Health.DOWN, f"{_NO_ANSWER} {url} ({reason})")])
 
 

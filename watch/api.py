@@ -5,18 +5,15 @@ Other programs read these responses: add fields, never rename them. Each request
 """
 
 from collections.abc import Collection
-from http.client import HTTPException
 from typing import Annotated, Final, Literal, TypeVar
-from urllib.error import HTTPError
 from urllib.parse import urlencode
-from urllib.request import Request
 
 import msgspec
 from msgspec import Meta, Struct
 
 from router.core.protocol.overdue import Reason
 from router.observe.events import MessageEvent
-from router.settings.http_client import opener
+from router.settings import http_client
 from router.settings.sections import ConfigError, WatchConfig, host_and_port
 
 TIMEOUT_SECONDS: Final = 5.0
@@ -230,15 +227,16 @@ class WatchClient:
 
     def _get(self, page: str, shape: type[_T], wait_seconds: float = 0.0) -> _T:
         try:
-            headers = {"Authorization": f"Bearer {self._watch.pages_secret()}"}
-            request = Request(f"http://{self._address}/{page}", headers=headers)
-            with opener().open(request, timeout=self._timeout_seconds + wait_seconds) as response:
-                return msgspec.json.decode(response.read(), type=shape)
-        except HTTPError as error:
-            with error:
-                reason = (
-                    "it has another watch.token, or none" if error.code == 401 else error.reason
-                )
-        except (ConfigError, OSError, HTTPException, msgspec.MsgspecError) as error:
-            reason = str(getattr(error, "reason", error))
+            answer = http_client.request(
+                "GET",
+                f"http://{self._address}/{page}",
+                headers={"Authorization": f"Bearer {self._watch.pages_secret()}"},
+                timeout_seconds=self._timeout_seconds + wait_seconds,
+            )
+            if answer.is_success:
+                return msgspec.json.decode(answer.body, type=shape)
+            is_unauthorized = answer.status == 401
+            reason = "it has another watch.token, or none" if is_unauthorized else answer.reason
+        except (ConfigError, http_client.HttpError, msgspec.MsgspecError) as error:
+            reason = str(error)
         raise EventsError(f"`hubex watch` does not answer at {self._address} ({reason})")

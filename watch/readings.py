@@ -6,6 +6,7 @@ from typing import Final
 from router import names
 from router.broker.monitor import Monitor, QueueFlow
 from router.core.directory.version import Content
+from router.settings.http_client import reused_connections
 from router.status.links import link_states
 from watch.client_status import ClientKey, ClientObservation
 
@@ -63,6 +64,7 @@ class Readings:
         self.seen: dict[ClientKey, ClientObservation] = {}
         self.clock_ahead_seconds = 0
 
+    @reused_connections()
     def renew(self, content: Content) -> float:
         """Ask the broker again, and return the seconds since the last reading, or 0 after a gap.
 

@@ -15,6 +15,7 @@ from router.core.directory.version import Content, NotPossible, Version, complet
 from router.core.directory.vhosts import CROSSINGS
 from router.observe.audit import AuditFact
 from router.settings.config import Config
+from router.settings.http_client import reused_connections
 
 
 def with_receiving_vhost(content: Content, client_id: str, to: str, away_from: str = "") -> Client:
@@ -53,6 +54,7 @@ def with_receiving_vhost(content: Content, client_id: str, to: str, away_from: s
     )
 
 
+@reused_connections()
 def move(
     config: Config, api: Management, client_id: str, to: str, away_from: str, force: bool, say: Say
 ) -> None:

@@ -12,8 +12,10 @@ from router.broker.management import Management
 from router.core.directory.version import NotPossible, content_of
 from router.observe.audit import Audit
 from router.settings.config import Config
+from router.settings.http_client import reused_connections
 
 
+@reused_connections()
 def reject_message(
     config: Config, api: Management, client_id: str, distribution_id: str, say: Say
 ) -> None:

@@ -16,6 +16,7 @@ from router.broker.management import Management
 from router.broker.monitor import BY_THE_BROKER, Monitor
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
+from router.settings.http_client import reused_connections
 from router.settings.sections import host_and_port
 from router.status.links import LinkState, link_states
 
@@ -73,6 +74,7 @@ class ConnectionState(Struct, frozen=True):
         )
 
 
+@reused_connections()
 def read_states(api: Management, content: Content, now: datetime) -> list[ConnectionState]:
     """Read the state of every client on each of its vhosts. Raises ManagementError."""
     links = tuple(link_states(content.shovels, Monitor(api)))

@@ -51,6 +51,7 @@ from router.core.directory.version import (
 from router.directory.file import DirectoryFile
 from router.observe.audit import Audit, AuditError
 from router.settings.config import Config
+from router.settings.http_client import reused_connections
 from router.settings.tls import file_ends
 
 NOTHING_TO_CHANGE: Final = "nothing to change"
@@ -80,6 +81,7 @@ def version_in_force(config: Config, api: Management) -> Version | None:
         return lock_and_read(config, api, writer)
 
 
+@reused_connections()
 def make_plan(
     config: Config, api: Management, edit: Edit, file: DirectoryFile | None = None
 ) -> Planned:
@@ -95,6 +97,7 @@ def make_plan(
         )
 
 
+@reused_connections()
 def change(
     config: Config, api: Management, edit: Edit, options: Options, say: Say = print
 ) -> Applied:

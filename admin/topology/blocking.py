@@ -24,6 +24,7 @@ from router.broker.management import Management, ManagementError, NotFound, Refu
 from router.broker.objects import Rights, TopicRights
 from router.core.directory.version import Content, NotPossible, Version, with_blocked
 from router.settings.config import Config
+from router.settings.http_client import reused_connections
 from router.settings.strict import SettingsError
 
 
@@ -31,6 +32,7 @@ class NoClient(NotPossible):
     """The name belongs to a broker user that is not a client. Nothing was changed."""
 
 
+@reused_connections()
 def block(config: Config, api: Management, client_id: str, say: Callable[[str], None]) -> None:
     """Revoke a client's permissions, close its connections, and flag it as blocked.
 
@@ -66,6 +68,7 @@ def block(config: Config, api: Management, client_id: str, say: Callable[[str], 
     _cut_off(api, client_id, client.users, say, closed)
 
 
+@reused_connections()
 def unblock(config: Config, api: Management, client_id: str, say: Callable[[str], None]) -> None:
     """Clear a client's flag `blocked`, and restore its permissions.
 

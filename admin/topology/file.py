@@ -26,6 +26,7 @@ from router.directory.file import (
 )
 from router.settings.config import Config
 from router.settings.files import locked
+from router.settings.http_client import reused_connections
 from router.settings.strict import SettingsError, SettingsFault
 
 
@@ -129,6 +130,7 @@ def read_file(config: Config, others: Others) -> DirectoryFile:
     return file
 
 
+@reused_connections()
 def apply(
     config: Config,
     api: Management,

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from router import names
 from router.broker.management import Management, ManagementError, NotFound, Unreachable
 from router.broker.objects import Rights, TopicRights
+from router.settings.http_client import reused_connections
 
 CLOSED_WITHIN_SECONDS: Final = 10.0
 """How long to wait for a user's connections to close.
@@ -29,6 +30,7 @@ The API's list of connections by user shows a new connection at once (measured).
 """
 
 
+@reused_connections()
 def lock_out(
     api: Management,
     user: str,

@@ -12,7 +12,7 @@ from typing import Final, Self
 import msgspec
 
 from deploy.local.processes import LocalClusterError
-from router.settings.http_client import opener
+from router.settings import http_client
 from router.status.health import HealthReport
 
 STOP_SECONDS: Final = 40.0
@@ -133,11 +133,10 @@ class HubexProcess:
     def _page(self, path: str) -> bytes | None:
         """Fetch a page; return None unless the answer is 200."""
         try:
-            with opener().open(self._url + path, timeout=5) as answer:
-                body: bytes = answer.read()
-                return body if answer.status == 200 else None
-        except OSError:
+            answer = http_client.request("GET", self._url + path, timeout_seconds=5)
+        except http_client.HttpError:
             return None
+        return answer.body if answer.status == 200 else None
 
 
 def without_settings(environment: Mapping[str, str]) -> dict[str, str]:

@@ -6,10 +6,7 @@ import json
 import os
 import shutil
 import signal
-import ssl
 import time
-import urllib.error
-import urllib.request
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -21,7 +18,7 @@ from deploy.local.credentials import ADMIN, MONITOR, ROUTER, Certificates, Passw
 from deploy.local.epmd import EPMD, registered_names
 from deploy.local.ports import Ports, is_port_taken
 from deploy.local.processes import Process, Service, output_of, wait_free
-from router.settings.http_client import opener
+from router.settings import http_client
 
 BOOT_SECONDS: Final = 90.0
 """How long a node may take to boot.
@@ -175,7 +172,7 @@ class Node(Service):
 
     def serves(self) -> bool:
         """Return whether the node is known to epmd, and answers on AMQP and its management API."""
-        with contextlib.suppress(urllib.error.URLError, OSError, ValueError):
+        with contextlib.suppress(OSError, ValueError):
             return (
                 self._registered()
                 and self.api("overview")["node"] == self.name
@@ -188,7 +185,7 @@ class Node(Service):
 
         The set is empty if this node does not answer.
         """
-        with contextlib.suppress(urllib.error.URLError, OSError, ValueError):
+        with contextlib.suppress(OSError, ValueError):
             return {
                 node["name"] for node in self.api("nodes?columns=name,running") if node["running"]
             }
@@ -204,15 +201,20 @@ class Node(Service):
     def api(self, path: str) -> Any:
         """GET a path of the management API as the administrator.
 
-        Raises URLError, OSError or ValueError.
+        Raises OSError or ValueError.
         """
         credentials = base64.b64encode(f"{ADMIN}:{self._secrets.password(ADMIN)}".encode()).decode()
         headers = {"Authorization": f"Basic {credentials}"}
-        request = urllib.request.Request(f"{self.management_url}/api/{path}", headers=headers)
-        authority = self._certificates.authority if self._certificates else None
-        trusting = ssl.create_default_context(cafile=authority.bundle) if authority else None
-        with opener(tls=trusting).open(request, timeout=ANSWER_SECONDS) as response:
-            return json.load(response)
+        answer = http_client.request(
+            "GET",
+            f"{self.management_url}/api/{path}",
+            headers=headers,
+            ca_file=str(self._certificates.authority.bundle) if self._certificates else "",
+            timeout_seconds=ANSWER_SECONDS,
+        )
+        if not answer.is_success:
+            raise OSError(f"the management API of {self.name} answers {answer.status}")
+        return json.loads(answer.body)
 
     def _registered(self) -> bool:
         return self.short_name in (registered_names(self.address, self.ports.epmd) or ())

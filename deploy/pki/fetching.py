@@ -10,18 +10,17 @@ that fails keeps its last list, and the others are still fetched. The folder the
 """
 
 import hashlib
-import http.client
 import queue
 import re
+import socket
 import threading
-import urllib.error
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
-from urllib.parse import urljoin
+from urllib.parse import urljoin, urlsplit
 
 from cryptography import x509
 from msgspec.structs import replace
@@ -35,8 +34,8 @@ from deploy.pki.revocation import (
     parse_list,
     parse_source,
 )
+from router.settings import http_client
 from router.settings.chains import is_signed
-from router.settings.http_client import opener
 from router.settings.tls import PkiError, read_certificates
 
 FAILED: Final = "fetch-failed"
@@ -201,8 +200,8 @@ def download(url: str, proxy: str) -> bytes:
 
     def get() -> None:
         try:
-            answers.put(b"".join(_chunks(url, proxy)))
-        except (PkiError, OSError, ValueError, http.client.HTTPException) as error:
+            answers.put(_follow_redirects(url, proxy))
+        except (PkiError, ValueError) as error:
             answers.put(str(error) or type(error).__name__)
 
     # In a thread, because a socket's timeout starts anew with each byte that a slow server sends.
@@ -216,28 +215,35 @@ def download(url: str, proxy: str) -> bytes:
     return answer
 
 
-def _chunks(url: str, proxy: str) -> Iterator[bytes]:
-    """Yield the body of the response in chunks.
+def _follow_redirects(url: str, proxy: str) -> bytes:
+    """Return the body at `url`. Raises PkiError, or ValueError for a malformed address.
 
     Redirects are followed, because the request has no secret and the list is signed.
     """
     for _ in range(1 + REDIRECTS_MAX):
         try:
-            with opener(proxy=proxy).open(url, timeout=DOWNLOAD_SECONDS) as answer:
-                left_bytes = LIST_MAX_BYTES
-                while chunk := answer.read(1 << 16):
-                    left_bytes -= len(chunk)
-                    if left_bytes < 0:
-                        raise PkiError(f"it is larger than {LIST_MAX_BYTES >> 20} MiB")
-                    yield chunk
-                return
-        except urllib.error.HTTPError as error:
-            with error:
-                url = urljoin(url, error.headers.get("Location", ""))
-                if error.code // 100 != 3 or not URL.match(url):
-                    raise PkiError(f"the server answers {error.code}") from None
-        except urllib.error.URLError as error:
-            raise PkiError(
-                f"no connection ({getattr(error.reason, 'strerror', None) or error.reason})"
-            ) from None
+            answer = http_client.request(
+                "GET",
+                url,
+                proxy=proxy,
+                max_bytes=LIST_MAX_BYTES,
+                timeout_seconds=_seconds_for_each_address(proxy or url),
+            )
+        except http_client.ResponseTooLarge:
+            raise PkiError(f"it is larger than {LIST_MAX_BYTES >> 20} MiB") from None
+        except (http_client.NoConnection, socket.gaierror) as error:
+            raise PkiError(f"no connection ({error.strerror or error})") from None
+        except OSError as error:
+            raise PkiError(str(error)) from None
+        if answer.is_success:
+            return answer.body
+        url = urljoin(url, answer.headers.get("Location", ""))
+        if answer.status // 100 != 3 or not URL.match(url):
+            raise PkiError(f"the server answers {answer.status}")
     raise PkiError("too many redirects")
+
+
+def _seconds_for_each_address(url: str) -> float:
+    """Return a timeout after which the download still has time for the host's next addresses."""
+    addresses = socket.getaddrinfo(urlsplit(url).hostname, None, type=socket.SOCK_STREAM)
+    return DOWNLOAD_SECONDS if len(addresses) == 1 else DOWNLOAD_SECONDS / 3

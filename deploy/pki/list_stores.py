@@ -3,17 +3,14 @@
 import base64
 import json
 import os
-import ssl
-import urllib.error
-import urllib.request
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Final
 
 from deploy.pki.authority import PUBLIC
 from deploy.pki.fetching import Changes
+from router.settings import http_client
 from router.settings.files import locked, write_atomically
-from router.settings.http_client import opener
 from router.settings.sections import host_and_port
 from router.settings.tls import PkiError
 
@@ -70,21 +67,22 @@ def _ask(name: str, patch: object = None) -> Any:
     namespace, token = (
         (SERVICE_ACCOUNT / file).read_text().strip() for file in ("namespace", "token")
     )
-    request = urllib.request.Request(
-        f"https://{host_and_port(host, int(port))}/api/v1/namespaces/{namespace}/configmaps/{name}",
-        method="GET" if patch is None else "PATCH",
-        data=None if patch is None else json.dumps(patch).encode(),
-        headers={
-            "Authorization": f"Bearer {token}",
-            "Content-Type": "application/merge-patch+json",
-        },
-    )
-    trusting = ssl.create_default_context(cafile=SERVICE_ACCOUNT / "ca.crt")
+    server = host_and_port(host, int(port))
     try:
-        with opener(tls=trusting).open(request, timeout=API_SECONDS) as answer:
-            return json.load(answer)
-    except urllib.error.HTTPError as error:
-        with error:
-            raise PkiError(
-                f"ConfigMap {name}: {' '.join(error.read(400).decode(errors='replace').split())}"
-            ) from None
+        answer = http_client.request(
+            "GET" if patch is None else "PATCH",
+            f"https://{server}/api/v1/namespaces/{namespace}/configmaps/{name}",
+            body=None if patch is None else json.dumps(patch).encode(),
+            headers={
+                "Authorization": f"Bearer {token}",
+                "Content-Type": "application/merge-patch+json",
+            },
+            ca_file=str(SERVICE_ACCOUNT / "ca.crt"),
+            timeout_seconds=API_SECONDS,
+        )
+    except http_client.HttpError as error:
+        raise PkiError(f"ConfigMap {name}: no answer from {server} ({error})") from None
+    if not answer.is_success:
+        words = answer.body[:400].decode(errors="replace").split()
+        raise PkiError(f"ConfigMap {name}: {' '.join(words)}")
+    return json.loads(answer.body)

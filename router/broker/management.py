@@ -1,25 +1,21 @@
 """A thin client of RabbitMQ's management API.
 
 The class of each exception says who is to blame. Nothing is retried, and no error text contains a
-secret. The trusted certificate authorities and the monitoring user's password are read for each
-request, so that replacing their files needs no restart.
+secret. The trusted certificate authorities are read for each connection, and the monitoring user's
+password for each request, so that replacing their files needs no restart. A TLS handshake costs far
+more than a request, so send several requests within `http_client.reused_connections`.
 """
 
 import base64
 import contextlib
 import copy
-import http.client
 import json
-import socket
-import ssl
-import urllib.error
-import urllib.request
 from collections.abc import Callable
 from email.utils import parsedate_to_datetime
 from typing import Any, Final
 from urllib.parse import quote, urlencode
 
-from router.settings.http_client import opener
+from router.settings import http_client
 from router.settings.sections import Config, ConfigError
 
 TIMEOUT_SECONDS: Final = 10.0
@@ -129,30 +125,30 @@ class Management:
     ) -> tuple[Any, str]:
         """Return the decoded answer, and its Date header."""
         what = f"{method} {'/'.join(path)}"
-        request = urllib.request.Request(
-            f"{self.url}/api/{'/'.join(quote(part, safe='') for part in path)}{query}",
-            method=method,
-            data=None if body is None else json.dumps(body).encode(),
-        )
-        request.add_unredirected_header("Authorization", self._authorization())
-        request.add_header("Content-Type", "application/json")
+        headers = {"Authorization": self._authorization(), "Content-Type": "application/json"}
         try:
-            with self._opener().open(request, timeout=self._timeout_seconds) as answer:
-                content = answer.read()
-                date = answer.headers.get("Date", "")
-        except urllib.error.HTTPError as error:
-            with error:
-                raise self._blamed(what, error.code, _reason(error)) from None
-        except urllib.error.URLError as error:
+            answer = http_client.request(
+                method,
+                f"{self.url}/api/{'/'.join(quote(part, safe='') for part in path)}{query}",
+                headers=headers,
+                body=None if body is None else json.dumps(body).encode(),
+                ca_file=self._ca_file,
+                timeout_seconds=self._timeout_seconds,
+            )
+        except http_client.UnusableCaFile as error:
+            raise Unreachable(f"management.ca_file {error}") from None
+        except http_client.NoConnection as error:
             raise Unreachable(
-                f"the management API at {self.url} cannot be reached: {_plain(error.reason)}"
+                f"the management API at {self.url} cannot be reached: {error}"
             ) from None
-        except (OSError, http.client.HTTPException) as error:
+        except http_client.HttpError as error:
             raise Unreachable(
-                f"the management API at {self.url} broke off {what}: {_plain(error)}"
+                f"the management API at {self.url} broke off {what}: {error}"
             ) from None
+        if not answer.is_success:
+            raise self._blamed(what, answer.status, _reason(answer))
         try:
-            return (json.loads(content) if content else None), date
+            return json.loads(answer.body or b"null"), answer.headers.get("Date", "")
         except ValueError:
             raise Unreachable(
                 f"{self.url} does not answer as a management API ({what} gave no JSON)"
@@ -164,17 +160,6 @@ class Management:
             with contextlib.suppress(ConfigError):
                 self._password = self._reread_password()
         return "Basic " + base64.b64encode(f"{self.user}:{self._password}".encode()).decode()
-
-    def _opener(self) -> urllib.request.OpenerDirector:
-        if not self._ca_file:
-            return opener()
-        try:
-            trusting = ssl.create_default_context(cafile=self._ca_file)
-        except OSError as error:
-            raise Unreachable(
-                f"management.ca_file {self._ca_file} cannot be used: {_plain(error)}"
-            ) from None
-        return opener(tls=trusting)
 
     def _blamed(self, what: str, status: int, reason: str) -> ManagementError:
         """Return the exception for an HTTP error status."""
@@ -222,20 +207,11 @@ def monitor_api(
     )
 
 
-def _reason(error: urllib.error.HTTPError) -> str:
+def _reason(refusal: http_client.Response) -> str:
     """Return the broker's reason for an HTTP error, in one line."""
     try:
-        answer = json.loads(error.read())
+        answer = json.loads(refusal.body)
         words = answer["reason"] if isinstance(answer, dict) else answer
-    except (ValueError, KeyError, OSError, http.client.HTTPException):
-        words = error.reason
+    except (ValueError, KeyError):
+        words = refusal.reason
     return " ".join((words if isinstance(words, str) else json.dumps(words)).split())
-
-
-def _plain(error: object) -> str:
-    """Describe a network error in a few words."""
-    if isinstance(error, TimeoutError | socket.timeout):
-        return "no answer in time"
-    if isinstance(error, OSError) and error.strerror:
-        return error.strerror
-    return str(error) or type(error).__name__

@@ -1,13 +1,10 @@
 """Asks Elasticsearch for the newest log line that it has from this machine (see deploy/elk)."""
 
 import json
-import urllib.error
-import urllib.request
 from datetime import datetime
-from http.client import HTTPException
 from typing import Final
 
-from router.settings.http_client import opener
+from router.settings import http_client
 from router.settings.sections import ElasticsearchConfig
 
 TIMEOUT_SECONDS: Final = 5.0
@@ -29,15 +26,18 @@ def newest_shipped(
     if key := settings.secret():
         headers["Authorization"] = f"ApiKey {key}"
     url = f"{settings.url.rstrip('/')}/{settings.index}/_search"
-    request = urllib.request.Request(url, json.dumps(query).encode(), headers)
     try:
-        with opener(proxy=settings.proxy).open(request, timeout=timeout_seconds) as answer:
-            hits = json.load(answer)["hits"]["hits"]
+        answer = http_client.request(
+            "POST",
+            url,
+            headers=headers,
+            body=json.dumps(query).encode(),
+            proxy=settings.proxy,
+            timeout_seconds=timeout_seconds,
+        )
+        if not answer.is_success:
+            raise ElasticsearchError(f"elasticsearch answers {answer.status}")
+        hits = json.loads(answer.body)["hits"]["hits"]
         return datetime.fromisoformat(hits[0]["_source"]["@timestamp"]) if hits else None
-    except urllib.error.HTTPError as error:
-        with error:
-            raise ElasticsearchError(f"elasticsearch answers {error.code}") from None
-    except (OSError, HTTPException, ValueError, KeyError, TypeError) as error:
-        raise ElasticsearchError(
-            f"elasticsearch: no answer ({getattr(error, 'reason', error)})"
-        ) from None
+    except (http_client.HttpError, ValueError, KeyError, TypeError) as error:
+        raise ElasticsearchError(f"elasticsearch: no answer ({error})") from None

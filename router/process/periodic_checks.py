@@ -14,6 +14,7 @@ from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.observe.crash_output import traceback_of
 from router.observe.events import Fact, Notice
+from router.settings.http_client import reused_connections
 from router.status.health import DirectorySummary
 
 SLOW_PERIOD_SECONDS: Final = 60.0
@@ -83,6 +84,7 @@ class StuckDeadLetters:
         """Return the number of stuck dead letters of each vhost that has been counted."""
         return self._messages
 
+    @reused_connections()
     def check(self) -> None:
         """Count the stuck dead letters of each vhost that was not queried in the last minute."""
         if self._monitor is None:

@@ -1,56 +1,215 @@
-"""The HTTP client of hubex.
+"""The HTTP client of hubex, on urllib3.
 
 Requests carry passwords and API keys, so they go directly to the configured address. Proxies of the
-environment (`http_proxy`, `all_proxy`, `no_proxy` …) are ignored, and a redirect is an error.
+environment (`http_proxy`, `all_proxy`, `no_proxy` …) are ignored, no redirect is followed, and no
+request is sent twice.
+
+A connection lives for one request, or for one block of `reused_connections`. A connection that
+lived for ever could stay on a node that is cut off, would miss a replaced certificate authority,
+and would hold one of the load balancer's few places for the management API.
 """
 
 import ssl
-import urllib.request
-from http.client import HTTPResponse, HTTPSConnection
-from typing import Any
-from urllib.parse import urlsplit
+import threading
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from http import HTTPStatus
+from http.client import HTTPException
+from math import inf
+from typing import Final, NamedTuple
+
+import urllib3
+from msgspec import Struct
+from urllib3.exceptions import ConnectTimeoutError, NewConnectionError, ProxyError, SSLError
+
+IDLE_MAX_SECONDS: Final = 2.0
+"""A connection that has been idle for longer is replaced.
+
+RabbitMQ closes an idle connection after 5 s, and a request that crossed that close would fail.
+"""
 
 
-class _NoRedirect(urllib.request.HTTPRedirectHandler):
-    def redirect_request(self, *_args: Any, **_more: Any) -> None:
+class HttpError(OSError):
+    """A request got no whole answer. The text is a few words, without any header of the request."""
+
+
+class NoConnection(HttpError):
+    """The network or the server is at fault: no connection came about, or TLS failed."""
+
+
+class InvalidRequest(HttpError):
+    """The caller is at fault: HTTP cannot carry the address or a header."""
+
+
+class UnusableCaFile(HttpError):
+    """The configuration is at fault: the file of certificate authorities cannot be read."""
+
+
+class ResponseTooLarge(HttpError):
+    """The server is at fault: its answer exceeds the caller's limit."""
+
+
+class Response(Struct, frozen=True):
+    """A server's whole answer, with any status. The names of `headers` ignore case."""
+
+    status: int
+    reason: str
+    headers: Mapping[str, str]
+    body: bytes
+
+    @property
+    def is_success(self) -> bool:
+        return 200 <= self.status < 300
+
+
+class _Route(NamedTuple):
+    """Two requests may share a connection if they agree in all of these."""
+
+    scheme: str | None
+    host: str | None
+    port: int | None
+    proxy: str
+    ca_file: str
+
+
+class _Connection:
+    """One thread's connection to a server, which urllib3 opens at the first request."""
+
+    def __init__(self, route: _Route) -> None:
+        tls = _tls_context(route.ca_file) if route.scheme == "https" else None
+        self.manager = (
+            urllib3.ProxyManager(route.proxy, ssl_context=tls)
+            if route.proxy
+            else urllib3.PoolManager(ssl_context=tls)
+        )
+        self._pool = self.manager.connection_from_host(route.host, route.port, route.scheme)
+        self.used_at = time.monotonic()
+
+    def close(self) -> None:
+        # The manager would leave its sockets to the garbage collector.
+        self._pool.close()
+
+
+class _ThreadState(threading.local):
+    idle: dict[_Route, _Connection] | None = None
+    """The connections of the current `reused_connections` block, or None outside such a block."""
+
+
+_thread: Final = _ThreadState()
+
+
+@contextmanager
+def reused_connections() -> Iterator[None]:
+    """Let this thread's requests share one connection to each server, until the block ends.
+
+    Put one round of queries or one command into the block, or decorate the function that runs it.
+    A nested block joins the outer one. Other threads are not affected.
+    """
+    if _thread.idle is not None:
+        yield
+        return
+    idle = _thread.idle = {}
+    try:
+        yield
+    finally:
+        _thread.idle = None
+        for connection in idle.values():
+            connection.close()
+
+
+def request(
+    method: str,
+    url: str,
+    *,
+    timeout_seconds: float,
+    headers: Mapping[str, str] | None = None,
+    body: bytes | None = None,
+    proxy: str = "",
+    ca_file: str = "",
+    max_bytes: float = inf,
+) -> Response:
+    """Send a request once, and return the answer. Blocks, and raises HttpError.
+
+    `timeout_seconds` applies to connecting to each address of the host, and to each read. `proxy`
+    is "http://host:port", or "" for none. `ca_file` is a PEM file of the certificate authorities to
+    trust, or "" for those of the system. `max_bytes` limits the answer's body.
+    """
+    with _typed_errors():
+        target = urllib3.util.parse_url(url)
+        route = _Route(target.scheme, target.host, target.port, proxy, ca_file)
+        connection = _take_idle(route) or _Connection(route)
+        is_healthy = False
+        try:
+            with connection.manager.urlopen(
+                method,
+                url,
+                headers=headers or {},
+                body=body,
+                timeout=timeout_seconds,
+                retries=False,
+                redirect=False,
+                preload_content=False,
+            ) as answer:
+                response = _read_whole(answer, max_bytes)
+            # Asking for an object that does not exist is an ordinary query, and no failure.
+            is_healthy = response.is_success or response.status == HTTPStatus.NOT_FOUND
+            return response
+        finally:
+            if is_healthy and _thread.idle is not None:
+                connection.used_at = time.monotonic()
+                _thread.idle[route] = connection
+            else:
+                connection.close()
+
+
+def _take_idle(route: _Route) -> _Connection | None:
+    connection = (_thread.idle or {}).pop(route, None)
+    if connection and time.monotonic() - connection.used_at > IDLE_MAX_SECONDS:
+        connection.close()
         return None
+    return connection
 
 
-class _Through(urllib.request.BaseHandler):
-    """Sends every request to one proxy. (urllib's own ProxyHandler would still obey `no_proxy`.)"""
-
-    def __init__(self, proxy: str) -> None:
-        self._host = urlsplit(proxy).netloc
-
-    def http_request(self, request: urllib.request.Request) -> urllib.request.Request:
-        request.set_proxy(self._host, "http")
-        return request
-
-    https_request = http_request
+def _tls_context(ca_file: str) -> ssl.SSLContext:
+    try:
+        return ssl.create_default_context(cafile=ca_file or None)
+    except OSError as error:
+        raise UnusableCaFile(f"{ca_file} cannot be used: {_describe(error)}") from None
 
 
-class _SystemTrust(urllib.request.HTTPSHandler):
-    """Reads the system's authorities only for an HTTPS request.
-
-    Since Python 3.12, urllib's own handler reads them for each opener, which costs far more than a
-    request.
-    """
-
-    def __init__(self) -> None:
-        urllib.request.AbstractHTTPHandler.__init__(self)
-
-    def https_open(self, request: urllib.request.Request) -> HTTPResponse:
-        return self.do_open(HTTPSConnection, request)
+def _read_whole(answer: urllib3.BaseHTTPResponse, max_bytes: float) -> Response:
+    body = bytearray()
+    # We ask for no compression, so a body that claims one is not inflated.
+    for chunk in answer.stream(decode_content=False):
+        body += chunk
+        if len(body) > max_bytes:
+            raise ResponseTooLarge(f"the answer is larger than {max_bytes} bytes")
+    return Response(answer.status, answer.reason or "", answer.headers, bytes(body))
 
 
-def opener(*, proxy: str = "", tls: ssl.SSLContext | None = None) -> urllib.request.OpenerDirector:
-    """Build a urllib opener that follows no redirect and ignores the environment's proxies.
+@contextmanager
+def _typed_errors() -> Iterator[None]:
+    """Turn the errors of urllib3 and of the layers below it into HttpError."""
+    try:
+        yield
+    except HttpError:
+        raise
+    except ValueError:  # its text would quote the header, which may be a secret
+        raise InvalidRequest("HTTP cannot carry this address, or these credentials") from None
+    except (ConnectTimeoutError, NewConnectionError, ProxyError, SSLError) as error:
+        raise NoConnection(_describe(error)) from None
+    except (urllib3.exceptions.HTTPError, HTTPException, OSError) as error:
+        raise HttpError(_describe(error)) from None
 
-    `proxy` is "http://host:port", or "" for none. Without `tls`, the opener trusts the system's
-    certificate authorities.
-    """
-    handlers: list[urllib.request.BaseHandler] = [urllib.request.ProxyHandler({}), _NoRedirect()]
-    if proxy:
-        handlers.append(_Through(proxy))
-    handlers.append(_SystemTrust() if tls is None else urllib.request.HTTPSHandler(context=tls))
-    return urllib.request.build_opener(*handlers)
+
+def _describe(error: BaseException) -> str:
+    """Describe a network error in a few words, by the system's error that urllib3 has wrapped."""
+    if isinstance(error, TimeoutError):
+        return "no answer in time"
+    if isinstance(error, OSError):
+        return error.strerror or str(error) or type(error).__name__
+    for wrapped in (error.__cause__, *error.args):
+        if isinstance(wrapped, BaseException):
+            return _describe(wrapped)
+    return f"a broken answer: {error!r:.100}"

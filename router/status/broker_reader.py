@@ -30,6 +30,7 @@ from router.broker.queues import (
 from router.directory.release import releases_of_routers
 from router.names import PROBE, UNREADABLE, client_of_dispatch_queue
 from router.settings.config import Config
+from router.settings.http_client import reused_connections
 from router.settings.sections import host_and_port
 from router.status.certificates import CertificateExpiry, own_authority
 from router.status.health import DirectorySummary, Health, Part, PartKind
@@ -120,6 +121,7 @@ class BrokerReader:
             }
             return list(self._kept.values())
 
+    @reused_connections()
     def check(self) -> None:
         """Run each query that is due, and keep its result or its error."""
         for source in self._sources:

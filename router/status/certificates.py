@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from router.broker.management import ManagementError
 from router.broker.monitor import Consumer, Guard, ListedNode, Monitor
+from router.settings.http_client import reused_connections
 from router.settings.sections import BrokerConfig, Config
 from router.settings.tls import PkiError, file_ends, read_certificates
 from router.status.watches import newest_states
@@ -53,6 +54,7 @@ class CertificateExpiry:
             owner: seconds for ends, _ in self._seen.values() for owner, seconds in ends.items()
         }
 
+    @reused_connections()
     def check(self) -> None:
         """Read the expiry times of the certificates of the router, clients and administrator."""
         if not self._config.broker.has_tls:

@@ -10,8 +10,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
-from router.settings.http_client import opener
 from tests.deployed.box import CACHE, ROOT, outside
+from tests.support.http_client import opener
 from tests.support.listening import free_port
 from tests.support.waiting import wait_until
 

@@ -20,7 +20,7 @@ from typing import Any, Final
 import yaml
 
 from deploy.local.ports import free_base_port
-from router.settings.http_client import opener
+from tests.support.http_client import opener
 from tests.support.mailbox import Mailbox
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, PROMETHEUS, RULE_FILES, load

@@ -10,8 +10,8 @@ from urllib.request import Request
 
 from starlette.routing import Route
 
-from router.settings.http_client import opener
 from router.status.http import HttpServer
+from tests.support.http_client import opener
 from tests.support.waiting import PATIENCE_SECONDS
 
 GUEST_SECONDS: Final = 60.0

@@ -21,6 +21,7 @@ class Relay:
         self.is_silent = False
         """Once True, nothing passes in either direction, not even the end of a connection, as with
         a frozen machine."""
+        self.accepted = 0
         self.cuts = 0
         """Connections that were cut."""
         self._listener = socket.create_server((host, port))
@@ -59,6 +60,7 @@ class Relay:
         with contextlib.suppress(OSError):  # closed: the end
             while True:
                 near, _ = self._listener.accept()
+                self.accepted += 1
                 try:
                     far = socket.create_connection((self._target_host, self.target), timeout=5)
                 except OSError:

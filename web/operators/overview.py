@@ -20,6 +20,7 @@ from router.core.directory.version import Content
 from router.core.protocol.overdue import Reason
 from router.names import CASES, CASES_COPY, DIRECTORY, DIRECTORY_COPY, PARKED, PROBE, SANDBOX
 from router.settings.config import Config
+from router.settings.http_client import reused_connections
 from router.status.health import HealthReport
 from watch.api import ClientDay, ClientStatus, EventsError, Minute, WatchClient
 from web.shared.causes import (
@@ -196,6 +197,7 @@ class Overview:
         self._router_down_at = self._router_down_at or now
         return (last_forwarded_at or 0.0) > max(self._router_down_at, now - PROOF_SECONDS)
 
+    @reused_connections()
     def _ask_broker(self, content: Content) -> BrokerView:
         if self._monitor is None:
             return BrokerView(error="monitor.password_file is not set")

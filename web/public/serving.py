@@ -25,6 +25,7 @@ from admin.health import fetch_health
 from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth, monitor_of
 from router.core.directory.version import Content
+from router.settings.http_client import reused_connections
 from router.status.links import MOVING
 from router.tasks import TaskScope
 from web.public.annuaire import (
@@ -164,6 +165,7 @@ class Public:
         return national_health(HealthSnapshot(content, await report, broker, shovels))
 
 
+@reused_connections()
 def ask_broker(
     monitor: Monitor | None, content: Content
 ) -> tuple[BrokerView, frozenset[tuple[str, str]]]:

@@ -6,13 +6,9 @@ provider may change its keys and addresses at any time. The log gets the names o
 a token, a code or a claim's value.
 """
 
-import ssl
 from collections.abc import Mapping
 from enum import Enum, auto
-from http.client import HTTPException
 from typing import Any, Final, TypeVar
-from urllib.error import HTTPError
-from urllib.request import Request
 
 import msgspec
 from authlib.oauth2 import ClientAuth
@@ -27,8 +23,8 @@ from joserfc.jws import JWSRegistry
 from msgspec import Struct
 
 from router.observe.logs import complain_on_stderr
+from router.settings import http_client
 from router.settings.config import is_private_way
-from router.settings.http_client import opener
 from router.settings.sections import MIB, ConfigError, LoginConfig
 
 TIMEOUT_SECONDS: Final = 5.0
@@ -300,29 +296,28 @@ class Provider:
     def _ask(self, url: str, shape: type[_T]) -> _T:
         return _parse(url, self._fetch(url, {}), shape)
 
-    def _fetch(self, url: str, headers: Mapping[str, str], body: bytes | None = None) -> bytes:
-        request = Request(url, body, {**HEADERS, **headers})  # noqa: S310 (`_metadata` checks)
+    def _fetch(self, url: str, headers: Mapping[str, str], form: bytes | None = None) -> bytes:
+        """GET an address, or POST an encoded form to it. Raises LoginError."""
+        if form is not None:
+            headers = {**headers, "Content-Type": "application/x-www-form-urlencoded"}
         try:
-            tls = (
-                ssl.create_default_context(cafile=self._settings.ca_file)
-                if self._settings.ca_file
-                else None
+            answer = http_client.request(
+                "GET" if form is None else "POST",
+                url,
+                headers={**HEADERS, **headers},
+                body=form,
+                proxy=self._settings.proxy,
+                ca_file=self._settings.ca_file,
+                max_bytes=ANSWER_MAX_BYTES,
+                timeout_seconds=TIMEOUT_SECONDS,
             )
-            with opener(proxy=self._settings.proxy, tls=tls).open(
-                request, timeout=TIMEOUT_SECONDS
-            ) as answer:
-                return bytes(answer.read(ANSWER_MAX_BYTES))
-        except HTTPError as error:
-            with error:
-                raise _refused(url, error) from None
-        except (OSError, HTTPException) as error:
-            raise LoginError(
-                LoginRefusal.UNREACHABLE, f"{url}: {getattr(error, 'reason', error)}"
-            ) from None
-        except ValueError:  # its text would show the token
-            raise LoginError(
-                LoginRefusal.SETTINGS, f"{url}: HTTP cannot carry this address, or the access token"
-            ) from None
+        except (http_client.InvalidRequest, http_client.ResponseTooLarge) as error:
+            raise LoginError(LoginRefusal.SETTINGS, f"{url}: {error}") from None
+        except http_client.HttpError as error:
+            raise LoginError(LoginRefusal.UNREACHABLE, f"{url}: {error}") from None
+        if not answer.is_success:
+            raise _refused(url, answer)
+        return answer.body
 
 
 def _parse(url: str, answer: bytes, shape: type[_T]) -> _T:
@@ -350,17 +345,17 @@ def _valid(what: str, claims: JWTClaims) -> JWTClaims:
     return claims
 
 
-def _refused(url: str, answer: HTTPError) -> LoginError:
+def _refused(url: str, answer: http_client.Response) -> LoginError:
     try:
-        word = msgspec.json.decode(answer.read(ANSWER_MAX_BYTES), type=dict).get("error")
-    except (OSError, HTTPException, msgspec.MsgspecError, ValueError):
+        word = msgspec.json.decode(answer.body, type=dict).get("error")
+    except (msgspec.MsgspecError, ValueError):
         word = None
     refusal = (
         LoginRefusal.UNREACHABLE
-        if answer.code >= 500
+        if answer.status >= 500
         else BY_ERROR.get(str(word), LoginRefusal.SETTINGS)
     )
-    return LoginError(refusal, f"{url} answers {answer.code} {word!r:.60}")
+    return LoginError(refusal, f"{url} answers {answer.status} {word!r:.60}")
 
 
 def _claim(claims: Mapping[str, Any], name: str) -> Any:

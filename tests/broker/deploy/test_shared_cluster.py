@@ -10,7 +10,7 @@ from typing import Any
 
 from deploy.local import LocalCluster
 from router.settings.config import load_config
-from router.settings.http_client import opener
+from tests.support.http_client import opener
 from tests.support.waiting import PATIENCE_SECONDS
 
 

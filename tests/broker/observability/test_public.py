@@ -16,7 +16,7 @@ from router.core.directory.clients import Client, Naming
 from router.core.directory.listing import Listing
 from router.core.directory.vhosts import FIRE
 from router.directory.file import write_directory
-from router.settings.http_client import opener
+from tests.support.http_client import opener
 from tests.support.hub import Hub
 from tests.support.ihm import Site
 from tests.support.waiting import PATIENCE_SECONDS, wait_until

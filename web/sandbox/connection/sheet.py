@@ -12,6 +12,7 @@ from router.broker.management import ManagementError, monitor_api
 from router.core.directory.clients import Format
 from router.core.message.formats import JSON_TYPE, XML_TYPE
 from router.settings.config import Config
+from router.settings.http_client import reused_connections
 from router.settings.sections import host_and_port
 from web.sandbox.connection.software import software_connections
 from web.sandbox.messages.rows import Software
@@ -47,6 +48,7 @@ class ChecklistStep(Struct, frozen=True):
     what: str = ""
 
 
+@reused_connections()
 def connected_and_reading(
     config: Config, party: Party, receiving_vhosts: Sequence[str]
 ) -> tuple[str, dict[str, int]]:

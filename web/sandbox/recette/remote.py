@@ -2,17 +2,14 @@
 
 import time
 from collections.abc import Callable
-from http.client import HTTPException
 from typing import Any, Final
-from urllib.error import HTTPError
 from urllib.parse import quote, urlsplit
-from urllib.request import Request
 
 import msgspec
 import orjson
 
 from clientlib.language import locale_language
-from router.settings.http_client import opener
+from router.settings import http_client
 from web.sandbox.recette.view import View
 
 ANSWER_SECONDS: Final = 40.0
@@ -69,26 +66,27 @@ class Remote:
         self._call("/player", b"software")
 
     def _call(self, path: str, data: bytes | None) -> bytes:
-        request = Request(self._prefix + path, data, {"Authorization": f"Bearer {self._token}"})  # noqa: S310
         away_since = None
         while True:
             try:
-                with opener().open(request, timeout=ANSWER_SECONDS) as answer:
-                    content: bytes = answer.read()
-                self._has_answered = True
-                return content
-            except HTTPError as error:
-                with error:
-                    reason = _reason(error)
-                if error.code < 500:
-                    raise ServerRefused(reason) from None
-            except (OSError, HTTPException) as error:
-                reason = (
-                    f"`hubex ihm` does not answer at {self.address} "
-                    f"({getattr(error, 'reason', error)})"
+                answer = http_client.request(
+                    "GET" if data is None else "POST",
+                    self._prefix + path,
+                    headers={"Authorization": f"Bearer {self._token}"},
+                    body=data,
+                    timeout_seconds=ANSWER_SECONDS,
                 )
+            except http_client.HttpError as error:
+                reason = f"`hubex ihm` does not answer at {self.address} ({error})"
                 if not self._has_answered:
                     raise ServerRefused(reason) from None
+            else:
+                if answer.is_success:
+                    self._has_answered = True
+                    return answer.body
+                reason = _reason(answer)
+                if answer.status < 500:
+                    raise ServerRefused(reason)
             if away_since is None:
                 away_since = time.monotonic()
                 self._tell(f"waiting: {reason}")
@@ -141,8 +139,8 @@ class Remote:
                 raise HubAway(run["hub_away"])
 
 
-def _reason(error: HTTPError) -> str:
+def _reason(refusal: http_client.Response) -> str:
     try:
-        return str(orjson.loads(error.read())["error"]["en"])
-    except (ValueError, LookupError, TypeError, OSError, HTTPException):
-        return f"the test interface answers {error.code}"
+        return str(orjson.loads(refusal.body)["error"]["en"])
+    except (ValueError, LookupError, TypeError):
+        return f"the test interface answers {refusal.status}"

@@ -84,7 +84,7 @@ def test_the_management_client_trusts_a_private_ca_only_through_its_ca_file(
     with pytest.raises(Unreachable, match=r"management\.ca_file .* cannot be used: No such file"):
         api.get("overview")
     assert server.asked == []
-    # The file is read for each request: an exchanged authority needs no restart.
+    # The file is read for each connection: an exchanged authority needs no restart.
     ca_file.write_bytes(authority.bundle.read_bytes())
     assert api.get("overview") == {}
 

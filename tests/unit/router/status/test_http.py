@@ -11,11 +11,11 @@ from prometheus_client import CollectorRegistry
 from prometheus_client.registry import Collector
 from starlette.routing import Route
 
-from router.settings.http_client import opener
 from router.status import http
 from router.status.health import HubStatus, Phase, WorkerStatus, report
 from router.status.http import HttpServer
 from router.status.pages import router_routes
+from tests.support.http_client import opener
 from tests.support.pages import page, served
 from tests.support.waiting import PATIENCE_SECONDS
 
