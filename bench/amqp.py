@@ -21,7 +21,6 @@ from yarl import URL
 from router.amqp import writer
 from router.amqp.reader import Confirm, Event, ReceivedMessage
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, amqp_url, broker_errors
-from router.broker.transport import ADDRESS_TIMEOUT
 from router.errors import BrokerError
 from router.tasks import until_one_ends
 
@@ -30,11 +29,8 @@ OPEN_SECONDS: Final = 60.0
 """The time allowed for a whole opening, in case aiormq swallows the timeout of one step."""
 EXPLAIN_SECONDS: Final = 0.5
 """The time that aiormq gets to say why an opening was cut, such as for a refused login."""
-FAILOVER_QUERY: Final = {"heartbeat": "4", ADDRESS_TIMEOUT: "1.5"}
-"""Lets a client leave a machine that was switched off (docs/protocol.md#when-a-machine-dies).
-
-The timeout allows for one lost packet. It is short, because the clients connect a few at a time.
-"""
+FAILOVER_QUERY: Final = {"heartbeat": "4"}
+"""Lets a client leave a machine that was switched off (docs/protocol.md#when-a-machine-dies)."""
 _CONTENT_TYPE = 0x8000
 _DELIVERY_MODE = 0x1000
 _MESSAGE_ID = 0x0080

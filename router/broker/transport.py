@@ -6,12 +6,14 @@ in the same call that received their bytes, before the event loop does anything 
 
 import asyncio
 import contextlib
+import os
 import socket
 import ssl as tls
 import time
 from collections.abc import Callable
 from typing import Any, Final, cast
 
+from aiohappyeyeballs import start_connection
 from aiormq.abc import DeliveredMessage
 from aiormq.connection import TransportFactory
 from aiormq.exceptions import AMQPConnectionError
@@ -27,10 +29,11 @@ KEEPALIVE_SECONDS: Final = 1.0
 Without them aiormq would consider a busy connection dead: it does not see the deliveries and
 confirms, and a broker that is sending those sends no heartbeats.
 """
-ADDRESS_TIMEOUT: Final = "address_timeout"
-"""The URL's parameter for the seconds after which the next address of the host's name is tried.
+NEXT_ADDRESS_SECONDS: Final = 0.25
+"""If an address of the broker's name is silent for this long, the next one is tried beside it.
 
-Without it, a machine that is switched off uses up the whole time of each attempt to connect.
+The first to answer is used (RFC 8305). So a machine that is switched off does not use up an attempt
+to connect, and a slow address still has the attempt's whole time.
 """
 
 
@@ -162,14 +165,13 @@ class FrameTransport(TransportFactory):
             context = await provider.get_context()
         assert url.host is not None and url.port is not None  # built by the worker with both
         reader = asyncio.StreamReader()
-        where: dict[str, Any] = {"host": url.host, "port": url.port}
         try:
-            if ADDRESS_TIMEOUT in url.query:
-                seconds = float(url.query[ADDRESS_TIMEOUT])
-                connected = await _connect_to_any_address(url.host, url.port, seconds)
-                where = {"sock": connected, "server_hostname": url.host if context else None}
+            connected = await _connect_to_any_address(url.host, url.port)
             transport, protocol = await loop.create_connection(
-                lambda: FrameProtocol(reader, *self._arguments), ssl=context, **where
+                lambda: FrameProtocol(reader, *self._arguments),
+                sock=connected,
+                ssl=context,
+                server_hostname=url.host if context else None,
             )
         except OSError as error:
             raise AMQPConnectionError(*error.args) from error
@@ -178,24 +180,13 @@ class FrameTransport(TransportFactory):
         return reader, asyncio.StreamWriter(transport, protocol, reader, loop)
 
 
-async def _connect_to_any_address(host: str, port: int, seconds: float) -> socket.socket:
-    """Try each address of a name for `seconds`, and the last without a limit. Raises OSError."""
-    found = await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
-    *others, last = [(family, address) for family, _, _, _, address in found]
-    for family, address in others:
-        with contextlib.suppress(OSError):
-            async with asyncio.timeout(seconds):
-                return await _connect(family, address)
-    return await _connect(*last)
-
-
-async def _connect(family: int, address: tuple[Any, ...]) -> socket.socket:
-    # asyncio turns Nagle's algorithm off only for a socket that names its protocol.
-    connection = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
+async def _connect_to_any_address(host: str, port: int) -> socket.socket:
+    """Return a socket to the first address of a name that answers. Raises OSError."""
+    addresses = await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
     try:
-        connection.setblocking(False)
-        await asyncio.get_running_loop().sock_connect(connection, address)
-    except BaseException:
-        connection.close()
-        raise
-    return connection
+        return await start_connection(addresses, happy_eyeballs_delay=NEXT_ADDRESS_SECONDS)
+    except OSError as error:
+        if error.errno is None:
+            raise
+        # The event loop says only "Connect call failed", and an operator needs the reason.
+        raise OSError(error.errno, os.strerror(error.errno)) from None
