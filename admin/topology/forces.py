@@ -6,23 +6,27 @@ from router.core.directory.clients import force_of
 from router.core.directory.version import Content
 from router.core.directory.vhosts import FIRE, SHIPPED_PERIMETERS, Vhost, perimeters_by_name
 from router.core.message.perimeter import may_leave
-from router.names import HEALTH_PREFIX
+from router.names import DEFAULT_HUB_ID, HEALTH_PREFIX, OTHER_FORCE_PREFIXES
 from validators.manifest import MANIFEST, Manifest
 
 
-def unknown_force_warnings(content: Content) -> Iterator[str]:
+def unknown_force_warnings(content: Content, hub_id: str = DEFAULT_HUB_ID) -> Iterator[str]:
     """Yield a warning for each client, and each party behind one, whose force is not known."""
     consequence = (
         "is of no known force: what it sends to another force is filtered like a health service's"
     )
+    hub_force = force_of(hub_id)
+    known = {HEALTH_PREFIX, *OTHER_FORCE_PREFIXES}
+    choices = ", ".join(sorted(prefix.removesuffix(".") for prefix in known | {hub_force}))
     for client in content.clients:
         if client.is_health:
             continue
-        if client.may_be_health:
-            yield f"warning: client {client.id} {consequence}. Set its `force`"
+        if client.may_be_health(hub_force):
+            advice = f"Set its `force` if it is one of {choices}"
+            yield f"warning: client {client.id} {consequence}. {advice}"
             continue
-        for party in filter(client.may_relay_health, client.speaks_for):
-            if force_of(party) != HEALTH_PREFIX:
+        for party in client.speaks_for:
+            if force_of(party) not in known:
                 yield f"warning: {party}, behind {client.id}, {consequence}"
 
 

@@ -131,17 +131,18 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
         return self.is_of(names.HEALTH_PREFIX)
 
     @cached_property
-    def may_be_health(self) -> bool:
-        """Whether neither `force` nor the id says that the client belongs to another force."""
-        if self.force:
-            return self.is_health
-        return force_of(self.id) not in names.OTHER_FORCE_PREFIXES
+    def _is_of_known_other_force(self) -> bool:
+        return force_of(self.force or self.id) in names.OTHER_FORCE_PREFIXES
 
-    def may_relay_health(self, party: str) -> bool:
-        """Return whether a party behind this partner hub may be a health service."""
-        force = force_of(party)
-        is_of_other_force = force in names.OTHER_FORCE_PREFIXES or force == f"{self.force}."
-        return self.may_be_health or not is_of_other_force
+    def may_be_health(self, hub_force: str) -> bool:
+        """Return whether to filter the client like a health service (docs/protocol.md#names).
+
+        `hub_force` is the id prefix of the hub's own force. Any other `force` that hubex does not
+        know may be a mistyped `fr.health`, so it lifts no filter.
+        """
+        if self.is_health:
+            return True
+        return not (self._is_of_known_other_force or f"{self.force}." == hub_force)
 
     @cached_property
     def is_bench(self) -> bool:

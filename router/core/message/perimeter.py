@@ -10,10 +10,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from router.conversions.crossing import CROSSING, HEALTH_ROOTS, PATIENT_FIELDS
-from router.core.directory.clients import Client
+from router.core.directory.clients import Client, force_of
 from router.core.message.envelope import Envelope, ValidMessage
 from router.core.protocol.error_codes import cause
-from router.names import HEALTH_PREFIX
+from router.names import HEALTH_PREFIX, OTHER_FORCE_PREFIXES
 from validators import KnownWhole, Pack
 from validators.manifest import Manifest
 
@@ -55,9 +55,9 @@ def leaves_health(client: Client, reader: Client, envelope: Envelope, hub_force:
     client are known to belong to another force. It stays with them only if both its reader and the
     recipient behind that reader are known to be health services.
     """
-    if not client.may_be_health:
+    if not client.may_be_health(hub_force):
         sender = envelope.senderID
-        if sender == client.id or not client.may_relay_health(sender):
+        if sender == client.id or force_of(sender) in OTHER_FORCE_PREFIXES:
             return False
     if not reader.is_health:
         # Whatever the hub's own force is, a message between two of its clients stays in it.

@@ -8,10 +8,12 @@ from typing import Any
 import orjson
 import pytest
 
+from admin.topology.forces import unknown_force_warnings
 from router.conversions.convert import FIRE_PERIMETER, Side
 from router.conversions.crossing import HEALTH_ROOTS, NO_CAUSE, PATIENT_FIELDS
 from router.core.directory.clients import Client, Format
 from router.core.directory.sharing import Sharing, SharingPolicy, SharingRule
+from router.core.directory.version import Content
 from router.core.directory.vhost_view import Directory
 from router.core.message.envelope import ValidMessage, fast_read
 from router.core.message.perimeter import MAY_LEAVE, must_reduce
@@ -184,7 +186,7 @@ def test_patient_data_from_a_sender_of_no_known_force_do_not_reach_a_fire_servic
         (Client("fr.police.pn75"), "fr.police.pn75"),
         (Client("pn75", force="fr.police"), "pn75"),
         (Client("fr.police.hub", speaks_for=("fr.gendarmerie",)), "fr.gendarmerie.a"),
-        (Client("customs", force="fr.customs", speaks_for=("fr.customs",)), "fr.customs.a"),
+        (Client("sdis50", force="fr.fire"), "sdis50"),
     ),
 )
 def test_a_sender_that_is_known_to_be_of_another_force_reaches_a_fire_service_unfiltered(
@@ -193,6 +195,37 @@ def test_a_sender_that_is_known_to_be_of_another_force_reaches_a_fire_service_un
     for parts in with_patient_fields():
         made = on_fire_hub(client, sender, parts)
         assert isinstance(made, Forward) and not made.drops_properties
+
+
+@pytest.mark.parametrize(
+    ("client", "sender"),
+    (
+        (Client("samu050", force="fr.sante"), "samu050"),
+        (Client("fr.health.samu050", force="fr.samu"), "fr.health.samu050"),
+        (Client("fr.police.samu", force="fr.helth"), "fr.police.samu"),
+        (Client("partner", force="fr.sante", speaks_for=("fr.sante",)), "fr.sante.samu050"),
+    ),
+)
+def test_a_force_that_is_not_known_lifts_no_filter_and_the_plan_names_its_client(
+    client: Client, sender: str
+) -> None:
+    for parts in with_patient_fields():
+        refused(on_fire_hub(client, sender, parts))
+    (warning,) = unknown_force_warnings(Content((client, SDIS)), "fr.fire.hub")
+    assert f"client {client.id} " in warning and "fr.health" in warning.partition("`force`")[2]
+
+
+@pytest.mark.parametrize(("force", "is_filtered"), (("fr.customs", False), ("fr.health", True)))
+def test_the_hubs_own_force_lifts_the_filter_unless_it_is_health(
+    force: str, is_filtered: bool
+) -> None:
+    client = Client("room", force=force)
+    directory = Directory((SDIS, client), "test", (), f"{force}.hub")
+    for parts in with_patient_fields():
+        sent = delivery(body(client, SDIS, content=parts), client.publish_keys[0])
+        made = decide(sent, rules(directory=directory), NOW)
+        assert isinstance(made, Refuse if is_filtered else Forward)
+    assert not list(unknown_force_warnings(Content((client, SDIS)), f"{force}.hub"))
 
 
 def road_closed(folder: Path, may_leave_health: list[str], message: dict[str, Any]) -> Decision:
