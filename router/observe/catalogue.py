@@ -124,7 +124,8 @@ METRICS: Final = (
         "hubex_flooding",
         _G,
         ("vhost", "sender", "party", "queue"),
-        "1 while a sender floods an inbox with cases or statuses, and for two minutes afterwards",
+        "1 while a sender floods an inbox at the priority of cases, "
+        "and for up to two minutes afterwards",
         merge="max",
     ),
     Metric(

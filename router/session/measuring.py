@@ -132,7 +132,8 @@ class Measuring:
                 quotas.parking_measured(depth, time.monotonic())
         quotas.forget_idle(time.monotonic())
 
-        self.floods = quotas.floods(time.monotonic())
+        clients = self._rules().directory.routes.clients.values()
+        self.floods = quotas.floods(time.monotonic(), {each.id for each in clients if each.test})
         self.used_ratios = quotas.used_ratios()
         high = {use: ratio for use, ratio in self.used_ratios.items() if ratio >= WARNING_RATIO}
         self._warned &= high.keys()

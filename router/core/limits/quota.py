@@ -6,7 +6,7 @@ monotonic seconds.
 """
 
 from collections import Counter, deque
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from enum import Enum, auto
 from math import inf
 from typing import Final, NamedTuple
@@ -179,7 +179,8 @@ class InboxAccount:
 
         self.used_at = now
         self.batch = Batch(now)
-        self.floods = FloodDetector()
+        self._floods = FloodDetector()
+        self._harmless_floods = FloodDetector()
         self._normal = Backlog()
         self._positions = Backlog()
         self._measured_at = now
@@ -208,7 +209,7 @@ class InboxAccount:
 
         `was_measured` means that the inbox was just measured for this message. The result is then
         never MEASURE. `recipient` tells apart the services that share a partner hub's inbox. A
-        harmless message counts for the quota, but not as a flood, which would page.
+        harmless message counts for the quota like any other, but see `flooders`.
         """
         batch = self.batch
         refused = self._refused
@@ -220,8 +221,8 @@ class InboxAccount:
                 return Admission.MEASURE
 
         self.used_at = now
-        if not is_harmless:
-            self.floods.count(party, recipient, traffic, size_bytes, now)
+        floods = self._harmless_floods if is_harmless else self._floods
+        floods.count(party, recipient, traffic, size_bytes, now)
         if is_refused:
             return Admission.REFUSE
         batch.messages += 1
@@ -235,6 +236,16 @@ class InboxAccount:
         """Count a message that the inbox has stored."""
         backlog = self._positions if traffic is _POSITION else self._normal
         backlog.add((party, traffic), size_bytes)
+
+    def flooders(self, now: float, *, is_test_inbox: bool) -> set[str]:
+        """Return the parties that flood the inbox now (docs/delivery.md#floods).
+
+        Exercises and requests for positions do harm only if real cases may wait behind them.
+        """
+        flooders = self._floods.flooders(now)
+        harmless_flooders = self._harmless_floods.flooders(now)
+        piles_up = self.unread_bytes >= SHOWN_RATIO * self.quota_bytes
+        return flooders | harmless_flooders if piles_up and not is_test_inbox else flooders
 
     @property
     def holds_answers(self) -> bool:
@@ -476,13 +487,14 @@ class Quotas:
             or max(account.used_ratios.values(), default=0) >= SHOWN_RATIO
         ]
 
-    def floods(self, now: float) -> set[Use]:
+    def floods(self, now: float, test_clients: Container[str] = ()) -> set[Use]:
         """Return each sender that floods an inbox now, with that inbox."""
-        return {
-            Use(account.client, party, account.inbox)
-            for account in self._inboxes.values()
-            for party in account.floods.flooders(now)
-        }
+        uses = set()
+        for account in self._inboxes.values():
+            is_test_inbox = names.reader_of(account.inbox) in test_clients
+            for party in account.flooders(now, is_test_inbox=is_test_inbox):
+                uses.add(Use(account.client, party, account.inbox))
+        return uses
 
     def used_ratios(self) -> dict[Use, float]:
         """Return the used fraction of the fullest quota, for each pair of sender and queue.

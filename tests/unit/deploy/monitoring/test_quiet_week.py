@@ -352,14 +352,32 @@ def test_a_reader_that_nacks_only_positions_has_no_outage_until_it_nacks_cases_t
 
 
 @pytest.mark.parametrize("make", (exercise, position_request))
-def test_a_flood_of_harmless_messages_is_counted_in_no_series_that_pages(
-    small_hub: SimulatedHub, make: Callable[[str, str], Body]
+def test_a_flood_of_harmless_messages_names_its_sender_only_once_it_piles_up(
+    small_hub: SimulatedHub, tmp_path: Path, make: Callable[[str, str], Body]
 ) -> None:
-    small_hub.absent.add(ROOM)
-    small_hub.send(make(SDIS, ROOM), times=1200)
+    small_hub.send(make(SDIS, SILENT_ROOM), times=1200)
     play(small_hub, 2)
     assert small_hub.total("hubex_sender_messages_total", SDIS, "harmless") == 1200
     assert not small_hub.total("hubex_flooding")
+
+    small_hub.read_per_step[SILENT_ROOM] = STEP_SECONDS
+    small_hub.send(make(SDIS, SILENT_ROOM), times=1000, size_bytes=3 * KIB)
+    play(small_hub, MINUTE)
+    expect_pages(small_hub, tmp_path, FLOODS)
+
+
+@pytest.mark.parametrize(
+    ("is_test", "messages"), ((False, 900), (True, 1500)), ids=("a drill", "a test client")
+)
+def test_unread_exercises_are_no_flood_in_a_drill_or_in_the_inbox_of_a_test_client(
+    is_test: bool, messages: int
+) -> None:
+    room = Client(ROOM, vhosts=(VHOST,), test=is_test, real_peers=(LARGE,) if is_test else ())
+    with closing(SimulatedHub((CLIENTS[0], room))) as hub:
+        hub.absent.add(ROOM)
+        hub.send(exercise(LARGE, ROOM), times=messages, size_bytes=3 * KIB)
+        play(hub, 2)
+        assert hub.total("hubex_quota_used_ratio", LARGE) and not hub.total("hubex_flooding")
 
 
 def test_the_status_of_a_partner_hub_names_only_the_service_that_fails(
