@@ -11,6 +11,8 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import asdict
 
+from router.core.protocol.overdue import DEFAULT_DEADLINES
+
 KEPT_SECONDS: Final = 86_400.0
 WHOLE_HUB_PARTIES: Final = 3
 """If so many parties behind a partner hub fail and none succeeds, the fault is the hub's."""
@@ -29,10 +31,16 @@ VALUES (:vhost, :reader, :recipient, :use_case, :has_expired, 1, :stamp, :now, 0
 ON CONFLICT DO UPDATE SET messages = messages + (last_key != :key), failed_at = :now,
     last_key = :key, last_stamp = :stamp
 """
-_BEFORE_CASE: Final = """
-vhost = :vhost AND reader = :reader AND last_stamp <= :stamp
-AND (:is_acknowledged OR use_case = :use_case)
+_URGENT_USE_CASES: Final = tuple(each.use_case for each in DEFAULT_DEADLINES)
+_REFUTED_BY_CASE: Final = f"""
+vhost = :vhost AND reader = :reader
+AND (:is_acknowledged OR :use_case IN {_URGENT_USE_CASES} OR use_case NOT IN {_URGENT_USE_CASES})
 """
+_BEFORE_CASE: Final = f"{_REFUTED_BY_CASE} AND last_stamp <= :stamp"
+_SPLIT_PAIR: Final = f"""
+UPDATE failure SET messages = 1, first_stamp = last_stamp
+WHERE {_REFUTED_BY_CASE} AND recipient = :recipient AND messages = 2 AND first_stamp < :stamp
+"""  # noqa: S608
 _TRIM: Final = """
 DELETE FROM failure WHERE failed_at < ? OR rowid IN (
     SELECT rowid FROM (
@@ -83,8 +91,12 @@ class FailureTable:
     def end_before(self, case: DeliveredCase, *, is_acknowledged: bool) -> None:
         """End the failures that precede a case which its recipient has taken.
 
-        Without an acknowledgement, the case speaks only for messages of its own type.
+        A room that rejects every new case may still swallow updates and links. So such a message
+        ends the failures of new cases only if it was acknowledged (docs/delivery.md#outages).
         """
+        any_failure = "SELECT 1 FROM failure WHERE vhost = ? AND reader = ? LIMIT 1"
+        if not self._execute(any_failure, (case.vhost, case.reader)).fetchone():
+            return
         values = asdict(case) | {"is_acknowledged": is_acknowledged}
         # A partner hub that rejected everything works again: its parties were not at fault.
         of_whole_hub = f"FROM failure WHERE {_BEFORE_CASE} AND NOT is_isolated"
@@ -95,6 +107,8 @@ class FailureTable:
         if self._execute(isolate, values).rowcount:
             ended = f"{_BEFORE_CASE} AND (recipient = :recipient OR has_expired)"
             self._execute(f"DELETE FROM failure WHERE {ended}", values)  # noqa: S608
+        # The watch may learn only after a second failure that a case between the two was taken.
+        self._execute(_SPLIT_PAIR, values)
 
     def withdraw(self, vhost: str, reader: str, recipient: str, key: str) -> None:
         """End the failures whose last case was acknowledged after all."""
