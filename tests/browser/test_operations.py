@@ -14,6 +14,7 @@ SAID = {
     "500 expired in q.in.message, marked possible duplicate": (
         "500 expiré dans q.in.message, marqué comme doublon possible"
     ),
+    "500 rejected in q.in.message": "500 rejeté dans q.in.message",
     "300 INVALID_MESSAGE": "300 INVALID_MESSAGE",
     "converted to xml, lost: a, b, says RECU": "converti en xml, perdu : a, b, dit RECU",
     "lost: a, filled: b, c": "perdu : a, complété par le hub : b, c",

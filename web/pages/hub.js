@@ -25,6 +25,7 @@ const FRENCH = [
   [/^parked$/, "mis de côté"],
   [/^discarded$/, "écarté"],
   [/^expired$/, "expiré"],
+  [/^rejected$/, "rejeté"],
   // And how.
   [/^attempt (\d+)$/, "tentative $1"],
   [/^redelivered$/, "redistribué par le broker"],

@@ -223,8 +223,22 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "Converted to its recipient's format, "
         "the message exceeds the size allowed ({limit} bytes).",
     ),
+    "expired_in_queue": (
+        "Le message n'a pas été remis : il a expiré dans la file {queue}.",
+        "The message was not delivered: it expired in the queue {queue}.",
+    ),
+    "rejected_in_inbox": (
+        "Le message n'a pas été remis : il a été rejeté de la file {queue}, "
+        "soit par l'exploitant du hub, soit par son destinataire.",
+        "The message was not delivered: it was rejected in the queue {queue}, "
+        "either by the hub's operator or by its recipient.",
+    ),
+    "dropped_from_parking": (
+        "Le message n'a pas été remis : il a été rejeté de la file {queue} du hub.",
+        "The message was not delivered: it was rejected in the queue {queue} of the hub.",
+    ),
     "dead_letter": (
-        "Le message n'a pas été remis : {reason} dans la file {queue}.",
+        "Le message n'a pas été remis : le broker l'a retiré de la file {queue} (code {reason}).",
         "The message was not delivered: {reason} in the queue {queue}.",
     ),
     "parked": (

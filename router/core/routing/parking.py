@@ -73,6 +73,13 @@ def not_stored(parked: Park) -> Refuse:
 def death_cause(delivery: Delivery) -> str:
     """Return the error text that says which queue dead-lettered a message, and for what reason."""
     reason, queue = delivery.death()
+    if reason == "expired":
+        return cause("expired_in_queue", queue=queue)
+    if reason == "rejected" and queue == names.PARKED:
+        return cause("dropped_from_parking", queue=queue)
+    if reason == "rejected":
+        # The broker does not say who did it, and `hubex clients remove --force` rejects too.
+        return cause("rejected_in_inbox", queue=queue)
     return cause("dead_letter", reason=reason, queue=queue)
 
 

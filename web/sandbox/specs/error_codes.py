@@ -82,10 +82,12 @@ ERROR_CODES: Final = (
         500,
         "DEAD_LETTER_QUEUED",
         (
-            "Le message est expiré, rejeté par le destinataire, mis de côté, sans acquittement à "
+            "Le message est expiré, rejeté par le destinataire ou par l'exploitant du hub, "
+            "mis de côté, sans acquittement à "
             "temps, ou sans acquittement alors que le broker a perdu des données. La cause le "
             "dit.",
-            "The message has expired, was rejected by its recipient, is parked, has no "
+            "The message has expired, was rejected by its recipient or by the hub's operator, "
+            "is parked, has no "
             "acknowledgement in time, or had none when the broker lost data. The cause says "
             "which.",
         ),

@@ -101,8 +101,15 @@ def test_a_dead_letter_is_reported_to_its_sender_with_its_error_code_reason_and_
         SAMU.id,
     )
     assert decision.reference == REFERENCE
-    for half in decision.cause.split(" / "):
-        assert reason in half and queue in half
+    french, english = decision.cause.split(" / ")
+    in_french = {"expired": "a expiré", "rejected": "a été rejeté"}.get(reason, f"(code {reason})")
+    assert in_french in french and queue in french
+    assert reason in english and queue in english
+
+
+def test_the_report_about_a_rejection_says_that_the_operator_may_have_done_it() -> None:
+    french, english = decide(dead(body(), "rejected"), RULES, NOW).cause.split(" / ")
+    assert "exploitant" in french and "rejected" not in french and "operator" in english
 
 
 def test_an_expired_dead_letter_is_reported_as_dead_letter_and_not_as_expired_before_routing() -> (
