@@ -166,7 +166,7 @@ def guests(context: typer.Context, config: ConfigFile = None) -> None:
     with _access(context, config) as (_, access):
         invited = access.guests()
     for guest in invited:
-        until = datetime.fromtimestamp(guest.ends_at, UTC).astimezone().strftime("%d.%m. %H:%M")
+        until = f"{datetime.fromtimestamp(guest.ends_at, UTC).astimezone():%d.%m. %H:%M %Z}"
         who = ", ".join((*guest.clients, *["operator"] * guest.is_operator))
         say(f"{printable(guest.name)}  until {until}  {who}")
 

@@ -117,7 +117,7 @@ def format_received(received: Received, now: datetime, body: bool) -> str:
     """Format a message as one line of its type, ids and flags; add the payload if `body` is set."""
     read = received.read
     facts = (
-        now.strftime("%H:%M:%S"),
+        now.timetz().isoformat("seconds"),
         received.queue,
         read.use_case or "?",
         read.distribution_kind or "?",

@@ -382,7 +382,7 @@ def list_text(message: TracedMessage) -> str:
     # The message was refused before it was decoded, so only the cause says anything about it.
     if not (message.sender or message.recipient):
         about = f"{state}: {translate_cause(message.cause)}".removesuffix(": ")
-    heading = f"{message.stages[0].at:%d %H:%M:%S}  {printable(message.distribution_id)}"
+    heading = f"{message.stages[0].at:%d %H:%M:%S}Z  {printable(message.distribution_id)}"
     return "\n".join([heading, *_indented(about), *_indented(message.unreported)])
 
 

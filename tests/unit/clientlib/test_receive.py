@@ -20,7 +20,7 @@ def received(body: bytes, marked: bool = False, redelivered: bool = False) -> Re
 def test_a_recv_output_line_has_the_message_ids_and_no_payload() -> None:
     line = format_received(received(sample_case()), NOW, body=False)
     assert line == (
-        "04:05:06  q.in.message  RC-EDA  Report"
+        "04:05:06+00:00  q.in.message  RC-EDA  Report"
         "  fr.fire.nexsis.sdis-50_5d1c7c0e-6a1f-4a57-9c55-1f1d3b6f4b10  from fr.fire.nexsis.sdis-50"
     )
 

@@ -495,3 +495,8 @@ def test_the_trace_list_shows_the_refusal_cause_when_sender_and_recipient_are_un
 def test_the_trace_command_says_that_the_recipient_of_a_message_over_quota_does_not_read() -> None:
     (refused,) = only(recorded("refused", 0, status_code=501, over_quota=True)).stages
     assert "over quota: its recipient does not read" in refused.detail
+
+
+def test_the_list_of_the_trace_command_shows_that_its_times_are_utc() -> None:
+    event = recorded("forwarded", 0)
+    assert list_text(only(event)).startswith(f"{event.at:%d %H:%M:%S}Z  ")
