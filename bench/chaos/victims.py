@@ -1,15 +1,16 @@
 """Finds the victim of a fault, and the actions that inject and undo it.
 
 The victim is found first and struck later, so that the time of the fault is exact. A signal to a
-single victim goes through a pidfd, so it never reaches another process that got the same pid.
+single victim goes through psutil, which checks that no other process has got its pid meanwhile.
 """
 
 import contextlib
-import os
 import signal
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
+
+import psutil
 
 from bench.chaos.faults import Act, FaultTarget, ScheduledFault, victims_among
 from bench.chaos.power import PowerCuts
@@ -137,7 +138,12 @@ def _signalled(
     act: Act, pid: int, start_again: Callable[[], None] = lambda: None, who: str = ""
 ) -> Aim:
     """Prepare to kill or freeze a process. Raises ProcessLookupError if it does not exist."""
-    descriptor = os.pidfd_open(pid)
+    with _gone_as_lookup_error():
+        victim = psutil.Process(pid)
+
+    def send(number: signal.Signals) -> None:
+        with _gone_as_lookup_error():
+            victim.send_signal(number)
 
     def mend() -> None:
         if act is Act.KILL:
@@ -145,11 +151,18 @@ def _signalled(
         else:
             # The supervisor may have killed a frozen worker meanwhile.
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(descriptor, signal.SIGCONT)
-        os.close(descriptor)
+                send(signal.SIGCONT)
 
     number = signal.SIGKILL if act is Act.KILL else signal.SIGSTOP
-    return Aim(who or f"pid {pid}", lambda: signal.pidfd_send_signal(descriptor, number), mend)
+    return Aim(who or f"pid {pid}", lambda: send(number), mend)
+
+
+@contextlib.contextmanager
+def _gone_as_lookup_error() -> Iterator[None]:
+    try:
+        yield
+    except psutil.NoSuchProcess as error:
+        raise ProcessLookupError(f"pid {error.pid} does not run") from None
 
 
 def _struck(act: Act, part: Node | Balancer) -> Aim:

@@ -2,13 +2,12 @@
 
 A process belongs to a cluster if its environment has the cluster's tag. Children inherit the tag,
 so they are found even after their parent has died, and there is no pid file that could be out of
-date. Signals go through a pidfd that is checked after it was opened, so they never reach a later
+date. A signal is sent only after checking when the process started, so it does not reach a later
 process with the same pid.
 """
 
 import atexit
 import contextlib
-import os
 import signal
 import subprocess
 import time
@@ -112,13 +111,10 @@ def find(tag: str) -> list[Process]:
 
 def send(process: Process, tag: str, number: signal.Signals) -> None:
     """Send a signal to the process if it still runs, and never to another with the same pid."""
-    with contextlib.suppress(ProcessLookupError):
-        descriptor = os.pidfd_open(process.pid)
-        try:
-            if _read(process.pid, tag) == process:
-                signal.pidfd_send_signal(descriptor, number)
-        finally:
-            os.close(descriptor)
+    with contextlib.suppress(psutil.NoSuchProcess):
+        found = psutil.Process(process.pid)
+        if _read(process.pid, tag) == process:
+            found.send_signal(number)
 
 
 def wait_gone(processes: Iterable[Process], tag: str, seconds: float) -> bool:

@@ -16,6 +16,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from deploy.pki.making import CertificateUse, key_pem, new_certificate, new_key, new_signer, pem
+from router.settings.files import open_memory_file
 
 _HANDSHAKE: Final = b"\x16\x03\x03"
 """The first bytes of a TLS 1.2 record with handshake messages. The record's length follows."""
@@ -88,7 +89,7 @@ def _go_on(side: ssl.SSLObject) -> str:
 
 def _show_any(server: ssl.SSLContext) -> None:
     """Give the server a dummy certificate. OpenSSL reads only files, so use a file in memory."""
-    file = os.memfd_create("certificate")
+    file = open_memory_file("certificate")
     try:
         os.write(file, _any_certificate())
         server.load_cert_chain(f"/proc/self/fd/{file}")

@@ -22,6 +22,7 @@ import msgspec
 
 from router.core.routing.crash_markers import MARKS_BYTES, CrashMarkers
 from router.observe.metrics import MetricUpdate
+from router.settings.files import open_memory_file
 from router.status.health import DirectorySummary
 
 FD_VARIABLE = "HUBEX_SUPERVISOR_FD"
@@ -240,7 +241,7 @@ def marks_in(fd: int) -> CrashMarkers:
 
 def new_marks_memory() -> int:
     """Create the shared memory for crash markers. The caller must close the returned descriptor."""
-    fd = os.memfd_create("hubex-crash-marks")
+    fd = open_memory_file("hubex-crash-marks")
     os.ftruncate(fd, MARKS_BYTES)
     return fd
 

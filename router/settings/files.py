@@ -1,14 +1,17 @@
-"""File helpers for the hub's commands: atomic replacement, a lock on a folder, and TOML."""
+"""File helpers: atomic replacement, a lock on a folder, a file in memory, and TOML."""
 
+import ctypes
 import fcntl
 import os
 import tomllib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 from router.settings.strict import SettingsError, SettingsFault
+
+_MFD_CLOEXEC: Final = 1
 
 
 def write_atomically(path: Path, content: bytes, new_mode: int = 0o666) -> None:
@@ -51,6 +54,18 @@ def locked(folder: Path) -> Iterator[None]:
         yield
     finally:
         os.close(descriptor)
+
+
+def open_memory_file(name: str) -> int:
+    """Create a file that needs no writable folder, and return its descriptor. Raises OSError.
+
+    This calls the C library, because conda's Python is built without `os.memfd_create`.
+    """
+    descriptor: int = ctypes.CDLL(None, use_errno=True).memfd_create(name.encode(), _MFD_CLOEXEC)
+    if descriptor < 0:
+        number = ctypes.get_errno()
+        raise OSError(number, os.strerror(number))
+    return descriptor
 
 
 def read_toml(path: Path, error_class: type[SettingsError]) -> dict[str, Any]:
