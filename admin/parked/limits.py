@@ -15,8 +15,10 @@ from router.broker.management import Management
 from router.broker.objects import Policy, policies_in
 from router.broker.queues import NO_DELIVERY_LIMIT, POLICY_PREFIX, PRIORITY
 from router.names import PARKED
+from router.settings.http_client import reused_connections
 
 
+@reused_connections()
 def read_danger(api: Management, vhost: str) -> str:
     """Ask the broker whether reading the parking queue could lose a message.
 

@@ -12,7 +12,6 @@ that fails keeps its last list, and the others are still fetched. The folder the
 import hashlib
 import queue
 import re
-import socket
 import threading
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -20,7 +19,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
-from urllib.parse import urljoin, urlsplit
+from urllib.parse import urljoin
 
 from cryptography import x509
 from msgspec.structs import replace
@@ -227,13 +226,13 @@ def _follow_redirects(url: str, proxy: str) -> bytes:
                 url,
                 proxy=proxy,
                 max_bytes=LIST_MAX_BYTES,
-                timeout_seconds=_seconds_for_each_address(proxy or url),
+                timeout_seconds=DOWNLOAD_SECONDS,
             )
         except http_client.ResponseTooLarge:
             raise PkiError(f"it is larger than {LIST_MAX_BYTES >> 20} MiB") from None
-        except (http_client.NoConnection, socket.gaierror) as error:
-            raise PkiError(f"no connection ({error.strerror or error})") from None
-        except OSError as error:
+        except http_client.NoConnection as error:
+            raise PkiError(f"no connection ({error})") from None
+        except http_client.HttpError as error:
             raise PkiError(str(error)) from None
         if answer.is_success:
             return answer.body
@@ -241,9 +240,3 @@ def _follow_redirects(url: str, proxy: str) -> bytes:
         if answer.status // 100 != 3 or not URL.match(url):
             raise PkiError(f"the server answers {answer.status}")
     raise PkiError("too many redirects")
-
-
-def _seconds_for_each_address(url: str) -> float:
-    """Return a timeout after which the download still has time for the host's next addresses."""
-    addresses = socket.getaddrinfo(urlsplit(url).hostname, None, type=socket.SOCK_STREAM)
-    return DOWNLOAD_SECONDS if len(addresses) == 1 else DOWNLOAD_SECONDS / 3

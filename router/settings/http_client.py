@@ -9,13 +9,15 @@ lived for ever could stay on a node that is cut off, would miss a replaced certi
 and would hold one of the load balancer's few places for the management API.
 """
 
+import socket
 import ssl
 import threading
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from functools import cached_property
 from http import HTTPStatus
-from http.client import HTTPException
+from http.client import BadStatusLine, HTTPException
 from math import inf
 from typing import Final, NamedTuple
 
@@ -28,6 +30,8 @@ IDLE_MAX_SECONDS: Final = 2.0
 
 RabbitMQ closes an idle connection after 5 s, and a request that crossed that close would fail.
 """
+ADDRESS_MAX_SECONDS: Final = 10.0
+"""The longest time for connecting to one of a host's several addresses, before the next one."""
 
 
 class HttpError(OSError):
@@ -35,7 +39,7 @@ class HttpError(OSError):
 
 
 class NoConnection(HttpError):
-    """The network or the server is at fault: no connection came about, or TLS failed."""
+    """The network or the server is at fault: no address was reached, or TLS was refused."""
 
 
 class InvalidRequest(HttpError):
@@ -85,6 +89,13 @@ class _Connection:
         )
         self._pool = self.manager.connection_from_host(route.host, route.port, route.scheme)
         self.used_at = time.monotonic()
+
+    @cached_property
+    def has_several_addresses(self) -> bool:
+        host = self._pool.proxy.host if self._pool.proxy else self._pool.host
+        with suppress(OSError, ValueError):  # the request itself will report it
+            return len(socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)) > 1
+        return False
 
     def close(self) -> None:
         # The manager would leave its sockets to the garbage collector.
@@ -139,6 +150,9 @@ def request(
         target = urllib3.util.parse_url(url)
         route = _Route(target.scheme, target.host, target.port, proxy, ca_file)
         connection = _take_idle(route) or _Connection(route)
+        connect_seconds = timeout_seconds
+        if timeout_seconds > ADDRESS_MAX_SECONDS and connection.has_several_addresses:
+            connect_seconds = ADDRESS_MAX_SECONDS
         is_healthy = False
         try:
             with connection.manager.urlopen(
@@ -146,7 +160,7 @@ def request(
                 url,
                 headers=headers or {},
                 body=body,
-                timeout=timeout_seconds,
+                timeout=urllib3.Timeout(connect=connect_seconds, read=timeout_seconds),
                 retries=False,
                 redirect=False,
                 preload_content=False,
@@ -212,4 +226,7 @@ def _describe(error: BaseException) -> str:
     for wrapped in (error.__cause__, *error.args):
         if isinstance(wrapped, BaseException):
             return _describe(wrapped)
-    return f"a broken answer: {error!r:.100}"
+    if isinstance(error, BadStatusLine):
+        return f"the answer is not HTTP: {error!r:.100}"
+    # The text of another error may quote the body, which can hold a token.
+    return f"a broken answer ({type(error).__name__})"

@@ -8,12 +8,12 @@ import pytest
 import uvloop
 from yarl import URL
 
-from deploy.pki import fetching
 from deploy.pki.fetching import download
 from router.amqp.reader import OFFERED_FRAME_BYTES, Inbound
 from router.broker.connection import CONNECT_TIMEOUT_SECONDS
 from router.broker.management import Management
 from router.broker.transport import NEXT_ADDRESS_SECONDS, FrameTransport
+from router.settings import http_client
 from tests.support.keep_alive_server import KeepAliveServer
 
 
@@ -75,9 +75,9 @@ def test_an_amqp_connection_waits_for_a_slow_address_if_no_other_answers(
 def test_http_requests_reach_the_second_address(
     silent: socket.socket, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(fetching, "DOWNLOAD_SECONDS", 3.0)
+    monkeypatch.setattr(http_client, "ADDRESS_MAX_SECONDS", 0.5)
     with KeepAliveServer() as alive:
         found = addresses_of(silent, alive.socket)
         monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: found)
-        assert Management("http://hub.example", "u", "p", timeout_seconds=1).get("nodes") == {}
+        assert Management("http://hub.example", "u", "p").get("nodes") == {}
         assert download("http://pki.example/list.crl", "") == b"{}"
