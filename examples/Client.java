@@ -279,6 +279,8 @@ public class Client {
                 for (Message reference : content.all("reference")) showAcknowledgement(reference);
                 for (Message error : content.all("error")) showError(error, headers);
             }
+            // Attention : une erreur que isStorageFailure ne connaît pas refuse le message pour de
+            // bon. Ajoutez-y celles de votre base, sinon sa panne refusera tous vos dossiers.
             store(file, body); // votre logiciel traite ici chaque contenu, dans la même transaction
             say("reçu " + KIND_NAMES.getOrDefault(kind, "message") + " " + id);
         }
@@ -310,6 +312,7 @@ public class Client {
 
     /** Dit si l'erreur est une panne du stockage. Ajoutez ici celles de votre base de données. */
     static boolean isStorageFailure(Exception error) {
+        if (error instanceof java.sql.SQLException || error instanceof java.io.UncheckedIOException) return true;
         // Un corps qui n'est pas en UTF-8 lève aussi une IOException.
         return error instanceof IOException && !(error instanceof CharacterCodingException);
     }

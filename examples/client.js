@@ -274,6 +274,8 @@ function processMessage(message, body, headers, vhost) {
         showError(error, headers);
       }
     }
+    // Attention : une erreur que isStorageFailure ne connaît pas refuse le message pour de
+    // bon. Ajoutez-y celles de votre base, sinon sa panne refusera tous vos dossiers.
     store(file, body); // votre logiciel traite ici chaque contenu, dans la même transaction
     say(`reçu ${KIND_NAMES[kind] ?? "message"} ${id}`);
   }

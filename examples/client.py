@@ -263,6 +263,8 @@ def process(message, body, headers, vhost):
                 show_acknowledgement(reference)
             for error in content.all("error"):
                 show_error(error, headers)
+        # Attention : une erreur que is_storage_failure ne connaît pas refuse le message pour de
+        # bon. Ajoutez-y celles de votre base, sinon sa panne refusera tous vos dossiers.
         store(file, body)  # votre logiciel traite ici chaque contenu, dans la même transaction
         say(f"reçu {KIND_NAMES.get(kind, 'message')} {identifier}")
     # Règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse.
@@ -272,7 +274,9 @@ def process(message, body, headers, vhost):
 
 def is_storage_failure(error):
     """Dit si l'erreur est une panne du stockage. Ajoutez ici celles de votre base de données."""
-    return isinstance(error, OSError)
+    # Chaque pilote de base de données a ses propres classes de ces deux noms (PEP 249).
+    classes = {each.__name__ for each in type(error).__mro__}
+    return not classes.isdisjoint({"OSError", "MemoryError", "OperationalError", "InterfaceError"})
 
 
 def read_inboxes(channel, vhost, end):

@@ -38,7 +38,7 @@ async def read(message: aio_pika.abc.AbstractIncomingMessage) -> None:
     async with ONE_AT_A_TIME:
         try:
             await store_with_retries(str(message.message_id))
-        except ValueError:
+        except Exception:  # an error that escaped would leave the message unsettled
             await message.reject(requeue=False)
         else:
             await message.ack()
