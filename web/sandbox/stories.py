@@ -5,7 +5,9 @@ descriptive "card" for each story, in groups; the stories of one group belong to
 case.
 
 When a story becomes a message, its times are shifted from 15:00 on 12 January 2026 to now, and the
-ids in `_PLACEHOLDERS` are replaced.
+ids in `_PLACEHOLDERS` are replaced. A vehicle's latest status must be dated 15:00 exactly: stories
+may be sent seconds apart, so an earlier time would predate the status in the previous message
+(docs/reference/validation.md#contradictions).
 """
 
 import re

@@ -3,7 +3,7 @@
 import re
 import time
 from collections.abc import Iterator
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import orjson
@@ -15,6 +15,7 @@ from router.core.routing.decide import decide
 from router.core.routing.decisions import Forward
 from tests.unit.router.core.making import SAMU, SDIS, delivery, rules
 from tests.unit.validators.support import PACK_FOLDER, PACKS, pack
+from validators.case import fold_case
 from validators.documents import judge
 from web.sandbox import stories
 
@@ -90,6 +91,19 @@ def test_each_use_of_a_message_template_gets_fresh_ids_and_dates(name: str) -> N
         assert abs(datetime.fromisoformat(moment) - datetime.now().astimezone()) <= timedelta(
             days=1, minutes=1
         )
+
+
+@pytest.mark.parametrize("pause_seconds", [0, 3, 600])
+@pytest.mark.parametrize("group", GROUPS, ids=lambda group: group["name"])
+def test_a_group_of_templates_sent_twice_in_one_case_does_not_contradict_itself(
+    group: dict[str, Any], pause_seconds: int
+) -> None:
+    sent_at = datetime(2026, 3, 1, tzinfo=UTC)
+    contents = []
+    for card in group["stories"] * 2:
+        sent_at += timedelta(seconds=pause_seconds)
+        contents.append(stories.content(card["name"], SAMU.id, f"{SAMU.id}.1", sent_at=sent_at))
+    assert fold_case(contents, sent_at.timestamp(), [pack()]).contradictions == []
 
 
 def labelled(value: Any) -> Iterator[tuple[str, str]]:
