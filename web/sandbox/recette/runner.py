@@ -208,6 +208,10 @@ class Runner:
         with self._closing_on_error(chosen):
             at = arrivals.take(chosen, read, envelope, pack, now, supplier)
             self.save(chosen)
+        if at is None and case_of(content) != chosen.ids.get(CASE):
+            # The run has only noted the message, in case it was meant for the current step. The
+            # robot answers as usual (docs/how-to/editors/test-with-the-robot.md).
+            return Claim.NONE
         following = () if at is None else chosen.case.steps[at + 1 : at + 2]
         is_refused_next = any(
             (step.type, step.model) == ("receive", "RS-ERROR") for step in following
@@ -329,7 +333,7 @@ def _has_waited(run: Run) -> bool:
 def _choose(
     runs: list[Run], ended: list[Run], distribution_id: str, content: dict[str, Any], now: float
 ) -> Run | None:
-    """Return the run that a vendor's message belongs to, or None.
+    """Return the run that a vendor's message belongs to, or else a run that waits, or None.
 
     `runs` are the open runs, the most recently changed first. `ended` are the runs of the message's
     case that have just ended.

@@ -25,22 +25,24 @@ from web.sandbox.recette import runner as running
 from web.sandbox.recette.run import Run
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import OPEN_MAX_BYTES, OPEN_MAX_RUNS, RunStore
+from web.sandbox.recette.values import Kind
 from web.sandbox.recette.verdicts import Verdict, verdict_of
 from web.sandbox.robot.partner import Claim
 from web.shared.parties import Party
 
 
 class Played:
-    """A runner with one run, whose first message waits for its acknowledgement."""
+    """A runner with one run, in whose only step the vendor must "send" or "receive" a case."""
 
-    def __init__(self, store: RunStore) -> None:
+    def __init__(self, store: RunStore, side: str, *, is_attended: bool = False) -> None:
         self._around: Any = SimpleNamespace(
             packs={"v": PACK},
             last_change=0,
             lists=SimpleNamespace(is_sent_by_page=lambda *_: False),
         )
         self._store = store
-        run = replace(new_run(case_of(("receive", "chest-case"))), started_at=time.time())
+        case = case_of((side, "chest-case"))
+        run = replace(new_run(case, is_attended=is_attended), started_at=time.time())
         Runner(store, self._around, self._around, self._around).start(run)
 
     @property
@@ -62,7 +64,9 @@ class Played:
         return claim
 
     def send_status(self, distribution_id: str, case_id: str) -> Claim:
-        content = stories.content("chest-arrived", EDITOR, case_id)
+        return self.send(distribution_id, stories.content("chest-arrived", EDITOR, case_id))
+
+    def send(self, distribution_id: str, content: dict[str, Any]) -> Claim:
         envelope = envelope_of(distribution_id, content, time.time())
         read = summary(orjson.dumps(envelope))
         received = Received("q", "message", b"", read, False, False, 1, publisher=EDITOR)
@@ -73,9 +77,47 @@ class Played:
 
 
 @pytest.fixture
-def played(tmp_path: Path) -> Iterator[Played]:
+def store(tmp_path: Path) -> Iterator[RunStore]:
     with closing(RunStore(tmp_path / "ihm.sqlite")) as store:
-        yield Played(store)
+        yield store
+
+
+@pytest.fixture
+def played(store: RunStore) -> Played:
+    return Played(store, "receive")
+
+
+@pytest.mark.parametrize(
+    ("side", "story"), [("send", "fire-call"), ("send", "technical"), ("receive", "chest-case")]
+)
+def test_an_open_acceptance_run_notes_an_unrelated_message_and_leaves_the_answer_to_the_robot(
+    store: RunStore, side: str, story: str
+) -> None:
+    played = Played(store, side, is_attended=True)
+    assert played.send("unrelated", stories.content(story, EDITOR)) is Claim.NONE
+    assert [each.distribution_id for each in played.run.attempts[0].remarks] == ["unrelated"]
+    assert verdict_of(played.run) is Verdict.INCOMPLETE
+
+
+def test_an_open_acceptance_run_claims_and_fails_a_wrong_message_for_its_step(
+    store: RunStore,
+) -> None:
+    played = Played(store, "send", is_attended=True)
+    content = stories.content("chest-case", EDITOR)
+    content["createCaseHealth"]["location"]["city"]["name"] = "Ailleurs"
+    assert played.send("wrong", content) is Claim.ACKNOWLEDGE
+    values = played.run.attempts[0].values
+    assert "Ailleurs" in [each.received for each in values if each.kind is Kind.DIFFERENT]
+
+
+def test_an_unclaimed_message_counts_as_surplus_once_the_acceptance_run_learns_its_case(
+    store: RunStore,
+) -> None:
+    played = Played(store, "send", is_attended=True)
+    assert played.send_status("early", f"{EDITOR}.1") is Claim.NONE
+    played.send("case", stories.content("chest-case", EDITOR, f"{EDITOR}.1"))
+    values = played.run.attempts[0].values
+    assert [each.received for each in values if each.kind is Kind.SURPLUS] == ["early"]
 
 
 def test_a_late_negative_acknowledgement_from_the_client_fails_a_finished_acceptance_run(
