@@ -343,11 +343,19 @@ def test_a_case_is_shown_as_overdue_until_acknowledged_while_the_overall_status_
     count = int(operator.locator("#count-overdue b").inner_text())
     operator.locator("#count-overdue").click()
     expect(operator.locator("#search td button")).to_have_count(count)
+    expect(operator.locator("#search .badge.overdue")).to_have_text(["! en retard"] * count)
+    for search in (f"to={ABSENT}", f"id={late}"):
+        operator.goto(f"{site.url}/exploitation/messages?{search}")
+        expect(operator.locator("#search .badge.overdue").first).to_be_visible()
+    look(operator, "operations-overdue", "light")
 
     absent = site.hub.party(ABSENT)
     absent.send(absent.message(OWN, "Ack", about=late))
     expect(page.locator(".timeline .acknowledged")).to_have_count(1)
     expect(page.locator(".detail .overdue")).to_have_count(0)
+    operator.reload()
+    expect(operator.locator("#search .badge.acknowledged")).to_be_visible()
+    expect(operator.locator("#search .badge.overdue")).to_have_count(0)
 
 
 @pytest.mark.long

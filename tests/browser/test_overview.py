@@ -151,8 +151,8 @@ def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(
         expect(tab.locator("#clients tr", has_text="SDIS")).to_contain_text("1 × sans route (501)")
         look(tab, "overview-client-stopped", "light")
         tab.locator("#count-refused").click()
-        expect(tab.locator("#search td.delivered")).to_have_count(0)
-        expect(tab.locator("#search td.refused").first).to_be_visible()
+        expect(tab.locator("#search .badge.delivered, #search .badge.overdue")).to_have_count(0)
+        expect(tab.locator("#search .badge.refused").first).to_be_visible()
         go_to(tab, "État")
         expect(tab.locator("#calls")).to_be_visible()
         script = "async ([name, all]) => all.map((await import('/pages/health.js'))[name])"

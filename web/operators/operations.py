@@ -5,6 +5,7 @@ import time
 from typing import Any, Final
 
 import msgspec
+from msgspec.structs import replace
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
@@ -12,7 +13,7 @@ from starlette.routing import Route
 from admin.trace.search import MOST_EVENTS, by_filters, by_id
 from admin.trace.story import TracedMessage as Traced
 from router.settings.config import Config
-from watch.api import EventsError, Query
+from watch.api import OVERDUE, EventsError, Query, WatchClient
 from watch.index import is_named, listed_ids
 from watch.state import State
 from web.operators.counters import LISTED_EVENTS, Counters
@@ -71,11 +72,11 @@ async def operations(request: Request) -> Response:
     )
     if words and not is_client:
         found = await asyncio.to_thread(_find_id, parties.config, words, notes)
+        query = Query()  # a search by id ignores the filters
     else:
         found = await asyncio.to_thread(_find_filtered, parties.config, query, state, notes)
-    return answer(
-        {"notes": notes, "messages": [_with_command(message) for message in reversed(found)]}
-    )
+    overdue = await asyncio.to_thread(_find_overdue, parties.config, query)
+    return answer({"notes": notes, "messages": [_row(each, overdue) for each in reversed(found)]})
 
 
 def _find_id(config: Config, identifier: str, notes: list[str]) -> list[Traced]:
@@ -102,10 +103,24 @@ def _find_filtered(config: Config, query: Query, state: str, notes: list[str]) -
     return found
 
 
-def _with_command(message: Traced) -> dict[str, Any]:
+def _find_overdue(config: Config, query: Query) -> set[tuple[str, str]]:
+    """Return the id and the recipient of the newest `IDS_MAX` overdue messages that match a query.
+
+    The watch decides, so the rows agree with the filter "overdue" and with the overview's counter.
+    """
+    try:
+        found = WatchClient(config.watch).events(replace(query, state=OVERDUE)).events
+    except EventsError:  # a search by id then reads the local log, and its notes say so
+        return set()
+    return {(each.event.distribution_id, each.event.recipient) for each in found}
+
+
+def _row(message: Traced, overdue: set[tuple[str, str]]) -> dict[str, Any]:
+    """Return a message with the `reason` for its badge and, if parked, the command to show it."""
+    reason = OVERDUE if (message.distribution_id, message.recipient) in overdue else ""
     which = f"show {message.distribution_id}" if message.distribution_id else "list"
     command = {"command": f"hubex parked {which}"} if message.outcome is State.PARKED else {}
-    return {**msgspec.to_builtins(message), **command}
+    return {**msgspec.to_builtins(message), "reason": reason, **command}
 
 
 ROUTES: Final = [

@@ -5,7 +5,7 @@ import { get } from "./api.js";
 import { causeOf } from "./cause.js";
 import { drawWith, redraw, update } from "./drawing.js";
 import { said } from "./hub.js";
-import { counted, exact, exerciseMark, learnNames, short, sign } from "./names.js";
+import { badge, counted, exact, exerciseMark, learnNames, short } from "./names.js";
 import { alertLine, command, empty, loading } from "./parts.js";
 import { main } from "./shell.js";
 import { addTexts, text } from "./texts.js";
@@ -169,7 +169,7 @@ function results(messages) {
 }
 
 function row(message) {
-  const { sender, client, recipient, outcome } = message;
+  const { sender, client, recipient, outcome, reason } = message;
   const isUnfolded = state.unfolded === message;
   const toggle = () => update(state, { unfolded: isUnfolded ? null : message });
   return html`
@@ -181,8 +181,8 @@ function row(message) {
         </button>
       </td>
       <td>${message.use_case} ${exerciseMark(message)}</td>
-      <td class=${outcome}>
-        ${sign(outcome)} ${text(outcome)}
+      <td>
+        ${badge({ state: outcome, reason })}
         ${message.unreported ? html`<br /><b class="bad">${text("unreported")}</b>` : ""}
       </td>
     </tr>
