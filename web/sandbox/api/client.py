@@ -34,7 +34,13 @@ from web.sandbox.api.preview import preview
 from web.sandbox.connection.players import Player
 from web.sandbox.connection.sheet import checklist, connected_and_reading, facts
 from web.sandbox.connection.software import PAGE_CONNECTION_NAME
-from web.sandbox.messages.contents import as_published, cause_in, published_message, written_in
+from web.sandbox.messages.contents import (
+    as_published,
+    cause_in,
+    indented_xml,
+    published_message,
+    written_in,
+)
 from web.sandbox.messages.rows import Copy, MessageRow
 from web.sandbox.specs.kit import COMMANDS, robot_for
 from web.sandbox.state import Sandbox, sandbox_of
@@ -265,7 +271,8 @@ async def _contents(request: Request, copies: list[Copy]) -> list[dict[str, Any]
 def _content(body: bytes, pack: Pack) -> dict[str, Any]:
     """Return a body in both formats, with its model's name and its validation result.
 
-    The second format is left out if the body is invalid, or if XML cannot carry it.
+    The second format is left out if the body is invalid, or if XML cannot carry it. Valid XML is
+    indented. Invalid XML stays as it was sent, because a fault may name a line and a column.
     """
     judged = judge(pack, body)
     texts = {judged.format: body.decode("utf-8", "replace")}
@@ -273,6 +280,7 @@ def _content(body: bytes, pack: Pack) -> dict[str, Any]:
     if not judged.faults:
         try:
             texts[other] = convert_document(pack, judged, other).decode()
+            texts["xml"] = indented_xml(texts["xml"])
         except Unwritable:
             pass  # the page says that there is none
     results = {lang: validation_result(judged, lang) for lang in ("fr", "en")}

@@ -1,11 +1,13 @@
 """Extracts what the pages show from message bodies. No I/O, and no body makes it raise."""
 
 import math
+import re
 from contextlib import suppress
 from hashlib import sha256
 from typing import Final
 
 import orjson
+from lxml import etree
 from msgspec.structs import replace
 
 from clientlib.messages import summary
@@ -21,6 +23,7 @@ from validators.xml.writing import Unwritable
 from web.sandbox.messages.rows import MessageRow, id_of_digest, new_message
 
 TITLE_CHARACTERS: Final = 120
+_XML_DECLARATION: Final = re.compile(r"\ufeff?<\?xml\s[^>]*>")
 
 
 def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> MessageRow:
@@ -70,6 +73,20 @@ def written_in(wanted: Format, pack: Pack, body: bytes) -> bytes:
 def as_published(client: Client, pack: Pack, body: bytes) -> bytes:
     """Return the body that the page publishes: converted to XML if the client uses XML."""
     return written_in("xml", pack, body) if client.wire_format is ClientFormat.XML else body
+
+
+def indented_xml(text: str) -> str:
+    """Put each element of a valid XML message on its own line. No value changes."""
+    # The hub reads UTF-8 whatever the declaration says (validators/xml/parsing.py).
+    parser = etree.XMLParser(encoding="utf-8", resolve_entities=False, strip_cdata=False)
+    try:
+        tree = etree.fromstring(text.encode(), parser).getroottree()
+    except etree.XMLSyntaxError:
+        return text
+    etree.indent(tree)
+    elements = etree.tostring(tree, encoding="unicode")
+    declaration = _XML_DECLARATION.match(text)
+    return f"{declaration[0]}\n{elements}" if declaration else elements
 
 
 def cause_in(body: bytes, pack: Pack) -> str:

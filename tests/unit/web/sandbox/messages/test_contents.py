@@ -1,4 +1,4 @@
-"""Tests the title that a case gets from a message's body."""
+"""Tests what the pages show of a message's body: the case's title, and indented XML."""
 
 from typing import Any
 
@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from tests.unit.validators.support import pack
-from web.sandbox.messages.contents import title
+from web.sandbox.messages.contents import indented_xml, title
 
 HOME = {"locationKind": {"code": "L01.00.00", "label": "Domicile"}}
 FALL = {"whatsHappen": {"code": "C02.08.01", "label": "Chute"}}
@@ -34,3 +34,10 @@ def test_an_emergency_case_is_titled_by_its_reason_and_never_by_its_kind_of_plac
 )
 def test_a_message_that_describes_no_case_gets_an_empty_title(text: bytes) -> None:
     assert title(text, pack()) == ""
+
+
+@pytest.mark.parametrize("declaration", [[], ['<?xml version="1.0" encoding="utf-16"?>']])
+def test_xml_on_one_line_is_indented_and_keeps_its_values(declaration: list[str]) -> None:
+    values = ["<c> é &amp; </c>", "<c> </c>", "<c><![CDATA[<d><e/></d>]]></c>"]
+    lines = [*declaration, "<a>", "  <b>", *(f"    {each}" for each in values), "  </b>", "</a>"]
+    assert indented_xml("".join(line.strip() for line in lines)).splitlines() == lines
