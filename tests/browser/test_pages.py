@@ -131,6 +131,7 @@ def test_the_web_ui_sends_and_shows_xml_for_an_xml_client(site: Site, browser: B
         read = say(page, A, B)
         row(page, read).click()
         expect(page.locator(".reading pre")).to_contain_text(read)
+        assert f"\n  <distributionID>{read}<" in page.locator(".reading pre").inner_text()
         for identifier in (written, read):
             kept = page.request.get(f"{site.url}/api/c/{B}/messages/{identifier}").json()
             assert kept["content"]["format"] == "xml"
@@ -361,6 +362,18 @@ def test_the_web_ui_keeps_updating_with_eight_tabs_open(site: Site, browser: Bro
             hide(page, False)
             expect(row(page, identifier)).to_be_visible()
             hide(page, True)
+
+
+def test_a_malformed_url_shows_that_nothing_is_there(site: Site, browser: Browser) -> None:
+    with window(browser, "404") as context:
+        page = enter(context, site.invite(B))
+        for path in ("c/%ff", "recette/%", f"c/{B}/%e0%a4", f"c/{B}/constructor"):
+            page.goto(f"{site.url}/{path}")
+            expect(page.locator("main h2")).to_have_text("Cette page n'existe pas.")
+        page.goto(f"{site.url}/c/{B}/m/%ff")
+        page.locator(".detail .empty button").click()
+        page.go_back()
+        expect(page.locator(".detail .empty button")).to_be_visible()
 
 
 @pytest.mark.long

@@ -151,8 +151,7 @@ def accept(context: BrowserContext, link: str) -> Page:
     """Accept an invitation by keyboard, and stay on the first screen."""
     page = context.new_page()
     page.goto(link)
-    expect(page.get_by_role("button", name="Entrer")).to_be_visible()
-    press_until(page, "Tab", "Entrer")
+    expect(page.get_by_role("button", name="Entrer")).to_be_focused()
     page.keyboard.press("Enter")
     page.wait_for_url(ADDRESS)
     return page

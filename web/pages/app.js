@@ -4,29 +4,26 @@ import { html, render } from "/vendor/lit-html.js";
 import { get, post } from "./api.js";
 import { short } from "./names.js";
 import { alertLine, empty, failed } from "./parts.js";
-import { main, of, openShell, OPERATOR_PLACES } from "./shell.js";
+import { main, of, openShell, OPERATOR_PLACES, partsOf } from "./shell.js";
 import { text } from "./texts.js";
 
 const AGAIN_MS = 3000;
 const PAGES_IN_FOLDERS = ["exchanges", "overview", "recette", "write"];
-const CLIENT_PAGES = {
-  "": "exchanges",
-  "m": "exchanges",
-  "demarrer": "start",
-  "ecrire": "write",
-  "robot": "robot",
-};
+const CLIENT_PAGES = new Map([
+  ["", "exchanges"],
+  ["m", "exchanges"],
+  ["demarrer", "start"],
+  ["ecrire", "write"],
+  ["robot", "robot"],
+]);
 
 /**
  * Returns what the address says: /c/CLIENT@VHOST/ecrire → {page, name}; `rest` follows the page.
  */
 function place() {
-  const [first, name, third = "", ...rest] = location.pathname
-    .split("/")
-    .slice(1)
-    .map(decodeURIComponent);
+  const [first, name, third = "", ...rest] = partsOf(location.pathname);
   if (first === "c") {
-    return { page: CLIENT_PAGES[third], name, rest };
+    return { page: CLIENT_PAGES.get(third), name, rest };
   }
   if (first === "recette") {
     return { page: first, name, rest: [third] };
@@ -74,6 +71,7 @@ function invitation(token, wrong = "") {
     html`${alertLine(wrong, "note bad")}
       <button class="main" @click=${enter}>${text("enter")}</button>`,
   );
+  main.querySelector("button").focus(); // for the Enter key
 }
 
 const logInButton = () =>

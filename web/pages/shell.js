@@ -13,6 +13,17 @@ const PLACE_OF_PAGE = { write: "exchanges", robot: "exchanges", check: "referenc
 
 export const of = (client, page = "") => `/c/${encodeURIComponent(client)}/${page}`;
 
+/** Splits an address's path into its decoded parts. A malformed part, such as "%ff", is kept. */
+export const partsOf = (path) => path.split("/").slice(1).map(decoded);
+
+function decoded(part) {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
+}
+
 const header = document.createElement("header");
 export const main = Object.assign(document.createElement("main"), { className: "page" });
 export const side = Object.assign(document.createElement("aside"), { className: "side" });

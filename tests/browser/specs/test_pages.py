@@ -268,6 +268,8 @@ def test_a_printed_specification_has_its_heading_on_each_page(tab: Tab) -> None:
     ARTEFACTS.mkdir(parents=True, exist_ok=True)
     file = ARTEFACTS / "specs-RC-EDA.pdf"
     tab.open("#/RC-EDA").pdf(path=file, prefer_css_page_size=True)
+    # A button that calls `print()` throws in Chromium, unlike the browser's own printing.
+    expect(tab.page.get_by_role("button", name="Imprimer")).to_have_count(0)
     about, text = (
         subprocess.run(command, capture_output=True, text=True, check=True).stdout
         for command in (["pdfinfo", file], ["pdftotext", "-layout", file, "-"])
@@ -290,6 +292,8 @@ def test_a_printed_specification_has_its_heading_on_each_page(tab: Tab) -> None:
         ),
         ("#/RC-EDA/qualification?v22", "v2", "#/RC-EDA/qualification?v2"),
         ("#/codes/HubSante.lieux", "HubSante.lieu", "#/codes/HubSante.lieu"),
+        ("#/RC-EDA%ff", "RC-EDA", "#/RC-EDA"),
+        ("#/RC-EDA/caseId%", "caseId", "#/RC-EDA/caseId"),
         ("#/comparer/v2/v33", "v3", "#/comparer/v2/v3"),
     ],
 )
@@ -346,3 +350,9 @@ def test_the_protocol_page_shows_no_example_program_for_an_unused_model_pack(tab
     expect(page.get_by_text("Aucun vhost de ce hub n'utilise ces modèles.")).to_be_visible()
     assert page.locator(".program").count() == 0
     assert tab.open("#/protocole").locator(".program").count() == 1
+
+
+@pytest.mark.long
+def test_a_property_of_every_javascript_object_is_not_taken_for_a_code_list(tab: Tab) -> None:
+    page = tab.open("#/codes/constructor")
+    expect(page.locator("main [role=alert]")).to_contain_text("Rien à cette adresse.")

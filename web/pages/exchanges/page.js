@@ -4,6 +4,7 @@
 import { html, render } from "/vendor/lit-html.js";
 import { drawWith } from "../drawing.js";
 import { loading } from "../parts.js";
+import { partsOf } from "../shell.js";
 import { text } from "../texts.js";
 import { drawDetail } from "./detail.js";
 import { drawList, walk } from "./list.js";
@@ -66,8 +67,8 @@ function pin() {
 }
 
 function chooseFromAddress() {
-  const [page, id] = location.pathname.split("/").slice(3);
-  choose(page === "m" ? decodeURIComponent(id) : null);
+  const [page, id = null] = partsOf(location.pathname).slice(2);
+  choose(page === "m" ? id : null);
 }
 
 function onKey(event) {

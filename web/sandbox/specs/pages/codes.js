@@ -14,7 +14,7 @@ const asked = new Map(); // the words of each list's search
 export async function show(main, here) {
   const lists = await load(`data/${here.pack.name}/codes.json`);
   const [name, code] = here.rest;
-  const chosen = lists[name];
+  const chosen = Object.hasOwn(lists, name) ? lists[name] : null;
   if (code) {
     asked.set(`${here.pack.name} ${name}`, code);
   }

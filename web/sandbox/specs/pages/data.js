@@ -1,6 +1,8 @@
 // The files beside these pages, each read once; and addresses of places:
 // #/RC-EDA/qualification.victims?v2
 
+import { partsOf } from "./pages/shell.js";
+
 const files = new Map();
 
 async function read(name, how) {
@@ -29,7 +31,7 @@ export const packs = () => load("data/packs.json");
  */
 export async function place() {
   const [path, wanted] = location.hash.slice(1).split("?");
-  const [page = "", ...rest] = path.split("/").slice(1).map(decodeURIComponent);
+  const [page = "", ...rest] = partsOf(path);
   const all = await packs();
   const usual = all.find((each) => each.is_default) ?? all.at(-1);
   return {

@@ -245,5 +245,4 @@ const downloads = (folder, name) =>
     <a download href="${folder}/codes.csv">${say("codesTable")}</a>
     <a download href="${folder}/${name}.example.json">${say("sampleJson")}</a>
     <a download href="${folder}/${name}.example.xml">${say("sampleXml")}</a>
-    <button @click=${() => print()}>${say("print")}</button>
   </p>`;

@@ -27,7 +27,6 @@ const WORDS = {
   codesTable: ["Codes (CSV)", "Codes (CSV)"],
   sampleJson: ["Exemple JSON", "JSON sample"],
   sampleXml: ["Exemple XML", "XML sample"],
-  print: ["Imprimer", "Print"],
   allSchema: ["Messages entiers : JSON Schema", "Whole messages: JSON Schema"],
   allXsd: ["Messages entiers : XSD (ZIP)", "Whole messages: XSD (ZIP)"],
   chooseField: ["Choisissez un champ.", "Choose a field."],
