@@ -467,9 +467,10 @@ def chaos(
     parts. It accounts for every message that was confirmed to its sender.
 
     The exit code is 1 if a message was lost or arrived twice without the duplicate flag, if the hub
-    did not recover, or if it did not keep working without a frozen or cut-off node. The exit code
-    is 3 if nothing went wrong, but a kind of fault was left out or never met enough messages. It
-    is 4 if the bench itself failed. In all these cases the logs are kept beside the result.
+    did not recover, if a node did not rejoin within five more minutes, or if the hub did not keep
+    working without a frozen or cut-off node. The exit code is 3 if nothing went wrong, but a kind
+    of fault was left out or never met enough messages. It is 4 if the bench itself failed. In all
+    these cases the logs are kept beside the result.
     """
     if nodes not in (1, NODES):
         fail(f"bench chaos: --nodes is 1 or {NODES}")

@@ -1,8 +1,8 @@
 """Evaluates and formats the result of a chaos run. This module does no I/O.
 
-A run passes if every confirmed message is accounted for, the hub recovered from each fault, and it
-kept delivering while a node was frozen or cut off. A run is complete if each kind of fault was
-injected while the router had enough messages in flight.
+A run passes if every confirmed message is accounted for, the hub and all its nodes recovered from
+each fault, and it kept delivering while a node was frozen or cut off. A run is complete if each
+kind of fault was injected while the router had enough messages in flight.
 """
 
 from collections.abc import Iterable, Sequence
@@ -38,8 +38,11 @@ class Strike(Struct, frozen=True, kw_only=True):
     """The longest time in which one inbox got nothing although a message for it was due."""
     recovery_seconds: float | None
     """The time from the end of the fault until the hub recovered; None if it did not."""
-    whole_by_itself: bool = True
-    """Whether all nodes came back without the bench having to restart one."""
+    whole_seconds: float | None
+    """The time from the end of the fault until all nodes served too; None if one did not rejoin.
+
+    The nodes are asked only after the hub's recovery, so this is never the shorter time.
+    """
 
     @property
     def enough(self) -> bool:
@@ -57,7 +60,7 @@ class Strike(Struct, frozen=True, kw_only=True):
 
 
 def outages(strikes: Sequence[Strike]) -> Iterable[str]:
-    """Yield a line for each fault that stalled the hub, or from which it did not recover.
+    """Yield a line for each fault that stalled the hub, or from which a part did not recover.
 
     A client's long wait counts only if the fault itself lasted longer than the allowed wait.
     """
@@ -67,6 +70,8 @@ def outages(strikes: Sequence[Strike]) -> Iterable[str]:
     for strike in strikes:
         if strike.recovery_seconds is None:
             yield f"{strike.kind.name}: no recovery"
+        if strike.whole_seconds is None:
+            yield f"{strike.kind.name}: the broker was not whole again by itself"
 
 
 class Chaos(ResultFile, frozen=True, kw_only=True):
@@ -96,15 +101,6 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
     def unshown(self) -> tuple[str, ...]:
         """The reasons why the run is incomplete."""
         return tuple(self._unshown())
-
-    @property
-    def helped(self) -> tuple[str, ...]:
-        """The nodes that the bench had to restart, each with the fault that made it necessary."""
-        return tuple(
-            f"{each.who} after {each.kind.name}"
-            for each in self.strikes
-            if not each.whole_by_itself
-        )
 
     @property
     def late(self) -> tuple[str, ...]:
@@ -142,6 +138,7 @@ TIMELINE_HEADING: Final = (
     "client's gap s",
     "limit s",
     "recovered in s",
+    "all nodes in s",
 )
 
 
@@ -158,6 +155,7 @@ def timeline_row(strike: Strike) -> tuple[str, ...]:
         f"{strike.client_gap_seconds:.2f}" + (" LATE" if strike.late else ""),
         f"{strike.kind.gap_limit_seconds:g}" if strike.kind.gap_limit_seconds else "",
         "NEVER" if strike.recovery_seconds is None else f"{strike.recovery_seconds:.1f}",
+        "NEVER" if strike.whole_seconds is None else f"{strike.whole_seconds:.1f}",
     )
 
 
@@ -178,8 +176,6 @@ def summary(run: Chaos) -> Iterable[str]:
     )
     if run.late:
         yield f"LATE: {'; '.join(run.late)}"
-    if run.helped:
-        yield f"the broker was not whole again by itself: {'; '.join(run.helped)}"
     if run.unshown:
         yield f"INCOMPLETE: {'; '.join(run.unshown)}"
     yield (

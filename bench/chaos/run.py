@@ -27,7 +27,7 @@ from bench.processes import wait_until
 from bench.procstat import describe_machine, load_average
 from bench.run import Say
 from bench.senders import BURST_SECONDS
-from deploy.local import LocalCluster
+from deploy.local import LocalCluster, LocalClusterError
 from router.broker.management import ManagementError
 
 # The load.
@@ -67,10 +67,10 @@ row.
 """
 RECONNECT_SECONDS: Final = 5.0
 """The time allowed for a reader that is just reconnecting because its inboxes were quiet."""
-WHOLE_SECONDS: Final = 30.0
-"""The time allowed for all nodes to serve again after a fault.
+WHOLE_SECONDS: Final = 300.0
+"""The time allowed for all nodes to serve again, once the hub has recovered from a fault.
 
-A node boots in ten seconds, and HAProxy uses it two seconds later.
+A node boots in ten seconds on idle cores, but was measured to take a minute beside the load.
 """
 
 
@@ -194,8 +194,8 @@ class ChaosRun:
     def _strikes(self, striker: "Striker") -> Iterator[Strike]:
         """Inject faults and yield their records.
 
-        Stop when the time is up and every kind has been injected, or when the hub fails to recover.
-        A fault that hits too few messages is repeated, with at most `TRIES_MAX` attempts in all.
+        Stop when the time is up and every kind has been injected, or when the hub or a node fails
+        to recover. A fault that hits too few messages is tried at most `TRIES_MAX` times.
         """
         options = self._options
         begun = time.monotonic()
@@ -208,7 +208,7 @@ class ChaosRun:
                 self._say(fault.kind.name, min(share, 1.0))
                 strike = striker.strike(fault)
                 yield strike
-                if strike.recovery_seconds is None:
+                if strike.recovery_seconds is None or strike.whole_seconds is None:
                     return
                 if strike.enough:
                     break
@@ -229,10 +229,7 @@ class Striker:
         self._begun = time.monotonic_ns()
 
     def strike(self, fault: ScheduledFault) -> Strike:
-        """Inject a fault, undo it even on an error, and wait for the hub to recover.
-
-        If the cluster does not become whole again by itself, the failing nodes are restarted.
-        """
+        """Inject a fault, undo it even on an error, and wait for the hub and all its nodes."""
         tail = self._tail
         wait_until(self._has_caught_up, CATCH_UP_SECONDS, LOOK_SECONDS)
         time.sleep(CALM_SECONDS)
@@ -255,9 +252,7 @@ class Striker:
             aim.check()
         else:
             self._check_observable()
-        by_itself = wait_until(self._victims.whole, WHOLE_SECONDS, 1.0)
-        if not by_itself:
-            self._victims.make_whole()
+        whole_seconds = self._wait_whole(mended)
         gap, clients_gap = tail.gaps(began, ended - int(FLUSH_SECONDS * NANOSECONDS))
         return Strike(
             at_seconds=(began - self._begun) / NANOSECONDS,
@@ -269,8 +264,18 @@ class Striker:
             gap_seconds=gap,
             client_gap_seconds=clients_gap,
             recovery_seconds=(ended - mended) / NANOSECONDS if recovered else None,
-            whole_by_itself=by_itself,
+            whole_seconds=whole_seconds,
         )
+
+    def _wait_whole(self, mended_ns: int) -> float | None:
+        """Return the seconds from `mended_ns` until all nodes serve, or None if they do not."""
+        if wait_until(self._victims.whole, WHOLE_SECONDS, 1.0):
+            return (time.monotonic_ns() - mended_ns) / NANOSECONDS
+        # The run has failed. A restart still lets the ledger see the messages that the node holds,
+        # and a restart that fails must not hide the verdict.
+        with suppress(LocalClusterError):
+            self._victims.make_whole()
+        return None
 
     def _check_observable(self) -> None:
         """Raise BenchFailure if the hub looks healthy, but the load is not connected to it."""

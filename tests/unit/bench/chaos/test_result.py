@@ -25,6 +25,7 @@ def strike(kind: FaultKind = WORKER, **other: Any) -> Strike:
         gap_seconds=0.5,
         client_gap_seconds=0.75,
         recovery_seconds=1.25,
+        whole_seconds=62.0,
     )
     return replace(usual, **other)
 
@@ -114,11 +115,10 @@ def test_a_chaos_run_that_skips_a_kind_of_fault_is_incomplete_but_not_failed() -
     assert f"INCOMPLETE: {NODES.name}: left out" in list(summary(found))
 
 
-def test_the_chaos_report_names_a_node_that_did_not_recover_by_itself() -> None:
-    found = chaos(strike(NODES, whole_by_itself=False))
-    said = f"{found.strikes[0].who} after {NODES.name}"
-    assert found.faults == found.unshown == () and found.helped == (said,)
-    assert f"the broker was not whole again by itself: {said}" in list(summary(found))
+def test_a_node_that_does_not_rejoin_fails_the_chaos_run() -> None:
+    found = chaos(strike(NODES, whole_seconds=None))
+    assert found.faults == (f"{NODES.name}: the broker was not whole again by itself",)
+    assert [timeline_row(each)[-1] for each in found.strikes[-2:]] == ["62.0", "NEVER"]
 
 
 def test_a_single_node_chaos_run_is_complete_without_the_cluster_faults() -> None:
