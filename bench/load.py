@@ -194,7 +194,7 @@ class LoadRun:
         With `read_live`, the recipients are started and connected first.
         """
         if self._read_live:
-            self._start_reading()
+            self.start_reading()
         self._sending = ChildProcess(
             "bench.senders", self._send, self.journals[0].with_suffix(".sent.stderr")
         )
@@ -207,6 +207,19 @@ class LoadRun:
             CONNECT_SECONDS,
             BenchFailure,
         )
+
+    def start_reading(self) -> ChildProcess:
+        """Start the recipients and wait until they are connected, unless they were started."""
+        if self._reading is None:
+            errors = self.journals[1].with_suffix(".read.stderr")
+            self._reading = ChildProcess("bench.recipients", self._read, errors)
+            self._wait(
+                "recipients did not connect",
+                lambda: self.progress().recipients_connected == len(self._read.mailboxes),
+                CONNECT_SECONDS,
+                BenchFailure,
+            )
+        return self._reading
 
     def publish_burst(self) -> None:
         """Make the senders publish `burst` extra messages at once. This needs a fixed `rate`."""
@@ -304,8 +317,7 @@ class LoadRun:
         not be read to its end.
         """
         self.stop_sending(settle_seconds)
-        if self._reading is None:
-            self._start_reading()
+        self.start_reading()
         # A slow hub has lost nothing: go on as long as fewer are missing.
         while (left := self.missing()) and wait_until(
             lambda: self.missing() < left, settle_seconds, LEDGER_SECONDS
@@ -326,7 +338,7 @@ class LoadRun:
 
         Raises BenchFailure if that takes longer than `FENCE_SECONDS`.
         """
-        reading = self._reading or self._start_reading()
+        reading = self.start_reading()
         reading.send(FENCE)
         if not reading.wait_done(FENCE_SECONDS):
             fenced = f"{reading.counts['fenced']} of {len(self._inboxes)} inboxes"
@@ -342,17 +354,6 @@ class LoadRun:
     def _sender(self) -> ChildProcess:
         assert self._sending is not None  # started
         return self._sending
-
-    def _start_reading(self) -> ChildProcess:
-        errors = self.journals[1].with_suffix(".read.stderr")
-        self._reading = process = ChildProcess("bench.recipients", self._read, errors)
-        self._wait(
-            "recipients did not connect",
-            lambda: self.progress().recipients_connected == len(self._read.mailboxes),
-            CONNECT_SECONDS,
-            BenchFailure,
-        )
-        return process
 
     def _counts(self, process: ChildProcess | None) -> Counter[str]:
         if process is None:

@@ -18,6 +18,7 @@ class Bound(StrEnum):
 
     NONE = "none"
     HUB = "hub"
+    """The hub, or the network to it: a client cannot tell them apart."""
     GENERATOR = "generator"
     """The load generator had too little CPU."""
     LOGIN = "login"
@@ -58,7 +59,8 @@ class Sample(Struct, frozen=True, kw_only=True):
     """The latency of what arrived in the interval, or None if nothing did."""
     p99_ms: float | None
     outstanding: int
-    """The messages that were due and had not arrived."""
+    """The messages that were due and had not arrived, when the recipients last wrote their journal.
+    """
     connections_down: int
 
 
@@ -93,4 +95,6 @@ class LoadResult(ResultFile, frozen=True, kw_only=True):
     """Its `lost` leaves out the messages of `not_arrived`."""
     not_arrived: int
     """The confirmed messages that may still have been under way when the bench stopped waiting."""
+    unserved_clients: int
+    """The clients of which the hub carried no message when the run ended."""
     circumstances: Circumstances

@@ -17,12 +17,13 @@ from msgspec.structs import replace
 from bench.amqp import Address
 from bench.bodies import Bodies, parse_mix
 from bench.clients import in_pairs
+from bench.discovery import claim_inboxes
 from bench.failure import BenchFailure, LoadError
 from bench.job import Target
 from bench.latency import summarize
 from bench.load import LoadRun
 from bench.load_result import Bound, Circumstances, LoadResult, Sample, Step
-from bench.processes import STATUS_SECONDS, STOP
+from bench.processes import ABANDON_STEP, STATUS_SECONDS, STOP
 from bench.procstat import busy_seconds, describe_machine
 from bench.realistic import XML_WRITERS_SHARE
 from bench.timeline import Phase, Timeline
@@ -100,7 +101,7 @@ class LoadTest:
         self._timeline = Timeline(plan.p99_limit_ms)
         self._played: list[_PlayedStep] = []
         self._is_interrupted = False
-        self._is_stopped = False
+        self._is_step_abandoned = False
         self._missing = 0
         self._load = LoadRun(
             Target(address),
@@ -142,6 +143,8 @@ class LoadTest:
     def _connect(self) -> str:
         """Connect all clients; return what prevents that, or ""."""
         try:
+            with claim_inboxes(self._address):
+                self._load.start_reading()
             self._load.start()
         except BenchFailure:
             if not self._is_at_connection_limit():
@@ -150,6 +153,8 @@ class LoadTest:
                 f"the hub's limit on one login does not allow {2 * len(self._pairs)} connections: "
                 "raise topology.client_max_connections"
             )
+        except LoadError as refusal:
+            return str(refusal)
         return ""
 
     def _is_at_connection_limit(self) -> bool:
@@ -184,9 +189,7 @@ class LoadTest:
     def _probe(self) -> Phase:
         """Send probes and wait for them, longer while an earlier run's backlog is ahead of them."""
         sending, reading = self._load.processes
-        planned = len(self._pairs) * sending.counts["models"]
-        probes = self._timeline.begin(time.monotonic_ns(), 0.0, planned)
-        self._load.publish_probes()
+        probes = self._send_probes()
 
         def is_outcome_known() -> bool:
             # The journals are ahead of the state that each process reports at intervals.
@@ -198,6 +201,13 @@ class LoadTest:
             self._observe(PROBE_SECONDS, until=is_outcome_known)
             if reading.counts["leftovers"] == leftovers:
                 break
+        return probes
+
+    def _send_probes(self) -> Phase:
+        sending, _ = self._load.processes
+        planned = len(self._pairs) * sending.counts["models"]
+        probes = self._timeline.begin(time.monotonic_ns(), 0.0, planned)
+        self._load.publish_probes()
         return probes
 
     # ---- the load --------------------------------------------------------------------------------
@@ -218,10 +228,10 @@ class LoadTest:
         limit_ms = self._plan.p99_limit_ms
         if phase.due(now_ns) < count:
             phase.planned = phase.due(now_ns)
-            self._stop_sending()
+            self._abandon_step()
         else:
             self._observe(limit_ms / 1000 + 2 * STATUS_SECONDS, until=lambda: phase.is_complete)
-        held = phase.is_timely and not self._is_stopped
+        held = phase.is_timely and not self._is_step_abandoned
         if held or self._is_interrupted:
             return _PlayedStep(phase, held, Bound.NONE, cpu_share)
         bound = bound_of_miss(
@@ -234,18 +244,19 @@ class LoadTest:
 
     def _observe(self, seconds: float, until: Callable[[], bool]) -> None:
         """Follow the journals until the time is over, the condition holds, or an interruption."""
+        _, reading = self._load.processes
         deadline = time.monotonic() + seconds
         while time.monotonic() < deadline and not (self._is_interrupted or until()):
             time.sleep(LOOK_SECONDS)
+            flushed_ns = reading.counts["flushed_ns"]  # before the journals are read
             self._missing = self._load.missing()
             now_ns = time.monotonic_ns()
             if self._timeline.origin_ns and now_ns - self._timeline.sampled_ns >= SAMPLE_NS:
-                self._show(self._timeline.sample(now_ns, self._connections_down()))
+                self._show(self._timeline.sample(now_ns, flushed_ns, self._connections_down()))
 
     def _connections_down(self) -> int:
         progress = self._load.progress()
-        senders_down = 0 if self._is_stopped else len(self._pairs) - progress.senders_connected
-        return senders_down + len(self._pairs) - progress.recipients_connected
+        return 2 * len(self._pairs) - progress.senders_connected - progress.recipients_connected
 
     def _outstanding(self) -> int:
         return self._timeline.outstanding(time.monotonic_ns())
@@ -254,10 +265,10 @@ class LoadTest:
         _, reading = self._load.processes
         return reading.counts["over_quota"]
 
-    def _stop_sending(self) -> None:
-        self._is_stopped = True
+    def _abandon_step(self) -> None:
+        self._is_step_abandoned = True
         sending, _ = self._load.processes
-        sending.send(STOP)
+        sending.send(ABANDON_STEP)
 
     # ---- the end ---------------------------------------------------------------------------------
 
@@ -266,23 +277,55 @@ class LoadTest:
         sending, _ = self._load.processes
         ended_ns = time.monotonic_ns()
         if sending.counts["waiting"] and not self._played[-1].held:
-            self._stop_sending()  # the senders' own backlog would only prolong an overload
-
-        def quiet_seconds() -> float:
-            return (time.monotonic_ns() - max(ended_ns, self._timeline.last_arrival_ns)) / 1e9
+            self._abandon_step()  # the senders' own backlog would only prolong an overload
 
         def is_over() -> bool:
-            is_all_sent = sending.done or not self._outstanding()
-            return (is_all_sent and not self._missing) or quiet_seconds() >= self._plan.wait_seconds
+            is_idle = not (sending.counts["waiting"] or sending.counts["in_flight"])
+            is_all_sent = (self._is_step_abandoned and is_idle) or not self._outstanding()
+            is_wait_over = self._quiet_seconds(ended_ns) >= self._plan.wait_seconds
+            return (is_all_sent and not self._missing) or is_wait_over
 
         self._observe(TTL_SECONDS, until=is_over)
         slowest_us = max(phase.histogram.get_max_value() for phase in self._timeline.phases)
         may_have_expired = slowest_us / 1e6 > TTL_SECONDS / 2
-        can_tell = quiet_seconds() >= RETRIES_SECONDS and not (may_have_expired or self._is_stopped)
-        are_lost = can_tell and self._probe().is_complete
-        self._stop_sending()
+        are_retries_over = self._quiet_seconds(ended_ns) >= RETRIES_SECONDS
+        can_tell = are_retries_over and not (may_have_expired or self._is_step_abandoned)
+        have_probes_arrived = not self._is_interrupted and self._probe_again(ended_ns).is_complete
+        sending.send(STOP)
         time.sleep(LAST_SECONDS)
-        return are_lost
+        return can_tell and have_probes_arrived
+
+    def _probe_again(self, ended_ns: int) -> Phase:
+        """Try each route after the load, which ended at `ended_ns`.
+
+        The ledger does not show a dead broker, which confirms nothing and so owes nothing. The
+        probes get the rest of the plan's wait, and a short time of their own if that is used up.
+        """
+        wait_seconds = self._plan.wait_seconds
+        missing_before = self._missing
+        probes = self._send_probes()
+
+        def is_over() -> bool:
+            if probes.is_complete and self._missing <= missing_before:
+                return True
+            had_own_time = self._quiet_seconds(probes.begin_ns) >= min(PROBE_SECONDS, wait_seconds)
+            return had_own_time and self._quiet_seconds(ended_ns) >= wait_seconds
+
+        left_seconds = TTL_SECONDS - (probes.begin_ns - ended_ns) / 1e9
+        self._observe(max(PROBE_SECONDS, left_seconds), until=is_over)
+        return probes
+
+    def _quiet_seconds(self, since_ns: int) -> float:
+        """Return how long nothing has arrived, counted from `since_ns` at the earliest."""
+        return (time.monotonic_ns() - max(since_ns, self._timeline.last_arrival_ns)) / 1e9
+
+    def _unserved_clients(self) -> int:
+        """Count the clients of which nothing has arrived since the last probes were sent."""
+        served = len(self._timeline.senders_heard)
+        # A hub that serves some clients has the right to keep others out at the login's limit.
+        if self._is_interrupted or (served and self._is_at_connection_limit()):
+            return 0
+        return len(self._pairs) - served
 
     def _result(self, started: str, are_missing_lost: bool) -> LoadResult:
         ledger = self._load.ledger_so_far()
@@ -299,11 +342,19 @@ class LoadTest:
             ledger = replace(ledger, lost=0, examples=examples)
         steps = tuple(map(self._step, self._played))
         is_interrupted = self._is_interrupted
-        has_failed = bool(failures(ledger, not_arrived, is_interrupted))
+        unserved_clients = self._unserved_clients()
+        has_failed = bool(unserved_clients or failures(ledger, not_arrived, is_interrupted))
         return LoadResult(
             command="load",
             started=started,
-            verdict=verdict(steps, ledger, not_arrived, self._plan.p99_limit_ms, is_interrupted),
+            verdict=verdict(
+                steps,
+                ledger,
+                not_arrived,
+                self._plan.p99_limit_ms,
+                is_interrupted,
+                unserved_clients,
+            ),
             passed=steps[0].held and not (has_failed or is_interrupted),
             interrupted=is_interrupted,
             highest_held_rate=highest_held_rate(steps),
@@ -312,6 +363,7 @@ class LoadTest:
             samples=tuple(self._timeline.samples),
             ledger=ledger,
             not_arrived=not_arrived,
+            unserved_clients=unserved_clients,
             circumstances=self._circumstances(),
         )
 

@@ -42,6 +42,8 @@ BURST: Final = "burst"
 """The command to publish the job's `burst` messages at once."""
 NEXT_STEP: Final = "next-step"
 """The command to publish the next of the job's `steps`."""
+ABANDON_STEP: Final = "abandon-step"
+"""The command to drop the messages of `steps` that are not published yet. Probes are still sent."""
 PROBE: Final = "probe"
 """The command that each sender publish one message of each type, in a job with `steps`."""
 

@@ -8,6 +8,7 @@ no longer exists, and counts as read.
 import asyncio
 import contextlib
 import os
+import time
 from collections import Counter
 from pathlib import Path
 from typing import Any, Final
@@ -234,6 +235,7 @@ class Recipients:
         report(
             {
                 **self._counts,
+                "flushed_ns": time.monotonic_ns(),
                 "connected": len(self._connected),
                 "fenced": len(self._fenced),
                 "why": self._why if len(self._connected) < len(self.job.mailboxes) else "",

@@ -19,7 +19,7 @@ LATENCY_AXIS: Final = Axis("milliseconds", is_logarithmic=True)
 TIME_AXIS: Final = Axis("seconds since the start")
 WHY_NOT_HELD: Final = {
     Bound.NONE: "interrupted",
-    Bound.HUB: "missed the limit",
+    Bound.HUB: "the hub, or the network to it, missed the limit",
     Bound.GENERATOR: "bound by the generator's CPU, not by the hub",
     Bound.LOGIN: "bound by the limit on one login, not by the hub's capacity",
 }

@@ -19,6 +19,7 @@ from bench.failure import run_with_tasks
 from bench.job import SenderRoute, SendJob, sender_of
 from bench.journal import NOWHERE, RECORD_BYTES, JournalWriter, RecordKind, records
 from bench.processes import (
+    ABANDON_STEP,
     BURST,
     END,
     NEXT_STEP,
@@ -267,7 +268,7 @@ class Load:
 
     def _finished(self, commands: Commands) -> bool:
         stopping = commands.has(STOP)
-        if stopping:
+        if stopping or commands.has(ABANDON_STEP):
             for sender in self.senders:
                 sender.due.clear()
                 sender.remaining = 0
@@ -322,7 +323,7 @@ class Load:
         planned = 0
         bursts = 0
         interval = 1_000_000_000 / rate
-        while not commands.has(STOP) and planned < count:
+        while not (commands.has(STOP) or commands.has(ABANDON_STEP)) and planned < count:
             now = time.monotonic_ns()
             while (due := begun + int(planned * interval)) <= now and planned < count:
                 self._make_due(planned, due)

@@ -58,7 +58,7 @@ class Timeline:
         self.sampled_ns = 0
         self.last_arrival_ns = 0
         self.senders_heard: set[int] = set()
-        """The indices of the senders of which a message has arrived."""
+        """The indices of the senders with a delivery or a report since the last phase began."""
         self._limit_us = limit_ms * 1000
         self._due_ns: dict[tuple[int, int], int] = {}
         """When each publish under way was due, by its client and number."""
@@ -71,6 +71,7 @@ class Timeline:
         """Begin a phase, to which the messages belong that are due from now on."""
         if rate and not self.origin_ns:
             self.origin_ns = self.sampled_ns = now_ns
+        self.senders_heard.clear()
         self.phases.append(Phase(now_ns, rate, planned))
         return self.phases[-1]
 
@@ -97,11 +98,12 @@ class Timeline:
         phase = self._under_way.pop((record.client, due_ns), None)
         if phase is None:
             return
+        if record.nanoseconds >= self.phases[-1].begin_ns:
+            self.senders_heard.add(record.client)
         if record.kind == RecordKind.REPORTED:
             phase.reported += 1
             return
         latency_us = min(max((record.nanoseconds - due_ns) // 1000, LOWEST_US), HIGHEST_US)
-        self.senders_heard.add(record.client)
         phase.arrived += 1
         phase.timely += latency_us <= self._limit_us
         phase.histogram.record_value(latency_us)
@@ -109,11 +111,16 @@ class Timeline:
             self._latencies_us.append(latency_us)
 
     def outstanding(self, now_ns: int) -> int:
-        """Count the messages that are due, and have neither arrived nor been reported."""
-        return sum(phase.outstanding(now_ns) for phase in self.phases)
+        """Count the steps' messages that are due, and have neither arrived nor been reported."""
+        return sum(phase.outstanding(now_ns) for phase in self.phases if phase.rate)
 
-    def sample(self, now_ns: int, connections_down: int) -> Sample:
-        """Close the current interval, and return its figures."""
+    def sample(self, now_ns: int, flushed_ns: int, connections_down: int) -> Sample:
+        """Close the current interval, and return its figures.
+
+        All arrivals up to `flushed_ns` must have been added. Later ones may still be in the
+        recipients' buffer, so a message that was due later does not count as outstanding.
+        """
+        arrivals_known_ns = max(flushed_ns, self.last_arrival_ns)
         seconds = (now_ns - self.sampled_ns) / 1e9
         latencies_us = sorted(self._latencies_us)
         phase = self.phases[-1]
@@ -125,7 +132,7 @@ class Timeline:
             arrived_rate=round(len(latencies_us) / seconds, 1),
             p50_ms=_percentile_ms(latencies_us, 0.5),
             p99_ms=_percentile_ms(latencies_us, 0.99),
-            outstanding=self.outstanding(now_ns),
+            outstanding=self.outstanding(arrivals_known_ns),
             connections_down=connections_down,
         )
         self.samples.append(sample)

@@ -21,7 +21,7 @@ _FAULT_WORDS: Final = {
     "strangers": "of unknown origin",
 }
 _MISSES: Final = {
-    Bound.HUB: "the hub missed the limit",
+    Bound.HUB: "the hub, or the network to it, missed the limit",
     Bound.GENERATOR: "the generator's own CPU was the bound, so the hub's capacity is not known",
     Bound.LOGIN: (
         "the hub's limit on one login (its connections or its quota) was the bound, "
@@ -56,12 +56,21 @@ def verdict(
     not_arrived: int,
     limit_ms: float,
     is_interrupted: bool,
+    unserved_clients: int,
 ) -> str:
     """Return the result of a run with at least one step."""
     messages = f"{ledger.confirmed} confirmed messages"
     failed = failures(ledger, not_arrived, is_interrupted)
+    reasons = []
+    if unserved_clients:
+        reasons.append(
+            "when it ended, the hub could not be reached or delivered nothing, "
+            f"for {unserved_clients} of the bench's clients"
+        )
     if failed:
-        return f"The run failed: of {messages}, {', '.join(failed)}."
+        reasons.append(f"of {messages}, {', '.join(failed)}")
+    if reasons:
+        return f"The run failed: {'; '.join(reasons)}."
 
     limit = f"with a p99 latency of at most {limit_ms:g} ms"
     held_rate = highest_held_rate(steps)

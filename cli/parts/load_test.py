@@ -26,6 +26,12 @@ RATE_MAX: Final = 1_000_000
 HUB_OPTIONS: Final = ("hub", "vhost", "ca", "certificate", "key", "pack", "p99_ms", "wait_seconds")
 SHARED_OPTIONS: Final = ("rates", "seconds", "mix", "seed", "results")
 STEP_HEADING: Final = ("msg/s", "due", "arrived", "p50 ms", "p99 ms", "generator busy", "held")
+NOT_HELD: Final = {
+    Bound.NONE: "interrupted",
+    Bound.HUB: "no (hub or network)",
+    Bound.GENERATOR: "no (generator)",
+    Bound.LOGIN: "no (login)",
+}
 
 Hubs = Annotated[
     list[str] | None,
@@ -152,7 +158,7 @@ def run(address: Address, vhosts: Sequence[str], plan: Plan, results: Path) -> N
 def _exit_code(result: LoadResult) -> int:
     if result.passed:
         return 0
-    if failures(result.ledger, result.not_arrived, result.interrupted):
+    if result.unserved_clients or failures(result.ledger, result.not_arrived, result.interrupted):
         return 1
     if result.interrupted:
         return INTERRUPTED
@@ -172,7 +178,6 @@ def _show(sample: Sample) -> None:
 
 def _row(step: Step) -> tuple[str, ...]:
     percentiles_ms = step.latency.percentiles_ms if step.latency else {}
-    miss = "interrupted" if step.bound is Bound.NONE else f"no ({step.bound})"
     return (
         f"{step.rate:g}",
         str(step.due),
@@ -180,7 +185,7 @@ def _row(step: Step) -> tuple[str, ...]:
         _ms(percentiles_ms.get("50")),
         _ms(percentiles_ms.get("99")),
         f"{step.generator_cpu_share:.0%}",
-        "yes" if step.held else miss,
+        "yes" if step.held else NOT_HELD[step.bound],
     )
 
 

@@ -13,14 +13,19 @@ from pathlib import Path
 import msgspec
 import psutil
 import pytest
+from msgspec.structs import replace
 
 from bench.clients import BENCH_LOGIN, bench_client
+from bench.discovery import claim_inboxes
+from bench.failure import LoadError
 from bench.load_result import Bound, LoadResult
+from bench.load_test import LoadTest, Plan
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from tests.support.hub import HUBEX, TWIN, A, Hub, removed_afterwards
 from tests.support.monitoring import monitoring
 from tests.support.needs import MONITORING
+from tests.support.relay import Relay
 from tests.support.sabotage import late_states
 from tests.support.watch import Watch
 from watch.api import Query
@@ -58,6 +63,14 @@ def hub(installed: Hub, tmp_path: Path) -> Iterator[Hub]:
         yield installed
 
 
+@pytest.fixture
+def line(hub: Hub) -> Iterator[Relay]:
+    """A way to the broker that a test can break."""
+    with Relay(hub.cluster.address, target_host=hub.cluster.address) as relay:
+        relay.target = hub.cluster.amqp_port
+        yield relay
+
+
 def command(hub: Hub, words: str) -> str:
     done = hub.hubex(*words.split(), "--config", str(hub.config))
     assert done.returncode == 0, done.stderr
@@ -66,11 +79,16 @@ def command(hub: Hub, words: str) -> str:
 
 @contextmanager
 def bench(
-    hub: Hub, folder: Path, options: str, vhosts: str = VHOSTS, program: Sequence[str] = HUBEX
+    hub: Hub,
+    folder: Path,
+    options: str,
+    vhosts: str = VHOSTS,
+    program: Sequence[str] = HUBEX,
+    port: int = 0,
 ) -> Iterator[subprocess.Popen[str]]:
     words = (
-        f"bench run --hub {hub.cluster.address}:{hub.cluster.amqp_port} {vhosts} --ca ca.pem "
-        f"--certificate {BENCH_LOGIN}.pem --results . {options}"
+        f"bench run --hub {hub.cluster.address}:{port or hub.cluster.amqp_port} {vhosts} "
+        f"--ca ca.pem --certificate {BENCH_LOGIN}.pem --results . {options}"
     )
     with subprocess.Popen(
         [*program, *words.split()],
@@ -89,6 +107,10 @@ def bench(
 def wait_for_load(running: subprocess.Popen[str]) -> None:
     line = running.stdout.readline()
     assert "outstanding" in line, line + running.stdout.read()
+
+
+def wait_for_output(running: subprocess.Popen[str], words: str) -> None:
+    assert any(words in line for line in running.stdout)
 
 
 def result_of(running: subprocess.Popen[str], folder: Path, exit_code: int) -> LoadResult:
@@ -180,6 +202,64 @@ def test_a_hub_that_drops_duplicates_and_reorders_fails_the_load_test(
         result = result_of(running, tmp_path, 1)
     assert result.ledger.unmarked_duplicates and result.ledger.disorder
     assert result.not_arrived and not result.ledger.lost
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        "broker gone",
+        pytest.param("broker silent", marks=pytest.mark.long),
+        pytest.param("router gone", marks=pytest.mark.long),
+    ],
+)
+def test_a_hub_that_stops_serving_in_the_last_step_fails_the_load_test(
+    hub: Hub, line: Relay, tmp_path: Path, fault: str
+) -> None:
+    hub.start()
+    options = "--rate 1,2 --seconds 3 --p99-ms 3000 --wait-seconds 1"
+    with bench(hub, tmp_path, options, port=line.port) as running:
+        wait_for_output(running, "of 2/s")
+        if fault == "router gone":
+            hub.kill()
+        elif fault == "broker silent":
+            line.is_silent = True
+        else:
+            line.target = 0
+            line.cut()
+        result = result_of(running, tmp_path, 1)
+    assert result.steps[0].held and not result.passed and not result.ledger.lost
+    assert result.unserved_clients == 6 and "could not be reached" in result.verdict
+
+
+@pytest.mark.long
+def test_a_hub_that_misses_the_last_step_and_serves_again_after_it_passes_the_load_test(
+    hub: Hub, line: Relay, tmp_path: Path
+) -> None:
+    hub.start()
+    with bench(hub, tmp_path, "--rate 5,10 --seconds 3 --p99-ms 3000", port=line.port) as running:
+        wait_for_output(running, "of 10/s")
+        line.target = 0
+        line.cut()
+        for _second in range(6):  # longer than the step waits for its late messages
+            wait_for_output(running, "of 0/s")
+        line.target = hub.cluster.amqp_port
+        result = result_of(running, tmp_path, 0)
+    assert [step.held for step in result.steps] == [True, False]
+    assert result.steps[1].arrived < result.steps[1].due, "the senders' backlog is dropped"
+
+
+def test_a_load_test_that_has_found_its_clients_still_yields_to_another_run_that_is_starting(
+    hub: Hub, tmp_path: Path
+) -> None:
+    certificate_file = str(tmp_path / f"{BENCH_LOGIN}.pem")
+    address = replace(hub.bench.target.address, certificate_file=certificate_file)
+    plan = Plan(
+        rates=(1,), step_seconds=1, p99_limit_ms=1, wait_seconds=1, mix="rs-eda", pack="v3", seed=1
+    )
+    later = LoadTest(address, [bench_client(0), bench_client(1)], plan, tmp_path, print)
+    with claim_inboxes(address), pytest.raises(LoadError, match=r"another run .* is active"):
+        later.run()
+    assert not list(tmp_path.glob("*.read")), "its recipients have taken nothing"
 
 
 @pytest.mark.long

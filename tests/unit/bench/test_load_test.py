@@ -99,15 +99,42 @@ def test_a_resent_message_counts_once_and_an_unsent_one_counts_as_late() -> None
     phase = timeline.begin(MS, rate=2, planned=2)
     timeline.add([record(RecordKind.PUBLISHED, 1, 10), record(RecordKind.RESENT, 2, 10)])
     timeline.add([record(RecordKind.RECEIVED, 2, 60), record(RecordKind.RECEIVED, 1, 70)])
-    sample = timeline.sample(1001 * MS, 0)
+    sample = timeline.sample(1001 * MS, 1001 * MS, 0)
     assert (sample.arrived_rate, sample.p99_ms, sample.outstanding) == (1, 50, 1)
     assert not phase.is_timely
 
 
 @pytest.mark.parametrize(
+    ("arrived", "flushed_ms", "outstanding"),
+    [(159, 800, 1), (159, 600, 1), (100, 800, 60)],
+    ids=["healthy hub", "journal ahead of the reported flush", "stalled hub"],
+)
+def test_a_sample_counts_due_and_arrived_messages_up_to_the_same_moment(
+    arrived: int, flushed_ms: int, outstanding: int
+) -> None:
+    timeline = Timeline(limit_ms=100)
+    timeline.begin(MS, rate=200, planned=1000)
+    timeline.add(record(RecordKind.PUBLISHED, number, 1 + 5 * number) for number in range(200))
+    timeline.add(record(RecordKind.RECEIVED, number, 8 + 5 * number) for number in range(arrived))
+    assert timeline.sample(1000 * MS, flushed_ms * MS, 0).outstanding == outstanding
+
+
+def test_only_a_delivery_or_report_after_the_last_probes_shows_that_a_client_is_served() -> None:
+    timeline = Timeline(limit_ms=100)
+    timeline.begin(MS, rate=4, planned=4)
+    timeline.add(record(RecordKind.PUBLISHED, 1, 10, client=client) for client in range(4))
+    timeline.add([record(RecordKind.RECEIVED, 1, 20, client=0)])
+    timeline.begin(50 * MS, rate=0, planned=4)
+    timeline.add([record(RecordKind.RECEIVED, 1, 40, client=1)])
+    timeline.add([record(RecordKind.RECEIVED, 1, 60, client=2)])
+    timeline.add([record(RecordKind.REPORTED, 1, 60, client=3)])
+    assert timeline.senders_heard == {2, 3}
+
+
+@pytest.mark.parametrize(
     ("cpu_share", "stall_ms", "is_limited", "words"),
     [
-        (0.3, 20, False, "the hub missed"),
+        (0.3, 20, False, "the hub, or the network to it, missed"),
         (0.9, 20, False, "generator's own CPU"),
         (0.3, 1500, False, "generator's own CPU"),
         (0.3, 20, True, "limit on one login"),
@@ -131,7 +158,7 @@ def test_the_verdict_names_the_bound_of_a_missed_step(
         generator_cpu_share=0,
     )
     sentence = verdict(
-        [held, replace(held, rate=20, held=False, bound=bound)], CLEAN, 0, 1000, False
+        [held, replace(held, rate=20, held=False, bound=bound)], CLEAN, 0, 1000, False, 0
     )
     assert "carried 10 " in sentence and words in sentence
     assert ("capacity is not known" in sentence) == (bound is not Bound.HUB)

@@ -80,6 +80,7 @@ def a_load(seconds: int = 60, outage: range = range(0)) -> LoadResult:
         command="run", started="2026-01-01T00:00:00+0000", verdict="The hub held.", passed=True,
         interrupted=False, highest_held_rate=1200, bound=Bound.NONE, steps=steps,
         samples=tuple(samples), ledger=verdict(), not_arrived=0, circumstances=circumstances,
+        unserved_clients=0,
     )  # fmt: skip
 
 
@@ -119,7 +120,7 @@ def test_the_report_names_lost_messages_and_counts_those_under_way_apart() -> No
 def test_the_report_blames_the_hub_only_for_a_step_that_the_hub_bounded(bound: Bound) -> None:
     result = a_load(2)
     page = html_report(replace(result, steps=(replace(result.steps[0], held=False, bound=bound),)))
-    assert ("missed the limit" in page) == (bound is Bound.HUB)
+    assert ("or the network to it, missed the limit" in page) == (bound is Bound.HUB)
 
 
 def test_thinning_a_day_of_samples_keeps_one_second_of_peak_dip_or_gap() -> None:
