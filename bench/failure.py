@@ -10,7 +10,7 @@ from collections.abc import Callable, Coroutine
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from bench.ledger import LedgerResult
+from bench.accounting.ledger import LedgerResult
 from router.tasks import TaskScope, until_one_ends
 
 BENCH_FOLDER: Final = Path(__file__).parent

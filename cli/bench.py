@@ -12,25 +12,29 @@ from typing import Annotated, Final
 import typer
 from msgspec.structs import replace
 
-from bench.bodies import parse_mix
 from bench.chaos.faults import kinds_of
 from bench.chaos.result import TIMELINE_HEADING, Strike, timeline_row
 from bench.chaos.result import summary as chaos_summary
 from bench.chaos.run import CLIENTS, RATE, ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
-from bench.compare import PLAIN, REALISTIC, Comparison, as_load
-from bench.compare import markdown as comparison_table
 from bench.failure import BenchFailure, LoadError, describe
-from bench.load_test import Plan
+from bench.messages.bodies import parse_mix
 from bench.micro.instructions import (
     SCENARIO_NAMES,
     CountError,
     compare_with_last_release,
     count_instructions,
 )
-from bench.realistic import MIX as REALISTIC_MIX
-from bench.realistic import with_realistic_mix
-from bench.results import (
+from bench.private_hub.compare import PLAIN, REALISTIC, Comparison, as_load
+from bench.private_hub.compare import markdown as comparison_table
+from bench.private_hub.rounds import Bench
+from bench.private_hub.scaling import measure_scaling, scaling_chart, scaling_table
+from bench.private_hub.soak import soak as soak_router
+from bench.private_hub.sweep import combinations, markdown
+from bench.private_hub.sweep import sweep as sweep_points
+from bench.realistic_mix import MIX as REALISTIC_MIX
+from bench.realistic_mix import with_realistic_mix
+from bench.reports.benchmark_result import (
     DEFAULT_PREFETCH,
     FASTSTREAM,
     FORWARDERS,
@@ -43,12 +47,8 @@ from bench.results import (
     Round,
     write,
 )
-from bench.run import Bench
-from bench.scaling import measure_scaling, scaling_chart, scaling_table
-from bench.soak import soak as soak_router
-from bench.sweep import combinations, markdown
-from bench.sweep import sweep as sweep_points
-from bench.tables import round_tables, summary, table, write_page
+from bench.reports.tables import round_tables, summary, table, write_page
+from bench.running_hub.load_test import Plan
 from cli.app import add_group
 from cli.parts import load_test
 from cli.parts.fail import INCOMPLETE, INTERRUPTED, fail, failing, tell, when_terminated

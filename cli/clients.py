@@ -23,7 +23,7 @@ from admin.topology.blocking import block as block_client
 from admin.topology.blocking import unblock as unblock_client
 from admin.topology.command import Options
 from admin.topology.file import first_content, follow
-from bench.clients import BENCH_LOGIN, bench_ids, with_bench_clients
+from bench.running_hub.clients import BENCH_LOGIN, bench_ids, with_bench_clients
 from cli.app import add_group
 from cli.parts.authority import require_authority_machine
 from cli.parts.fail import fail, failing, tell

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from xdist.remote import Producer
 
-from bench.hub import make_clients
+from bench.private_hub.hub import make_clients
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from deploy.local.broker_command import find_broker
 from router.core.directory.clients import Client

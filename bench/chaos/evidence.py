@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from bench.job import inboxes_of, routes_of
-from bench.journal import NOWHERE, Record, RecordKind, records
+from bench.accounting.journal import NOWHERE, Record, RecordKind, records
+from bench.generator.jobs import inboxes_of, routes_of
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 

@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from admin.topology.apply import change
 from admin.topology.command import Options
 from bench.chaos.router import RouterUnderTest
-from bench.hub import BenchHub
-from bench.processes import wait_until
+from bench.generator.processes import wait_until
+from bench.private_hub.hub import BenchHub
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HUBEX, HubexProcess
 from router.core.directory.sharing import SharingPolicy, SharingRule

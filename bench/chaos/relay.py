@@ -10,7 +10,7 @@ import contextlib
 from msgspec import Struct
 
 from bench.failure import run_with_tasks
-from bench.processes import END, Commands, main, report
+from bench.generator.processes import END, Commands, main, report
 from router.tasks import TaskScope
 
 HOST = "127.0.0.1"

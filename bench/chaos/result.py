@@ -10,10 +10,10 @@ from typing import Final
 
 from msgspec import Struct
 
+from bench.accounting.ledger import LedgerResult
 from bench.chaos.faults import KINDS, FaultKind, victims_among
-from bench.ledger import LedgerResult
-from bench.procstat import Machine
-from bench.results import ResultFile
+from bench.reports.benchmark_result import ResultFile
+from bench.resource_usage import Machine
 
 IN_HAND_MIN: Final = 50
 """A fault must hit at least this many messages in flight, or it is repeated."""

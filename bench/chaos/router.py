@@ -5,9 +5,9 @@ from typing import Final, Self
 
 from bench.chaos.relay import HOST, RelayJob
 from bench.failure import BenchFailure
-from bench.hub import BenchHub
-from bench.processes import ChildProcess, wait_until
-from bench.procstat import tree
+from bench.generator.processes import ChildProcess, wait_until
+from bench.private_hub.hub import BenchHub
+from bench.resource_usage import tree
 from deploy.local.hubex_process import HubexProcess
 from router.status.health import Health, PartKind
 

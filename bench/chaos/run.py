@@ -12,6 +12,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from bench.accounting.ledger import LedgerResult
 from bench.chaos.evidence import keep
 from bench.chaos.faults import FaultKind, ScheduledFault, schedule
 from bench.chaos.power import PowerCuts
@@ -20,13 +21,12 @@ from bench.chaos.router import RouterUnderTest
 from bench.chaos.tail import FLUSH_SECONDS, NANOSECONDS, Tail
 from bench.chaos.victims import Victims
 from bench.failure import BenchFailure
-from bench.hub import BenchHub, make_clients
-from bench.ledger import LedgerResult
-from bench.load import LoadRun
-from bench.processes import wait_until
-from bench.procstat import describe_machine, load_average
-from bench.run import Say
-from bench.senders import BURST_SECONDS
+from bench.generator.load_run import LoadRun
+from bench.generator.processes import wait_until
+from bench.generator.senders import BURST_SECONDS
+from bench.private_hub.hub import BenchHub, make_clients
+from bench.private_hub.rounds import Say
+from bench.resource_usage import describe_machine, load_average
 from deploy.local import LocalCluster, LocalClusterError
 from router.broker.management import ManagementError
 

@@ -11,8 +11,8 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Final
 
-from bench.journal import NOWHERE, RECORD_BYTES, Record, RecordKind, records
-from bench.processes import STATUS_SECONDS
+from bench.accounting.journal import NOWHERE, RECORD_BYTES, Record, RecordKind, records
+from bench.generator.processes import STATUS_SECONDS
 
 FLUSH_SECONDS: Final = 3 * STATUS_SECONDS
 """The time to wait for a journal record. A busy machine flushes later than `STATUS_SECONDS`."""

@@ -15,7 +15,7 @@ import psutil
 from bench.chaos.faults import Act, FaultTarget, ScheduledFault, victims_among
 from bench.chaos.power import PowerCuts
 from bench.chaos.router import RouterUnderTest
-from bench.hub import BenchHub
+from bench.private_hub.hub import BenchHub
 from deploy.local import LocalCluster
 from deploy.local.balancer import Balancer
 from deploy.local.node import Node

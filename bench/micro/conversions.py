@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from bench.bodies import Bodies
+from bench.messages.bodies import Bodies
 from router.conversions.convert import Conversion, Side
 from router.conversions.rules import load_rules
 from router.core.message.envelope import ValidMessage, read_json

@@ -16,7 +16,7 @@ from typing import Final, NamedTuple, cast
 import msgspec
 from aiormq.abc import AbstractChannel
 
-from bench.bodies import HEADLINE, JSON_TYPE, XML_TYPE, LoadMessage, make_templates, spoil
+from bench.messages.bodies import HEADLINE, JSON_TYPE, XML_TYPE, LoadMessage, make_templates, spoil
 from router.amqp.reader import BODY, HEADER, METHOD, OFFERED_FRAME_BYTES, Event, Inbound
 from router.broker.connection import Link
 from router.conversions.convert import Conversion, Side

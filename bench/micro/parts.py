@@ -8,7 +8,7 @@ from typing import Final, cast
 import msgspec
 import orjson
 
-from bench.bodies import PACK, Bodies
+from bench.messages.bodies import PACK, Bodies
 from bench.micro.conversions import V3, conversion
 from router.amqp import writer
 from router.amqp.properties import encode_halves, parse

@@ -11,7 +11,7 @@ from fastjsonschema import JsonSchemaValueException
 from jsonschema_rs import ValidationError
 from pytest_benchmark.fixture import BenchmarkFixture
 
-from bench.bodies import PACK, Bodies
+from bench.messages.bodies import PACK, Bodies
 from bench.micro.rivals import Check, rivals
 from validators import ContentFaults, load_pack
 

@@ -5,7 +5,7 @@ from itertools import cycle
 import pytest
 from pytest_benchmark.fixture import BenchmarkFixture
 
-from bench.bodies import PACK, Bodies
+from bench.messages.bodies import PACK, Bodies
 from bench.micro.test_accept import BODIES
 from validators import load_pack
 

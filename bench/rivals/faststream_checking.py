@@ -14,7 +14,7 @@ import orjson
 from faststream import AckPolicy
 from faststream.rabbit import Channel, RabbitBroker, RabbitExchange, RabbitMessage, RabbitQueue
 
-from bench.job import ForwardJob
+from bench.generator.jobs import ForwardJob
 from bench.micro.rivals import message_schema
 from bench.rivals.serving import main, url_of
 from router.names import INBOX_EXCHANGE

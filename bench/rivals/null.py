@@ -11,8 +11,8 @@ from contextlib import asynccontextmanager
 
 from yarl import URL
 
-from bench.amqp import Publisher, Reader
-from bench.job import ForwardJob
+from bench.generator.amqp import Publisher, Reader
+from bench.generator.jobs import ForwardJob
 from bench.rivals.serving import main, url_of
 from router.amqp import writer
 from router.amqp.reader import Event, ReceivedMessage

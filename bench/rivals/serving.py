@@ -3,9 +3,9 @@
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
 
-from bench import processes
-from bench.job import ForwardJob
-from bench.processes import END, STATUS_SECONDS, STOP, Commands, report
+from bench.generator import processes
+from bench.generator.jobs import ForwardJob
+from bench.generator.processes import END, STATUS_SECONDS, STOP, Commands, report
 
 Forwarding = AbstractAsyncContextManager[Callable[[], str]]
 """A context that forwards while open. It yields a function that returns its failure, or ""."""

@@ -10,14 +10,14 @@ from urllib.parse import urlsplit
 
 import typer
 
-from bench.amqp import Address
-from bench.discovery import find_clients
-from bench.load_result import Bound, LoadResult, Sample, Step
-from bench.load_test import TTL_SECONDS, LoadTest, Plan
-from bench.report import html_report
-from bench.results import write
-from bench.tables import table
-from bench.verdict import failures
+from bench.generator.amqp import Address
+from bench.reports.benchmark_result import write
+from bench.reports.html_pages import html_report
+from bench.reports.load_test_result import Bound, LoadResult, Sample, Step
+from bench.reports.tables import table
+from bench.running_hub.discovery import find_clients
+from bench.running_hub.load_test import TTL_SECONDS, LoadTest, Plan
+from bench.running_hub.verdict import failures
 from cli.parts.fail import INCOMPLETE, INTERRUPTED, fail, when_terminated
 from cli.parts.terminal import say
 

@@ -52,7 +52,7 @@ class HubexProcess:
                 stderr=output,
                 env={**without_settings(os.environ), **(marks or {})},
                 # Ctrl-C at the terminal does not reach it, and Linux gives it a fair share of the
-                # processors (`bench.processes`).
+                # processors (`bench.generator.processes`).
                 start_new_session=True,
             )
 

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from bench.latency import REPORT
-from bench.results import NULL, RIVALS, ROUTER, SHOVEL, Options, Round
-from bench.run import Bench
-from bench.scaling import measure_scaling
+from bench.accounting.latency import REPORT
+from bench.private_hub.rounds import Bench
+from bench.private_hub.scaling import measure_scaling
+from bench.reports.benchmark_result import NULL, RIVALS, ROUTER, SHOVEL, Options, Round
 from deploy.local import LocalCluster
 from router.directory.file import read_directory_file
 from router.settings.pack_folders import pack_folders

@@ -6,7 +6,7 @@ import signal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from bench.procstat import tree
+from bench.resource_usage import tree
 from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES
 from router.core.directory.clients import Client, Format
 from tests.support.bench_load import is_in_order

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from urllib.parse import urlsplit
 
 from admin.topology.apply import version_in_force
-from bench.hub import make_clients
+from bench.private_hub.hub import make_clients
 from router.broker.monitor import monitor_of
 from router.process.periodic_checks import StuckDeadLetters
 from router.settings.config import load_config

@@ -15,11 +15,11 @@ import psutil
 import pytest
 from msgspec.structs import replace
 
-from bench.clients import BENCH_LOGIN, bench_client
-from bench.discovery import claim_inboxes
 from bench.failure import LoadError
-from bench.load_result import Bound, LoadResult
-from bench.load_test import LoadTest, Plan
+from bench.reports.load_test_result import Bound, LoadResult
+from bench.running_hub.clients import BENCH_LOGIN, bench_client
+from bench.running_hub.discovery import claim_inboxes
+from bench.running_hub.load_test import LoadTest, Plan
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from tests.support.hub import HUBEX, TWIN, A, Hub, removed_afterwards

@@ -12,7 +12,7 @@ from typing import Final
 import msgspec
 import pytest
 
-from bench.load_result import LoadResult
+from bench.reports.load_test_result import LoadResult
 from tests.deployed.documents import commands
 from tests.deployed.machines import PATIENCE_SECONDS, Machines, fresh_machines
 from tests.support.waiting import wait_until

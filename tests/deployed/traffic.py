@@ -22,7 +22,7 @@ from typing import Final
 
 import msgspec
 
-from bench.ledger import Ledger, LedgerResult
+from bench.accounting.ledger import Ledger, LedgerResult
 from tests.deployed.documents import RECIPIENT, SENDER, VHOST
 from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.messages import encoded, message

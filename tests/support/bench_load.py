@@ -1,7 +1,7 @@
 """Waits for the progress of the bench's load, and judges its order."""
 
-from bench.ledger import LedgerResult
-from bench.load import LoadRun
+from bench.accounting.ledger import LedgerResult
+from bench.generator.load_run import LoadRun
 
 
 def wait_confirmed(load: LoadRun, count: int, seconds: float = 60.0) -> None:

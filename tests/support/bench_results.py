@@ -1,9 +1,9 @@
 """Sample results and journal records of a bench."""
 
-from bench.journal import Record, RecordKind
-from bench.ledger import Ledger, LedgerResult
-from bench.procstat import Machine
-from bench.results import ROUTER, SHOVEL, Options, Result, Round
+from bench.accounting.journal import Record, RecordKind
+from bench.accounting.ledger import Ledger, LedgerResult
+from bench.reports.benchmark_result import ROUTER, SHOVEL, Options, Result, Round
+from bench.resource_usage import Machine
 
 MACHINE = Machine(
     "A CPU", 2, 2**34, "6.1", "3.11.7", {"aiormq": "7.2"}, {"rabbitmq": "3.10.8", "erlang": "25"}

@@ -20,9 +20,9 @@ import msgspec
 from msgspec.structs import replace
 
 from admin.topology.apply import version_in_force
-from bench.hub import NO_DEADLINES, BenchHub
-from bench.job import ring
-from bench.load import LoadRun
+from bench.generator.jobs import ring
+from bench.generator.load_run import LoadRun
+from bench.private_hub.hub import NO_DEADLINES, BenchHub
 from deploy.local import LocalCluster
 from deploy.local.access import settings_toml
 from deploy.local.hubex_process import HUBEX as HUBEX

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from bench.ledger import Ledger, LedgerResult
+from bench.accounting.ledger import Ledger, LedgerResult
 from tests.support.amqp import Amqp
 from tests.support.messages import encoded
 from tests.support.party import Party, error_of, is_marked

@@ -7,7 +7,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 
-from bench.procstat import tree
+from bench.resource_usage import tree
 from deploy.local.hubex_process import HubexProcess
 from router.core.publishing.outcomes import Failure
 from tests.support.hub import Hub

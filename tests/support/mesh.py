@@ -6,7 +6,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench.hub import NO_DEADLINES
+from bench.private_hub.hub import NO_DEADLINES
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from router.core.directory.clients import Client, Format, Ordering
 from router.core.protocol.overdue import Deadline

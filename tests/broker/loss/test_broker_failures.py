@@ -13,7 +13,7 @@ from contextlib import contextmanager
 import pytest
 
 from bench.chaos.router import RouterUnderTest
-from bench.processes import wait_until
+from bench.generator.processes import wait_until
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HubexProcess
 from router.core.publishing.outcomes import Failure

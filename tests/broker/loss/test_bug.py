@@ -4,9 +4,9 @@ import subprocess
 import sys
 from collections.abc import Callable
 
-from bench.journal import Record, RecordKind, records
-from bench.load import LoadRun
-from bench.processes import wait_until
+from bench.accounting.journal import Record, RecordKind, records
+from bench.generator.load_run import LoadRun
+from bench.generator.processes import wait_until
 from tests.support.hub import Hub
 from tests.support.sabotage.allergic import VICTIM
 

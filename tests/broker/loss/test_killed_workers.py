@@ -12,7 +12,7 @@ from enum import Enum, auto
 
 import pytest
 
-from bench.load import LoadRun, wait_idle
+from bench.generator.load_run import LoadRun, wait_idle
 from deploy.local.hubex_process import HubexProcess
 from tests.support.bench_load import wait_confirmed, wait_more
 from tests.support.hub import Hub

@@ -5,7 +5,7 @@ import signal
 from collections.abc import Callable
 
 from admin.topology.file import apply
-from bench.procstat import tree
+from bench.resource_usage import tree
 from router.directory.file import write_directory
 from router.settings.config import load_config
 from tests.support.bench_load import wait_confirmed, wait_more

@@ -4,7 +4,7 @@
 import json
 from pathlib import Path
 
-from bench.hub import make_client
+from bench.private_hub.hub import make_client
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
 from router.core.protocol.overdue import Deadline, Reason

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Callable
 
-from bench.load import LoadRun
+from bench.generator.load_run import LoadRun
 from deploy.local.hubex_process import HubexProcess
 from tests.support.bench_load import wait_more
 from tests.support.hub import Hub

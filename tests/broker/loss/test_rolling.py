@@ -6,8 +6,8 @@ from collections.abc import Callable
 from contextlib import ExitStack
 
 from admin.topology.file import apply
-from bench.hub import make_clients
-from bench.journal import RecordKind, records
+from bench.accounting.journal import RecordKind, records
+from bench.private_hub.hub import make_clients
 from router.directory.file import write_directory
 from tests.support.bench_load import is_in_order, wait_more
 from tests.support.hub import Hub

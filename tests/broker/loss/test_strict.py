@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from bench.hub import make_clients
-from bench.load import LoadRun
+from bench.generator.load_run import LoadRun
+from bench.private_hub.hub import make_clients
 from deploy.local.hubex_process import HubexProcess
 from router import names
 from router.core.assignment import NOBODY

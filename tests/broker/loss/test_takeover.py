@@ -24,7 +24,7 @@ from urllib.parse import urlencode
 import pytest
 import yaml
 
-from bench.ledger import Ledger
+from bench.accounting.ledger import Ledger
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from router.directory.file import read_directory
 from tests.support.amqp import Amqp, Closed, Lost, Properties

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from bench.procstat import tree
+from bench.resource_usage import tree
 from deploy.local import LocalCluster
 from router.broker.management import Unauthorized, monitor_api
 from router.broker.monitor import monitor_of

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from bench.ledger import REFUSED, Ledger, LedgerResult
+from bench.accounting.ledger import REFUSED, Ledger, LedgerResult
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
 from tests.support.bench_load import is_in_order

@@ -9,7 +9,7 @@ from contextlib import suppress
 
 import pytest
 
-from bench.procstat import tree
+from bench.resource_usage import tree
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
 from tests.support.amqp import Properties

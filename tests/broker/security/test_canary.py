@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from bench.procstat import tree
+from bench.resource_usage import tree
 from deploy.local import LocalCluster
 from router import names
 from tests.support.amqp import Closed, Properties, RawProperties

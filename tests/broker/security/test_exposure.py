@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.procstat import tree
+from bench.resource_usage import tree
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from tests.support.hub import A, Hub, removed_afterwards

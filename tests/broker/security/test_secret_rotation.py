@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from bench.hub import make_clients
-from bench.job import ring
-from bench.load import LoadRun
+from bench.generator.jobs import ring
+from bench.generator.load_run import LoadRun
+from bench.private_hub.hub import make_clients
 from deploy.local import state_root, temporary_cluster
 from router.broker.management import Management, Unauthorized
 from tests.support.amqp import Amqp, Closed, Lost

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from bench.accounting.journal import RecordKind, records
 from bench.chaos.faults import KINDS, kinds_of
 from bench.chaos.result import summary, timeline_row
 from bench.chaos.run import ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
-from bench.journal import RecordKind, records
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from router.status.nodes import UNREACHED
 from tests.support import maintenance

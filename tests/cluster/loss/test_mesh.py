@@ -7,7 +7,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from bench.ledger import LedgerResult
+from bench.accounting.ledger import LedgerResult
 from router.core.directory.clients import Ordering
 from tests.support.bench_load import is_in_order
 from tests.support.hub import Hub, budget_for

@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from bench.procstat import tree
+from bench.resource_usage import tree
 from deploy.local import LocalCluster
 from router import names
 from router.core.directory.clients import Client, Format

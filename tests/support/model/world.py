@@ -12,7 +12,7 @@ from functools import partial
 
 import psutil
 
-from bench.procstat import tree
+from bench.resource_usage import tree
 from tests.support.amqp import Properties
 from tests.support.model.clients import BALLAST
 from tests.support.model.ledger import Sent, Violation

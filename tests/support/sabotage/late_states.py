@@ -3,7 +3,7 @@
 from collections import deque
 from collections.abc import Iterable, Iterator
 
-from bench.processes import STATUS_SECONDS, ChildProcess
+from bench.generator.processes import STATUS_SECONDS, ChildProcess
 from cli.app import main
 
 DELAY_SECONDS = 3

@@ -2,9 +2,9 @@
 
 import asyncio
 
-from bench import senders
-from bench.job import SendJob
-from bench.processes import Commands, main
+from bench.generator import senders
+from bench.generator.jobs import SendJob
+from bench.generator.processes import Commands, main
 
 
 async def run(job: SendJob, commands: Commands) -> None:

@@ -3,8 +3,8 @@
 Run it as `python -m tests.unit.bench.obedient`.
 """
 
-from bench.job import SendJob
-from bench.processes import END, FENCE, STOP, Commands, main, report
+from bench.generator.jobs import SendJob
+from bench.generator.processes import END, FENCE, STOP, Commands, main, report
 
 
 async def run(job: SendJob, commands: Commands) -> None:

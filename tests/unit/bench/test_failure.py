@@ -8,16 +8,17 @@ from unittest.mock import Mock
 
 import pytest
 
-from bench import amqp, soak
 from bench.chaos import run as chaos
 from bench.chaos.faults import KINDS, ScheduledFault
 from bench.failure import BenchFailure
-from bench.hub import make_clients
-from bench.job import Target, ring
-from bench.load import LoadRun
-from bench.processes import BURST, FENCE, ChildProcess, Commands
-from bench.recipients import Recipients
-from bench.senders import Load, Sender
+from bench.generator import amqp
+from bench.generator.jobs import Target, ring
+from bench.generator.load_run import LoadRun
+from bench.generator.processes import BURST, FENCE, ChildProcess, Commands
+from bench.generator.recipients import Recipients
+from bench.generator.senders import Load, Sender
+from bench.private_hub import soak
+from bench.private_hub.hub import make_clients
 from router.broker.connection import Link
 from router.errors import BrokerError
 from tests.support.virtual_time import run_in_virtual_time
@@ -96,7 +97,9 @@ def test_a_crashed_callback_ends_the_child_and_is_reported_with_its_class_and_pl
 ) -> None:
     child = ChildProcess("tests.unit.bench.crashing", load._send, tmp_path / "stderr")
     try:
-        with pytest.raises(BenchFailure, match=r"AttributeError.*bench/senders.py:\d+ in pump"):
+        with pytest.raises(
+            BenchFailure, match=r"AttributeError.*bench/generator/senders.py:\d+ in pump"
+        ):
             child.wait_done(PATIENCE_SECONDS)
     finally:
         child.end()

@@ -3,9 +3,9 @@
 import pytest
 from fastjsonschema import JsonSchemaValueException
 
-from bench.bodies import INVALID, MIXES, Bodies
-from bench.forwarders import MODULES, PACK
-from bench.results import FORWARDERS, RIVALS
+from bench.messages.bodies import INVALID, MIXES, Bodies
+from bench.private_hub.forwarders import MODULES, PACK
+from bench.reports.benchmark_result import FORWARDERS, RIVALS
 from bench.rivals.faststream_checking import Checks
 from bench.rivals.null import Settled
 

@@ -6,12 +6,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from bench import amqp
+from bench.accounting.journal import JournalWriter, RecordKind
 from bench.failure import LoadError
-from bench.hub import make_clients
-from bench.job import Target, ring
-from bench.journal import JournalWriter, RecordKind
-from bench.load import LoadRun
+from bench.generator import amqp
+from bench.generator.jobs import Target, ring
+from bench.generator.load_run import LoadRun
+from bench.private_hub.hub import make_clients
 from cli import bench as command
 from tests.support.bench_results import a_result, a_round
 from tests.support.shell import Shell
@@ -23,7 +23,7 @@ TARGET = Target(amqp.Address("127.0.0.1", 1, "v"), "", "", "")
     ("error", "expected_code", "text"),
     [
         (None, 4, "the bench itself failed: only 3 of 6 inboxes"),
-        (KeyError(), 4, "the bench itself failed: KeyError (at bench/load.py:"),
+        (KeyError(), 4, "the bench itself failed: KeyError (at bench/generator/load_run.py:"),
         (LoadError("hubex run ended"), 2, "bench run: hubex run ended"),
     ],
 )

@@ -1,7 +1,7 @@
 """Tests the table of unflagged duplicates that a failed chaos run saves."""
 
+from bench.accounting.journal import NOWHERE, Record, RecordKind
 from bench.chaos.evidence import COPIES_HEADING, unmarked_copies
-from bench.journal import NOWHERE, Record, RecordKind
 
 SENDERS = ("fr.health.a", "fr.health.b")
 INBOXES = ("b.in.message", "a.in.message")

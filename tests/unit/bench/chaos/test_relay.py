@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from bench.chaos.relay import HOST, RelayJob
-from bench.processes import ChildProcess, wait_until
+from bench.generator.processes import ChildProcess, wait_until
 
 MIB = 1024 * 1024
 

@@ -5,10 +5,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from bench.accounting.ledger import Ledger, LedgerResult
 from bench.chaos.faults import KINDS, FaultKind, FaultTarget, kinds_of, victims_among
 from bench.chaos.result import TIMELINE_HEADING, Chaos, Strike, summary, timeline_row
-from bench.ledger import Ledger, LedgerResult
-from bench.procstat import describe_machine
+from bench.resource_usage import describe_machine
 
 WORKER, *_ = KINDS
 NODES = next(kind for kind in KINDS if kind.victim is FaultTarget.NODES)

@@ -30,7 +30,7 @@ def test_chaos_times_a_slow_boot_and_restarts_only_a_node_that_never_rejoins(
 ) -> None:
     clock = Clock()
     monkeypatch.setattr("bench.chaos.run.time", clock)
-    monkeypatch.setattr("bench.processes.time", clock)
+    monkeypatch.setattr("bench.generator.processes.time", clock)
     restart = Mock(side_effect=LocalClusterError("the node does not boot"))
     victims = Mock(whole=lambda: clock.seconds >= boot_seconds, make_whole=restart)
     striker = Striker(Mock(journals=()), Mock(), victims, rate=10)

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from bench.accounting.journal import JournalWriter, RecordKind
 from bench.chaos.tail import NANOSECONDS, Tail, longest_gap
-from bench.journal import JournalWriter, RecordKind
 
 BEGIN = 10 * NANOSECONDS
 

@@ -1,0 +1,1 @@
+"""Makes the messages of a load, and parses those that arrive."""

@@ -1,0 +1,1 @@
+"""Benchmarks on a hub that the bench starts itself: `run`, `compare`, `sweep` and `soak`."""
