@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from cli import bench as commands
+from cli.bench import chaos
 from deploy.local import LocalClusterError, Shape, network
 from tests.support.shell import Shell
 
@@ -29,7 +29,7 @@ def test_bench_chaos_skips_partitions_with_a_warning_when_namespaces_are_unavail
     shapes: list[Shape] = []
     monkeypatch.setattr(os, "geteuid", lambda: user)
     monkeypatch.setattr(network, "_ip", refused)
-    monkeypatch.setattr(commands, "_broker", broker)
+    monkeypatch.setattr(chaos, "private_broker", broker)
     code, _, err = shell("bench", "chaos")
     assert (code, shapes) == (0, [Shape(3, lb=True)])
     assert err.startswith("incomplete: partitions between nodes are left out (network namespaces ")

@@ -12,7 +12,7 @@ from bench.generator import amqp
 from bench.generator.jobs import Target, ring
 from bench.generator.load_run import LoadRun
 from bench.private_hub.hub import make_clients
-from cli import bench as command
+from cli.bench import private_hub
 from tests.support.bench_results import a_result, a_round
 from tests.support.shell import Shell
 
@@ -48,9 +48,11 @@ def test_a_run_that_ends_early_says_why_and_prints_a_ledger_without_losses(
     load._reading = Mock(
         counts={"fenced": 3}, why="", wait_done=Mock(return_value=False, side_effect=error)
     )
-    monkeypatch.setattr(command, "when_terminated", Mock())
-    monkeypatch.setattr(command, "temporary_cluster", lambda *_: nullcontext(Mock(folder=tmp_path)))
-    monkeypatch.setattr(command, "Bench", lambda *_: Mock(run=run))
+    monkeypatch.setattr(private_hub, "when_terminated", Mock())
+    monkeypatch.setattr(
+        private_hub, "temporary_cluster", lambda *_: nullcontext(Mock(folder=tmp_path))
+    )
+    monkeypatch.setattr("cli.bench.run.Bench", lambda *_: Mock(run=run))
     code, (ledger,), err = shell("bench", "run")
     assert code == expected_code and text in err
     assert "1 confirmed" in ledger and "not observed 1" in ledger and "lost" not in ledger
@@ -67,9 +69,11 @@ def test_an_interrupted_comparison_prints_and_writes_its_finished_rounds(
     expected_code: int,
 ) -> None:
     bench = Mock(so_far=[a_result(a_round(1, "router", 2.0))], run_each=Mock(side_effect=end))
-    monkeypatch.setattr(command, "when_terminated", Mock())
-    monkeypatch.setattr(command, "temporary_cluster", lambda *_: nullcontext(Mock(folder=tmp_path)))
-    monkeypatch.setattr(command, "Bench", lambda *_: bench)
+    monkeypatch.setattr(private_hub, "when_terminated", Mock())
+    monkeypatch.setattr(
+        private_hub, "temporary_cluster", lambda *_: nullcontext(Mock(folder=tmp_path))
+    )
+    monkeypatch.setattr("cli.bench.compare.Bench", lambda *_: bench)
     code, lines, _ = shell("bench", "compare", "--results", str(tmp_path))
     assert code == expected_code and "router: median 500 msg/s (500–500)" in lines
     assert list(tmp_path.glob("*-compare-interrupted.json"))

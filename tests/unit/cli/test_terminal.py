@@ -7,6 +7,7 @@ import sys
 from contextlib import suppress
 from importlib.metadata import version
 from pathlib import Path
+from pkgutil import iter_modules
 
 import pytest
 
@@ -79,10 +80,7 @@ def test_the_progress_bar_is_shown_only_on_a_terminal() -> None:
 
 
 def test_the_help_shows_its_headings_in_order_and_every_cli_module_is_a_registered_group() -> None:
-    assert set(groups()) == {file.stem for file in Path(cli.__path__[0]).glob("*.py")} - {
-        "__init__",
-        "app",
-    }
+    assert set(groups()) == {each.name for each in iter_modules(cli.__path__)} - {"app", "parts"}
     shown = subprocess.run([*HUBEX, "--help"], capture_output=True, text=True, timeout=60).stdout
     places = [shown.index(f"{heading}:") for heading in COMMANDS]
     assert places == sorted(places) and places[0] < shown.index(" demo ") < places[1]
