@@ -68,9 +68,13 @@ async def _subscribe_alone(login: Login, connections: AsyncExitStack) -> None:
         # and acknowledges nothing.
         await channel.basic_qos(prefetch_count=1, timeout=RPC_TIMEOUT_SECONDS)
         await channel.basic_consume(
-            inbox, lambda _: None, arguments={"x-priority": -1}, timeout=RPC_TIMEOUT_SECONDS
+            inbox, _leave_unsettled, arguments={"x-priority": -1}, timeout=RPC_TIMEOUT_SECONDS
         )
         await _refuse_other_readers(channel, inbox, own_readers=1)
+
+
+async def _leave_unsettled(_: object) -> None:
+    """Do nothing with a delivery, so that it returns to its inbox when the connection closes."""
 
 
 async def _refuse_other_readers(channel: AbstractChannel, inbox: str, own_readers: int) -> None:
