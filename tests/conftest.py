@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 from xdist.remote import Producer
 
+from admin.topology import running as running_operations
 from bench.private_hub.hub import make_clients
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from deploy.local.broker_command import find_broker
@@ -202,3 +203,12 @@ def _plain_environment(monkeypatch: pytest.MonkeyPatch) -> None:
         name for name in os.environ if name.startswith("HUBEX_") and name != "HUBEX_RABBITMQ"
     ]:
         monkeypatch.delenv(name)
+
+
+@pytest.fixture(autouse=True)
+def _short_wait_for_nacks(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A command in the test's own process does not wait out the delay of nacked messages.
+
+    A test whose reader nacks runs its commands by `Hub.hubex`, which keeps the real wait.
+    """
+    monkeypatch.setattr(running_operations, "DELAYED_SECONDS", running_operations.SETTLE_SECONDS)

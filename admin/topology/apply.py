@@ -32,13 +32,13 @@ from admin.topology.passwords import password_changes
 from admin.topology.planning import plan_block, plan_change
 from admin.topology.reading import lock_and_read
 from admin.topology.running import (
-    DELAYED_SECONDS,
     SETTLE_SECONDS,
     NotKept,
     is_idle,
     is_postponed,
     perform,
     read_back,
+    wait_for_delayed_messages,
 )
 from admin.topology.sides import close_inboxes, open_inboxes
 from router.broker.management import Management, ManagementError, Unauthorized
@@ -235,7 +235,7 @@ def _carry_out(
     if options.file is not None and (lost := tuple(password_changes(config, api))):
         raise NotKept(lost)
     if must_wait:
-        time.sleep(DELAYED_SECONDS)
+        wait_for_delayed_messages()
     # Look at every client that has ever left a vhost, because an earlier command may have died
     # before this step.
     for member in removed_memberships(

@@ -1,7 +1,6 @@
 """Computes the directory's next version from an edit, or refuses the edit. Changes nothing."""
 
 import socket
-import time
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Final
@@ -32,7 +31,7 @@ from admin.topology.old_routers import new_format, old_router_faults
 from admin.topology.passwords import password_changes
 from admin.topology.reading import lock_and_read, read_broker
 from admin.topology.running import (
-    DELAYED_SECONDS,
+    wait_for_delayed_messages,
 )
 from admin.topology.sides import side_faults
 from admin.topology.summary import listed_clients
@@ -135,7 +134,7 @@ def plan_change(
     kept = tuple(kept_clients(api, writer, to_check, kinds))
     seem_empty = [each for each in to_check if all(each != known.membership for known in kept)]
     if actual.can_delay and any(may_have_delayed(api, writer, each) for each in seem_empty):
-        time.sleep(DELAYED_SECONDS)
+        wait_for_delayed_messages()
         kept += tuple(kept_clients(api, writer, seem_empty, kinds))
     if faults := tuple(
         kept_faults(current, wanted, (candidate.membership.client for candidate in kept))

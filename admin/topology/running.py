@@ -67,6 +67,11 @@ def perform(
             show(f"{done} of {len(operations)} changes", done / len(operations))
 
 
+def wait_for_delayed_messages() -> None:
+    """Wait until the messages that a reader has just nacked show in an inbox's counts."""
+    time.sleep(DELAYED_SECONDS)
+
+
 def is_postponed(operation: Operation) -> bool:
     """Return whether an operation runs last: a queue is deleted only after a fresh count."""
     return isinstance(operation, DeleteQueue)

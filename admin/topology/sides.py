@@ -19,7 +19,7 @@ from admin.topology.departures import (
 )
 from admin.topology.diff import plan
 from admin.topology.reading import read_broker
-from admin.topology.running import DELAYED_SECONDS, SETTLE_SECONDS, perform
+from admin.topology.running import SETTLE_SECONDS, perform, wait_for_delayed_messages
 from router.broker.management import Management
 from router.core.directory.clients import Client
 from router.core.directory.version import (
@@ -75,7 +75,10 @@ def close_inboxes(
         [each for client in clients for each in closing(actual, client)],
         lambda _: None,
     )
-    time.sleep(DELAYED_SECONDS if planned.can_delay else SETTLE_SECONDS)
+    if planned.can_delay:
+        wait_for_delayed_messages()
+    else:
+        time.sleep(SETTLE_SECONDS)
     if faults := tuple(side_faults(api, writer, actual, clients)):
         open_inboxes(config, api, writer, before)
         raise TopologyRefused(*faults)

@@ -31,6 +31,7 @@ from tests.support.ihm import (
 )
 from tests.support.pages import Guest
 from tests.support.party import Party
+from tests.support.shell import in_process
 from tests.support.waiting import wait_until
 from validators.documents import judge
 from web.sandbox import stories
@@ -216,7 +217,7 @@ def test_two_successive_holders_of_a_client_id_cannot_see_each_others_messages(
         ("add", "--test", "--vhost", "robot"),
         ("add", "--editor", "Next"),
     ):
-        done = site.hub.hubex("clients", *words, NEW, "--config", str(site.hub.config))
+        done = in_process("clients", *words, NEW, "--config", str(site.hub.config))
         assert done.returncode == 0, done.stderr
     assert "work until they are revoked" in done.stdout
     link = site.invite(NEW)

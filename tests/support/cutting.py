@@ -153,6 +153,9 @@ def main() -> None:
     """A line of JSON in, one out, until there are no more."""
     import cli.clients
     import cli.topology  # noqa: F401
+    from admin.topology import running
+
+    running.DELAYED_SECONDS = running.SETTLE_SECONDS  # no reader nacks in the tests that use this
 
     for line in sys.stdin:
         with ExitStack() as files:
