@@ -10,12 +10,11 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from functools import partial
 from importlib import import_module
 from multiprocessing import get_context
 from pathlib import Path
 from threading import Event
-from typing import NamedTuple
+from typing import BinaryIO, NamedTuple
 
 import psutil
 import pytest
@@ -160,15 +159,11 @@ def recorded(hub: Hub) -> set[int]:
 
 
 def is_calm(hub: Hub, watch: Watch) -> bool:
-    """Return whether no input waits, the flood and the flooder's own notices are over, the watch
-    has read all events, and health says UP.
+    """Return whether no input waits, the flooder's own notices are over, the watch has read all
+    events, and health says UP.
     """
     before = hub.metric("hubex_publishes_total", kind="notice")
-    settled_before = hub.metric("hubex_sender_messages_total", sender=FLOODER)
     time.sleep(2.0)  # asking costs the broker as much as a hundred messages
-    # A queue's depth leaves out what a worker has prefetched, and has not yet checked.
-    if hub.metric("hubex_sender_messages_total", sender=FLOODER) > settled_before:
-        return False
     if hub.metric("hubex_publishes_total", kind="notice") - before > NEIGHBOURS_NOTICES_MAX:
         return False
     behind_seconds = watch.metric("hubex_watch_behind_seconds")
@@ -178,12 +173,28 @@ def is_calm(hub: Hub, watch: Watch) -> bool:
     )
 
 
-def wait_until_the_flood_is_read(hub: Hub) -> None:
-    """Wait until the flooder's dispatch queue is empty. Fail only if it stops shrinking."""
-    depth = partial(hub.admin.depth, Client(FLOODER).dispatch_queue)
-    while (before := depth()) > 0:
-        wait_until("the flood's backlog shrinks", lambda before=before: depth() < before)
-        time.sleep(0.5)
+def wait_until_each_is_settled(hub: Hub, confirmed: set[int]) -> None:
+    """Wait until the log has an outcome for each confirmed message of the flood.
+
+    Fail only if no further message gets one. A queue's depth could not tell, because it leaves out
+    what a worker has prefetched.
+    """
+    unsettled = set(confirmed)
+    unfinished_line = b""
+
+    def settles_more(log: BinaryIO) -> bool:
+        nonlocal unfinished_line
+        before = len(unsettled)
+        *lines, unfinished_line = (unfinished_line + log.read()).split(b"\n")
+        for event in filter(None, map(read_line, lines)):
+            found = NUMBER.match(event.distribution_id.encode())
+            if found and event.action in (Action.FORWARDED, Action.REFUSED):
+                unsettled.discard(int(found[1]))
+        return len(unsettled) < before
+
+    with hub.log.open("rb") as log:
+        while unsettled:
+            wait_until(f"one of {len(unsettled)} messages is settled", lambda: settles_more(log))
 
 
 def check_who_is_named(hub: Hub) -> None:
@@ -252,7 +263,7 @@ def endure(hub: Hub, kind: Flood, seconds: float = 0, count: int = UNLIMITED) ->
             confirmed, nacks = flooding.get(CALM_SECONDS)
             ended_at = time.monotonic()
             check_who_is_named(hub)
-            wait_until_the_flood_is_read(hub)
+            wait_until_each_is_settled(hub, confirmed)
             wait_until("all is calm", lambda: is_calm(hub, watch), CALM_SECONDS)
             calm_seconds = time.monotonic() - ended_at
             print(
