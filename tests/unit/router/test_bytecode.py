@@ -47,7 +47,7 @@ def test_bytecode_caching_stays_enabled_when_the_disk_has_free_space() -> None:
     free = os.statvfs(ROOT)
     if free.f_bavail * free.f_frsize < 2**30:
         pytest.skip(f"{OPTIONAL}needs a GiB of free disk space")
-    code = "import sys, router; print(sys.dont_write_bytecode)"
+    code = "import sys, router.process; print(sys.dont_write_bytecode)"
     environment = {
         name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"
     }
