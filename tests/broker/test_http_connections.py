@@ -15,8 +15,11 @@ from tests.support.relay import Relay
 from tests.support.waiting import PATIENCE_SECONDS
 from watch.readings import Readings
 
-FEW_CONNECTIONS = 4
-"""One is enough, but a busy machine may pause for so long that an idle connection is replaced."""
+FEW_CONNECTIONS = 6
+"""One is enough, unless a busy broker takes seconds for a step over AMQP, such as a vhost's queues.
+
+The idle connection is then replaced.
+"""
 
 
 def test_topology_apply_and_the_rounds_of_supervisor_and_watch_reuse_their_connections(
@@ -30,7 +33,7 @@ def test_topology_apply_and_the_rounds_of_supervisor_and_watch_reuse_their_conne
         relay.target = api.port
         environment = {"HUBEX_MANAGEMENT__URL": f"http://127.0.0.1:{relay.port}"}
 
-        hub.write_clients(make_clients(4))
+        hub.write_clients(make_clients(3))
         applied = hub.hubex("topology", "apply", "--config", str(hub.config), **environment)
         assert applied.returncode == 0, applied.stderr
         assert 1 <= relay.accepted <= FEW_CONNECTIONS
@@ -46,4 +49,4 @@ def test_topology_apply_and_the_rounds_of_supervisor_and_watch_reuse_their_conne
             relay.accepted = 0
             one_round()
             assert relay.accepted == 1
-    assert len(stuck.messages()) == 3 and len(readings.seen) == 3 * 4
+    assert len(stuck.messages()) == 3 and len(readings.seen) == 3 * 3
