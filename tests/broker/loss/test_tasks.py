@@ -123,7 +123,9 @@ def jobs(
     print(hub.tail())
 
 
-with_and_without_tls = pytest.mark.parametrize("jobs", ["cluster", "tls_cluster"], indirect=True)
+with_and_without_tls = pytest.mark.parametrize(
+    "jobs", [pytest.param("cluster", marks=pytest.mark.long), "tls_cluster"], indirect=True
+)
 
 
 @with_and_without_tls

@@ -14,6 +14,7 @@ import pytest
 
 from router.core.directory.clients import Client, Format
 from tests.support.messages import Body, inner, message, position
+from tests.support.scale import Scale
 from tests.unit.deploy.monitoring.deployed import (
     ALERTMANAGER,
     PROMETHEUS,
@@ -134,11 +135,13 @@ def expect_pages(hub: SimulatedHub, folder: Path, *pages: dict[str, str]) -> Non
 
 
 @pytest.mark.parametrize(
-    "steps", [2 * HOUR, pytest.param(7 * DAY, marks=pytest.mark.long)], ids=("evening", "week")
+    "lasts_days", [False, pytest.param(True, marks=pytest.mark.long)], ids=("evening", "days")
 )
 def test_harmless_absences_bursts_and_invalid_messages_raise_no_page_and_no_flood_alert(
-    hub: SimulatedHub, tmp_path: Path, steps: int
+    hub: SimulatedHub, tmp_path: Path, lasts_days: bool, scale: Scale
 ) -> None:
+    """26 hours cross every daily boundary. A nightly run simulates a week."""
+    steps = scale(26 * HOUR, 7 * DAY) if lasts_days else 2 * HOUR
     for step in range(steps):
         play_habits(hub, step)
         hub.step()

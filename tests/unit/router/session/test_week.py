@@ -11,6 +11,7 @@ from router.core.limits.quota import Admission, InboxAccount, Quotas
 from router.core.protocol.traffic import Traffic
 from router.session.measuring import Measuring
 from tests.support import seeds
+from tests.support.scale import Scale
 from tests.unit.router.core.making import DAY_SECONDS, EasyPack, rules
 from tests.unit.router.session.simulated import Broker, Inbox, Tasks
 from tests.unit.router.session.stage import Stage
@@ -183,7 +184,8 @@ def test_an_hour_of_normal_traffic_with_an_outage_triggers_neither_quota_nor_bac
 
 @pytest.mark.long
 @SENDERS
-def test_a_week_of_normal_traffic_with_outages_triggers_neither_quota_nor_backpressure(
-    sender: Callable[[random.Random], Seconds], busiest_inbox: str
+def test_days_of_normal_traffic_with_outages_trigger_neither_quota_nor_backpressure(
+    sender: Callable[[random.Random], Seconds], busiest_inbox: str, scale: Scale
 ) -> None:
-    simulate(sender, busiest_inbox, 7 * DAY_SECONDS)
+    """26 hours cross every daily boundary. A nightly run simulates a week."""
+    simulate(sender, busiest_inbox, scale(26 * 3600, 7 * DAY_SECONDS))
