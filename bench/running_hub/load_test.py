@@ -27,7 +27,13 @@ from bench.resource_usage import busy_seconds, describe_machine
 from bench.running_hub.clients import in_pairs
 from bench.running_hub.discovery import claim_inboxes
 from bench.running_hub.timeline import Phase, Timeline
-from bench.running_hub.verdict import bound_of_miss, failures, highest_held_rate, verdict
+from bench.running_hub.verdict import (
+    bound_of_miss,
+    count_unserved,
+    failures,
+    highest_held_rate,
+    verdict,
+)
 from router.broker.connection import VHOST_REFUSED
 from router.core.directory.clients import Client
 from router.names import BENCH_TTL_MS, RETRY_QUEUES
@@ -321,11 +327,10 @@ class LoadTest:
 
     def _unserved_clients(self) -> int:
         """Count the clients of which nothing has arrived since the last probes were sent."""
-        served = len(self._timeline.senders_heard)
-        # A hub that serves some clients has the right to keep others out at the login's limit.
-        if self._is_interrupted or (served and self._is_at_connection_limit()):
+        if self._is_interrupted:
             return 0
-        return len(self._pairs) - served
+        vhosts = [recipient.vhosts[0] for _, recipient in self._pairs]
+        return count_unserved(vhosts, self._timeline.senders_heard, self._is_at_connection_limit())
 
     def _result(self, started: str, are_missing_lost: bool) -> LoadResult:
         ledger = self._load.ledger_so_far()

@@ -50,6 +50,17 @@ def highest_held_rate(steps: Sequence[Step]) -> float:
     return max((step.rate for step in steps if step.held), default=0.0)
 
 
+def count_unserved(vhosts: Sequence[str], served: set[int], is_at_connection_limit: bool) -> int:
+    """Count the routes that the hub failed to serve. `vhosts` has each route's receiving vhost.
+
+    `served` has the indices of the routes that worked. A hub may keep clients out at the login's
+    limit. But a dead vhost refuses them in the same words, so the limit excuses only the routes to
+    a vhost that works.
+    """
+    excused = {vhosts[index] for index in served} if is_at_connection_limit else set()
+    return sum(index not in served and vhost not in excused for index, vhost in enumerate(vhosts))
+
+
 def verdict(
     steps: Sequence[Step],
     ledger: LedgerResult,

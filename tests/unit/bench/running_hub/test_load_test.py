@@ -13,7 +13,7 @@ from bench.realistic_mix import MIX
 from bench.reports.load_test_result import Bound, Step
 from bench.running_hub.clients import CLIENTS_MAX, bench_client
 from bench.running_hub.timeline import Timeline
-from bench.running_hub.verdict import bound_of_miss, failures, verdict
+from bench.running_hub.verdict import bound_of_miss, count_unserved, failures, verdict
 from router.core.directory.clients import ID_PATTERN, Client, faults_of
 from router.core.message.envelope import ValidMessage, read_json, read_xml
 from router.patterns import fits
@@ -167,3 +167,10 @@ def test_the_verdict_names_the_bound_of_a_missed_step(
 def test_each_fault_fails_a_run_and_so_does_a_missing_message_unless_interrupted() -> None:
     assert all(failures(replace(CLEAN, **{name: 1}), 0, True) for name in FAULTS)
     assert failures(CLEAN, 1, False) and not failures(CLEAN, 1, True)
+
+
+def test_the_connection_limit_excuses_unserved_clients_only_on_a_vhost_that_works() -> None:
+    vhosts = ("works", "works", "dead")
+    assert count_unserved(vhosts, {0}, is_at_connection_limit=False) == 2
+    assert count_unserved(vhosts, {0}, is_at_connection_limit=True) == 1
+    assert count_unserved(vhosts, set(), is_at_connection_limit=True) == 3
