@@ -11,8 +11,6 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import asdict
 
-from router.core.protocol.overdue import DEFAULT_DEADLINES
-
 KEPT_SECONDS: Final = 86_400.0
 WHOLE_HUB_PARTIES: Final = 3
 """If so many parties behind a partner hub fail and none succeeds, the fault is the hub's."""
@@ -31,10 +29,10 @@ VALUES (:vhost, :reader, :recipient, :use_case, :has_expired, 1, :stamp, :now, 0
 ON CONFLICT DO UPDATE SET messages = messages + (last_key != :key), failed_at = :now,
     last_key = :key, last_stamp = :stamp
 """
-_URGENT_USE_CASES: Final = tuple(each.use_case for each in DEFAULT_DEADLINES)
+_NEW_CASES: Final = "('RC-EDA', 'RS-EDA')"
 _REFUTED_BY_CASE: Final = f"""
 vhost = :vhost AND reader = :reader
-AND (:is_acknowledged OR :use_case IN {_URGENT_USE_CASES} OR use_case NOT IN {_URGENT_USE_CASES})
+AND (:is_acknowledged OR :use_case IN {_NEW_CASES} OR use_case NOT IN {_NEW_CASES})
 """
 _BEFORE_CASE: Final = f"{_REFUTED_BY_CASE} AND last_stamp <= :stamp"
 _SPLIT_PAIR: Final = f"""

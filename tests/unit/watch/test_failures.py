@@ -23,7 +23,9 @@ def notice_empty_inbox(store: Store) -> None:
     [
         ("RS-DR", "RC-EDA", "RS-RR", False),
         ("RS-DR", "RS-EDA", "RS-DR", False),
-        ("RS-RR", "RS-EDA-MAJ", "RS-URL", False),
+        ("RS-DR", "RS-EDA-MAJ", "RS-RR", False),
+        ("RC-EDA", "RS-EDA", "RC-EDA", False),
+        ("RC-EDA", "EMSI", "RC-EDA", True),
         ("RS-EDA", "RS-SR", "RS-EDA", True),
         ("RS-EDA", "GEO-REQ", "RC-EDA", True),
         ("RS-EDA", "RS-URL", "RS-EDA", True),
