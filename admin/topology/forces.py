@@ -23,6 +23,8 @@ def unknown_force_warnings(content: Content, hub_id: str = DEFAULT_HUB_ID) -> It
             continue
         if client.may_be_health(hub_force):
             advice = f"Set its `force` if it is one of {choices}"
+            if client.force:
+                advice = f"Its `force` {client.force} is none of {choices}"
             yield f"warning: client {client.id} {consequence}. {advice}"
             continue
         for party in client.speaks_for:

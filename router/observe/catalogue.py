@@ -146,7 +146,7 @@ METRICS: Final = (
         "hubex_dead_letters_total",
         _C,
         ("vhost", "queue"),
-        "Messages that an inbox gave up: expired there, or rejected by its client",
+        "Messages that expired in an inbox, or that its client or an operator rejected",
     ),
     # Outputs.
     Metric(

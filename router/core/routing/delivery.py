@@ -177,7 +177,7 @@ class Delivery(Struct, eq=False):
     # Written by the pipeline, and by its relay to another vhost.
     decision: Decision = UNDECIDED
     is_harmless: bool = False
-    """Whether it is an exercise, or about positions. Such a message pages nobody."""
+    """Whether it is an exercise, or about positions. If it does not arrive, nobody is paged."""
     traffic: Traffic = Traffic.CASE
     party: str = ""
     """The sender behind a partner hub that the message counts against, or "" for its client.
