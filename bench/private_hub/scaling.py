@@ -17,7 +17,7 @@ from bench.private_hub.cpu_limit import cpu_limit
 from bench.private_hub.forwarders import RouterForwarder
 from bench.private_hub.rounds import Bench, Finished, Say
 from bench.reports.benchmark_result import MICRO, ROUTER, Options, Result, ResultSet, Round
-from bench.reports.charts import Axis, Line, chart
+from bench.reports.charts import Axis, Line, Point, chart
 from bench.reports.tables import markdown_table
 from deploy.local import LocalCluster
 
@@ -121,16 +121,22 @@ def scaling_table(found: ResultSet) -> Iterable[str]:
 
 
 def scaling_chart(found: ResultSet) -> str:
-    """Return an SVG of the rate by the number of routers."""
+    """Return an SVG of the median rate by the number of routers, with the range of the rounds."""
     lines = []
     for share, name in TRAFFIC.items():
         points = [(each.options.routers, _rate(each)) for each in _with_share(found, share)]
         lines.append(Line(name, points, has_dots=True))
+    bars: list[Point] = []
+    for result in found.results:
+        count = result.options.routers
+        rate = result.spread(ROUTER, lambda each: each.rate)
+        bars += [(count, rate.lowest), (count, rate.highest), (count, None)]
+    lines.append(Line("range of the rounds", bars))
     equal = _with_share(found, EQUAL)
     counts = [result.options.routers for result in equal]
     rate_per_router = _rate(equal[0]) / counts[0]
-    linear = [(count, count * rate_per_router) for count in counts]
-    lines.append(Line("linear", linear, is_reference=True))
+    proportional = [(count, count * rate_per_router) for count in counts]
+    lines.append(Line("proportional", proportional, is_reference=True))
     routers = Axis(
         f"routers, each limited to {equal[0].options.worker_cores:g} of a core",
         ticks={count: str(count) for count in counts},

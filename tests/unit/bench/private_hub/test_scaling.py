@@ -47,4 +47,5 @@ def test_the_scaling_table_compares_each_traffic_with_its_own_single_router() ->
 def test_the_scaling_chart_is_an_svg_file_that_names_its_lines_and_the_limit() -> None:
     svg = ElementTree.fromstring(scaling_chart(FOUND))
     texts = {text.text for text in svg.iter("{http://www.w3.org/2000/svg}text")}
-    assert texts >= {*TRAFFIC.values(), "linear", "routers, each limited to 0.1 of a core"}
+    assert texts >= {*TRAFFIC.values(), "proportional", "range of the rounds"}
+    assert "routers, each limited to 0.1 of a core" in texts
