@@ -6,6 +6,7 @@ not use it for code that waits for a thread or another process: its timeouts wou
 
 import asyncio
 import selectors
+import socket
 import time
 from collections.abc import Coroutine
 from typing import Any, TypeVar
@@ -39,6 +40,13 @@ class _SkippingSelector(selectors.DefaultSelector):
         return ready
 
 
+class _Loop(asyncio.SelectorEventLoop):
+    """Resolves addresses at once: asyncio would use a thread, for which the clock does not wait."""
+
+    async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
+        return socket.getaddrinfo(host, port, **options)
+
+
 def run_in_virtual_time(main: Coroutine[Any, Any, _T]) -> _T:
     """Like `asyncio.run`. Meanwhile `time.monotonic` and `time.sleep` use the virtual clock."""
     _clock.now = max(_clock.now, time.monotonic())
@@ -50,6 +58,6 @@ def run_in_virtual_time(main: Coroutine[Any, Any, _T]) -> _T:
             monotonic_ns=lambda: round(_clock.now * 1e9),
             sleep=_clock.sleep,
         ),
-        asyncio.Runner(loop_factory=lambda: asyncio.SelectorEventLoop(selector)) as runner,
+        asyncio.Runner(loop_factory=lambda: _Loop(selector)) as runner,
     ):
         return runner.run(main)
