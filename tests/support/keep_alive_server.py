@@ -1,6 +1,7 @@
 """An HTTP/1.1 server on loopback that counts its connections and its requests."""
 
 import socket
+import ssl
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
@@ -12,9 +13,11 @@ class KeepAliveServer(ThreadingHTTPServer):
     At `/hang-up` it closes the connection without an answer, and at `/cut` within the body.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, tls: ssl.SSLContext | None = None) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
-        self.url = f"http://127.0.0.1:{self.server_port}"
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_port}"
         self.connections: list[socket.socket] = []
         self.paths: list[str] = []
         Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
