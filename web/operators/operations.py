@@ -116,11 +116,12 @@ def _find_overdue(config: Config, query: Query) -> set[tuple[str, str]]:
 
 
 def _row(message: Traced, overdue: set[tuple[str, str]]) -> dict[str, Any]:
-    """Return a message with the `reason` for its badge and, if parked, the command to show it."""
-    reason = OVERDUE if (message.distribution_id, message.recipient) in overdue else ""
+    """Return a traced message, with a `reason` if it is overdue and a `command` if it is parked."""
+    is_overdue = (message.distribution_id, message.recipient) in overdue
+    reason = {"reason": OVERDUE} if is_overdue else {}
     which = f"show {message.distribution_id}" if message.distribution_id else "list"
     command = {"command": f"hubex parked {which}"} if message.outcome is State.PARKED else {}
-    return {**msgspec.to_builtins(message), "reason": reason, **command}
+    return {**msgspec.to_builtins(message), **reason, **command}
 
 
 ROUTES: Final = [
