@@ -89,8 +89,8 @@ class FailureTable:
     def end_before(self, case: DeliveredCase, *, is_acknowledged: bool) -> None:
         """End the failures that precede a case which its recipient has taken.
 
-        A room that rejects every new case may still swallow updates and links. So such a message
-        ends the failures of new cases only if it was acknowledged (docs/delivery.md#outages).
+        A room that rejects every new case may still take updates and requests. So these end the
+        failures of new cases only if the room acknowledges them (docs/delivery.md#outages).
         """
         any_failure = "SELECT 1 FROM failure WHERE vhost = ? AND reader = ? LIMIT 1"
         if not self._execute(any_failure, (case.vhost, case.reader)).fetchone():

@@ -142,9 +142,11 @@ def request(
 ) -> Response:
     """Send a request once, and return the answer. Blocks, and raises HttpError.
 
-    `timeout_seconds` applies to connecting to each address of the host, and to each read. `proxy`
-    is "http://host:port", or "" for none. `ca_file` is a PEM file of the certificate authorities to
-    trust, or "" for those of the system. `max_bytes` limits the answer's body.
+    `timeout_seconds` applies to connecting and to each read. If the host has several addresses,
+    each gets that time to connect, up to `ADDRESS_MAX_SECONDS`.
+
+    `proxy` is "http://host:port", or "" for none. `ca_file` is a PEM file of the certificate
+    authorities to trust, or "" for those of the system. `max_bytes` limits the answer's body.
     """
     with _typed_errors():
         target = urllib3.util.parse_url(url)
