@@ -2,11 +2,11 @@
 
 import asyncio
 from contextlib import suppress
-from typing import Any
 
 import pytest
 from yarl import URL
 
+from router.broker.connection import Link, ignore
 from router.directory.reader import DirectoryLink
 from tests.support.virtual_time import run_in_virtual_time
 
@@ -15,20 +15,22 @@ def test_the_directory_reader_stops_on_cancel_even_if_a_closing_connection_swall
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """This happens if the broker closes the connection while the worker is stopping."""
-    told: list[str] = []
+    is_closing = asyncio.Event()
 
-    async def lost(*_: Any) -> None:
-        with suppress(asyncio.CancelledError):
-            await asyncio.Event().wait()
+    async def close_and_swallow_a_cancel(_: Link) -> None:
+        if not is_closing.is_set():
+            is_closing.set()
+            with suppress(asyncio.CancelledError):
+                await asyncio.Event().wait()
 
     async def play() -> None:
-        monkeypatch.setattr(DirectoryLink, "_use", lost)
-        link = DirectoryLink(URL("amqp://127.0.0.1:1"), lambda: None, lambda _: None, told.append)
+        link = DirectoryLink(URL("amqp://127.0.0.1:1"), lambda: None, ignore, ignore)
         task = asyncio.create_task(link.run())
-        await asyncio.sleep(0.01)
+        await is_closing.wait()
         task.cancel()
         done, _ = await asyncio.wait([task], timeout=0.1)
         task.cancel()
         assert done == {task}
 
+    monkeypatch.setattr(Link, "close", close_and_swallow_a_cancel)
     run_in_virtual_time(play())
