@@ -298,6 +298,9 @@ def read_inboxes(channel, vhost, end):
             return channel.basic_reject(method.delivery_tag, requeue=False)
         channel.basic_ack(method.delivery_tag)
 
+    # Avant de fermer, pika annulerait les abonnements. Le broker retarderait alors de 10 s les
+    # messages en route, et les suivants les doubleraient.
+    channel.basic_cancel = lambda *_, **__: None
     channel.basic_qos(prefetch_count=100)
     channel.add_on_cancel_callback(lambda _: end("abonnement annulé par le broker"))
     for queue in QUEUES:

@@ -310,6 +310,29 @@ def test_an_example_client_refuses_bad_messages_but_keeps_its_cases_while_its_st
 
 
 @with_each_client
+def test_an_example_client_that_closes_its_connection_while_cases_arrive_keeps_their_order(
+    hub: Hub, kit: Kit
+) -> None:
+    """A `basic.cancel` would delay the cases in flight (docs/delivery.md#a-reader-that-fails)."""
+    storage = kit.folder / "boite" / "recus"
+    cases = [message(A, kit.id) for _ in range(80)]  # fewer than its prefetch
+    with kit.run() as program:
+        program.wait("reçu acquittement")
+        away = storage.rename(kit.folder / "away")
+        for body in cases:
+            put(hub, f"{kit.id}.message", encoded(body))
+            time.sleep(0.002)  # The pause spreads the cases over the client's closing.
+        assert hub.admin.confirm(SECONDS)
+        program.wait(f"reconnexion (lecture, {hub.vhost}) : stockage en panne")
+        away.rename(storage)
+
+        program.wait(f"reçu message {A}", len(cases))
+        identifiers = [body["distributionID"] for body in cases]
+        assert program.said("reçu message")[1:] == identifiers
+        wait_acknowledged(hub.party(A), identifiers)
+
+
+@with_each_client
 def test_an_example_client_keeps_consuming_during_a_broker_alarm_and_publishes_after_it(
     hub: Hub, kit: Kit
 ) -> None:

@@ -32,13 +32,17 @@ def store(message_id: str) -> None:
 
 
 def read(channel: Any, delivery: Any, properties: Any, _: bytes) -> None:
-    try:
-        # An OSError leaves the `with` below, which closes the connection.
-        store(properties.message_id)
-    except ValueError:
-        channel.basic_reject(delivery.delivery_tag, requeue=False)
-    else:
-        channel.basic_ack(delivery.delivery_tag)
+    while True:
+        try:
+            store(properties.message_id)
+        except OSError:
+            channel.connection.sleep(1)
+            continue
+        except ValueError:
+            channel.basic_reject(delivery.delivery_tag, requeue=False)
+        else:
+            channel.basic_ack(delivery.delivery_tag)
+        return
 
 
 number = 0
