@@ -309,7 +309,11 @@ def test_an_example_client_refuses_bad_messages_but_keeps_its_cases_while_its_st
         wait_acknowledged(sender, identifiers)
 
 
-@with_each_client
+@pytest.mark.parametrize(
+    ("install", "age"),
+    # The Python client relies on how pika closes a channel, which a new release may change.
+    [*OLDEST_LIBRARIES, pytest.param(python, "newest", marks=pytest.mark.long)],
+)
 def test_an_example_client_that_closes_its_connection_while_cases_arrive_keeps_their_order(
     hub: Hub, kit: Kit
 ) -> None:
