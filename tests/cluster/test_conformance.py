@@ -317,10 +317,10 @@ def test_the_documentation_lists_the_versions_and_settings_of_the_libraries_that
     }
     lines = (CHECKOUT / "docs" / page).read_text().splitlines()
     for name, (version, program) in tested.items():
-        rows = [line for line in lines if line.startswith(f"| {name} | {version} |")]
-        assert rows, f"the table lacks {name} {version}"
+        settings, advice, *_ = (line for line in lines if line.startswith(f"| {name} |"))
+        assert settings.startswith(f"| {name} | {version} |")
         source = (PROGRAMS / program).read_text()
-        for setting in re.findall("`(.+?)`", rows[0]):
+        for setting in re.findall("`(.+?)`", settings + advice):
             # An ellipsis stands for the caller's own arguments.
             pattern = re.escape(setting).replace("…", ".+")
             assert re.search(pattern, source, re.IGNORECASE), f"{program} lacks {setting}"
