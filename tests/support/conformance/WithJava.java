@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.rabbitmq.client.AMQP;
 import com.rabbitmq.client.Channel;
+import com.rabbitmq.client.Connection;
 import com.rabbitmq.client.ConnectionFactory;
 import com.rabbitmq.client.DefaultSaslConfig;
 import java.io.File;
@@ -13,6 +14,7 @@ import java.io.IOException;
 import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
@@ -37,9 +39,21 @@ public class WithJava {
         }
     }
 
+    /** The library's automatic recovery begins only after a first connection has succeeded. */
+    static Connection connect() throws Exception {
+        while (true) {
+            try {
+                return factory().newConnection();
+            } catch (IOException | TimeoutException failure) {
+                failure.printStackTrace();
+                Thread.sleep(1000);
+            }
+        }
+    }
+
     /** The library's automatic recovery opens the connection, the channel and the consumer again. */
     static void plain() throws Exception {
-        Channel channel = factory().newConnection().createChannel();
+        Channel channel = connect().createChannel();
         channel.confirmSelect();
         channel.basicQos(100);
         channel.basicConsume(getenv("INBOX"), false, (tag, delivery) -> {
