@@ -1,5 +1,7 @@
-"""The monitor's list of inboxes, and its comparison of clocks."""
+"""The monitor's list of inboxes, its comparison of clocks, and its use by several threads."""
 
+import subprocess
+import sys
 import time
 from typing import Any
 
@@ -58,3 +60,31 @@ def test_clock_skew_with_the_broker_is_reported_only_beyond_tolerance_and_reques
         patch.setattr(time, "monotonic", iter((0, request_seconds)).__next__)
         found = Monitor(Api(0)).clock_ahead_seconds()
     assert found == said
+
+
+TWO_THREADS = """
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from router.broker.monitor import Monitor, Named
+
+class Api:
+    def get(self, *path, **query):
+        return [{"queue": {"name": "q"}, "consumer_tag": "t", "active": True}]
+
+def switch_threads(frame, event, argument):
+    # msgspec is halfway through the fields of Consumer when it reads those of Named.
+    if frame.f_code.co_name == "get_class_annotations" and frame.f_locals["obj"] is Named:
+        sys.setprofile(None)
+        print(len(ThreadPoolExecutor().submit(Monitor(Api()).consumers, "second").result()))
+
+sys.setprofile(switch_threads)
+print(len(Monitor(Api()).consumers("first")))
+"""
+
+
+def test_a_process_survives_when_two_threads_list_consumers_for_the_first_time() -> None:
+    """A worker with two vhosts does so at its start. With msgspec 0.22, it could die of SIGSEGV."""
+    ended = subprocess.run(
+        [sys.executable, "-c", TWO_THREADS], capture_output=True, text=True, timeout=60
+    )
+    assert (ended.returncode, ended.stdout.split()) == (0, ["1", "1"]), ended.stderr
