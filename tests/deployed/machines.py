@@ -17,7 +17,7 @@ import yaml
 
 from deploy.local.broker_command import cache, pinned_folder
 from tests.deployed.box import RIG, ROOT
-from tests.deployed.documents import commands
+from tests.deployed.documents import LAST_RELEASE_COMMIT, commands
 
 CACHE: Final = cache() / "machines"
 NAMES: Final = ("mq1", "mq2", "mq3")
@@ -135,7 +135,9 @@ def fresh_machines(folder: Path) -> Iterator[Machines]:
     """
     rabbitmq_4_2 = pinned_folder() / "lib" / "rabbitmq"
     subprocess.run(
-        [RIG / "machine-root.sh", cache(), rabbitmq_4_2], check=True, stdin=subprocess.DEVNULL
+        [RIG / "machine-root.sh", cache(), rabbitmq_4_2, LAST_RELEASE_COMMIT],
+        check=True,
+        stdin=subprocess.DEVNULL,
     )
     with subprocess.Popen(
         [RIG / "machines.sh", CACHE, folder], stdin=subprocess.PIPE, stdout=subprocess.PIPE

@@ -1,5 +1,5 @@
 #!/bin/bash
-# machine-root.sh CACHE RABBITMQ_4_2: makes CACHE/machines, which has what the test machines need without a network.
+# machine-root.sh CACHE RABBITMQ_4_2 LAST_RELEASE: makes CACHE/machines, with all that the test machines need offline.
 #
 #   root      Debian 13 with systemd, SSH and no broker. It holds a mirror of the packages that the playbook installs.
 #   source    a signed package source with RabbitMQ 4.2 and 4.3, in the place of that of RabbitMQ's makers
@@ -7,10 +7,12 @@
 #   wheels    what the guide's own commands install on the operator's machine
 #
 # RABBITMQ_4_2 is the folder of that release as its makers build it, with `plugins` and `escript`.
+# LAST_RELEASE is the commit from which the tests upgrade. It may lock other versions than the checkout does.
 set -euo pipefail
 checkout=$(realpath "$(dirname "$0")/../../..")
 cache=$1/machines
 rabbitmq_4_2=$2
+last_release=$3
 mkdir -p "$cache"
 cd "$cache"
 
@@ -105,10 +107,12 @@ for step in base tools source root; do
     touch $step.done
 done
 
-locks=("$checkout"/requirements/{ansible,build,hub,otel}.lock)
+git -C "$checkout" show "$last_release":requirements/{hub,otel}.lock >last-release.lock
+locks=("$checkout"/requirements/{ansible,build,hub,otel}.lock last-release.lock)
 cat "${locks[@]}" | cmp -s - locks.done && exit
 download=(python3 -m pip download --quiet --no-deps --require-hashes --only-binary :all:)
 "${download[@]}" -r "${locks[0]}" -r "${locks[1]}" --dest wheels
-"${download[@]}" -r "${locks[2]}" -r "${locks[3]}" --python-version "$(inside root 'python3 -V' | cut -d' ' -f2)" \
-    --dest root/srv/wheels
+for_machines=(--python-version "$(inside root 'python3 -V' | cut -d' ' -f2)" --dest root/srv/wheels)
+"${download[@]}" -r "${locks[2]}" -r "${locks[3]}" "${for_machines[@]}"
+"${download[@]}" -r last-release.lock "${for_machines[@]}"
 cat "${locks[@]}" >locks.done
