@@ -6,10 +6,18 @@
   changed_when: false
 
 - when: broker.stdout | trim != 'current' or not found.has_version
+  vars:
+    # An empty node joins the oldest node that answers, as soon as one peer does. Three empty nodes that start together may
+    # hear different peers, and found two clusters. Two cannot disagree, so the third waits for them.
+    joins_later: "{{ found.data == [] and inventory_hostname == machines | last }}"
   block:
     - name: Start a node that does not run
       ansible.builtin.script: start-node.sh {{ hubex_rabbitmq | quote }} {{ hubex_patience_seconds }}
-      when: broker.stdout | trim == 'stopped'
+      when: broker.stdout | trim == 'stopped' and not joins_later
+
+    - name: Start an empty third node, now that the others are a cluster
+      ansible.builtin.script: start-node.sh {{ hubex_rabbitmq | quote }} {{ hubex_patience_seconds }}
+      when: broker.stdout | trim == 'stopped' and joins_later
 
     - name: Restart a node when the others can spare it
       ansible.builtin.script: start-node.sh {{ hubex_rabbitmq | quote }} {{ hubex_patience_seconds }}

@@ -37,9 +37,12 @@ wait(Own, Peers, SeenBefore, Said) ->
     Seen = seen(SeenBefore),
     Unknown = [Peer || Peer <- Peers, not lists:member(waiting_name(Peer), Seen)],
     Counting = [Peer || Peer <- Running, counts(Peer, Own)],
+    % Three empty nodes that start together may hear different peers first, and found two clusters. Two cannot disagree.
+    IsLast = Own > lists:max(Peers),
     Why = if
         Counting =/= [] -> forget(hd(Counting), Own);
         Running =/= [] -> finish("it joins the cluster as a new node");
+        Unknown =:= [], IsLast -> "so are all others: it waits until they have formed a new cluster";
         Unknown =:= [] -> finish("so are all others: they form a new cluster");
         true -> io_lib:format("it waits until ~w run, or are empty too", [Unknown])
     end,
