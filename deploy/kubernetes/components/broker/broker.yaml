@@ -76,6 +76,9 @@ spec:
             - *node
             - *long
             - {name: MEMORY_LIMIT_BYTES, valueFrom: {resourceFieldRef: {resource: limits.memory}}} # containers.conf
+            # Before it exits, Erlang flushes its sockets. A socket to a pod whose machine has died would hold the stopped
+            # node until TCP gives up, after 15 minutes. This flag limits the flush, in milliseconds.
+            - {name: ERL_FLAGS, value: +zhft 10000}
           ports:
             - {name: amqps, containerPort: 5671}
             - {name: management, containerPort: 15671}
