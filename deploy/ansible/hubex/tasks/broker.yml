@@ -8,7 +8,7 @@
 - when: broker.stdout | trim != 'current' or not found.has_version
   vars:
     # An empty node joins the oldest node that answers, as soon as one peer does. Three empty nodes that start together may
-    # hear different peers, and found two clusters. Two cannot disagree, so the third waits for them.
+    # hear different peers, and found two clusters. So the third waits for the other two.
     joins_later: "{{ found.data == [] and inventory_hostname == machines | last }}"
   block:
     - name: Start a node that does not run

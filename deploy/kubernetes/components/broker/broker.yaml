@@ -5,7 +5,7 @@ metadata:
 spec:
   replicas: 3 # so that a majority is left when one is away
   serviceName: broker-nodes
-  # A cluster is formed by nodes that start at about the same time. Updates go one by one all the same.
+  # Empty pods must see each other before they form a cluster (join.escript). Updates go one by one all the same.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: broker}

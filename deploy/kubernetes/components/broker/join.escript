@@ -10,6 +10,7 @@
 -mode(compile).
 
 -define(ROUND_MS, 2000).
+-define(FOUNDING_SECONDS, 300).
 
 main([NodesFile, DataFolder]) ->
     Name = os:getenv("RABBITMQ_NODENAME"),
@@ -37,18 +38,33 @@ wait(Own, Peers, SeenBefore, Said) ->
     Seen = seen(SeenBefore),
     Unknown = [Peer || Peer <- Peers, not lists:member(waiting_name(Peer), Seen)],
     Counting = [Peer || Peer <- Running, counts(Peer, Own)],
-    % Three empty nodes that start together may hear different peers first, and found two clusters. Two cannot disagree.
-    IsLast = Own > lists:max(Peers),
     Why = if
         Counting =/= [] -> forget(hd(Counting), Own);
         Running =/= [] -> finish("it joins the cluster as a new node");
-        Unknown =:= [], IsLast -> "so are all others: it waits until they have formed a new cluster";
-        Unknown =:= [] -> finish("so are all others: they form a new cluster");
+        Unknown =:= [] -> form_cluster(Own, Peers);
         true -> io_lib:format("it waits until ~w run, or are empty too", [Unknown])
     end,
     Why =:= Said orelse say(Why),
     timer:sleep(?ROUND_MS),
     wait(Own, Peers, Seen, Why).
+
+%% Three empty nodes that start together may hear different peers first, and found two clusters. So the first two found the
+%% cluster, and the third joins it.
+form_cluster(Own, Peers) ->
+    Founders = lists:sublist(lists:sort([Own | Peers]), 2),
+    lists:member(Own, Founders) andalso finish("so are all others: it founds a new cluster"),
+    say(io_lib:format("so are all others: it waits until ~w have founded a new cluster", [Founders])),
+    await_running(Founders, erlang:monotonic_time(second) + ?FOUNDING_SECONDS),
+    finish("it starts as a new node").
+
+%% The wait has an end, because a founder needs this node as its peer if the other founder's pod has restarted meanwhile.
+await_running(Nodes, DeadlineSeconds) ->
+    case lists:all(fun is_running/1, Nodes) orelse erlang:monotonic_time(second) > DeadlineSeconds of
+        true -> ok;
+        false ->
+            timer:sleep(?ROUND_MS),
+            await_running(Nodes, DeadlineSeconds)
+    end.
 
 seen(Nodes) ->
     receive {nodeup, Node, _} -> seen(lists:usort([Node | Nodes])) after 0 -> Nodes end.
