@@ -78,10 +78,12 @@ kubernetes)
         *) kubectl rollout restart "deployment/$(_name "$1")" ;;
         esac
     }
+    # A pod that has not started has no log. Its error is printed, and must not hide the logs of the other runs.
+    _job_logs() { kubectl logs --selector "app.kubernetes.io/name=$1" "${@:2}" --ignore-errors --timestamps --tail 20 | sort; }
     logs() {
         case $1 in
-        lists) kubectl logs --selector app.kubernetes.io/name=revocation-lists --timestamps --tail 20 | sort ;;
-        backup) kubectl logs --selector app.kubernetes.io/name=backup --container hubex --timestamps --tail 20 | sort ;;
+        lists) _job_logs revocation-lists ;;
+        backup) _job_logs backup --container hubex ;;
         *) _pods "$1" | xargs -I POD kubectl logs POD -c "$(_container "$1")" --tail 100000 ;;
         esac
     }

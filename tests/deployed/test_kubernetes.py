@@ -233,6 +233,17 @@ def test_the_revocation_list_cron_job_makes_the_broker_refuse_a_revoked_certific
     eventually("the broker refuses it", lambda: "revoked" in site.run(login))
 
 
+def test_the_logs_of_a_cron_job_show_earlier_runs_beside_a_run_that_has_not_started(
+    site: Site,
+) -> None:
+    """The test before this one has made the earlier run."""
+    site.run("""kubectl create job held --from cronjob/revocation-lists --dry-run=client -o yaml |
+        sed 's/image: .*/&-absent/' | kubectl create --filename -""")
+    eventually("the held run is named", lambda: "is waiting to start" in site.run("logs lists"))
+    assert ": new, until" in site.run("logs lists")
+    site.run("kubectl delete job held --cascade=foreground")
+
+
 def test_health_is_down_while_the_routers_are_stopped_and_traffic_resumes_after_their_restart(
     site: Site,
 ) -> None:
