@@ -7,20 +7,21 @@
 
 - when: broker.stdout | trim != 'current' or not found.has_version
   vars:
+    start_node: start-node.sh {{ hubex_rabbitmq | quote }} {{ hubex_patience_seconds }}
     # An empty node joins the oldest node that answers, as soon as one peer does. Three empty nodes that start together may
-    # hear different peers, and found two clusters. So the third waits for the other two.
+    # hear different peers, and form two clusters. So the third waits for the other two.
     joins_later: "{{ found.data == [] and inventory_hostname == machines | last }}"
   block:
     - name: Start a node that does not run
-      ansible.builtin.script: start-node.sh {{ hubex_rabbitmq | quote }} {{ hubex_patience_seconds }}
+      ansible.builtin.script: "{{ start_node }}"
       when: broker.stdout | trim == 'stopped' and not joins_later
 
     - name: Start an empty third node, now that the others are a cluster
-      ansible.builtin.script: start-node.sh {{ hubex_rabbitmq | quote }} {{ hubex_patience_seconds }}
+      ansible.builtin.script: "{{ start_node }}"
       when: broker.stdout | trim == 'stopped' and joins_later
 
     - name: Restart a node when the others can spare it
-      ansible.builtin.script: start-node.sh {{ hubex_rabbitmq | quote }} {{ hubex_patience_seconds }}
+      ansible.builtin.script: "{{ start_node }}"
       when: broker.stdout | trim != 'stopped'
       throttle: 1
       register: drained
