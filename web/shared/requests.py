@@ -119,7 +119,7 @@ async def body_of(request: Request, shape: type[_T]) -> _T:
     """Decode the request's JSON body. Raises ApiError (400)."""
     try:
         return msgspec.json.decode(await request.body() or b"{}", type=shape)
-    except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+    except (msgspec.MsgspecError, RecursionError) as error:
         raise ApiError(
             400, f"La demande est mal formée : {error}", f"The request is malformed: {error}"
         ) from None

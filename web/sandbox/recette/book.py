@@ -212,7 +212,7 @@ def read_book(
     """
     try:
         categories = msgspec.json.decode(strip_bom(text), type=_Raw)
-    except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+    except (msgspec.MsgspecError, RecursionError) as error:
         return None, [Finding(name, f"this is no book in the public format: {error}")]
     raws = [
         (category.category_label, case) for category in categories for case in category.test_cases
@@ -336,7 +336,7 @@ def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
     """
     try:
         categories = msgspec.json.decode(strip_bom(text), type=_Raw)
-    except (msgspec.MsgspecError, UnicodeError, RecursionError):
+    except (msgspec.MsgspecError, RecursionError):
         return {}
     cases = [case for category in categories for case in category.test_cases]
     named = {str(step.get("file")) for case in cases for step in case.steps}

@@ -74,12 +74,21 @@ def test_errors_in_an_acceptance_book_are_listed_by_test_case_and_step(
 
 
 @pytest.mark.parametrize(
-    "text", ["", "{}", "[]", "[1]", '[{"categoryLabel": "a", "testCases": [{}]}]', "[" * 9999]
+    "content",
+    [
+        b"",
+        b"{}",
+        b"[]",
+        b"[1]",
+        b'[{"categoryLabel": "a", "testCases": [{}]}]',
+        pytest.param(b"[" * 9999, id="deeply nested"),
+        pytest.param('[{"categoryLabel": "é", "testCases": []}]'.encode("latin-1"), id="Latin-1"),
+    ],
 )
 def test_importing_a_file_that_is_not_an_acceptance_book_gives_one_error(
-    tmp_path: Path, text: str
+    tmp_path: Path, content: bytes
 ) -> None:
-    (tmp_path / "book.json").write_text(text)
+    (tmp_path / "book.json").write_bytes(content)
     code, said = imported(tmp_path / "book.json")
     assert code == 1 and said.endswith("1 error, 0 warnings\n")
 
