@@ -19,7 +19,7 @@ from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from deploy.local.broker_command import find_broker
 from router.core.directory.clients import Client
 from tests.support import needs, seeds, selection
-from tests.support.hub import CLIENTS, Hub
+from tests.support.hub import Hub
 from tests.support.needs import RABBITMQ, RABBITMQ_4_2, need
 from tests.support.scale import Scale
 from tests.support.selection import Tier
@@ -161,7 +161,7 @@ def make_hub(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Callabl
     made: list[Hub] = []
 
     def make(
-        clients: int | Sequence[Client] = CLIENTS, on: LocalCluster | None = None, **options: Any
+        clients: int | Sequence[Client], on: LocalCluster | None = None, **options: Any
     ) -> Hub:
         chosen = make_clients(clients) if isinstance(clients, int) else clients
         options.setdefault("vhost", f"test-{time.monotonic_ns()}")
