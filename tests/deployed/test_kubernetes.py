@@ -63,15 +63,15 @@ def test_the_broker_on_kubernetes_has_the_right_memory_watermark_and_the_shovel_
     assert {"rabbitmq_shovel", "rabbitmq_shovel_management"} <= set(status["active_plugins"])
 
 
-def test_the_third_broker_pod_starts_only_after_the_first_two_have_founded_the_cluster(
+def test_the_third_broker_pod_starts_only_after_the_first_two_have_formed_the_cluster(
     site: Site,
 ) -> None:
     def logged_at(pod: str, words: str) -> str:
         return site.run(f"kubectl logs {pod} --timestamps | grep '{words}'").split()[0]
 
     third_started_at = logged_at("broker-2", "Starting RabbitMQ")
-    for founder in ("broker-0", "broker-1"):
-        assert logged_at(founder, "Server startup complete") < third_started_at
+    for pod in ("broker-0", "broker-1"):
+        assert logged_at(pod, "Server startup complete") < third_started_at
 
 
 def test_audit_entries_name_the_operator_and_appear_in_the_pod_log(site: Site) -> None:

@@ -10,7 +10,7 @@
 -mode(compile).
 
 -define(ROUND_MS, 2000).
--define(FOUNDING_SECONDS, 300).
+-define(FORMATION_SECONDS, 300).
 
 main([NodesFile, DataFolder]) ->
     Name = os:getenv("RABBITMQ_NODENAME"),
@@ -48,16 +48,16 @@ wait(Own, Peers, SeenBefore, Said) ->
     timer:sleep(?ROUND_MS),
     wait(Own, Peers, Seen, Why).
 
-%% Three empty nodes that start together may hear different peers first, and found two clusters. So the first two found the
+%% Three empty nodes that start together may hear different peers first, and form two clusters. So the first two form the
 %% cluster, and the third joins it.
 form_cluster(Own, Peers) ->
-    Founders = lists:sublist(lists:sort([Own | Peers]), 2),
-    lists:member(Own, Founders) andalso finish("so are all others: it founds a new cluster"),
-    say(io_lib:format("so are all others: it waits until ~w have founded a new cluster", [Founders])),
-    await_running(Founders, erlang:monotonic_time(second) + ?FOUNDING_SECONDS),
+    FirstTwo = lists:sublist(lists:sort([Own | Peers]), 2),
+    lists:member(Own, FirstTwo) andalso finish("so are all others: it forms a new cluster"),
+    say(io_lib:format("so are all others: it waits until ~w have formed a new cluster", [FirstTwo])),
+    await_running(FirstTwo, erlang:monotonic_time(second) + ?FORMATION_SECONDS),
     finish("it starts as a new node").
 
-%% The wait has an end, because a founder needs this node as its peer if the other founder's pod has restarted meanwhile.
+%% The wait has an end, because one of the first two needs this node as its peer if the other's pod has restarted meanwhile.
 await_running(Nodes, DeadlineSeconds) ->
     case lists:all(fun is_running/1, Nodes) orelse erlang:monotonic_time(second) > DeadlineSeconds of
         true -> ok;
