@@ -35,7 +35,9 @@ class CrashMarkers:
     is private to this object.
 
     A slot holds a body's checksum, its length and its count of crashes. There is no lock: a race
-    between workers can lose a marker, which costs one more crash.
+    between workers can lose a marker, which costs one more crash. Collisions are resolved by linear
+    probing. If a slot that the probing has passed becomes free, the message's count starts again
+    in that slot, which costs at most `POISON_CRASHES` more crashes.
     """
 
     def __init__(self, memory: memoryview | None = None) -> None:
@@ -54,8 +56,7 @@ class CrashMarkers:
     def mark(self, seed: int, body: bytes) -> int:
         """Set the crash marker for a message, and return how many workers have died on it before.
 
-        The result is at most `POISON_CRASHES`; at that count the marker stays for good. If another
-        message occupies the slot, set no marker and return 0.
+        The result is at most `POISON_CRASHES`; at that count the marker stays for good.
         """
         if self._marked is not None:
             self.survived()  # a nested decision replaces the marker of the outer one
@@ -66,11 +67,25 @@ class CrashMarkers:
         # The XOR leaves only the count of crashes, unless the slot belongs to another message.
         crashes = stored ^ key
         if crashes > _CRASHES_MASK:
-            return 0
+            slot, crashes = self._resolve_collision(slot, key)
         if crashes < POISON_CRASHES:
-            self._slots[slot] = stored + 1
+            self._slots[slot] = key + crashes + 1
             self._marked = slot
         return crashes
+
+    def _resolve_collision(self, taken_slot: int, key: int) -> tuple[int, int]:
+        """Return the next slot that is free or has this key, and the count of crashes in it.
+
+        Every message must get a marker. Without one, a poison message would crash workers for as
+        long as the broker redelivers it. So in a full table, the message takes over `taken_slot`.
+        """
+        for distance in range(1, SLOTS):
+            slot = (taken_slot + distance) % SLOTS
+            stored = self._slots[slot] or key
+            crashes = stored ^ key
+            if crashes <= _CRASHES_MASK:
+                return slot, crashes
+        return taken_slot, 0
 
     def survived(self) -> None:
         """Clear the crash marker that `mark` has just set, and its count of earlier crashes."""

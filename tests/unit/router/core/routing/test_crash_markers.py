@@ -1,6 +1,6 @@
 """Tests that a crash marker remains only if a worker dies between `mark` and `survived`."""
 
-from itertools import count
+from itertools import count, islice
 from zlib import crc32
 
 import pytest
@@ -24,6 +24,13 @@ def survive(memory: memoryview, body: bytes) -> int:
     crashes = marks.mark(SEED, body)
     marks.survived()
     return crashes
+
+
+def bodies_in_slot(slot: int, amount: int) -> list[bytes]:
+    """Return different bodies whose checksums all select this slot."""
+    candidates = (b"%07d" % number for number in count())
+    colliding = (body for body in candidates if crc32(body, SEED) % SLOTS == slot)
+    return list(islice(colliding, amount))
 
 
 @pytest.mark.parametrize("body", (b"", b"poison"))
@@ -58,12 +65,35 @@ def test_crashes_on_the_same_body_are_counted_separately_per_queue_and_vhost(
 def test_a_message_with_the_same_hash_slot_as_a_poison_message_leaves_its_crash_count_alone(
     memory: memoryview,
 ) -> None:
-    slot = crc32(b"poison", SEED) % SLOTS
-    other = next(
-        body
-        for body in (b"%06d" % number for number in count())
-        if crc32(body, SEED) % SLOTS == slot
-    )
-    crash(memory, b"poison")
-    assert [survive(memory, other) for _ in range(3)] == [0, 0, 0]
-    assert crash(memory, b"poison") == 1
+    poison, innocent = bodies_in_slot(0, 2)
+    crash(memory, poison)
+    assert [survive(memory, innocent) for _ in range(3)] == [0, 0, 0]
+    assert crash(memory, poison) == 1
+
+
+@pytest.mark.parametrize("slot", (0, SLOTS - 1))
+def test_poison_messages_with_the_same_hash_slot_are_each_remembered_after_two_crashes(
+    memory: memoryview, slot: int
+) -> None:
+    poisons = bodies_in_slot(slot, 3)
+    for poison in poisons:
+        assert [crash(memory, poison) for _ in range(3)] == [0, 1, 2]
+    assert [survive(memory, poison) for poison in poisons] == [2, 2, 2]
+    assert not CrashMarkers(memory).has_seen_a_kill
+
+
+def test_a_poison_message_is_found_again_after_the_marker_that_displaced_it_is_cleared(
+    memory: memoryview,
+) -> None:
+    innocent, poison = bodies_in_slot(0, 2)
+    crash(memory, innocent)
+    crash(memory, poison)
+    survive(memory, innocent)
+    assert [crash(memory, poison) for _ in range(3)][-1] == 2
+
+
+def test_a_poison_message_is_remembered_although_all_slots_hold_old_markers(
+    memory: memoryview,
+) -> None:
+    memory[: 8 * SLOTS] = b"\x01" * 8 * SLOTS
+    assert [crash(memory, b"poison") for _ in range(3)] == [0, 1, 2]
