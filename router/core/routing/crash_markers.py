@@ -37,7 +37,7 @@ class CrashMarkers:
     A slot holds a body's checksum, its length and its count of crashes. There is no lock: a race
     between workers can lose a marker, which costs one more crash. Collisions are resolved by linear
     probing. If a slot that the probing has passed becomes free, the message's count starts again
-    in that slot, which costs at most `POISON_CRASHES` more crashes.
+    in that slot, which costs at most `POISON_CRASHES` more crashes, and its old marker stays.
     """
 
     def __init__(self, memory: memoryview | None = None) -> None:
@@ -77,7 +77,7 @@ class CrashMarkers:
         """Return the next slot that is free or has this key, and the count of crashes in it.
 
         Every message must get a marker. Without one, a poison message would crash workers for as
-        long as the broker redelivers it. So in a full table, the message takes over `taken_slot`.
+        long as the broker redelivers it. So a full table is emptied, and all counts start again.
         """
         for distance in range(1, SLOTS):
             slot = (taken_slot + distance) % SLOTS
@@ -85,6 +85,8 @@ class CrashMarkers:
             crashes = stored ^ key
             if crashes <= _CRASHES_MASK:
                 return slot, crashes
+        for slot in range(SLOTS):
+            self._slots[slot] = 0
         return taken_slot, 0
 
     def survived(self) -> None:

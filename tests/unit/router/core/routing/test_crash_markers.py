@@ -96,4 +96,8 @@ def test_a_poison_message_is_remembered_although_all_slots_hold_old_markers(
     memory: memoryview,
 ) -> None:
     memory[: 8 * SLOTS] = b"\x01" * 8 * SLOTS
-    assert [crash(memory, b"poison") for _ in range(3)] == [0, 1, 2]
+    CrashMarkers(memory).note_kill()
+    for earlier_crashes in range(3):
+        survive(memory, b"innocent, and redelivered first")
+        assert crash(memory, b"poison") == earlier_crashes
+    assert CrashMarkers(memory).has_seen_a_kill
