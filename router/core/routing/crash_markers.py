@@ -35,9 +35,11 @@ class CrashMarkers:
     is private to this object.
 
     A slot holds a body's checksum, its length and its count of crashes. There is no lock: a race
-    between workers can lose a marker, which costs one more crash. Collisions are resolved by linear
-    probing. If a slot that the probing has passed becomes free, the message's count starts again
-    in that slot, which costs at most `POISON_CRASHES` more crashes, and its old marker stays.
+    between workers can lose a marker, which costs one more crash.
+
+    A message whose slot is taken uses the next free one (linear probing). If an earlier slot later
+    becomes free, the message moves there and leaves its old marker behind. Its count then starts
+    again, which costs at most `POISON_CRASHES` more crashes.
     """
 
     def __init__(self, memory: memoryview | None = None) -> None:
