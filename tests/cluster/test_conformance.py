@@ -6,7 +6,8 @@ acknowledges them. It prints `confirmed N`, `read N`, or `error` with the librar
 
 Its handler follows docs/protocol.md#when-your-handler-fails, and prints `failed ID` for each
 failure. It can never process a message whose `message_id` begins with `bad-`, and its storage is
-down for the first two attempts at the message `outage`.
+down for the first two attempts at the message `outage`. The storage of the Java programs is also
+down while the file `$OUTAGE_FILE` exists.
 """
 
 import json
@@ -79,6 +80,8 @@ def commands(tmp_path_factory: pytest.TempPathFactory) -> Commands:
     return {
         "spring": [*java, "spring"],
         "spring3": [*java_with_spring_3, "spring"],
+        "listener": [*java, "listener"],
+        "listener3": [*java_with_spring_3, "listener"],
         "burst": [*java, "burst"],
         "java": [*java, "plain"],
         "amqplib": ["env", f"NODE_PATH={modules}", "node", str(PROGRAMS / "with_amqplib.js")],
@@ -92,7 +95,7 @@ def commands(tmp_path_factory: pytest.TempPathFactory) -> Commands:
 @pytest.fixture(scope="module")
 def hub(three: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     three.up()
-    names = (*LIBRARIES, "burst", "paused", "looping", "sender")
+    names = (*LIBRARIES, "listener", "listener3", "burst", "paused", "looping", "sender")
     clients = [Client(client_id(name)) for name in names]
     made = Hub(three, tmp_path_factory.mktemp("hub"), clients, vhost="conformance")
     with made, removed_afterwards(made):
@@ -104,10 +107,16 @@ def hub(three: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterat
 
 
 class Program:
-    """The output of a running program."""
+    """A running program and its output."""
 
-    def __init__(self, output: Path) -> None:
+    def __init__(self, output: Path, process: subprocess.Popen[bytes]) -> None:
         self._output = output
+        self._process = process
+
+    def terminate(self) -> None:
+        """Send SIGTERM, and wait until the program has ended."""
+        self._process.terminate()
+        wait_until(f"{self._output.stem} has ended", lambda: self._process.poll() is not None)
 
     def said(self, word: str) -> list[str]:
         """Return the rest of each whole line that begins with this word."""
@@ -156,6 +165,7 @@ def running(hub: Hub, folder: Path, name: str, command: list[str]) -> Iterator[P
         "KEY": party.key("message"),
         "INBOX": party.inbox("message"),
         "BODY": json.dumps(body),
+        "OUTAGE_FILE": str(folder / "outage"),
     }
     output = folder / f"{name}.txt"
     with (
@@ -163,7 +173,7 @@ def running(hub: Hub, folder: Path, name: str, command: list[str]) -> Iterator[P
         subprocess.Popen(command, env=os.environ | settings, stdout=file) as process,
     ):
         try:
-            yield Program(output)
+            yield Program(output, process)
         finally:
             process.kill()
 
@@ -267,6 +277,28 @@ def test_aio_pika_that_requeues_bad_positions_with_process_never_gets_a_later_ca
         wait_until("the hub has delivered the case", lambda: case in hub.log.read_text())
         program.wait_for_failures(len(program.said("failed")) + 10 * PREFETCH)
         assert "later" not in program.said("read")
+
+
+@pytest.mark.parametrize("name", ("listener", "listener3"))
+def test_spring_amqp_that_is_restarted_during_an_outage_ends_on_sigterm_and_keeps_its_cases(
+    hub: Hub, commands: Commands, tmp_path: Path, name: str
+) -> None:
+    outage_file = tmp_path / "outage"
+    outage_file.touch()
+    cases: list[str] = []
+    with closing(hub.another_party(client_id("sender"))) as sender:
+        for restart in range(3):
+            with running(hub, tmp_path, name, commands[name]) as program:
+                for number in range(10):
+                    cases.append(f"case-{restart}-{number}")
+                    send_case(sender, client_id(name), cases[-1])
+                program.wait_for_failures(1)
+                program.terminate()
+                assert set(program.said("failed")) == {cases[0]}
+    outage_file.unlink()
+    with running(hub, tmp_path, name, commands[name]) as program:
+        program.wait_until_read(cases[-1])
+        assert program.said("read") == cases
 
 
 def test_spring_amqp_stays_connected_while_the_broker_withholds_confirms_for_45_seconds(

@@ -1,14 +1,18 @@
 """Installs and runs the kit's three clients."""
 
+import json
+import re
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
 from tests.support.hub import Hub
+from tests.support.messages import inner
 from tests.support.needs import in_node, installed
+from tests.support.party import Party
 from tests.support.waiting import wait_until
 from web.sandbox.specs.clients import OLDEST
 
@@ -64,6 +68,25 @@ def written(hub: Hub, client_id: str, *options: str) -> Path:
     done = hub.hubex("clients", "add", client_id, *options, *where)
     assert done.returncode == 0 and "LISEZMOI.md" in done.stdout, done.stderr
     return target
+
+
+def replace_once(source: Path, pattern: str, new: str) -> None:
+    """Change the first match of a regular expression in a client's source."""
+    text, count = re.subn(pattern, new, source.read_text(), count=1)
+    assert count == 1, f"{source.name} lacks {pattern}"
+    source.write_text(text)
+
+
+def before_storing(source: Path, line: str) -> None:
+    """Add a line to a client's handler, just before the handler stores its message."""
+    replace_once(source, r"(?m)^( +)(await )?store\(file, body\)", rf"\1{line}\n\g<0>")
+
+
+def wait_acknowledged(party: Party, identifiers: Iterable[str]) -> None:
+    left = set(identifiers)
+    while left:
+        for ack in party.take_many("ack", len(left)):
+            left.discard(inner(json.loads(ack.body))["reference"]["distributionID"])
 
 
 def python(folder: Path, oldest: bool) -> list[str]:

@@ -45,6 +45,11 @@ def _finds(search: Callable[..., object], *arguments: str) -> bool:
     return True
 
 
+def postgresql_programs() -> list[Path]:
+    """Return the folder of each PostgreSQL server that Debian has installed, outside the PATH."""
+    return [server.parent for server in Path("/usr/lib/postgresql").glob("*/bin/postgres")]
+
+
 class Need(NamedTuple):
     """Something to install."""
 
@@ -92,6 +97,7 @@ PHP: Final = Need(
     "php-cli php-amqplib",
     lambda: _has("php") and Path("/usr/share/php/PhpAmqpLib").is_dir(),
 )
+POSTGRESQL: Final = Need("PostgreSQL", "postgresql", lambda: bool(postgresql_programs()))
 FUZZER: Final = Need(
     "the fuzzer atheris", "requirements/fuzz.lock", lambda: find_spec("atheris") is not None
 )

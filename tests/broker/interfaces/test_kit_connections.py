@@ -19,7 +19,7 @@ from deploy.pki.authority import Authority
 from deploy.pki.stores import key_store, split, trust_store
 from router.core.directory.clients import Client, Format
 from tests.support.hub import CHECKOUT, FENCE, A, Hub, removed_afterwards
-from tests.support.kit import SECONDS, Install, java, node, python, running, written
+from tests.support.kit import SECONDS, Install, java, node, python, replace_once, running, written
 from tests.support.messages import inner, message
 from tests.support.needs import installed, need_mounts
 from tests.support.relay import Relay
@@ -69,10 +69,7 @@ class Kit(NamedTuple):
 
     def replace(self, pattern: str, new: str) -> None:
         """Change the first match in the client's source."""
-        source = self.folder / self.command[-1]
-        text, count = re.subn(pattern, new, source.read_text(), count=1)
-        assert count == 1
-        source.write_text(text)
+        replace_once(self.folder / self.command[-1], pattern, new)
 
 
 @pytest.fixture(scope="module")

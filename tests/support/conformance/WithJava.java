@@ -1,4 +1,4 @@
-// Three clients of tests/cluster/test_conformance.py. The argument chooses one: `plain`, `spring` or `burst`.
+// Four clients of tests/cluster/test_conformance.py. The argument chooses one: `plain`, `spring`, `listener` or `burst`.
 
 import static java.lang.System.getenv;
 import static java.nio.charset.StandardCharsets.UTF_8;
@@ -15,7 +15,6 @@ import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeoutException;
-import java.util.concurrent.locks.LockSupport;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
@@ -35,6 +34,7 @@ public class WithJava {
         switch (arguments[0]) {
             case "plain" -> plain();
             case "spring" -> spring(template());
+            case "listener" -> template();
             default -> burst(template(), Integer.parseInt(arguments[1]));
         }
     }
@@ -114,8 +114,15 @@ public class WithJava {
         listener.setQueueNames(getenv("INBOX"));
         listener.setMissingQueuesFatal(false);
         listener.setDefaultRequeueRejected(false);
+        listener.setForceStop(true);
         listener.setMessageListener(message -> storeWithRetries(message.getMessageProperties().getMessageId()));
         listener.start();
+        // An application context does the same when the program gets SIGTERM.
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+            listener.stop();
+            listener.destroy();
+            factory.destroy();
+        }));
         return new RabbitTemplate(factory);
     }
 
@@ -125,8 +132,17 @@ public class WithJava {
                 store(id);
                 return;
             } catch (IOException storageIsDown) {
-                LockSupport.parkNanos(500_000_000);
+                pause();
             }
+        }
+    }
+
+    static void pause() {
+        try {
+            Thread.sleep(500);
+        } catch (InterruptedException stopping) {
+            // Spring interrupts a busy listener when it stops. To throw now would refuse a good message.
+            System.out.println("interrupted listener");
         }
     }
 
@@ -135,7 +151,7 @@ public class WithJava {
             System.out.println("failed " + id);
             throw new IllegalArgumentException("cannot be processed");
         }
-        if (id.equals("outage") && outagesLeft-- > 0) {
+        if (new File(getenv("OUTAGE_FILE")).exists() || id.equals("outage") && outagesLeft-- > 0) {
             System.out.println("failed " + id);
             throw new IOException("the storage is down");
         }

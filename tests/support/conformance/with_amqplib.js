@@ -12,10 +12,12 @@ const options = {
 };
 let number = 0;
 let outagesLeft = 2;
+let previousHandler = Promise.resolve(); // It outlives a connection.
 
 class StorageDown extends Error {}
 
-function store(id) {
+async function store(id) {
+  await sleep(Math.random() * 5); // Handlers that ran side by side would end out of order.
   if (id.startsWith("bad-")) {
     console.log("failed", id);
     throw new Error("cannot be processed");
@@ -31,13 +33,14 @@ async function work(connection) {
   const channel = await connection.createConfirmChannel();
   await channel.prefetch(100);
   let isClosing = false;
-  await channel.consume(INBOX, (message) => {
+  channel.on("close", () => (isClosing = true));
+  async function handle(message) {
     // Prefetched messages must not overtake the one that could not be stored.
     if (isClosing) {
       return;
     }
     try {
-      store(message.properties.messageId);
+      await store(message.properties.messageId);
     } catch (error) {
       if (error instanceof StorageDown) {
         isClosing = true;
@@ -48,6 +51,11 @@ async function work(connection) {
       return;
     }
     channel.ack(message);
+  }
+  await channel.consume(INBOX, (message) => {
+    previousHandler = previousHandler
+      .then(() => handle(message))
+      .catch((error) => console.log("error", error.message));
   });
   for (;;) {
     const body = Buffer.from(BODY.replaceAll("NUMBER", number));
