@@ -70,6 +70,8 @@ NODE: Final = HandlerFaults(
         "mysql2-constraint": "throw Object.assign(new Error(), {code: 'ER_', sqlState: '23000'})",
         "wrapped-constraint": "throw new Error('', {cause: {code: '23P01'}})",
         "sequelize-long-text": "throw Object.assign(new Error(), {original: {code: '22001'}})",
+        "sequelize-null": "throw Object.assign(new Error(), {name: 'SequelizeValidationError'})",
+        "postgres-js-undefined": "throw Object.assign(new Error(), {code: 'UNDEFINED_VALUE'})",
     },
     kept={
         "pg-read-only": "throw Object.assign(new Error(), {code: '25006'})",
@@ -87,6 +89,11 @@ JAVA: Final = HandlerFaults(
     refused={
         "null": "((String) null).trim()",
         "missing-key": "java.util.Optional.empty().get()",
+        "gson-null": "com.google.gson.JsonNull.INSTANCE.getAsString()",
+        "hibernate-null": (
+            "{ class PropertyValueException extends Exception {} "
+            "throw new PropertyValueException(); }"
+        ),
         "wrapped-bug": "throw new RuntimeException(new ClassCastException())",
         "deep-recursion": "throw new StackOverflowError()",
         "jdbc-long-text": 'throw new java.sql.SQLException("", "22001")',

@@ -142,7 +142,6 @@ public class WithJava {
             Thread.sleep(500);
         } catch (InterruptedException stopping) {
             // Spring interrupts a busy listener when it stops. To throw now would refuse a good message.
-            System.out.println("interrupted listener");
         }
     }
 
