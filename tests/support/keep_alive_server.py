@@ -11,6 +11,7 @@ class KeepAliveServer(ThreadingHTTPServer):
     """Use it in `with`. It answers `{}`, with the status that a path such as `/503` names.
 
     At `/hang-up` it closes the connection without an answer, and at `/cut` within the body.
+    At `/sloppy` a header with a blank in its name hides the body's length from a client.
     """
 
     def __init__(self, tls: ssl.SSLContext | None = None) -> None:
@@ -43,10 +44,12 @@ class _Handler(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         self.server.paths.append(self.path)
-        self.close_connection = self.path in ("/hang-up", "/cut")
+        self.close_connection |= self.path in ("/hang-up", "/cut")
         if self.path == "/hang-up":
             return
         self.send_response(int(self.path[1:]) if self.path[1:].isdigit() else 200)
+        if self.path == "/sloppy":
+            self.send_header("Server Name", "sloppy")
         self.send_header("Location", "/elsewhere")
         self.send_header("Content-Length", "9" if self.path == "/cut" else "2")
         self.end_headers()

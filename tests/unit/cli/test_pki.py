@@ -37,6 +37,16 @@ def run(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.
     return run
 
 
+@pytest.mark.parametrize("proxy", ["http://me:secret@proxy:3128", "me:secret@proxy:3128"])
+def test_pki_fetch_refuses_a_proxy_with_credentials_and_does_not_quote_them(
+    run: Run, proxy: str
+) -> None:
+    run("init")
+    code, lines, err = run("fetch", "--ca", "pki/ca.pem", "--proxy", proxy)
+    assert (code, lines) == (2, [])
+    assert err == "hubex: --proxy takes no user or password: give http://HOST:PORT\n"
+
+
 def test_certificate_commands_create_an_authority_then_issue_list_and_check_certificates(
     run: Run,
 ) -> None:

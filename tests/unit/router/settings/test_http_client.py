@@ -101,6 +101,12 @@ def test_requests_share_a_connection_only_within_one_block(server: KeepAliveServ
     assert len(server.connections) == 4
 
 
+def test_a_single_request_gets_its_answer_although_a_sloppy_header_hides_its_length(
+    server: KeepAliveServer,
+) -> None:
+    assert get(f"{server.url}/sloppy").body == b"{}"
+
+
 def test_another_thread_neither_uses_nor_closes_the_connection_of_a_block(
     server: KeepAliveServer,
 ) -> None:
