@@ -22,6 +22,7 @@ from yarl import URL
 from router.amqp.properties import has_priority
 from router.amqp.reader import HEARTBEAT_FRAME, RAW_HEADER, Event, Inbound
 from router.errors import FrameError
+from router.tasks import is_cancelled
 
 KEEPALIVE_SECONDS: Final = 1.0
 """The interval between the artificial heartbeats that are fed to aiormq.
@@ -184,9 +185,14 @@ async def _connect_to_any_address(host: str, port: int) -> socket.socket:
     """Return a socket to the first address of a name that answers. Raises OSError."""
     addresses = await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
     try:
-        return await start_connection(addresses, happy_eyeballs_delay=NEXT_ADDRESS_SECONDS)
+        connected = await start_connection(addresses, happy_eyeballs_delay=NEXT_ADDRESS_SECONDS)
     except OSError as error:
         if error.errno is None:
             raise
         # The event loop says only "Connect call failed", and an operator needs the reason.
         raise OSError(error.errno, os.strerror(error.errno)) from None
+    # aiohappyeyeballs swallows a cancel that comes while it ends the attempts that have lost.
+    if is_cancelled():
+        connected.close()
+        raise asyncio.CancelledError
+    return connected
