@@ -1,6 +1,8 @@
 """The clients directory on three nodes: routers that have no file of it, and nodes that die while
 it changes."""
 
+import shlex
+import signal
 import threading
 from collections.abc import Iterator
 from functools import partial
@@ -11,11 +13,12 @@ import pytest
 from deploy.local import LocalCluster
 from router import names
 from router.core.directory.clients import Client
-from tests.support.hub import Hub, wait_until
+from tests.support.hub import Hub, started, wait_until
 from tests.support.listening import free_port
 from tests.support.local_cluster import leader_of
 from tests.support.messages import encoded
 from tests.support.party import Party
+from tests.support.waiting import PATIENCE_SECONDS
 
 pytestmark = pytest.mark.long
 
@@ -90,6 +93,43 @@ def test_a_newly_added_client_is_known_to_all_router_replicas_at_once(
         first_message(operator, client_id)
     for each in replicas:
         assert not each.events("refused") and not each.events("parked")
+
+
+@pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP], ids=["dead", "frozen"])
+def test_a_command_names_the_lost_node_that_keeps_the_lock_and_its_advice_frees_the_lock(
+    three: LocalCluster, operator: Hub, fault: signal.Signals, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    survivor, _, lost = three.nodes
+    add = (
+        "clients",
+        "add",
+        "fr.health.node.cut",
+        "--vhost",
+        VHOST,
+        "--config",
+        str(operator.config),
+    )
+    with monkeypatch.context() as patch:
+        patch.setenv("HUBEX_BROKER__HOST", lost.address)
+        patch.setenv("HUBEX_BROKER__PORT", str(lost.ports.amqp))
+        with started(*add) as cut_off:
+            assert any(line.startswith("+ ") for line in cut_off.stdout)
+            lost.signal(fault)
+            _, error = cut_off.communicate(timeout=5 * PATIENCE_SECONDS)
+    assert cut_off.returncode == 2 and error.startswith("hubex: "), error
+    assert len(error.splitlines()) == 1, error
+    wait_until("the broker knows that the node is down", lambda: len(survivor.running_peers()) == 2)
+
+    # The balancer needs a few seconds more to take the node out.
+    monkeypatch.setenv("HUBEX_BROKER__HOST", survivor.address)
+    monkeypatch.setenv("HUBEX_BROKER__PORT", str(survivor.ports.amqp))
+    monkeypatch.setenv("HUBEX_MANAGEMENT__URL", survivor.management_url)
+    refused = operator.hubex(*add)
+    assert refused.returncode == 2 and lost.name in refused.stderr, refused.stderr
+    assert "waiting" not in refused.stdout
+    advice = refused.stderr[refused.stderr.index("rabbitmqctl") :]
+    survivor.tool(*shlex.split(advice))
+    assert is_added(operator, "fr.health.node.cut")
 
 
 def test_no_directory_change_is_lost_and_a_router_starts_when_the_stream_leader_is_dead(
