@@ -5,12 +5,14 @@ from collections.abc import Iterator
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
 
 from admin.directory.writer import DirectoryWriter
 from admin.topology.rights import login_rights, permitted
+from cli.parts.fail import INTERRUPTED
 from deploy.local import LocalCluster
 from deploy.pki.authority import Authority
 from router import patterns
@@ -18,11 +20,14 @@ from router.broker.management import Management, Unauthorized, Unreachable, moni
 from router.core.directory.clients import Client, Format
 from router.directory.file import read_directory, read_directory_file
 from router.settings.config import load_config
+from tests.support.hub import started
 from tests.support.secret_files import secret_file
 from tests.support.site import Site
+from tests.support.waiting import PATIENCE_SECONDS
 
 PREFIX = "fr.health.cmd."
 A, B, NEW = (PREFIX + name for name in ("a", "b", "new"))
+NOT_RECORDED = "lets it in again, unless you run this one once more"
 VHOSTS = ("commands", "commands/2")
 ADD = (
     "clients",
@@ -258,9 +263,7 @@ def test_topology_apply_keeps_a_removed_client_with_messages_and_applies_the_oth
 def test_a_blocked_client_regains_its_rights_only_through_clients_unblock(site: Site) -> None:
     site.done("topology", "apply")
     rights = site.rights("a")
-    assert (
-        site.done("clients", "block", A)[0] == f"{A}: no rights on the broker, 0 connections closed"
-    )
+    assert f"{A}: no rights on the broker, 0 connections closed" in site.done("clients", "block", A)
     assert site.done("topology", "apply") == site.done("topology", "plan") == ["nothing to change"]
     site.done("clients", "add", A, "--vhost", "commands")
     site.done(*ADD)
@@ -358,13 +361,48 @@ def test_topology_plan_names_a_client_of_no_known_force(site: Site) -> None:
     assert [line.split()[2] for line in warnings] == ["samu050", "fr.Health.samu050"]
 
 
+def test_clients_block_has_warned_before_it_is_killed_while_it_waits_for_the_lock(
+    site: Site,
+) -> None:
+    site.done("topology", "apply")
+    with DirectoryWriter(site.config, print) as writer:
+        writer.lock()
+        with started("clients", "block", A, "--config", str(site.file)) as waiting:
+            assert any(NOT_RECORDED in line for line in waiting.stdout)
+            assert waiting.poll() is None and not site.rights("a")
+    assert not site.version().content.clients[0].blocked
+
+
+def test_clients_block_warns_if_it_is_interrupted_before_the_block_is_recorded_but_not_after(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    site.done("topology", "apply")
+    monkeypatch.setattr("admin.topology.blocking.WARN_AFTER_SECONDS", PATIENCE_SECONDS)
+    for step, is_recorded in ("lock_and_read", False), ("read_actual", True):
+        with monkeypatch.context() as patch:
+            patch.setattr(f"admin.topology.apply.{step}", Mock(side_effect=KeyboardInterrupt))
+            code, out, _ = site("clients", "block", A)
+        assert code == INTERRUPTED
+        assert site.version().content.clients[0].blocked is is_recorded
+        assert any(NOT_RECORDED in line for line in out) is not is_recorded
+
+
+def test_clients_block_that_succeeds_without_a_wait_prints_no_warning(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    site.done("topology", "apply")
+    # On a busy machine even this block is slow.
+    monkeypatch.setattr("admin.topology.blocking.WARN_AFTER_SECONDS", PATIENCE_SECONDS)
+    assert not any(NOT_RECORDED in line for line in site.done("clients", "block", A))
+
+
 def test_clients_block_warns_when_it_cannot_record_the_block_in_the_directory(site: Site) -> None:
     site.done("topology", "apply")
     right = ("permissions", site.own_vhost, site.config.management.user)
     site.api.delete(*right)
     code, out, err = site("clients", "block", A)
     assert code == 2 and site.own_vhost in err and not site.rights("a")
-    assert "lets it in again, unless you run this one once more" in out[-1]
+    assert sum(NOT_RECORDED in line for line in out) == 1
     site.api.put(*right, body={"configure": ".*", "write": ".*", "read": ".*"})
     site.done("clients", "block", A)
     assert site.version().content.clients[0].blocked
