@@ -1,7 +1,7 @@
 """Reports each client's connections, and the number of messages waiting in its inboxes.
 
 The figures are as old as the broker's statistics, 10 s at most. If statistics are disabled, only
-the connections and their addresses are known. Only `read_states` does I/O.
+the connections and their addresses are known. `states_of` does no I/O.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -12,8 +12,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from clientlib.messages import printable
-from router.broker.management import Management
-from router.broker.monitor import BY_THE_BROKER, Monitor
+from router.broker.management import Management, UnusableAnswer
+from router.broker.monitor import BY_THE_BROKER, Monitor, client_properties
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.settings.http_client import reused_connections
@@ -31,6 +31,7 @@ HEADING: Final = (
     "WAITING",
     "CERTIFICATE",
 )
+_CONNECTION_COLUMNS: Final = "name,user,vhost,type,connected_at,ssl,ssl_protocol,peer_cert_validity"
 _MOST_CHARACTERS: Final = 40
 """The length at which the name of a client's AMQP library is cut, since the client chooses it."""
 
@@ -78,16 +79,22 @@ class ConnectionState(Struct, frozen=True):
 def read_states(api: Management, content: Content, now: datetime) -> list[ConnectionState]:
     """Read the state of every client on each of its vhosts. Raises ManagementError."""
     links = tuple(link_states(content.shovels, Monitor(api)))
+    connections = _read_connections(api)
+    states = []
+    for vhost in content.vhosts:
+        queues = api.get_long_list("queues", vhost.name, columns="name,messages")
+        states += states_of(vhost.name, content.clients, connections, queues, now, links)
+    return states
+
+
+def _read_connections(api: Management) -> Any:
+    """List all connections, with the clients' properties unless the API fails on some."""
     # List the connections of all vhosts: the list of a single vhost is empty if statistics are
     # disabled (measured on 3.10).
-    connections = api.get_long_list("connections")
-    return [
-        state
-        for vhost in (each.name for each in content.vhosts)
-        for state in states_of(
-            vhost, content.clients, connections, api.get_long_list("queues", vhost), now, links
-        )
-    ]
+    try:
+        return api.get_long_list("connections", columns=f"{_CONNECTION_COLUMNS},client_properties")
+    except UnusableAnswer:
+        return api.get_long_list("connections", columns=_CONNECTION_COLUMNS)
 
 
 def states_of(
@@ -138,9 +145,7 @@ def _state(
 ) -> ConnectionState:
     since = connection.get("connected_at")
     end = _end(str(connection.get("peer_cert_validity") or ""))
-    announced = connection.get("client_properties")
-    announced = announced if isinstance(announced, Mapping) else {}
-    library = " ".join(str(announced[key]) for key in ("product", "version") if announced.get(key))
+    library = " ".join(client_properties(connection, "product", "version"))
     return ConnectionState(
         client_id=client.id,
         vhost=vhost,

@@ -25,7 +25,13 @@ def read_danger(api: Management, vhost: str) -> str:
     Returns the text of `explain_danger`, which is "" if reading is safe. Raises ManagementError.
     """
     # The statistics of a queue name its policies too, but as they were up to 5 s ago.
-    queue = api.get("queues", vhost, PARKED, disable_stats="true")
+    queue = api.get(
+        "queues",
+        vhost,
+        PARKED,
+        disable_stats="true",
+        columns="arguments,policy,operator_policy",
+    )
     return explain_danger(
         queue, *(policies_in(api.get(which, vhost)) for which in ("policies", "operator-policies"))
     )

@@ -93,13 +93,13 @@ class Actual(Struct, frozen=True):
 def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
     """Read the broker's users, its free disk and these vhosts. Raises ManagementError."""
     ours = tuple(vhosts)
-    there = {vhost["name"] for vhost in api.get("vhosts")}
+    there = {vhost["name"] for vhost in api.get("vhosts", columns="name")}
     users = {user["name"]: tuple(user["tags"]) for user in api.get("users")}
     elsewhere = {right["user"] for right in api.get("permissions") if right["vhost"] not in ours}
     actual_vhosts = {
         name: read_vhost(api, name) if name in there else ActualVhost(name, False) for name in ours
     }
-    nodes = api.get("nodes")
+    nodes = api.get("nodes", columns="running,disk_free,disk_free_limit,applications")
     # RabbitMQ cannot be downgraded, so a delay that is in force stays while a node is away.
     is_delaying = any(has_nack_delay(vhost.policies) for vhost in actual_vhosts.values())
     return Actual(
@@ -114,10 +114,13 @@ def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
 
 def read_vhost(api: Management, name: str) -> ActualVhost:
     """Read the objects of an existing vhost. Raises ManagementError."""
+    exchange_columns = ",".join(ActualExchange.__struct_fields__)
     queue_columns = ",".join(ActualQueue.__struct_fields__)
     return ActualVhost(
         name=name,
-        exchanges=msgspec.convert(api.get("exchanges", name), tuple[ActualExchange, ...]),
+        exchanges=msgspec.convert(
+            api.get("exchanges", name, columns=exchange_columns), tuple[ActualExchange, ...]
+        ),
         queues=msgspec.convert(
             api.get_long_list("queues", name, columns=queue_columns), tuple[ActualQueue, ...]
         ),
@@ -149,7 +152,7 @@ def read_depth(api: Management, vhost: str, queue: str) -> int | None:
     Return None if they have not been counted yet, and 0 if the queue does not exist.
     """
     try:
-        answer = api.get("queues", vhost, queue)
+        answer = api.get("queues", vhost, queue, columns="name,messages")
     except NotFound:
         return 0
     messages = answer.get("messages")

@@ -121,7 +121,7 @@ def put_topic_rights(api: Management, vhost: str, topic: TopicRights) -> None:
 
 def connections_of(api: Management, user: str, vhost: str = "") -> set[str]:
     """Return the names of a user's connections to `vhost`, or to any if it is ""."""
-    found = api.get("connections", "username", user)
+    found = api.get("connections", "username", user, columns="name,vhost")
     return {str(connection["name"]) for connection in found if vhost in ("", connection["vhost"])}
 
 

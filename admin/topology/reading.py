@@ -25,7 +25,7 @@ def lock_and_read(config: Config, api: Management, writer: DirectoryWriter) -> V
     """
     own = config.hub.vhost
     user = config.management.user
-    if own not in {vhost["name"] for vhost in api.get("vhosts")}:
+    if own not in {vhost["name"] for vhost in api.get("vhosts", columns="name")}:
         return None
     if (
         own in {right["vhost"] for right in api.get("users", user, "permissions")}

@@ -158,7 +158,7 @@ class BenchHub:
 
     def versions(self) -> dict[str, str]:
         """Return the versions of `rabbitmq` and `erlang`. Raises ManagementError."""
-        overview = self.api.get("overview")
+        overview = self.api.get("overview", columns="rabbitmq_version,erlang_version")
         return {"rabbitmq": overview["rabbitmq_version"], "erlang": overview["erlang_version"]}
 
     def is_idle(self) -> bool:
@@ -168,7 +168,7 @@ class BenchHub:
         twice, one interval apart (`load.wait_idle`). Return False if the management API fails.
         """
         try:
-            queues = self.api.get("queues", self.vhost)
+            queues = self.api.get("queues", self.vhost, columns="name,messages")
         except ManagementError:
             return False
         return _are_empty({queue["name"]: queue.get("messages") for queue in queues})

@@ -141,6 +141,7 @@ class Amqp:
         password: str | None = None,
         connect_seconds: float | None = None,
         heartbeat_seconds: int = 0,
+        client_properties: dict[Any, Any] | None = None,
     ) -> None:
         """`secret`: a password, or a context with the user's certificate. `password`: one to try
         behind that.
@@ -165,7 +166,10 @@ class Amqp:
             socket_timeout=connect_seconds,
             stack_timeout=PATIENCE_SECONDS,
             # The plainest client: the broker tells it of no cancelled consumer and of no alarm.
-            client_properties={"capabilities": {"authentication_failure_close": True}},
+            client_properties={
+                "capabilities": {"authentication_failure_close": True},
+                **(client_properties or {}),
+            },
         )
         self._connection = _Connection(parameters, None, self._on_failure, self._on_failure)
         self._connection.ioloop.activate_poller()

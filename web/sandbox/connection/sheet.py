@@ -8,7 +8,8 @@ from msgspec import Struct
 
 from clientlib.send import publish_key
 from router import names
-from router.broker.management import ManagementError, monitor_api
+from router.broker.management import ManagementError
+from router.broker.monitor import monitor_of
 from router.core.directory.clients import Format
 from router.core.message.formats import JSON_TYPE, XML_TYPE
 from router.settings.config import Config
@@ -61,14 +62,14 @@ def connected_and_reading(
     connections = software_connections(config, party.client) or ()
     own = [each for each in connections if each.vhost == party.vhost]
     readers = dict.fromkeys(receiving_vhosts, 0)
-    if not own or (api := monitor_api(config)) is None:
+    if not own or (monitor := monitor_of(config)) is None:
         return "", readers
     own_names = {each.name for each in connections}
     for vhost, inbox in product(receiving_vhosts, party.client.inboxes):
-        with suppress(ManagementError, KeyError, TypeError):
-            consumers = api.get("queues", vhost, inbox)["consumer_details"]
+        with suppress(ManagementError):
+            consumers = monitor.consumers_of(vhost, inbox)
             readers[vhost] += any(
-                each["channel_details"]["connection_name"] in own_names for each in consumers
+                each.channel_details.connection_name in own_names for each in consumers
             )
     return f"{own[-1].software} ({'TLS' if own[-1].has_tls else 'sans TLS / no TLS'})", readers
 

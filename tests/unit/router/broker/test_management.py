@@ -20,6 +20,7 @@ from router.broker.management import (
     Refused,
     Unauthorized,
     Unreachable,
+    UnusableAnswer,
 )
 
 SECRET = "pa55:Wörd"
@@ -154,6 +155,14 @@ def test_a_management_api_http_404_raises_not_found(api: Management, server: Ser
 
 def test_a_management_api_http_503_raises_unreachable(api: Management, server: Server) -> None:
     assert isinstance(failure(api, server, 503, b'{"reason":"x"}'), Unreachable)
+
+
+def test_only_a_500_or_json_that_is_nested_too_deeply_is_an_unusable_answer(
+    api: Management, server: Server
+) -> None:
+    assert isinstance(failure(api, server, 500), UnusableAnswer)
+    assert isinstance(failure(api, server, 200, b"[" * 100_000 + b"]" * 100_000), UnusableAnswer)
+    assert not isinstance(failure(api, server, 503), UnusableAnswer)
 
 
 def test_the_management_client_does_not_follow_redirects(api: Management, server: Server) -> None:
