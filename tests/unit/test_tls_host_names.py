@@ -383,7 +383,10 @@ def python_of_the_tests(_folder: Path, _oldest: bool) -> list[str]:
 def test_an_example_client_talks_only_to_a_broker_with_the_right_name(
     certificates: Certificates, tmp_path: Path, install: kit.Install, complaint: str
 ) -> None:
-    """One run meets both certificates, because Java needs seconds to start."""
+    """One run meets both certificates, because Java needs seconds to start.
+
+    Node and Java get their oldest libraries: a new amqp-client checks the name without being asked.
+    """
     with TlsServer(certificates.other_name) as server:
         write_kit(tmp_path, certificates, f"127.0.0.1:{server.port}")
         with kit.running(tmp_path, *install(tmp_path, True)) as program:
@@ -401,7 +404,7 @@ def test_an_example_client_talks_only_to_a_broker_with_the_right_name(
 
 
 def test_the_source_of_the_java_example_turns_on_the_check_of_host_names() -> None:
-    """The library's default is no check, and CI has no time for Maven and the real test above."""
+    """An old amqp-client checks only if asked, and CI has no time for the real test above."""
     lines = [line.strip() for line in clients.template("Client.java").splitlines()]
     after_tls = lines[lines.index("factory.useSslProtocol(tls);") + 1]
     assert after_tls.startswith("factory.enableHostnameVerification();")
