@@ -330,7 +330,7 @@ def list_(config: ConfigFile = None) -> None:
     """List the clients with the broker's figures about them, which are up to 10 s old.
 
     The column LIBRARY is empty for all clients while the broker cannot show what one of them has
-    announced, such as a connection's name that is not in UTF-8.
+    announced, such as a property whose key is not in UTF-8.
     """
     with _failing():
         settings = settings_of(config)

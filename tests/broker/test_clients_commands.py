@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
@@ -11,6 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from admin.directory.writer import DirectoryWriter
+from admin.topology.blocking import block
 from admin.topology.rights import login_rights, permitted
 from cli.parts.fail import INTERRUPTED
 from deploy.local import LocalCluster
@@ -20,10 +22,9 @@ from router.broker.management import Management, Unauthorized, Unreachable, moni
 from router.core.directory.clients import Client, Format
 from router.directory.file import read_directory, read_directory_file
 from router.settings.config import load_config
-from tests.support.hub import started
 from tests.support.secret_files import secret_file
 from tests.support.site import Site
-from tests.support.waiting import PATIENCE_SECONDS
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 PREFIX = "fr.health.cmd."
 A, B, NEW = (PREFIX + name for name in ("a", "b", "new"))
@@ -361,23 +362,28 @@ def test_topology_plan_names_a_client_of_no_known_force(site: Site) -> None:
     assert [line.split()[2] for line in warnings] == ["samu050", "fr.Health.samu050"]
 
 
-def test_clients_block_has_warned_before_it_is_killed_while_it_waits_for_the_lock(
-    site: Site,
+def test_clients_block_warns_as_soon_as_it_finds_the_lock_taken(
+    site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     site.done("topology", "apply")
-    with DirectoryWriter(site.config, print) as writer:
-        writer.lock()
-        with started("clients", "block", A, "--config", str(site.file)) as waiting:
-            assert any(NOT_RECORDED in line for line in waiting.stdout)
-            assert waiting.poll() is None and not site.rights("a")
-    assert not site.version().content.clients[0].blocked
+    monkeypatch.setattr("admin.topology.block_warning.WARN_AFTER_SECONDS", 10 * PATIENCE_SECONDS)
+    said: list[str] = []
+    with ThreadPoolExecutor(1) as other_thread:
+        with DirectoryWriter(site.config, print) as writer:
+            writer.lock()
+            blocking = other_thread.submit(block, site.config, site.api, A, said.append)
+            wait_until("the command warns", lambda: any(NOT_RECORDED in line for line in said))
+            assert not blocking.done() and not site.rights("a")
+        blocking.result()
+    assert NOT_RECORDED in said[1] and not any(NOT_RECORDED in line for line in said[2:])
+    assert site.version().content.clients[0].blocked
 
 
 def test_clients_block_warns_if_it_is_interrupted_before_the_block_is_recorded_but_not_after(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     site.done("topology", "apply")
-    monkeypatch.setattr("admin.topology.blocking.WARN_AFTER_SECONDS", PATIENCE_SECONDS)
+    monkeypatch.setattr("admin.topology.block_warning.WARN_AFTER_SECONDS", PATIENCE_SECONDS)
     for step, is_recorded in ("lock_and_read", False), ("read_actual", True):
         with monkeypatch.context() as patch:
             patch.setattr(f"admin.topology.apply.{step}", Mock(side_effect=KeyboardInterrupt))
@@ -392,7 +398,7 @@ def test_clients_block_that_succeeds_without_a_wait_prints_no_warning(
 ) -> None:
     site.done("topology", "apply")
     # On a busy machine even this block is slow.
-    monkeypatch.setattr("admin.topology.blocking.WARN_AFTER_SECONDS", PATIENCE_SECONDS)
+    monkeypatch.setattr("admin.topology.block_warning.WARN_AFTER_SECONDS", PATIENCE_SECONDS)
     assert not any(NOT_RECORDED in line for line in site.done("clients", "block", A))
 
 

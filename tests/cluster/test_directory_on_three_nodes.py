@@ -10,9 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from admin.directory.writer import DirectoryWriter
 from deploy.local import LocalCluster
 from router import names
 from router.core.directory.clients import Client
+from router.settings.config import load_config
 from tests.support.hub import Hub, started, wait_until
 from tests.support.listening import free_port
 from tests.support.local_cluster import leader_of
@@ -130,6 +132,18 @@ def test_a_command_names_the_lost_node_that_keeps_the_lock_and_its_advice_frees_
     advice = refused.stderr[refused.stderr.index("rabbitmqctl") :]
     survivor.tool(*shlex.split(advice))
     assert is_added(operator, "fr.health.node.cut")
+
+
+def test_a_dead_node_that_starts_again_frees_the_lock_that_it_has_kept(
+    three: LocalCluster, operator: Hub
+) -> None:
+    lost = three.nodes[-1]
+    through_lost = {"HUBEX_BROKER__HOST": lost.address, "HUBEX_BROKER__PORT": str(lost.ports.amqp)}
+    with DirectoryWriter(load_config(operator.config, through_lost), print) as writer:
+        writer.lock()
+        lost.kill9()
+    three.up()
+    assert is_added(operator, "fr.health.node.back")
 
 
 def test_no_directory_change_is_lost_and_a_router_starts_when_the_stream_leader_is_dead(
