@@ -47,7 +47,7 @@ class Counts:
     def reject_all(self, vhost: str, queue: str) -> int:
         return self.ready.pop(queue)
 
-    def get(self, kind: str, vhost: str, queue: str) -> dict[str, int | None]:
+    def get(self, kind: str, vhost: str, queue: str, columns: str) -> dict[str, int | None]:
         assert (kind, vhost) == ("queues", VHOST) and queue in self.ready
         return {"messages": next(self.counted)}
 
