@@ -504,7 +504,8 @@ def test_topology_plan_waits_for_node_disk_figures_and_fails_if_they_never_come(
     looks: list[tuple[str, ...]] = []
 
     def early(self: Management, *path: str, **query: str) -> Any:
-        if path != ("nodes",) or query or len(looks) == 2:  # the check of members asks for columns
+        asks_for_disk = "disk_free" in query.get("columns", "").split(",")
+        if not asks_for_disk or len(looks) == 2:
             return get(self, *path, **query)
         looks.append(path)
         return [{"running": True}]
