@@ -11,7 +11,7 @@ from typing import Final
 
 from tests.support.hub import Hub
 from tests.support.messages import inner
-from tests.support.needs import in_node, installed
+from tests.support.needs import in_node, in_python, installed
 from tests.support.party import Party
 from tests.support.waiting import wait_until
 from web.sandbox.specs.clients import OLDEST
@@ -19,6 +19,8 @@ from web.sandbox.specs.clients import OLDEST
 SECONDS: Final = 120
 SHORT_LIVED_JVM: Final = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 """Options that save CPU in a Java program that runs only for seconds."""
+_STORE_CALL: Final = r"(?m)^( +)(await )?store\(file, body\)"
+"""Where each client's handler stores its message. The first group is the indentation."""
 
 
 class Program:
@@ -79,7 +81,12 @@ def replace_once(source: Path, pattern: str, new: str) -> None:
 
 def before_storing(source: Path, line: str) -> None:
     """Add a line to a client's handler, just before the handler stores its message."""
-    replace_once(source, r"(?m)^( +)(await )?store\(file, body\)", rf"\1{line}\n\g<0>")
+    replace_once(source, _STORE_CALL, rf"\1{line}\n\g<0>")
+
+
+def instead_of_storing(source: Path, statement: str) -> None:
+    """Replace the call by which a client's handler stores its message in a file."""
+    replace_once(source, _STORE_CALL, rf"\1{statement}")
 
 
 def wait_acknowledged(party: Party, identifiers: Iterable[str]) -> None:
@@ -90,10 +97,7 @@ def wait_acknowledged(party: Party, identifiers: Iterable[str]) -> None:
 
 
 def python(folder: Path, oldest: bool) -> list[str]:
-    pika = f"pika=={OLDEST['PIKA']}" if oldest else "pika"
-    installed(
-        [sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), pika], pika
-    )
+    in_python(folder, f"pika=={OLDEST['PIKA']}" if oldest else "pika")
     return [sys.executable, "client.py"]
 
 

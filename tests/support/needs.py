@@ -161,6 +161,12 @@ def installed(command: list[str], what: str) -> None:
         pytest.skip(f"{what} cannot be installed here: {' '.join(done.stderr.split())[-200:]}")
 
 
+def in_python(folder: Path, package: str) -> None:
+    """Install a package of PyPI in a folder, where a program of that folder finds it."""
+    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder)]
+    installed([*pip, package], package)
+
+
 def in_node(folder: Path, package: str) -> Path:
     """Installs a package of npm in a folder; its `node_modules`."""
     need(NODE)

@@ -4,7 +4,6 @@ The rule is in docs/protocol.md#when-your-handler-fails. test_kit.py holds it wi
 """
 
 import json
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
@@ -19,6 +18,7 @@ from tests.support.kit import (
     SECONDS,
     Program,
     before_storing,
+    instead_of_storing,
     java,
     node,
     python,
@@ -28,7 +28,7 @@ from tests.support.kit import (
     written,
 )
 from tests.support.messages import Body, inner, message
-from tests.support.needs import in_node, installed
+from tests.support.needs import in_node, in_python
 from tests.support.party import error_of
 from tests.support.postgres import DATABASE, HOST, USER, Postgres, private_postgres
 from tests.support.waiting import wait_until
@@ -42,22 +42,19 @@ TABLE: Final = "create table received (n serial, room text, id text unique, plac
 INSERT: Final = (
     "insert into received (room, id, place) values ({}, {}, {}) on conflict (id) do nothing"
 )
-STORE: Final = r"(?m)(?<=  )(await )?store\(file, body\)"
 TIMEOUT_SECONDS: Final = 3
 """How long each driver waits for the database."""
 OUTAGE_LINE: Final = "reconnexion (lecture, kit-database) : stockage en panne"
 
 
 def with_psycopg(folder: Path, port: int) -> list[str]:
-    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder)]
-    installed([*pip, "psycopg[binary]"], "psycopg")
+    in_python(folder, "psycopg[binary]")
     address = f"postgresql://{USER}@{HOST}:{port}/{DATABASE}?connect_timeout={TIMEOUT_SECONDS}"
     source = folder / "client.py"
     before_storing(source, f'if {PLACE} == "bug": None.strip()')
     replace_once(source, "import pika", "import pika, psycopg")
-    replace_once(
+    instead_of_storing(
         source,
-        STORE,
         f'with psycopg.connect("{address}") as database: '
         f'database.execute("{INSERT.format("%s", "%s", "%s")}", (CLIENT, identifier, {PLACE}))',
     )
@@ -75,9 +72,8 @@ def with_pg(folder: Path, port: int) -> list[str]:
     source = folder / "client.js"
     before_storing(source, f'if ({PLACE} === "bug") null.trim();')
     replace_once(source, "const HOST", f"{pool}\nconst HOST")
-    replace_once(
+    instead_of_storing(
         source,
-        STORE,
         f'await pool.query("{INSERT.format("$1", "$2", "$3")}", [CLIENT, id, {PLACE}])',
     )
     return node(folder, False)
@@ -99,9 +95,8 @@ def with_jdbc_template(folder: Path, port: int) -> list[str]:
     data_source = f'new org.springframework.jdbc.datasource.DriverManagerDataSource("{address}")'
     source = folder / "Client.java"
     before_storing(source, f'if ({PLACE}.equals("bug")) ((String) null).trim();')
-    replace_once(
+    instead_of_storing(
         source,
-        STORE,
         f"new org.springframework.jdbc.core.JdbcTemplate({data_source})"
         f'.update("{INSERT.format("?", "?", "?")}", CLIENT, id, {PLACE})',
     )

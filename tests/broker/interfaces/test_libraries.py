@@ -18,7 +18,7 @@ from tests.support.amqp import EVERY_TYPE, RawProperties
 from tests.support.hub import A2, CHECKOUT, A, Hub, removed_afterwards
 from tests.support.kit import SHORT_LIVED_JVM
 from tests.support.messages import encoded
-from tests.support.needs import in_go, in_java, in_node, installed
+from tests.support.needs import in_go, in_java, in_node, in_python
 from tests.support.tls import secret_of
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
@@ -96,10 +96,7 @@ def senders_properties() -> list[bytes]:
 
 def python(package: str) -> Callable[[Path], list[str]]:
     def install(folder: Path) -> list[str]:
-        installed(
-            [sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), package],
-            package,
-        )
+        in_python(folder, package)
         return ["env", f"PYTHONPATH={folder}", sys.executable, str(READERS / "read.py"), package]
 
     return install
