@@ -152,6 +152,7 @@ def read_depth(api: Management, vhost: str, queue: str) -> int | None:
     Return None if they have not been counted yet, and 0 if the queue does not exist.
     """
     try:
+        # With `name`, the answer is not empty while the broker has no count.
         answer = api.get("queues", vhost, queue, columns="name,messages")
     except NotFound:
         return 0
