@@ -33,6 +33,7 @@ from validators.case.state import (
     Vehicle,
     Victim,
 )
+from validators.vehicle_stages import WAY_OUT, stage_of
 
 PART_OF_ROOT: Final = {
     "createCase": CasePart.SITUATION,
@@ -50,24 +51,6 @@ _UNDEFINED_CANCELS: Final = ("createCaseHealthUpdate", "resourcesResponse")
 _OPENINGS: Final = ("createCase", "createCaseHealth")
 _CLOSED_STATUSES: Final = ("CLOTURE", "CLASSE", "ARCHIVE")
 _IS_GRANTED: Final = {"ACCEPTEE": True, "PARTIELLE": True, "REFUSEE": False}
-# The usual order of a vehicle's statuses, in the spellings of all packs.
-_WAY_OUT: Final = ("DECISION", "DECLENCHE", "DEPART", "ARRIVE", "ARRIVEE")
-_STAGES: Final = (
-    *_WAY_OUT,
-    *(
-        "PEC",
-        "BILAN",
-        "ORIENTAT",
-        "TRANSPOR",
-        "TRANSP",
-        "ETAPE1",
-        "TRANSP2",
-        "ETAPE2",
-        "TRANSP3",
-        "DESTIN",
-    ),
-    *("FINMED", "FINPEC", "ANNULE", "RETOUR", "RET-BASE", "REN-BASE"),
-)
 
 _History = list[tuple[float, JsonField]]
 """The statuses of one vehicle in one message, each with its epoch seconds."""
@@ -452,7 +435,7 @@ class _Fold:
             # A history may add what happened before the known status. Only on the way out is the
             # order certain.
             follows = state is newest or (
-                vehicle.status in _WAY_OUT and _stage(state) > _STAGES.index(vehicle.status)
+                vehicle.status in WAY_OUT and _stage(state) > stage_of(vehicle.status)
             )
             if (
                 follows
@@ -471,11 +454,11 @@ class _Fold:
     def _keep_newest_status(self, vehicle: Vehicle, seconds: float, state: JsonField) -> None:
         """Give the vehicle this status, unless it is older than the known one or a repetition.
 
-        Statuses are compared by their time, then by their message's rank, then by `_STAGES`.
+        Statuses are compared by their time, then by their message's rank, then by their stage.
         """
         known_seconds = JsonField(vehicle.status_at).seconds()
         if known_seconds is not None:
-            known = known_seconds, self._status_ranks[vehicle.id], _stage_of(vehicle.status)
+            known = known_seconds, self._status_ranks[vehicle.id], stage_of(vehicle.status)
             is_older = (seconds, self._rank, _stage(state)) < known
             if is_older or self._is_repeated(vehicle, seconds, state):
                 return
@@ -580,8 +563,4 @@ def _last_position(coordinates: list[JsonField]) -> Position | None:
 
 
 def _stage(state: JsonField) -> int:
-    return _stage_of(state.text("status"))
-
-
-def _stage_of(status: str) -> int:
-    return _STAGES.index(status) if status in _STAGES else -1
+    return stage_of(state.text("status"))

@@ -1,5 +1,6 @@
 """Tests that each vehicle reaches the other force, or that its sender is notified."""
 
+from itertools import permutations
 from typing import Any
 
 import msgspec
@@ -152,6 +153,30 @@ def test_a_vehicle_name_is_stored_whole_or_reported_as_lost_if_too_long(excess: 
 def test_a_vehicle_list_updates_a_status_even_if_the_timestamp_is_unchanged() -> None:
     made = to_fire(TWO, listed(vehicle("a", LEFT | {"availability": False})))
     assert b'"availability":false' in made.messages[0]
+
+
+@pytest.mark.parametrize(
+    ("earlier", "later"),
+    [("DECLENCHE", "DEPART"), ("DEPART", "ARRIVEE"), ("DEPART", "ANNULE"), ("FINPEC", "RETOUR")],
+)
+def test_a_history_with_equal_dates_gives_the_later_stage_in_whatever_order_it_is_listed(
+    earlier: str, later: str
+) -> None:
+    same_time_in_utc = {"status": later, "datetime": "2026-01-12T07:01:00+00:00"}
+    for history in permutations((state("DECISION", 0), state(earlier, 1), same_time_in_utc)):
+        sent = listed(vehicle("a", *history), vehicle("b", LEFT))
+        for made in to_fire(sent), to_fire(cancelled(sent)), to_fire(sent, changed("b", "PEC", 3)):
+            assert (statuses(made)["a"], made.left_out) == (later, "")
+
+
+def test_a_later_date_in_a_history_beats_a_later_stage() -> None:
+    for history in permutations((state("RETOUR", 1), state("DEPART", 2))):
+        assert statuses(to_fire(listed(vehicle("a", *history)))) == {"a": "DEPART"}
+
+
+def test_a_later_message_replaces_a_status_of_the_same_date_even_with_an_earlier_stage() -> None:
+    for correction in changed("a", "DECLENCHE", 1), listed(vehicle("a", state("DECLENCHE", 1))):
+        assert statuses(to_fire(TWO, correction))["a"] == "DECLENCHE"
 
 
 def test_an_older_vehicle_status_is_reported_and_does_not_replace_a_newer_one() -> None:
