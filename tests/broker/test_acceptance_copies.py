@@ -24,6 +24,27 @@ def test_a_message_with_an_amqp_cc_header_is_refused_with_a_single_error_report(
     hub.quiet(a, b)
 
 
+def test_a_message_whose_routing_key_ends_with_a_line_feed_is_refused_and_not_parked(
+    hub: Hub,
+) -> None:
+    a, b = hub.party(A), hub.party(A2)
+    body = a.message(b)
+    a.send(body, key=a.key("message") + "\n")
+    a.reported(300, body["distributionID"], "saut de ligne", "line feed", marked=True)
+    assert hub.admin.depth("hub.parked") == 0
+    hub.quiet(a, b)
+
+
+@pytest.mark.parametrize("ending", ["\r\n", "\r", "\n\n", "\nx", " "])
+def test_the_broker_refuses_a_clients_routing_key_with_any_other_ending(
+    hub: Hub, ending: str
+) -> None:
+    a = hub.party(A)
+    with pytest.raises(Closed) as refused:
+        a.send(a.message(A2), key=a.key("message") + ending)
+    assert refused.value.code == ACCESS_REFUSED
+
+
 def test_a_message_with_an_amqp_bcc_header_is_delivered_only_once(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     assert "BCC" not in b.receives(a.send(a.message(b), headers={"BCC": [a.key("ack")]})).headers
