@@ -4,7 +4,7 @@ facts."""
 import json
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, closing, suppress
 
 import pytest
 from pika import frame, spec
@@ -18,6 +18,7 @@ from router.status.nodes import ACCEPTS_AMQP10, APPROVED_TAG, FOREIGN, NO_GUARD,
 from tests.support.amqp import Closed, Lost, Properties
 from tests.support.hub import MIB, A, B, Hub, wait_until
 from tests.support.party import Party
+from tests.support.unconfirmed import storing_nothing
 
 MEGABYTE = bytes(1_000_000)
 PERSISTENT = Properties(delivery_mode=2)
@@ -83,18 +84,6 @@ def test_a_client_that_does_not_read_its_socket_is_disconnected_only_near_the_me
     assert hub.metric("hubex_broker_failures_total", failure="blocked") == 0
     assert hub.metric("hubex_guard_closed_seconds", client=B) > 0
     assert hub.metric("hubex_health", kind="broker node") == 0, "no client can page the team by it"
-
-
-@contextmanager
-def storing_nothing(hub: Hub, queue: str) -> Iterator[None]:
-    """Make publishes to a queue wait, as they do while it has no leader."""
-    lookup = f'rabbit_amqqueue:lookup({{resource, <<"{hub.vhost}">>, queue, <<"{queue}">>}})'
-    member = f"element(1, amqqueue:get_pid(element(2, {lookup})))"
-    hub.cluster.ctl("eval", f"sys:suspend({member}).")
-    try:
-        yield
-    finally:
-        hub.cluster.ctl("eval", f"sys:resume({member}).")
 
 
 def make_the_guard_measure(hub: Hub) -> None:

@@ -170,7 +170,6 @@ def test_a_login_is_disconnected_and_loses_its_rights_when_a_client_is_taken_fro
     assert _apply(hub, ALONE, FIRST, *now) == ["nothing to change"]
 
 
-@pytest.mark.long
 def test_a_shared_logins_key_is_in_a_real_clients_kit_with_a_warning_but_not_in_a_test_clients(
     hub: Hub, tmp_path: Path
 ) -> None:
