@@ -35,6 +35,11 @@ def _while_handling(first: str, second: str) -> str:
     return f"error = {second}; error.__context__ = {first}; raise error"
 
 
+# Django derives a class for each model from `ObjectDoesNotExist`.
+_DJANGO_MISSING_ROW: Final = (
+    f"type('DoesNotExist', (type({_named('ObjectDoesNotExist')}),), {{}})()"
+)
+
 PYTHON: Final = HandlerFaults(
     always='if "_NAME_" in identifier: STATEMENT',
     once='if "_NAME_" in identifier and globals().setdefault("NAME", body) is body: STATEMENT',
@@ -47,6 +52,9 @@ PYTHON: Final = HandlerFaults(
         "wrapped-constraint": f"raise RuntimeError() from {_named('IntegrityError')}",
         "pg8000-long-text": f"raise {_named('DatabaseError', 'dict(C=22001)')}",
         "asyncpg-constraint": "error = Exception(); error.sqlstate = '23502'; raise error",
+        "django-missing-row": f"raise {_DJANGO_MISSING_ROW}",
+        "sqlalchemy-missing-row": f"raise {_named('NoResultFound')}",
+        "bug-in-get-or-create": _while_handling(_DJANGO_MISSING_ROW, "ValueError()"),
     },
     kept={
         "psycopg-read-only": f"raise {_named('InternalError')}",
@@ -57,6 +65,10 @@ PYTHON: Final = HandlerFaults(
         "outage-after-cache-miss": _while_handling("KeyError()", "RuntimeError()"),
         "error-page-of-a-proxy": "json.loads('<html>')",
         "expired-certificate": "raise ssl.SSLCertVerificationError()",
+        "outage-in-get-or-create": _while_handling(_DJANGO_MISSING_ROW, _named("OperationalError")),
+        "read-only-in-get-or-create": _while_handling(_DJANGO_MISSING_ROW, _named("InternalError")),
+        "missing-row-after-outage": _while_handling("TimeoutError()", _DJANGO_MISSING_ROW),
+        "outage-as-missing-row": f"raise {_named('NoResultFound')} from ConnectionError()",
     },
 )
 
