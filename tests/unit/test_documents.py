@@ -1,7 +1,9 @@
 """The documents are whole as plain Markdown (docs/how-to/contributors/change-the-documents.md)."""
 
+import os
 import re
 import subprocess
+import sys
 from collections.abc import Iterator
 from functools import cache
 from itertools import pairwise
@@ -99,6 +101,19 @@ def test_each_page_and_section_that_the_code_cites_exists() -> None:
     search = ["git", "grep", "--no-index", "--exclude-standard", "-IhoE", citation]
     cited = set(subprocess.check_output(search, cwd=ROOT, text=True).split())
     assert [place for place in cited if not is_alive(ROOT / "README.md", place)] == []
+
+
+def test_the_command_of_the_readmes_example_prints_what_the_readme_shows(tmp_path: Path) -> None:
+    (example,) = (block.content for block in parse(ROOT / "README.md") if block.info == "console")
+    command, _, shown = example.removeprefix("$ ").partition("\n")
+    # The checkout's `./hubex` could reinstall the packages that the other tests are using.
+    (tmp_path / "hubex").symlink_to(Path(sys.executable).with_name("hubex"))
+    (tmp_path / "examples").symlink_to(ROOT / "examples")
+    in_english = os.environ | {"LC_ALL": "C.UTF-8"}
+    done = subprocess.run(
+        ["sh", "-c", command], cwd=tmp_path, env=in_english, capture_output=True, text=True
+    )
+    assert (done.returncode, done.stdout, done.stderr) == (1, shown, "")
 
 
 def test_the_minimal_files_of_the_guide_for_an_existing_broker_load(tmp_path: Path) -> None:
