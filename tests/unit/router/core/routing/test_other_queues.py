@@ -23,6 +23,7 @@ from router.core.routing.decide import decide, over_quota
 from router.core.routing.decisions import Discard, Forward, Park, Refuse, Wait
 from router.core.routing.delivery import Delivery, Role
 from router.core.routing.parking import not_stored, park, park_refused_report, report_due
+from tests.support.decisions import FORGED, KEY, QUEUES, REFERENCE, RULES, at_its_end, given_from
 from tests.unit.router.core.making import (
     FLAT,
     NOW,
@@ -41,30 +42,6 @@ from tests.unit.router.core.making import (
     rules,
     rules_between,
 )
-
-RULES = rules()
-KEY = SAMU.publish_keys[0]
-REFERENCE = f"{SAMU.id}_1"
-FORGED: dict[str, Any] = {
-    "x-hub-client": SAMU2.id,
-    "x-hub-published": "ack",
-    "x-hub-key": FLAT.id,
-    "x-hub-attempt": 3,
-    "x-hub-first-seen": 1,
-    "x-hub-reference": "forged",
-}
-QUEUES = {
-    Role.DISPATCH: SAMU.dispatch_queue,
-    Role.UNKNOWN: names.UNKNOWN_QUEUE,
-    Role.DEAD_INBOX: names.DEAD_INBOX,
-    Role.DEAD_SHARD: names.DEAD_SHARD,
-    Role.DEAD_PARKED: names.DEAD_PARKED,
-}
-
-
-def given_from(role: Role, payload: bytes, key: str, exchange: str, **values: Any) -> Delivery:
-    return delivery(payload, key, role=role, queue=QUEUES[role], exchange=exchange, **values)
-
 
 # ---- an inbox's dead letters ---------------------------------------------------------------------
 
@@ -258,12 +235,6 @@ def test_a_message_dead_lettered_by_the_delivery_limit_is_parked_as_poison_witho
     )
 
 
-def at_its_end(payload: bytes = b"anything", **headers: Any) -> Delivery:
-    death = {"reason": "expired", "queue": names.PARKED}
-    headers = {"x-hub-client": SAMU.id, "x-hub-reference": REFERENCE, "x-death": [death], **headers}
-    return given_from(Role.DEAD_PARKED, payload, names.PARKED, names.DEAD_PARKED, headers=headers)
-
-
 def test_a_parked_message_that_expires_is_discarded_and_reported_to_its_sender() -> None:
     decision = decide(at_its_end(), RULES, NOW)
     assert isinstance(decision, Discard)
@@ -455,62 +426,6 @@ def test_a_dead_letter_that_is_poison_is_reported_without_decoding(
         REFERENCE,
     )
     assert "rejected" in decision.cause
-
-
-# ---- a routing key that ends with a line feed ----------------------------------------------------
-
-
-def with_line_feed(payload: bytes, key: str = KEY) -> Delivery:
-    return given_from(Role.UNKNOWN, payload, f"{key}\n", names.ENTRANCE, headers=FORGED)
-
-
-@pytest.mark.parametrize("client", (SAMU, FLAT, replace(SAMU, key="fr.health.other-name")))
-def test_a_clients_key_with_a_line_feed_is_refused_with_a_report_to_that_client(
-    client: Client,
-) -> None:
-    for key in client.publish_keys:
-        decision = decide(with_line_feed(body(), key), rules(clients=(client, SDIS)), NOW)
-        assert isinstance(decision, Refuse) and "line feed" in decision.cause
-        assert (decision.code, decision.client, decision.reference) == (300, client, REFERENCE)
-
-
-def test_an_error_report_whose_key_has_a_line_feed_is_refused_without_a_report() -> None:
-    report = body(distributionKind="Error", content=[error()])
-    decision = decide(with_line_feed(report, SAMU.publish_keys[2]), RULES, NOW)
-    assert isinstance(decision, Refuse) and decision.client is None
-
-
-@pytest.mark.parametrize("key", ("who.knows", f"{KEY}\n", f"{KEY}\r", ""))
-def test_an_unknown_key_with_a_line_feed_is_parked(key: str) -> None:
-    decision = decide(with_line_feed(body(), key), RULES, NOW)
-    assert isinstance(decision, Park) and decision.reason == names.REASON_UNKNOWN_KEY
-    assert decision.client != SAMU
-
-
-def test_a_message_whose_key_had_a_line_feed_is_refused_again_when_its_report_is_retried() -> None:
-    first = with_line_feed(body())
-    first.decision = decide(first, RULES, NOW)
-    copy = outputs.retry(first, names.REASON_REPORT_FAILED, NOW)
-    assert copy is not None
-    again = given_from(
-        Role.UNKNOWN, copy.body, copy.queue, names.SHARD_EXCHANGE, raw=copy.properties(1)
-    )
-    assert isinstance(first.decision, Refuse) and decide(again, RULES, NOW) == first.decision
-
-
-@pytest.mark.parametrize("reason", ("expired", "delivery_limit"))
-def test_a_dead_letter_whose_key_has_a_line_feed_is_reported_to_its_client(reason: str) -> None:
-    headers = {"x-death": [{"reason": reason, "queue": names.UNKNOWN_QUEUE}]}
-    letter = given_from(Role.DEAD_SHARD, body(), f"{KEY}\n", names.DEAD_SHARD, headers=headers)
-    report = report_for(letter, decide(letter, RULES, NOW), RULES, NOW)
-    assert report is not None and report.queue == SAMU.inbox("info")
-
-
-def test_a_message_that_an_older_router_parked_for_a_line_feed_is_reported_at_its_expiry() -> None:
-    """Up to release 4.2.1, the parked copy has the whole key in place of its client's id."""
-    letter = at_its_end(body(), **{"x-hub-client": f"{KEY}\n"})
-    report = report_for(letter, decide(letter, RULES, NOW), RULES, NOW)
-    assert report is not None and report.queue == SAMU.inbox("info")
 
 
 # ---- whose headers are believed ------------------------------------------------------------------
