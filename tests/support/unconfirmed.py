@@ -16,8 +16,8 @@ _FULL_QUEUE: Final = "test.full"
 def nacking(hub: Hub, queue: str) -> Iterator[None]:
     """Make the broker nack each publish to a queue, although that queue still stores it.
 
-    A quorum queue accepts some messages beyond its limit, so a full classic queue gets the same
-    bindings instead.
+    The nacks come from a full classic queue with the same bindings. A limit on the quorum queue
+    itself would not do, because such a queue accepts some messages beyond its limit.
     """
     api = hub.management
     no_space = {"x-queue-type": "classic", "x-max-length": 0, "x-overflow": "reject-publish"}
