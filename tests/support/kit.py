@@ -5,10 +5,13 @@ import re
 import subprocess
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
-from typing import Final
+from typing import Any, Final, NamedTuple
 
+import pytest
+
+from tests.support.amqp import Properties
 from tests.support.hub import Hub
 from tests.support.messages import inner
 from tests.support.needs import in_node, in_python, installed
@@ -127,3 +130,30 @@ def java(folder: Path, oldest: bool) -> list[str]:
 
 
 Install = Callable[[Path, bool], list[str]]
+
+
+class Kit(NamedTuple):
+    id: str
+    folder: Path
+    command: list[str]
+
+    @property
+    def source(self) -> Path:
+        return self.folder / self.command[-1]
+
+    def run(self, *files: str) -> AbstractContextManager[Program]:
+        return running(self.folder, *self.command, *files)
+
+    def count(self, box: str) -> int:
+        return len(list((self.folder / "boite" / box).iterdir()))
+
+
+OLDEST_LIBRARIES = [
+    pytest.param(install, "oldest", marks=() if install is python else pytest.mark.long)
+    for install in (python, node, java)
+]
+with_each_client = pytest.mark.parametrize(("install", "age"), OLDEST_LIBRARIES)
+
+
+def put(hub: Hub, inbox: str, body: bytes, **properties: Any) -> None:
+    hub.admin.publish("", inbox, body, Properties(delivery_mode=2, **properties))
