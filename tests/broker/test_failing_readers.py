@@ -1,6 +1,5 @@
 """An inbox keeps the cases of a reader that fails (docs/delivery.md#a-reader-that-fails)."""
 
-import json
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -223,16 +222,19 @@ def test_the_runbook_takes_one_message_out_of_an_inbox_and_keeps_the_others_in_o
 
     samu, room = hub.party(SAMU), hub.party(ROOM)
     send_positions(hub, 20)
-    cases = [samu.send(samu.message(ROOM)) for _ in range(8)]
+    fatal_id = f"{SAMU}_a12"
+    # Each id before the fatal one resembles it: only an exact match may be taken out.
+    endings = ("a123", "a1", "A12", fatal_id, "a12", "b", "c", "d")
+    cases = [samu.send(samu.message(ROOM, identifier=f"{SAMU}_{each}")) for each in endings]
     wait_for_ready(hub, 28)
     with room.another_connection() as crashing:
         crashing.consume(INBOX, prefetch=5)
         wait_for_ready(hub, 23)
     wait_for_ready(hub, 28)
 
-    fatal_id = json.loads(cases.pop(2))["distributionID"]
+    del cases[endings.index("a12")]
     assert f"is taken out of {INBOX}" in reject(fatal_id)
-    assert fatal_id.encode() in samu.take("info").body
+    assert f'"{fatal_id}"'.encode() in samu.take("info").body
     assert "was not found" in reject(fatal_id)
 
     later_case = samu.send(samu.message(ROOM))
