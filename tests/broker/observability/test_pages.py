@@ -96,6 +96,20 @@ def test_a_parked_message_fires_an_alert_with_a_runbook_link(
     receivers.wait("hub", "HubMessageParked", "resolved", vhost=hub.vhost)
 
 
+def test_the_first_case_for_an_inbox_that_was_made_again_by_hand_pages_and_apply_mends_it(
+    hub: Hub, receivers: Receivers
+) -> None:
+    name, a, s = "HubInboxMissing", hub.party(A), hub.party(S)
+    inbox = ("queues", hub.vhost, s.inbox("message"))
+    hub.management.delete(*inbox)
+    hub.management.put(*inbox, body={"durable": True, "arguments": {"x-queue-type": "quorum"}})
+    a.send(a.message(s))
+    check(receivers.wait("pager", name, "firing"), name, "critical", vhost=hub.vhost)
+
+    hub.apply()
+    s.receives(a.send(a.message(s)))
+
+
 def test_repeatedly_killed_workers_fire_the_hub_down_alert(hub: Hub, receivers: Receivers) -> None:
     assert hub.process is not None
     paged: list[Alert] = []

@@ -194,11 +194,41 @@ MESSAGES: Final = (
     ),
 )
 
+
+def returned(kind: str) -> str:
+    return f'hubex_publishes_total{{{VHOST},kind="{kind}",outcome="returned"}}'
+
+
 QUEUES: Final = (
     level("HubShardWithoutConsumer", f"{CONSUMERS}{{{SHARD}}}", 1, 0),
     level("HubShardBacklog", f"{READY}{{{SHARD}}}", 3, 4000),
     level("HubShardStalled", f"hubex_stalled_queues{{{VHOST}}}", 0, 1),
     level("HubSuspectInboxes", f"hubex_suspect_inboxes{{{VHOST}}}", 0, 1),
+    once("HubInboxMissing", returned("forward")),
+    once("HubInboxMissing", returned("relay")),
+    # The router counts the message before its first scrape, or while no scrape succeeds.
+    Case("HubInboxMissing", {returned("forward"): "_x10 1x40"}, 9, 10, 26),
+    Case("HubInboxMissing", {returned("forward"): "0x9 _x30 1x40"}, 39, 40, 56),
+    # The router ends just after the message.
+    Case("HubInboxMissing", {returned("forward"): "0x9 1 stale"}, 9, 13, 26),
+    # The router restarts between two scrapes, and reaches its earlier count again.
+    Case(
+        "HubInboxMissing",
+        {
+            returned("forward"): "1x70",
+            f'hubex_cpu_seconds_total{{{HUB},process="supervisor"}}': "1+1x29 1+1x40",
+        },
+        29, 30, 46,
+    ),
+    # An old count does not page again after a gap in the scrapes, or when a worker restarts.
+    Case(
+        "HubInboxMissing",
+        {
+            returned("forward"): "0x9 1x19 stale _x89 1x20",
+            f'hubex_cpu_seconds_total{{{HUB},process="worker0"}}': "1+1x120 1+1x20",
+        },
+        9, 12, 123,
+    ),
     once("HubPublishesSilent", f'hubex_publishes_total{{{VHOST},kind="forward",outcome="silent"}}'),
     latency("HubConfirmsSlow", "hubex_confirm_seconds"),
 )  # fmt: skip

@@ -16,6 +16,7 @@ from tests.unit.deploy.monitoring.cases import (
     SENT,
     SHARD,
     VHOST,
+    returned,
     stuck,
     verdict,
 )
@@ -191,3 +192,15 @@ def test_alerts_caused_by_a_client_reach_the_on_call_unless_that_client_is_muted
     run(
         tmp_path, series | muted, promql_expr_test=[ever_paged() if is_muted else ever_paged(alert)]
     )
+
+
+def test_returned_reports_and_unknown_recipients_do_not_page_as_a_missing_inbox(
+    tmp_path: Path,
+) -> None:
+    series = {
+        returned("forward"): "0x200",
+        returned("report"): "0+1x200",
+        returned("notice"): "0+1x200",
+        f'hubex_messages_refused_total{{{VHOST},code="501"}}': "0+1x200",
+    }
+    run(tmp_path, series, promql_expr_test=[ever_paged()])
