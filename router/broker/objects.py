@@ -56,7 +56,8 @@ class Binding(Struct, frozen=True):
     key: str
 
     def __str__(self) -> str:
-        return f"{self.source} -> {self.queue}" + (f" by {self.key}" if self.key else "")
+        key = self.key.replace("\n", r"\n")
+        return f"{self.source} -> {self.queue}" + (f" by {key}" if key else "")
 
 
 class Policy(Struct, frozen=True):

@@ -30,7 +30,7 @@ def test_a_message_whose_routing_key_ends_with_a_line_feed_is_refused_and_not_pa
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     a.send(body, key=a.key("message") + "\n")
-    a.reported(300, body["distributionID"], "saut de ligne", "line feed", marked=True)
+    a.reported(300, body["distributionID"], "saut de ligne", "line feed")
     assert hub.admin.depth("hub.parked") == 0
     hub.quiet(a, b)
 

@@ -5,10 +5,14 @@ import os
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from types import SimpleNamespace
+
+import pytest
 
 from bench.resource_usage import tree
+from router import names
 from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES
-from router.core.directory.clients import Client, Format
+from router.core.directory.clients import Client, Format, Naming
 from tests.support.bench_load import is_in_order
 from tests.support.hub import A2, PARTNER, TWIN, A, Hub
 from tests.support.load import Load
@@ -76,6 +80,59 @@ def test_adding_and_removing_a_client_under_traffic_needs_no_restart_and_loses_n
     assert verdict.delivered == verdict.confirmed > 0
     assert processes_of(hub) == processes
     assert hub.stop() == 0 and hub.waiting() == {}
+
+
+def test_a_backlog_whose_keys_end_with_a_line_feed_waits_in_its_own_queue_and_is_reported(
+    make_hub: Callable[..., Hub],
+) -> None:
+    """In `dispatch.unknown`, it would take the space that the retries of other clients need."""
+    longest = Client(NEW, key="k" * (names.NAME_MAX_BYTES - len(".out.message")))
+    almost_longest = Client(TWIN, key=longest.key[1:])
+    clients = [Client(A), Client(A2, naming=Naming.FLAT), longest, almost_longest]
+    hub = make_hub(clients, workers={"count": 1})
+    bound = [each["routing_key"] for each in hub.management.get("bindings", hub.vhost)]
+    assert max(map(len, bound)) == names.NAME_MAX_BYTES
+
+    counts = {A: 3, A2: 1, longest.id: 2, almost_longest.id: 3}
+    for client in clients:
+        party = hub.party(client.id)
+        for key in client.publish_keys:
+            if len(key) < names.NAME_MAX_BYTES:
+                party.send(party.message(A), key=f"{key}\n")
+    assert hub.waiting() == {names.dispatch_queue(each): count for each, count in counts.items()}
+
+    hub.start()
+    for client_id, count in counts.items():
+        for report in hub.party(client_id).take_many("info", count):
+            assert b"The routing key ends with a line feed" in report.body
+
+
+def test_a_removed_clients_inbox_stays_bound_while_the_routers_read_the_new_directory(
+    make_hub: Callable[..., Hub], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise a busy router's last publishes would page (docs/alerts.md#hubinboxmissing)."""
+    hub = make_hub([Client(A), Client(NEW)], workers={"count": 1})
+    hub.start()
+    sender, inbox = hub.party(A), Client(NEW).inbox("message")
+    was_bound_during_pause = []
+
+    def is_bound() -> bool:
+        path = ("bindings", hub.vhost, "e", names.INBOX_EXCHANGE, "q", inbox)
+        return bool(hub.management.get(*path))
+
+    def pause(_seconds: float) -> None:
+        hub.wait_directory()
+        sender.send(sender.message(NEW))
+        sender.report(501)
+        was_bound_during_pause.append(is_bound())
+
+    monkeypatch.setattr("admin.topology.apply.time", SimpleNamespace(sleep=pause))
+    hub.write_clients([Client(A)])
+    hub.bench.apply()
+    assert was_bound_during_pause == [True]
+    assert not is_bound()
+    hub.wait_metric("hubex_messages_refused_total", 1, code="501")
+    assert hub.metric("hubex_publishes_total", outcome="returned") == 0
 
 
 def test_a_partner_hubs_dispatch_queue_has_four_times_the_limits_of_an_ordinary_clients(

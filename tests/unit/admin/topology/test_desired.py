@@ -175,17 +175,16 @@ def test_quorum_queues_have_only_queue_type_and_single_active_consumer_as_argume
         assert queue.arguments["x-queue-type"] == "quorum"
 
 
-def test_the_routing_keys_of_each_client_are_bound_to_its_dispatch_queue(
+def test_the_routing_keys_of_each_client_are_bound_to_its_dispatch_queue_also_with_a_line_feed(
     desired: DesiredVhost,
 ) -> None:
     entrance = {binding for binding in desired.bindings if binding.source == names.ENTRANCE}
+    keys = {A.id: [f"{A.id}.out.{kind}" for kind in names.KINDS], B.id: [B.id], ODD.id: [ODD.id]}
     assert entrance == {
-        *(
-            Binding(names.ENTRANCE, f"dispatch.{A.id}", f"{A.id}.out.{kind}")
-            for kind in names.KINDS
-        ),
-        Binding(names.ENTRANCE, f"dispatch.{B.id}", B.id),
-        Binding(names.ENTRANCE, f"dispatch.{ODD.id}", ODD.id),
+        Binding(names.ENTRANCE, f"dispatch.{client_id}", key + ending)
+        for client_id in keys
+        for key in keys[client_id]
+        for ending in ("", "\n")
     }
 
 

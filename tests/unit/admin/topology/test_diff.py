@@ -105,7 +105,7 @@ def test_the_topology_plan_for_an_empty_broker_creates_everything_in_dependency_
 def test_the_topology_plan_for_a_new_client_touches_only_that_client(config: Config) -> None:
     result = planned(config, version(A), A, C)
     assert [type(each) for each in result.make] == [CreateQueue] * 4 + [Bind] * 4
-    assert [type(each) for each in result.let_in] == [Bind] * 3 + [
+    assert [type(each) for each in result.let_in] == [Bind] * 6 + [
         CreateUser,
         SetTopicRights,
         SetRights,
@@ -320,6 +320,7 @@ def test_a_removed_client_is_locked_out_and_keeps_its_queues_and_error_reports_f
     assert result.take_away == (
         *(Unbind(VHOST, Binding(names.INBOX_EXCHANGE, inbox, inbox)) for inbox in (ack, message)),
         Unbind(VHOST, Binding(names.ENTRANCE, B.dispatch_queue, B.id)),
+        Unbind(VHOST, Binding(names.ENTRANCE, B.dispatch_queue, f"{B.id}\n")),
         DeleteUser(B.id),
     )
     assert repaired_by(config, without, applied(config, without)) == Plan()

@@ -14,6 +14,11 @@ def test_a_short_topology_plan_lists_every_operation() -> None:
     assert total(operations[:1]) == "1 change on the broker: 1 to make, 0 to change, 0 to take away"
 
 
+def test_a_topology_plan_prints_the_line_feed_of_a_key_as_an_escape() -> None:
+    bind = Bind("v", Binding("e", "q", "key\n"))
+    assert format_operations([bind]) == [r"+ [v] binding e -> q by key\n"]
+
+
 def test_a_long_topology_plan_groups_additions_and_lists_each_removal() -> None:
     operations: list[Operation] = [
         LockOut("gone", "v"),
