@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
 import pytest
 
@@ -19,7 +19,17 @@ from deploy.pki.authority import Authority
 from deploy.pki.stores import key_store, split, trust_store
 from router.core.directory.clients import Client, Format
 from tests.support.hub import CHECKOUT, FENCE, A, Hub, removed_afterwards
-from tests.support.kit import SECONDS, Install, java, node, python, replace_once, running, written
+from tests.support.kit import (
+    SECONDS,
+    Install,
+    Kit,
+    java,
+    node,
+    python,
+    replace_once,
+    running,
+    written,
+)
 from tests.support.messages import inner, message
 from tests.support.needs import installed, need_mounts
 from tests.support.relay import Relay
@@ -62,16 +72,6 @@ def hub(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> 
         assert made.stop() == 0, made.tail()
 
 
-class Kit(NamedTuple):
-    id: str
-    folder: Path
-    command: list[str]
-
-    def replace(self, pattern: str, new: str) -> None:
-        """Change the first match in the client's source."""
-        replace_once(self.folder / self.command[-1], pattern, new)
-
-
 @pytest.fixture(scope="module")
 def installed_kit(hub: Hub) -> Callable[[Install], Kit]:
     """Return a function that installs, once, the kit of a client that receives on both vhosts."""
@@ -103,7 +103,7 @@ def test_an_example_client_reads_two_vhosts_and_sends_ack_messages_in_the_schema
     (kit.folder / "case.json").write_bytes(
         with_recipient((kit.folder / "exemples/RC-EDA.json").read_bytes(), FIRE)
     )
-    with running(kit.folder, *kit.command, "case.json") as program:
+    with kit.run("case.json") as program:
         sent = json.loads(hub.party(FIRE).take("message", SECONDS).body)["distributionID"]
         answer = message(FIRE, kit.id, "Ack", about=sent)
         inner(answer)["reference"] = {"distributionID": sent}
@@ -135,8 +135,8 @@ def test_an_example_client_has_a_short_heartbeat_and_fails_over_when_its_address
     ):
         first.target = second.target = hub.cluster.amqp_port
         (kit.folder / "hosts").write_text("127.0.99.1 localhost\n127.0.99.2 localhost\n")
-        kit.replace(re.escape(broker), "localhost")
-        kit.replace(PORT, str(first.port))
+        replace_once(kit.source, re.escape(broker), "localhost")
+        replace_once(kit.source, PORT, str(first.port))
         with_hosts = (
             "unshare",
             "--mount",
@@ -198,18 +198,18 @@ def make_mistake(mistake: str, hub: Hub, kit: Kit, relay: Relay) -> None:
         case "login":
             use_identity(kit, hub.cluster.certificates.client("fr.health.unknown"))
         case "vhost":
-            kit.replace(f"{HEALTH_VHOST}, {FIRE_VHOST}", f"{HEALTH_VHOST}, 15-15_v0")
+            replace_once(kit.source, f"{HEALTH_VHOST}, {FIRE_VHOST}", f"{HEALTH_VHOST}, 15-15_v0")
         case "queue":
-            kit.replace(f"{kit.id}.in.ack", f"{A}.in.ack")
+            replace_once(kit.source, f"{kit.id}.in.ack", f"{A}.in.ack")
         case "key":
-            kit.replace(f"{kit.id}.out.message", f"{A}.out.message")
+            replace_once(kit.source, f"{kit.id}.out.message", f"{A}.out.message")
         case "name":
-            kit.replace(re.escape(hub.cluster.address), "127.0.99.1")
-            kit.replace(PORT, str(relay.port))
+            replace_once(kit.source, re.escape(hub.cluster.address), "127.0.99.1")
+            replace_once(kit.source, PORT, str(relay.port))
         case "frame_max":
-            kit.replace("heartbeat: ", "frameMax: 4096, heartbeat: ")
+            replace_once(kit.source, "heartbeat: ", "frameMax: 4096, heartbeat: ")
         case "port":
-            kit.replace(PORT, "1")
+            replace_once(kit.source, PORT, "1")
 
 
 SECTION_OF_MISTAKE: Final = {
@@ -246,7 +246,7 @@ def test_the_getting_started_guide_quotes_the_real_error_output_of_an_example_cl
     with Relay("127.0.99.1", target_host=hub.cluster.address) as relay:
         relay.target = hub.cluster.amqp_port
         make_mistake(mistake, hub, kit, relay)
-        with running(kit.folder, *kit.command) as program:
+        with kit.run() as program:
 
             def has_said_it() -> bool:
                 return any(text in line for line in program.said("reconnexion") for text in quoted)
