@@ -223,7 +223,7 @@ def test_the_runbook_takes_one_message_out_of_an_inbox_and_keeps_the_others_in_o
     samu, room = hub.party(SAMU), hub.party(ROOM)
     send_positions(hub, 20)
     fatal_id = f"{SAMU}_a12"
-    # Each id before the fatal one resembles it: only an exact match may be taken out.
+    # The first four ids resemble the fatal one: longer, shorter, in upper case, and ending with it.
     endings = ("a123", "a1", "A12", fatal_id, "a12", "b", "c", "d")
     cases = [samu.send(samu.message(ROOM, identifier=f"{SAMU}_{each}")) for each in endings]
     wait_for_ready(hub, 28)

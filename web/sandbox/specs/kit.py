@@ -78,7 +78,7 @@ après une coupure ou 30 s |
 | 4. Acquitter | répond par un RC-REF, et écrit toutes les 30 s ce qui reste `sans acquittement` |
 | 5. Montrer les erreurs | écrit `non remis`, puis une faute par ligne |
 
-Le client envoie un message par aller-retour, ce qui garde leur ordre.
+Le client envoie un message par aller-retour, ce qui garde l'ordre des messages.
 Les positions et leurs acquittements attendent dans `positions-a-envoyer/`, et passent en dernier.
 
 `en retard, téléphonez` n'est pas un refus : le message peut encore arriver, et reste `sans \
