@@ -35,7 +35,7 @@ spec:
                 - &scratch {name: scratch, mountPath: /tmp}
           containers:
             - name: hubex
-              image: hubex:4.2.3
+              image: hubex:4.2.4
               command:
                 - sh
                 - -euc
