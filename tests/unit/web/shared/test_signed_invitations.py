@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from web.shared.access import Access
+from web.shared.signed_invitations import SignedInvitation, sign
 
 KEY = b"k" * 32
 Machine = Callable[..., Access]
@@ -47,6 +48,21 @@ def test_a_replaced_machine_refuses_invitations_older_than_its_database(
     token = machine("1").invite("Bob", (), is_operator=True)
     time.sleep(0.005)
     assert machine("replaced").enter(token) is None
+
+
+def test_a_machine_without_a_key_refuses_an_invitation_signed_with_the_empty_key(
+    machine: Machine,
+) -> None:
+    """Anybody can sign with the empty key, which a hub has if it lacks the watch's token."""
+    without_key = machine("1", b"")
+    with_key = machine("2")
+    now = time.time()
+    invitation = SignedInvitation("Eve", made_at=now, ends_at=now + 3600)
+    assert with_key.enter(sign(invitation, KEY)) is not None, "only its key makes it invalid"
+    forged = sign(invitation, b"")
+    assert without_key.enter(forged) is None
+    assert without_key.guest(forged) is None
+    assert without_key.bearer(forged) is None
 
 
 def test_another_machine_refuses_forged_expired_and_non_operator_invitations(
