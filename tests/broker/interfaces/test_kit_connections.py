@@ -30,7 +30,7 @@ from tests.support.kit import (
     running,
     written,
 )
-from tests.support.messages import inner, message
+from tests.support.messages import inner, message, position
 from tests.support.needs import installed, need_mounts
 from tests.support.relay import Relay
 from tests.support.waiting import wait_until
@@ -118,6 +118,25 @@ def test_an_example_client_reads_two_vhosts_and_sends_ack_messages_in_the_schema
             assert inner(json.loads(arrived.body))["reference"] == about | step
             assert "x-hub-vhost" not in arrived.headers, "it was sent on the vhost of the case"
         assert len(program.wait("reçu message", 2)) == 2 and not program.said("non remis")
+
+
+@with_each_client
+def test_an_example_client_acknowledges_each_position_on_the_vhost_where_it_arrived(
+    hub: Hub, kit: Kit
+) -> None:
+    """The connections of the two vhosts must not take each other's files."""
+    positions = {sender: [position(sender, kit.id) for _ in range(20)] for sender in (FIRE, A)}
+    with kit.run() as program:
+        for sender, bodies in positions.items():
+            for body in bodies:
+                hub.party(sender).send(body)
+                arrived = hub.party(sender).take("ack", SECONDS)
+                reference = inner(json.loads(arrived.body))["reference"]
+                assert reference["distributionID"] == body["distributionID"]
+                assert "x-hub-vhost" not in arrived.headers, "it came from the other vhost"
+        assert program.said("reconnexion") == []
+    folders = {folder.name for folder in (kit.folder / "boite").glob("positions-*")}
+    assert folders == {"positions-a-envoyer", f"positions-a-envoyer-{FIRE_VHOST}"}
 
 
 @with_each_client

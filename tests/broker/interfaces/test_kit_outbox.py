@@ -6,7 +6,7 @@ No router runs, so a client's dispatch queue shows all that the client has publi
 import json
 import re
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final
 
@@ -16,15 +16,21 @@ from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from router.names import dispatch_queue
 from tests.support.hub import A, Hub, removed_afterwards
-from tests.support.kit import SECONDS, Kit, put, replace_once, with_each_client
+from tests.support.kit import SECONDS, Kit, Program, put, replace_once, with_each_client
 from tests.support.messages import Body, encoded, inner, message, position
-from tests.support.unconfirmed import storing_nothing
+from tests.support.unconfirmed import nacking, storing_nothing
 from tests.support.waiting import wait_until
 
 pytestmark = with_each_client
 
 NOT_UTF8: Final = b"\0\0\0\1\xff"
 POSITION_OUTBOX: Final = "positions-a-envoyer"
+ANNOUNCED_LISTINGS: Final = {
+    "client.py": (r"def files\(folder\):", r'\g<0>\n    say(f"lists {folder.name}")'),
+    "client.js": (r"function files\(folder\) {", r'\g<0> say("lists " + basename(folder));'),
+    "Client.java": (r"files\(Path folder\) .*{", r'\g<0> say("lists " + folder.getFileName());'),
+}
+"""The replacement that makes each client name a folder whenever it lists that folder."""
 
 
 @pytest.fixture(scope="module")
@@ -64,6 +70,31 @@ def leave_file(kit: Kit, path: str, body: bytes) -> Path:
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_bytes(body)
     return file
+
+
+def labelled_position(label: str) -> bytes:
+    return labelled(label, encoded(position(A, A)))
+
+
+def write_own_positions(kit: Kit, count: int) -> list[str]:
+    """Write positions for the client's command line. Return their labels, which name the files."""
+    labels = [f"position-{number}" for number in range(count)]
+    for label in labels:
+        (kit.folder / label).write_bytes(labelled_position(label))
+    return labels
+
+
+@contextmanager
+def awaiting_first_confirm(
+    hub: Hub, kit: Kit, stack: ExitStack, files: list[str]
+) -> Iterator[Program]:
+    """Run the client until `stack` closes, and withhold its first confirm during this block."""
+    replace_once(kit.source, r"(CONFIRM_\w+ = )30", r"\g<1>600")
+    replace_once(kit.source, r"(?m)^( +)channel\.(basic_?)?[pP]ublish", r'\1say("begins");\n\g<0>')
+    with storing_nothing(hub, dispatch_queue(kit.id)):
+        program = stack.enter_context(kit.run(*files))
+        program.wait("begins")
+        yield program
 
 
 def json_envelope(*contents: Body) -> bytes:
@@ -116,7 +147,7 @@ def test_an_example_client_sends_its_positions_last_and_all_else_in_order(
     hub: Hub, kit: Kit
 ) -> None:
     """An outbox of release 4.2.2 has its positions among the other messages."""
-    leave_file(kit, "a-envoyer/1700000000000-000000000", labelled("old", encoded(position(A, A))))
+    leave_file(kit, "a-envoyer/1700000000000-000000000", labelled_position("old"))
     messages = mixed_messages(kit)
     for label, body in messages.items():
         (kit.folder / label).write_bytes(body)
@@ -129,21 +160,75 @@ def test_an_example_client_answers_a_new_case_before_the_positions_that_already_
     hub: Hub, kit: Kit
 ) -> None:
     """The messages arrive while the first of three own positions waits for its confirm."""
-    replace_once(kit.source, r"(CONFIRM_\w+ = )30", r"\g<1>600")
-    replace_once(kit.source, r"(?m)^( +)channel\.(basic_?)?[pP]ublish", r'\1say("begins");\n\g<0>')
-    own = [f"position-{number}" for number in range(3)]
-    for label in own:
-        (kit.folder / label).write_bytes(labelled(label, encoded(position(A, A))))
+    own = write_own_positions(kit, 3)
     received = mixed_messages(kit)
     expected = [own[0], *with_positions_last([*own[1:], *received])]
     with ExitStack() as stack:
-        with storing_nothing(hub, dispatch_queue(kit.id)):
-            program = stack.enter_context(kit.run(*own))
-            program.wait("begins")
+        with awaiting_first_confirm(hub, kit, stack, own) as program:
             for body in (*received.values(), encoded(message(A, A, "Ack", about="the last"))):
                 put(hub, f"{kit.id}.message", body)
             program.wait("acquitté the last")
         assert published_labels(hub, kit, len(expected)) == expected
+
+
+def test_an_example_client_sends_the_100_oldest_positions_from_each_listing(
+    hub: Hub, kit: Kit
+) -> None:
+    replace_once(kit.source, *ANNOUNCED_LISTINGS[kit.source.name])
+    own = write_own_positions(kit, 250)
+    with kit.run(*own) as program:
+        program.wait("envoyé", len(own))
+        output = "\n".join(program.said(""))
+    sent_per_listing = [part.count("envoyé") for part in output.split(f"lists {POSITION_OUTBOX}")]
+    assert [count for count in sent_per_listing if count] == [100, 100, 50]
+    assert published_labels(hub, kit, len(own)) == own
+
+
+def test_an_example_client_sends_a_case_that_its_last_listing_missed_before_later_cases(
+    hub: Hub, kit: Kit
+) -> None:
+    """A listing can miss a file that is being added, and still show a later one."""
+
+    def leave_case(label: str) -> None:
+        leave_file(kit, f"a-envoyer/{label}", labelled(label, encoded(message(A, A))))
+
+    leave_case("case-1")
+    leave_case("case-3")
+    own = write_own_positions(kit, 1)
+    with ExitStack() as stack:
+        with awaiting_first_confirm(hub, kit, stack, own):
+            leave_case("case-2")
+        assert published_labels(hub, kit, 4) == ["case-1", "case-2", "case-3", *own]
+
+
+def test_an_example_client_begins_a_new_connection_with_its_unconfirmed_position(
+    hub: Hub, kit: Kit
+) -> None:
+    own = write_own_positions(kit, 3)
+    with ExitStack() as stack:
+        with nacking(hub, dispatch_queue(kit.id)):
+            program = stack.enter_context(kit.run(*own))
+            assert published_labels(hub, kit, 2) == [own[0], own[0]]
+        program.wait("envoyé", len(own))
+    assert kit.count(POSITION_OUTBOX) == 0
+
+
+@pytest.mark.parametrize(
+    ("deleted", "published"),
+    [((0,), (0, 1, 2, 3, 4)), ((1, 3), (0, 2, 4))],
+    ids=["awaiting its confirm", "only listed"],
+)
+def test_an_example_client_sends_the_other_positions_in_order_after_a_file_is_deleted(
+    hub: Hub, kit: Kit, deleted: tuple[int, ...], published: tuple[int, ...]
+) -> None:
+    own = write_own_positions(kit, 5)
+    with ExitStack() as stack:
+        with awaiting_first_confirm(hub, kit, stack, own) as program:
+            files = sorted((kit.folder / "boite" / POSITION_OUTBOX).iterdir())
+            for index in deleted:
+                files[index].unlink()
+        assert published_labels(hub, kit, len(published)) == [own[index] for index in published]
+        assert len(program.said("reconnexion")) <= 1
 
 
 def test_an_example_client_ignores_hidden_files_in_its_outbox_and_in_its_reminder(kit: Kit) -> None:
