@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from docs.tables.conversions.packs import Schema, alter_pack
 from router.conversions.convert import Conversion, Side
 from tests.unit.router.conversions.altering import without_field
 from tests.unit.router.conversions.making import SAMU_A, pack, rules, use_case_in, whole
@@ -92,6 +93,28 @@ def test_a_returned_v1_resource_keeps_its_exact_type(code: str, line_end: str) -
     received, _ = convert(V1, V2, {"resourcesInfo": sent})
     back, _ = convert(V2, V1, {"resourcesInfo": stored_with(line_end, received)})
     assert back == sent
+
+
+@with_each_line_end
+@pytest.mark.parametrize("value", ["VSAV", "TSU\t"])
+def test_a_line_without_an_exact_v1_type_stays_text(value: str, line_end: str) -> None:
+    texts = [f"Type de ressource : {value}{line_end}"]
+    received, _ = convert(V2, V1, vehicle_list(freetext=texts))
+    (resource,) = received["mobilizedResource"]
+    assert resource["resourceType"] == "SMUR"
+    assert resource["freetext"][:1] == texts
+
+
+@pytest.mark.parametrize("code", ["LIB", "TSU "])
+def test_a_v1_pack_without_a_list_of_types_gets_the_exact_type(code: str) -> None:
+    def accept_any_type(root: str, schema: Schema) -> None:
+        if root == "resourcesInfo":
+            schema["definitions"]["resource"]["properties"]["resourceType"] = {"type": "string"}
+
+    target = alter_pack("v1", "site", accept_any_type)
+    sent = whole(vehicle_list(freetext=[f"Type de ressource : {code} \r\n"]))
+    (made,) = Conversion(rules(), V2, V1, target, pack("v2")).convert(sent).messages
+    assert use_case_in(made)["resourcesInfo"]["mobilizedResource"][0]["resourceType"] == code
 
 
 @pytest.mark.parametrize(
