@@ -126,6 +126,9 @@ def test_an_example_client_acknowledges_each_position_on_the_vhost_where_it_arri
 ) -> None:
     """The connections of the two vhosts must not take each other's files."""
     positions = {sender: [position(sender, kit.id) for _ in range(20)] for sender in (FIRE, A)}
+    for body in positions[FIRE]:
+        (place,) = inner(body)["geoPositionsUpdate"]["position"]
+        place["coord"] = [place["coord"]]  # v2 has a list here
     with kit.run() as program:
         for sender, bodies in positions.items():
             for body in bodies:
