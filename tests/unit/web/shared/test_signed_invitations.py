@@ -58,7 +58,7 @@ def test_a_machine_without_a_key_refuses_an_invitation_signed_with_the_empty_key
     with_key = machine("2")
     now = time.time()
     invitation = SignedInvitation("Eve", made_at=now, ends_at=now + 3600)
-    assert with_key.enter(sign(invitation, KEY)) is not None, "only its key makes it invalid"
+    assert with_key.enter(sign(invitation, KEY)) is not None, "a real key makes it valid"
     forged = sign(invitation, b"")
     assert without_key.enter(forged) is None
     assert without_key.guest(forged) is None
