@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -33,7 +34,9 @@ case "$*" in
 *ensurepip*) [ -z "$NO_ENSUREPIP" ] ;;
 *version_info*) [ -z "$OLD" ] ;;
 *python_version*) echo 3.9.2 ;;
+*--without-pip*) mkdir -p "$6/bin" && cp "$0" "$6/bin/python" ;;
 "-P -m venv"*) mkdir -p "$5/bin" && cp "$0" "$5/bin/python" ;;
+*".whl/pip install"*) [ -e "${2%/pip}" ] && { [ -z "$INTERRUPT" ] || kill -INT "$PPID"; } ;;
 *broker_install*) [ -z "$NO_BROKER" ] || { echo "hubex: RabbitMQ is not installed" >&2; exit 1; } ;;
 *"--no-build-isolation"*) for here; do :; done; cp "$CONSOLE" "$here/.venv/bin/hubex" ;;
 esac
@@ -281,7 +284,7 @@ def test_the_launcher_installs_no_system_package_when_asked_for_help(
     run: Run, calls: Path, words: str
 ) -> None:
     run(*words.split(), NO_ENSUREPIP="1", NO_BROKER="1", stubs=INSTALLING)
-    assert "apt-get" not in calls.read_text()
+    assert "apt-get install" not in calls.read_text()
     done = run(*words.split(), NO_BROKER="1", stubs=INSTALLING)
     assert (done.returncode, done.stdout.count("ran in")) == (0, 1)
     assert "apt-get" not in calls.read_text() and "missing" not in done.stderr
@@ -310,3 +313,89 @@ def test_the_launcher_installs_no_system_package_without_root_or_sudo(
     done = run("bench", "chaos", stubs=stubs)
     assert "apt-get" not in calls.read_text()
     assert "ip (iproute2) is missing" in done.stderr
+
+
+APT_WITHOUT_ROOT = """#!/bin/sh
+# Downloads a package only if its lists know it. It cannot update the machine's lists.
+echo "apt-get $*" >>"$CALLS"
+for word; do
+    case $word in Dir::State::Lists=*) lists=${word#*=} ;; esac
+done
+case "$*" in
+*" update") [ -d "$lists" ] && : >"$lists/Packages" && [ -z "$BROKEN_SOURCE" ] ;;
+*" download python3-pip-whl")
+    [ -n "$HAS_LISTS" ] || [ -e "$lists/Packages" ] || exit 100
+    : >python3-pip-whl_1_all.deb
+    [ -z "$WRONG_HASH" ] ;;
+*) exit 100 ;;
+esac
+"""
+DPKG_DEB = """#!/bin/sh
+wheels=$3/usr/share/python-wheels
+[ -e "$2" ] && mkdir -p "$wheels" && : >"$wheels/pip-1-py3-none-any.whl"
+"""
+
+
+@pytest.fixture
+def run_on_bare_debian(run: Run, tmp_path: Path) -> Run:
+    """Like `run`, for a user who has neither root, sudo nor python3-venv.
+
+    tests/support/first_run.sh does the same on a real Debian.
+    """
+    stubs = {"apt-get": APT_WITHOUT_ROOT, "dpkg-deb": DPKG_DEB, "id": "#!/bin/sh\necho 1000\n"}
+    return partial(run, stubs=stubs, NO_ENSUREPIP="1", TMPDIR=str(tmp_path))
+
+
+@pytest.mark.parametrize("command", ["demo", "--help"])
+@pytest.mark.parametrize(
+    ("machine", "updates"),
+    [({"HAS_LISTS": "1"}, 0), ({}, 1), ({"BROKEN_SOURCE": "1"}, 1)],
+    ids=["with lists", "without lists", "with a broken source"],
+)
+def test_the_launcher_downloads_the_distributions_pip_if_it_cannot_install_python3_venv(
+    run_on_bare_debian: Run,
+    calls: Path,
+    tmp_path: Path,
+    command: str,
+    machine: dict[str, str],
+    updates: int,
+) -> None:
+    done = run_on_bare_debian(command, **machine)
+    assert (done.returncode, done.stdout) == (0, f"ran in {tmp_path}: {command}\n")
+    called = calls.read_text()
+    assert "pip-1-py3-none-any.whl/pip install" in called
+    assert called.count(" update\n") == updates
+    assert called.count("apt-get") == called.count("AllowUnauthenticated=false")
+    assert not list(tmp_path.glob("tmp.*")), "the download is deleted"
+
+
+def test_the_launcher_does_not_run_a_pip_that_apt_could_not_verify(
+    run_on_bare_debian: Run, calls: Path, tmp_path: Path
+) -> None:
+    done = run_on_bare_debian("demo", WRONG_HASH="1")
+    assert done.returncode == 2
+    assert done.stderr == "hubex: Python's venv is missing: apt-get install python3-venv\n"
+    assert "pip install" not in calls.read_text()
+    assert not list(tmp_path.glob("tmp.*")), "the download is deleted"
+
+
+def test_the_launcher_downloads_pip_again_only_if_its_installation_was_interrupted(
+    run_on_bare_debian: Run, calls: Path, checkout: Path
+) -> None:
+    assert run_on_bare_debian("demo", INTERRUPT="1").returncode != 0
+    assert run_on_bare_debian("demo").returncode == 0
+    assert "python3-pip-whl" in calls.read_text()
+
+    (checkout / "pyproject.toml").write_text("# changed")
+    assert run_on_bare_debian("demo").returncode == 0
+    assert "python3-pip-whl" not in calls.read_text()
+
+
+def test_the_launcher_installs_python3_venv_where_it_may_and_then_downloads_no_pip(
+    run: Run, calls: Path
+) -> None:
+    python = PYTHON.replace('[ -z "$NO_ENSUREPIP" ]', '[ -e "$CALLS.installed" ]')
+    done = run("demo", stubs=INSTALLING | {"python3": python}, SCRIPTS=': >"$CALLS.installed"')
+    assert done.returncode == 0
+    assert "python3-venv" in calls.read_text()
+    assert "python3-pip-whl" not in calls.read_text()
