@@ -14,7 +14,7 @@ import subprocess
 import sys
 import time
 from contextlib import suppress
-from importlib.util import find_spec
+from importlib.metadata import distributions
 from pathlib import Path
 from typing import Final
 
@@ -81,7 +81,9 @@ def _install_pinned_once() -> None:
     folder = pinned_folder()
     if any(character.isspace() for character in str(folder)):
         # RabbitMQ's scripts split their own path.
-        raise InstallError("XDG_CACHE_HOME must have no space")
+        raise InstallError(
+            f"RabbitMQ cannot run from '{cache()}'.\nPoint XDG_CACHE_HOME at a path without blanks."
+        )
     scratch = cache() / "scratch"
     try:
         cache().mkdir(parents=True, exist_ok=True)
@@ -134,12 +136,22 @@ def _failure_note() -> Path:
     return cache() / "download-failed"
 
 
+def _has_rattler() -> bool:
+    """Return whether py-rattler is installed completely.
+
+    pip writes the file INSTALLER after it has unpacked the package. The module itself proves
+    nothing: importing a half-written library kills the process with a bus error.
+    """
+    return any(found.read_text("INSTALLER") for found in distributions(name="py-rattler"))
+
+
 def _install_rattler() -> None:
-    if find_spec("rattler"):
+    if _has_rattler():
         return
+    # With --ignore-installed, pip overwrites what an interrupted installation has left.
     options = (
         f"--no-deps --no-compile --quiet --no-input --retries 1 --timeout {ANSWER_SECONDS} "
-        "--require-hashes"
+        "--require-hashes --ignore-installed"
     )
     _run([sys.executable, "-P", "-m", "pip", "install", *options.split(), "-r", str(RATTLER_LOCK)])
     importlib.invalidate_caches()

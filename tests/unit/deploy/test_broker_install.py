@@ -129,6 +129,17 @@ def test_a_failed_rabbitmq_installation_says_why_and_is_retried_next_time(
     assert broker_install.main() == 0
 
 
+def test_a_blank_in_the_home_gives_an_error_that_names_the_folder_and_the_remedy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.delenv("XDG_CACHE_HOME")
+    monkeypatch.setenv("HOME", str(tmp_path / "my home"))
+    assert broker_install.main() == 1
+    said = capsys.readouterr().err
+    assert f"{tmp_path}/my home/.cache/hubex" in said
+    assert "Point XDG_CACHE_HOME at a path without blanks" in said
+
+
 @pytest.mark.parametrize(
     "variable, command",
     [
