@@ -76,7 +76,7 @@ class _Walk:
         found = etree.QName(element).namespace or ""
         if found == slot.namespace:
             return None
-        if found not in slot.aliases:
+        if found not in _aliases(element, slot):
             self.add(
                 way, "namespace", slot.namespace, "another namespace" if found else "no namespace"
             )
@@ -225,6 +225,14 @@ class _Walk:
                 else self._text(child, where),
             )
         return out
+
+
+def _aliases(element: etree._Element, slot: Slot) -> tuple[str, ...]:
+    """Return the namespaces that this element may have in place of its slot's own."""
+    if len(element) != 1:
+        return slot.aliases
+    only_child = _local(element[0].tag)
+    return slot.aliases + slot.aliases_by_only_child.get(only_child, ())
 
 
 def _has_text_between(element: etree._Element, children: list[etree._Element]) -> bool:

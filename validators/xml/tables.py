@@ -64,7 +64,11 @@ ENVELOPE_PARTS: Final[Mapping[str, tuple[str, ...]]] = {
 Most of them have no JSON equivalent and are not converted.
 """
 ERROR_NAMESPACES: Final = ("urn:emergency:",)
-"""The namespace prefixes under which the national libraries 3.x write an error report."""
+"""The namespaces that only an error report may have (docs/protocol.md#formats).
+
+The national Java library 3.x writes the report's `message` under such a namespace. The hub also
+accepts it on the `error` inside.
+"""
 SOURCE_MESSAGE: Final = "sourceMessage"
 """The field that quotes a received message: the only open object with a known structure."""
 
@@ -128,6 +132,8 @@ class Slot:
     inner: Class | None
     kind: Node
     aliases: tuple[str, ...] = ()
+    aliases_by_only_child: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """Further aliases of the namespace, for an element that holds nothing but the named child."""
     link: str | None = None
     """The value of the `xlink:type` attribute, which is always written but optional on input."""
 
@@ -150,9 +156,11 @@ class Tables:
             case.root: self._slot(case.root, cases[case.root], case.namespace, len(header.fields))
             for case in manifest.use_cases
         }
-        for case in manifest.use_cases:
-            also = ERROR_NAMESPACES if case.model == "RS-ERROR" else ()
-            self.cases[case.root].aliases = (*manifest.namespace_aliases, *also)
+        self._aliases_by_case = {
+            case.root: ERROR_NAMESPACES for case in manifest.use_cases if case.model == "RS-ERROR"
+        }
+        for root, slot in self.cases.items():
+            slot.aliases = (*manifest.namespace_aliases, *self._aliases_by_case.get(root, ()))
         self._message = self._message_class(header)
         entry = manifest.envelope
         self.root = self._slot(entry.root, envelope, entry.namespace, 0)
@@ -194,6 +202,7 @@ class Tables:
             slot.namespace = self._manifest.base_namespace
             slot.inner = self._message
             slot.aliases = self._manifest.namespace_aliases
+            slot.aliases_by_only_child = self._aliases_by_case
         return slot
 
     def _content(self, node: Node, namespace: str, position: int) -> Slot:

@@ -108,6 +108,13 @@ def in_message(inside: str) -> bytes:
 ALIAS = b"urn:emergency:cisu:3.0"
 
 
+def with_short_namespace(xml: bytes, element: bytes = b"message") -> bytes:
+    """Put an element under `urn:emergency:`, as the national library does a report's `message`."""
+    changed, count = re.subn(rb'(<%b xmlns="urn:emergency:)[^"]+' % element, rb"\1", xml)
+    assert count
+    return changed
+
+
 PARTS = [
     (
         "</distributionKind>",
@@ -240,7 +247,8 @@ def accepted() -> Iterator[tuple[str, bytes]]:
             for how, spell in JSON_SPELLINGS.items()
         )
     refusal, report = (pack().xml.write_message(_answers()[name]) for name in ("refusal", "report"))
-    yield "31 alias", report.replace(b"eda:1.9:error", b"")
+    yield "31 alias on message", with_short_namespace(report)
+    yield "31 alias on error", with_short_namespace(report, b"error")
     yield "indented reference", re.sub(rb"(?<=<distributionID>)[^<]+", rb"\n \g<0>\n", refusal)
     for text, _ in BOOLEANS:
         yield "15 refused", refusal.replace(b">true<", f">{text}<".encode())

@@ -198,21 +198,49 @@ def test_whitespace_around_xml_envelope_values_is_ignored() -> None:
 
 
 # 31
+def error_report(pack_name: str = "v3") -> bytes:
+    return pack(pack_name).xml.write_message(dumped(wrapped("error", own_bodies()["error"])))
+
+
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])
+@pytest.mark.parametrize("elements", [[b"message"], [b"error"], [b"message", b"error"]], ids=str)
 def test_an_xml_error_report_with_the_short_namespace_of_the_national_libraries_is_accepted(
-    name: str,
+    name: str, elements: list[bytes]
 ) -> None:
-    body = pack(name).xml.write_message(dumped(wrapped("error", own_bodies()["error"])))
-    alias = re.sub(rb'"urn:emergency:[^"]+:error"', b'"urn:emergency:"', body)
-    reading = pack(name).xml.read_message(alias)
-    assert body != alias and pack(name).all_faults(reading) == ()
-    assert [warning.rule for warning in reading.warnings] == ["namespace_alias"]
-    assert reading.json == pack(name).xml.read_message(body).json
+    body = error_report(name)
+    for element in elements:
+        body = forms.with_short_namespace(body, element)
+    reading = pack(name).xml.read_message(body)
+    assert pack(name).all_faults(reading) == ()
+    assert [warning.rule for warning in reading.warnings] == ["namespace_alias"] * len(elements)
+    assert reading.json == pack(name).xml.read_message(error_report(name)).json
+
+
+@pytest.mark.parametrize(
+    "children",
+    [
+        b"",
+        b"<customContent/>",
+        b"REPORT<customContent/>",
+        b"<messageId>1</messageId>REPORT",
+        b"REPORT REPORT",
+    ],
+)
+def test_the_short_xml_namespace_is_rejected_on_a_message_that_is_not_just_an_error_report(
+    children: bytes,
+) -> None:
+    body = re.sub(
+        rb"(?s)<error .*</error>",
+        lambda report: children.replace(b"REPORT", report[0]),
+        forms.with_short_namespace(error_report()),
+    )
+    assert ("", "namespace") in rules(body)
 
 
 def test_the_short_xml_namespace_of_error_reports_is_rejected_for_other_message_types() -> None:
     other = own().replace(b"urn:emergency:eda:1.9:createCase", b"urn:emergency:")
     assert rules(other) == [(".createCase", "namespace")]
+    assert rules(forms.with_short_namespace(own())) == [("", "namespace")]
 
 
 # 22

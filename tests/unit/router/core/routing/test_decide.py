@@ -39,6 +39,7 @@ from tests.unit.router.core.making import (
     rules_between,
     when,
 )
+from tests.unit.validators.forms import with_short_namespace
 from validators import ContentFaults, Fault
 
 # ---- what passes ---------------------------------------------------------------------------------
@@ -506,6 +507,30 @@ def test_a_report_for_a_fire_service_is_rewritten_if_it_could_hide_text_from_the
     in_force = rules(clients=(SAMU, replace(SDIS, format=Format.XML)))
     made = decide(delivery(xml, SAMU.id, content_type="application/xml"), in_force, NOW)
     assert b"Verdurel" in xml and b"Verdurel" not in made.body
+
+
+def forwarded_xml(xml: bytes, recipient: Client) -> Forward:
+    given = delivery(xml, SAMU.id, content_type="application/xml")
+    decision = decide(given, rules(clients=(SAMU, recipient)), NOW)
+    assert isinstance(decision, Forward), decision
+    return decision
+
+
+@pytest.mark.parametrize("read_in", Format)
+def test_a_report_of_the_national_java_library_is_filtered_for_a_fire_service_like_any_other(
+    read_in: Format,
+) -> None:
+    recipient = replace(SDIS, format=read_in)
+    xml = pack().xml.write_message(report_to(recipient, SECRET))
+    usual = forwarded_xml(xml, recipient)
+    national = forwarded_xml(with_short_namespace(xml), recipient)
+    assert replace(national, warnings=()) == usual
+    assert SECRET.encode() not in national.body
+
+
+def test_a_report_of_the_national_java_library_keeps_its_namespace_if_it_is_not_converted() -> None:
+    xml = with_short_namespace(pack().xml.write_message(report_to(XML, SECRET)))
+    assert forwarded_xml(xml, XML).body == xml
 
 
 def test_the_name_of_a_field_that_the_sender_invented_is_not_listed_as_lost() -> None:
