@@ -1,5 +1,6 @@
 """Nothing that a client announces about itself fails an operator's command or a vendor's page."""
 
+import json
 import struct
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
@@ -27,6 +28,8 @@ pytestmark = pytest.mark.needs(RABBITMQ_4_3)
 
 ODD, USUAL, ON_PAGE = (Client(f"fr.health.odd.{name}") for name in ("odd", "usual", "page"))
 LATIN_1: Final = "Régulation".encode("latin-1")
+DEEP_NESTING: Final = "deeply nested arrays"
+NESTING_LEVELS: Final = 1200
 
 
 class Encoded(bytes):
@@ -47,7 +50,7 @@ def nested_arrays(depth: int) -> Encoded:
 ODD_PROPERTIES: Final[dict[str, dict[Any, Any]]] = {
     "a name in Latin-1": {"connection_name": sized(b"S", LATIN_1)},
     "a key in Latin-1": {LATIN_1: "x"},
-    "more levels than Python reads": {"product": nested_arrays(1200)},
+    DEEP_NESTING: {"product": nested_arrays(NESTING_LEVELS)},
 }
 
 
@@ -77,6 +80,15 @@ def connect(hub: Hub, client: Client, properties: dict[Any, Any]) -> closing[Amq
     address = cluster.address, cluster.amqp_port, hub.vhost
     secret = secret_of(cluster, client.id)
     return closing(Amqp(*address, client.id, secret, client_properties=properties))
+
+
+def python_reads_deep_nesting() -> bool:
+    """Return whether this Python parses JSON of that depth. Python 3.13 does, and 3.11 does not."""
+    try:
+        json.loads("[" * NESTING_LEVELS + "]" * NESTING_LEVELS)
+    except RecursionError:
+        return False
+    return True
 
 
 def wait_until_unusable(hub: Hub, *path: str) -> None:
@@ -120,7 +132,9 @@ def test_odd_properties_of_one_connection_hide_no_client_from_the_list_or_the_pa
                 >= {ODD.id, USUAL.id, ON_PAGE.id}
             ),
         )
-        wait_until_unusable(hub, "connections")
+        stays_usable = oddity == DEEP_NESTING and python_reads_deep_nesting()
+        if not stays_usable:
+            wait_until_unusable(hub, "connections")
 
         rows = run(hub, "clients", "list")[1:]
         assert {row.split()[0] for row in rows} == {ODD.id, USUAL.id, ON_PAGE.id}

@@ -220,7 +220,7 @@ def test_closed_or_full_standard_streams_give_a_one_line_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
-    valid = str(OWN / "rc-eda.json")
+    valid = shlex.quote(str(OWN / "rc-eda.json"))
     hubex = shlex.join((sys.executable, "-c", "from cli.app import main; main()"))
     for command, told in (
         (f"{hubex} validate - <&-", b"hubex: -: Bad file descriptor"),

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 from watch.database import connect
@@ -21,14 +22,15 @@ def test_opening_a_second_sqlite_connection_keeps_the_first_one_seeing_other_wri
 ) -> None:
     """The last process to close removes the write-ahead log, so others must see our locks."""
     file = tmp_path / "a.sqlite"
-    first = connect(file)
-    first.execute("CREATE TABLE heard (word TEXT)")
-    connect(file).close()
-    for word in ("one", "two", "three"):
-        subprocess.run(
-            [sys.executable, "-c", WRITE, str(file), word],
-            check=True,
-            cwd=Path(__file__).parents[3],
-        )
-    assert [word for (word,) in first.execute("SELECT word FROM heard")] == ["one", "two", "three"]
+    with closing(connect(file)) as first:
+        first.execute("CREATE TABLE heard (word TEXT)")
+        connect(file).close()
+        for word in ("one", "two", "three"):
+            subprocess.run(
+                [sys.executable, "-c", WRITE, str(file), word],
+                check=True,
+                cwd=Path(__file__).parents[3],
+            )
+        heard = [word for (word,) in first.execute("SELECT word FROM heard")]
+    assert heard == ["one", "two", "three"]
     assert file.stat().st_mode & 0o777 == 0o600

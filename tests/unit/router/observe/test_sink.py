@@ -13,6 +13,7 @@ def test_the_log_sink_appends_lines_and_creates_files_that_are_not_world_readabl
 ) -> None:
     target = tmp_path / "log"
     target.write_bytes(b"old\n")
+    target.chmod(0o644)
     sink = Sink(str(target))
     assert sink.write(b"a\nb\n") == (0, None)
     sink.close()
