@@ -330,6 +330,7 @@ def test_a_burst_that_spring_amqp_sends_inside_rabbit_template_invoke_arrives_in
     with running(hub, tmp_path, "burst", [*commands["burst"], str(len(numbers))]) as program:
         wait_until("all is read", lambda: len(program.said("read")) >= len(numbers))
         assert program.said("read") == numbers
+        wait_until("all is confirmed", lambda: program.said("confirmed") == numbers)
 
 
 @pytest.mark.parametrize("page", ("protocol.md", "fr/protocole.md"))

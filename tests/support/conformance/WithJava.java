@@ -2,6 +2,7 @@
 
 import static java.lang.System.getenv;
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.concurrent.TimeUnit.SECONDS;
 
 import com.rabbitmq.client.AMQP;
 import com.rabbitmq.client.Channel;
@@ -13,7 +14,11 @@ import java.io.FileInputStream;
 import java.io.IOException;
 import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
+import java.util.ArrayList;
+import java.util.NavigableMap;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.TimeoutException;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
@@ -55,6 +60,13 @@ public class WithJava {
     static void plain() throws Exception {
         Channel channel = connect().createChannel();
         channel.confirmSelect();
+        // The library's own wait for confirms can miss a nack, and knows of no message from before a recovery.
+        var unconfirmed = new ConcurrentSkipListMap<Long, CompletableFuture<Boolean>>();
+        channel.addConfirmListener(
+            (tag, multiple) -> settle(unconfirmed.subMap(multiple ? 1 : tag, true, tag, true), true),
+            (tag, multiple) -> settle(unconfirmed.subMap(multiple ? 1 : tag, true, tag, true), false));
+        // A recovered channel numbers its messages from 1 again.
+        channel.addShutdownListener(cause -> settle(unconfirmed, false));
         channel.basicQos(100);
         channel.basicConsume(getenv("INBOX"), false, (tag, delivery) -> {
             long deliveryTag = delivery.getEnvelope().getDeliveryTag();
@@ -70,12 +82,19 @@ public class WithJava {
         for (int number = 0; ; Thread.sleep(200)) {
             var properties = new AMQP.BasicProperties.Builder().contentType(JSON).deliveryMode(2).messageId("" + number);
             try {
+                var isConfirmed = new CompletableFuture<Boolean>();
+                unconfirmed.put(channel.getNextPublishSeqNo(), isConfirmed);
                 channel.basicPublish(EXCHANGE, KEY, properties.build(), body(number));
-                if (channel.waitForConfirms(30_000)) System.out.println("confirmed " + number++);
+                if (isConfirmed.get(30, SECONDS)) System.out.println("confirmed " + number++);
             } catch (Exception error) {
                 System.out.println("error " + error);
             }
         }
+    }
+
+    /** Removes these messages from the unconfirmed ones, and tells their publisher the outcome. */
+    static void settle(NavigableMap<Long, CompletableFuture<Boolean>> messages, boolean isConfirmed) {
+        while (!messages.isEmpty()) messages.pollFirstEntry().getValue().complete(isConfirmed);
     }
 
     /** Publishes 20 messages a second without waiting, so Spring opens a channel for each unconfirmed one. */
@@ -100,11 +119,19 @@ public class WithJava {
 
     /** `invoke` keeps one channel for all that is sent inside it. */
     static void burst(RabbitTemplate template, int messages) {
+        var correlations = new ArrayList<CorrelationData>();
         template.invoke(operations -> {
-            for (int number = 0; number < messages; number++) operations.send(EXCHANGE, KEY, message(number));
+            for (int number = 0; number < messages; number++) {
+                correlations.add(new CorrelationData());
+                operations.send(EXCHANGE, KEY, message(number), correlations.get(number));
+            }
             operations.waitForConfirmsOrDie(30_000);
             return null;
         });
+        // That wait is amqp-client's, which can miss a nack.
+        for (int number = 0; number < messages; number++) {
+            if (correlations.get(number).getFuture().join().isAck()) System.out.println("confirmed " + number);
+        }
     }
 
     static RabbitTemplate template() throws Exception {

@@ -61,6 +61,8 @@ async def main() -> None:
         )
         try:
             await exchange.publish(message, os.environ["KEY"], timeout=30)
+        except aio_pika.exceptions.DeliveryError:
+            print("error not confirmed", flush=True)
         except aio_pika.exceptions.CONNECTION_EXCEPTIONS as error:
             print("error", repr(error), flush=True)
         else:

@@ -58,9 +58,13 @@ while True:
                 properties = pika.BasicProperties(
                     content_type="application/json", delivery_mode=2, message_id=str(number)
                 )
-                channel.basic_publish("hubsante", os.environ["KEY"], body, properties)
-                print("confirmed", number, flush=True)
-                number += 1
+                try:
+                    channel.basic_publish("hubsante", os.environ["KEY"], body, properties)
+                except pika.exceptions.NackError:
+                    print("error not confirmed", flush=True)
+                else:
+                    print("confirmed", number, flush=True)
+                    number += 1
                 connection.sleep(0.2)
     except (pika.exceptions.AMQPError, OSError) as error:
         print("error", repr(error), flush=True)
