@@ -177,6 +177,19 @@ def test_the_launcher_does_not_mark_a_failed_installation_as_complete(
     assert not (checkout / ".venv" / "hub.stamp").exists()
 
 
+def test_the_launcher_removes_the_metadata_of_a_half_unpacked_package_so_that_pip_repeats_it(
+    run: Run, checkout: Path
+) -> None:
+    run("run")
+    packages = checkout / ".venv/lib/python3.11/site-packages"
+    for name in ("whole-1.dist-info/INSTALLER", "half-1.dist-info/METADATA"):
+        (packages / name).parent.mkdir(parents=True)
+        (packages / name).touch()
+    (checkout / ".venv/hub.stamp").unlink()
+    assert run("run").returncode == 0
+    assert [folder.name for folder in packages.iterdir()] == ["whole-1.dist-info"]
+
+
 def test_the_launcher_refuses_a_python_older_than_the_minimum_supported_version(run: Run) -> None:
     done = run("--help", OLD="1")
     assert (done.returncode, done.stdout) == (2, "")
@@ -349,8 +362,8 @@ def run_on_bare_debian(run: Run, tmp_path: Path) -> Run:
 @pytest.mark.parametrize("command", ["demo", "--help"])
 @pytest.mark.parametrize(
     ("machine", "updates"),
-    [({"HAS_LISTS": "1"}, 0), ({}, 1), ({"BROKEN_SOURCE": "1"}, 1)],
-    ids=["with lists", "without lists", "with a broken source"],
+    [({"HAS_LISTS": "1"}, 0), ({}, 1), ({"BROKEN_SOURCE": "1"}, 1), ({"TMPDIR": "/nowhere"}, 1)],
+    ids=["with lists", "without lists", "with a broken source", "with a missing TMPDIR"],
 )
 def test_the_launcher_downloads_the_distributions_pip_if_it_cannot_install_python3_venv(
     run_on_bare_debian: Run,
