@@ -297,7 +297,8 @@ def test_the_launcher_installs_no_system_package_when_asked_for_help(
     run: Run, calls: Path, words: str
 ) -> None:
     run(*words.split(), NO_ENSUREPIP="1", NO_BROKER="1", stubs=INSTALLING)
-    assert "apt-get install" not in calls.read_text()
+    apt_calls = [line for line in calls.read_text().splitlines() if line.startswith("apt-get")]
+    assert all(" download python3-pip-whl " in line for line in apt_calls)
     done = run(*words.split(), NO_BROKER="1", stubs=INSTALLING)
     assert (done.returncode, done.stdout.count("ran in")) == (0, 1)
     assert "apt-get" not in calls.read_text() and "missing" not in done.stderr

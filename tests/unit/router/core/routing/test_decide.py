@@ -504,8 +504,7 @@ def test_a_report_for_a_fire_service_is_rewritten_if_it_could_hide_text_from_the
     assert SECRET.encode() not in forwarded(repeated, SAMU.id).body
 
     xml = pack().xml.write_message(clean).replace(b"<content ", b"<!--%b--><content " % b"Verdurel")
-    in_force = rules(clients=(SAMU, replace(SDIS, format=Format.XML)))
-    made = decide(delivery(xml, SAMU.id, content_type="application/xml"), in_force, NOW)
+    made = forwarded_xml(xml, replace(SDIS, format=Format.XML))
     assert b"Verdurel" in xml and b"Verdurel" not in made.body
 
 
