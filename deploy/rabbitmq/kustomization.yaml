@@ -13,4 +13,5 @@ configMapGenerator:
       - hubex/hubex_members.erl
       - hubex/hubex_node.erl
       - hubex/hubex_publishes.erl
+      - hubex/hubex_storage.erl
       - hubex/hubex_tls.erl

@@ -6,7 +6,7 @@
 %% release may change. A module is reported as broken if it is missing, calls a function that this
 %% RabbitMQ lacks, or crashes. The node still serves clients, provided that hubex_tls works.
 -module(hubex_node).
--export([start/0, run/0, tell/2, attempt/3, expect_rows/2, intercept_channels/2]).
+-export([start/0, run/0, tell/2, attempt/3, report_broken/2, expect_rows/2, intercept_channels/2]).
 -export([members/0, policy/1, queue_members/0, now_ms/0]).
 
 %% The modules in the order in which they start, each with the RabbitMQ versions that need it: from
@@ -15,7 +15,7 @@
 -define(ALL, {[0], [infinity]}).
 -define(MODULES, [
     {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_guard, ?ALL},
-    {hubex_check, ?ALL}, {hubex_members, ?ALL}, {hubex_tls, ?ALL}, {?MODULE, ?ALL},
+    {hubex_check, ?ALL}, {hubex_storage, ?ALL}, {hubex_members, ?ALL}, {hubex_tls, ?ALL}, {?MODULE, ?ALL},
     {hubex_compaction, {[4, 3], [infinity]}}, {hubex_failover, {[4, 3], [4, 4]}}
 ]).
 %% The facts are published as the description of an empty OTP application with this name. A
@@ -81,7 +81,10 @@ keep_running(Module) ->
 %% contain a client's message.
 failed(Module, Stack) ->
     Places = [{In, Function, Arguments} || {In, Function, Arguments, _} <- Stack] ++ [{Module, run, 0}],
-    broken(Module, ["it fails in ", name(hd(Places))], now_ms() + ?FAILURE_MS).
+    report_broken(Module, ["it fails in ", name(hd(Places))]).
+
+%% Report a module as broken for the next `FAILURE_MS`. This call waits for no process.
+report_broken(Module, Why) -> broken(Module, Why, now_ms() + ?FAILURE_MS).
 
 broken(Module, Why, Until) ->
     case ets:lookup(?MODULE, {broken, Module}) of

@@ -1,0 +1,181 @@
+%% Ends a node whose disk has failed, so that the hub treats it as any lost node. Left alive, such a
+%% node would keep its clients and lead its streams, and their messages would wait for an operator.
+%% See docs/concepts/broker.md#a-failed-disk.
+%%
+%% The module judges in rounds of one second. It counts rounds and never time, so that a paused
+%% machine or a stepped clock changes nothing. While RabbitMQ runs, a node ends by two rules:
+%%
+%%   1. A write-ahead log that the node had is gone in 5 rounds in a row.
+%%   2. Since its own last synced write, there were 20 rounds in which a majority of the cluster's
+%%      members reported one.
+%%
+%% Invariant: if the module cannot decide, the node stays, because two nodes that end by mistake
+%% stop the hub. The process that judges reads only memory and calls no other process. Whatever may
+%% wait for the disk has a process of its own: the probe, and the reader of the cluster's members.
+-module(hubex_storage).
+-export([run/0]).
+
+-define(ROUND_MS, 1000).
+%% The registered names of the write-ahead logs: that of the quorum queues, and that of the metadata
+%% store and the stream coordinator.
+-define(LOGS, [ra_log_wal, ra_coordination_log_wal]).
+-define(LOG_GONE_ROUNDS, 5).
+-define(STALLED_ROUNDS, 20).
+%% On a busy node, the probe may need this many rounds to open its file.
+-define(STARTING_ROUNDS, 5).
+-define(PROBE_FILE, "hubex-probe").
+%% The time that the reason for the end gets to reach the logs.
+-define(LAST_WORDS_MS, 1000).
+
+%% What the judge has counted since RabbitMQ began to run.
+-record(counts, {
+    rounds = 0,
+    %% For each log that is gone, the number of rounds in a row in which it was.
+    gone = #{},
+    %% The rounds that count for rule 2.
+    stalled = 0
+}).
+
+run() ->
+    process_flag(priority, high),
+    remember_logs(),
+    spawn_opt(fun probe/0, [link, {priority, high}]),
+    spawn_link(fun follow_members/0),
+    judge(#counts{}, closed).
+
+%% ---- the judge -----------------------------------------------------------------------------------
+
+%% Judge one round after the other. `Probe` says whether the probe's file is `open` or `closed`.
+judge(Counts, ProbeBefore) ->
+    timer:sleep(?ROUND_MS),
+    {Writers, Probe} = take_reports([], ProbeBefore),
+    remember_logs(),
+    case rabbit:is_running() of
+        true ->
+            Counted = count_round(Counts, Writers, Probe),
+            apply_rules(Counted),
+            Counted#counts.rounds >= ?STARTING_ROUNDS andalso report_doubts(Probe),
+            judge(Counted, Probe);
+        false ->
+            judge(#counts{}, Probe)
+    end.
+
+%% Empty the mailbox. Return the nodes that have reported a synced write, and the probe's state.
+take_reports(Writers, Probe) ->
+    receive
+        {wrote, Node} -> take_reports([Node | Writers], Probe);
+        {probe, State} -> take_reports(Writers, State);
+        _ -> take_reports(Writers, Probe)
+    after 0 ->
+        {Writers, Probe}
+    end.
+
+count_round(#counts{rounds = Rounds, gone = Gone, stalled = Stalled}, Writers, Probe) ->
+    #counts{
+        rounds = Rounds + 1,
+        gone = maps:from_list([{Log, maps:get(Log, Gone, 0) + 1} || Log <- ?LOGS, was_seen(Log), not runs(Log)]),
+        stalled = count_stall(Stalled, Writers, Probe)
+    }.
+
+count_stall(Stalled, Writers, Probe) ->
+    HasWritten = lists:member(node(), Writers),
+    MajorityHasWritten = is_majority([Peer || Peer <- nodes(), lists:member(Peer, Writers)]),
+    if
+        HasWritten -> 0;
+        Probe =:= open, MajorityHasWritten -> Stalled + 1;
+        true -> Stalled
+    end.
+
+is_majority(Nodes) ->
+    Members = persistent_term:get({?MODULE, members}, []),
+    2 * length([Node || Node <- Nodes, lists:member(Node, Members)]) > length(Members).
+
+apply_rules(#counts{gone = Gone, stalled = Stalled}) ->
+    [end_node(["its write-ahead log ", atom_to_list(Log), " has ended"])
+     || {Log, Rounds} <- maps:to_list(Gone), Rounds >= ?LOG_GONE_ROUNDS],
+    Stalled >= ?STALLED_ROUNDS
+        andalso end_node("its disk takes no write, while the disks of most nodes do").
+
+%% Have `hubex health` name this module while one of its rules cannot work.
+report_doubts(Probe) ->
+    Unseen = [["it has never seen the write-ahead log ", atom_to_list(Log)] || Log <- ?LOGS, not was_seen(Log)],
+    Unopened = ["it cannot open the file " ?PROBE_FILE " in the node's data folder" || Probe =:= closed],
+    case Unseen ++ Unopened of
+        [] -> ok;
+        Doubts -> hubex_node:report_broken(?MODULE, lists:join(", and ", Doubts))
+    end.
+
+%% Note which logs the node has. A persistent term outlives a restart of this module.
+remember_logs() -> [persistent_term:put({?MODULE, seen, Log}, true) || Log <- ?LOGS, runs(Log)].
+
+was_seen(Log) -> persistent_term:get({?MODULE, seen, Log}, false).
+
+runs(Log) -> is_pid(whereis(Log)).
+
+%% ---- the end -------------------------------------------------------------------------------------
+
+%% Log the reason on every node, because this node's log may be on the failed disk, and exit with
+%% code 1. Each log gets a process of its own, so that a hanging file or a congested link holds up
+%% nothing. Standard error is left alone: a write to it that hangs would hold a scheduler.
+end_node(Why) ->
+    Words = ["hubex_storage: ~s ends itself, because ~s", [node(), Why]],
+    Writes = [fun() -> log_here(Words) end | [fun() -> erpc:cast(Peer, logger, critical, Words) end || Peer <- nodes()]],
+    [spawn_opt(Write, [{priority, high}]) || Write <- Writes],
+    timer:sleep(?LAST_WORDS_MS),
+    erlang:halt(1, [{flush, false}]).
+
+%% A log's handler buffers its lines while it is busy, as it is with the reports of a failing disk.
+log_here([Format, Arguments]) ->
+    logger:critical(Format, Arguments),
+    [catch Handler:filesync(Id) || #{id := Id, module := Handler} <- logger:get_handler_config()].
+
+%% ---- the probe -----------------------------------------------------------------------------------
+
+%% Probe the disk whenever RabbitMQ runs. A stopped node reports no write, because it cannot take
+%% over from a node that ends. No failure may end this process, or the judge would end with it.
+probe() ->
+    rabbit:is_running() andalso hubex_node:attempt(?MODULE, fun probe_with_new_file/0, ok),
+    timer:sleep(?ROUND_MS),
+    probe().
+
+%% The file stays open, so that a node which runs out of file descriptors does not look stalled. Its
+%% name is deleted at once, so that RabbitMQ finds nothing foreign in its folder.
+probe_with_new_file() ->
+    Name = filename:join(rabbit:data_dir(), ?PROBE_FILE),
+    case file:open(Name, [write, raw]) of
+        {ok, File} ->
+            ?MODULE ! {probe, open},
+            try
+                file:delete(Name, [raw]),
+                write_while_running(File)
+            after
+                ?MODULE ! {probe, closed},
+                file:close(File)
+            end;
+        {error, _} ->
+            ok
+    end.
+
+%% The timer starts before the write, so that a slow disk is still reported in every round.
+write_while_running(File) ->
+    erlang:send_after(?ROUND_MS, self(), next_round),
+    IsSynced = file:pwrite(File, 0, <<0>>) =:= ok andalso file:datasync(File) =:= ok,
+    IsSynced andalso rabbit:is_running() andalso report_write(),
+    receive next_round -> ok end,
+    rabbit:is_running() andalso write_while_running(File).
+
+%% Tell the judge of each node. A peer that lacks this module drops the report.
+report_write() ->
+    [erlang:send({?MODULE, Node}, {wrote, node()}, [noconnect, nosuspend]) || Node <- [node() | nodes()]].
+
+%% ---- the cluster's members -----------------------------------------------------------------------
+
+%% Keep the last known members where the judge can read them. On a failed disk, RabbitMQ's list may
+%% hang, fail or be empty.
+follow_members() ->
+    case catch hubex_node:attempt(?MODULE, fun hubex_node:members/0, []) of
+        [_ | _] = Members -> persistent_term:put({?MODULE, members}, lists:sort(Members));
+        _ -> ok
+    end,
+    timer:sleep(?ROUND_MS),
+    follow_members().
