@@ -24,9 +24,11 @@ systemd)
     }
     on() { shift && "$@"; }
     state() { systemctl status --no-pager "$(_unit "$1")"; }
-    start() { systemctl start "$(_unit "$1")"; }
+    # A unit that has failed too often refuses to start: Debian's broker after five starts in ten minutes, as on a full disk.
+    _forget_failures() { systemctl reset-failed "$(_unit "$1")" 2>/dev/null || true; }
+    start() { _forget_failures "$1" && systemctl start "$(_unit "$1")"; }
     stop() { systemctl stop "$(_unit "$1")"; }
-    restart() { systemctl restart "$(_unit "$1")"; }
+    restart() { _forget_failures "$1" && systemctl restart "$(_unit "$1")"; }
     logs() {
         # The journal has standard error; these two write their logs to files.
         case $1 in
