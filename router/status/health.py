@@ -25,7 +25,7 @@ STREAM_SILENT_SECONDS: Final = 20.0
 STREAMS_SILENT: Final = (
     f"{EVENTS} has confirmed nothing for {STREAM_SILENT_SECONDS:.0f} s. The streams ({EVENTS}, "
     f"{DIRECTORY}, {CASES}) replicate over ports of their own, which queues do not need: if all "
-    "nodes run, open 6000-6500 between them"
+    "nodes run, look for a node whose disk hangs, and open 6000-6500 between them"
 )
 """The only text in `WorkerStatus.faults` that is not about the directory."""
 

@@ -20,8 +20,8 @@ UNREACHED: Final = "it is stopped, or cut off from the other nodes"
 STARTING: Final = "it does not serve, although the other nodes reach it: it is starting or stopping"
 BLOCKED: Final = "publishers are blocked"
 NO_GUARD: Final = (
-    "it has no guard, so a client can stop the hub, and a transaction can lose messages: "
-    "install the files of deploy/rabbitmq and restart it"
+    "it has just started, or it has no guard, so a client can stop the hub, and a transaction can "
+    "lose messages: install the files of deploy/rabbitmq and restart it"
 )
 ACCEPTS_AMQP10: Final = (
     "it accepts AMQP 1.0: install deploy/rabbitmq/advanced.config and restart it"

@@ -15,6 +15,8 @@ from deploy.local import LocalCluster
 from router import names
 from router.core.directory.clients import Client, Format
 from router.core.protocol.overdue import Deadline, Overdue, Reason
+from router.status.health import STREAMS_SILENT
+from router.status.nodes import NO_GUARD
 from tests.support.amqp import Properties
 from tests.support.browser import SIZES, look, window
 from tests.support.hub import A, B, Hub, S, removed_afterwards, wait_until
@@ -53,6 +55,14 @@ REASONS = {
     ),
     "a/1 is active, 20 s behind": "a/1 est active, avec 20 s de retard",
     "the watch's clock is 3600 s behind the broker's": "elle retarde de 3600 s sur celle du broker",
+    NO_GUARD: (
+        "il vient de démarrer, ou il n'a pas de garde, et un client peut alors arrêter le hub : "
+        "installez les fichiers de deploy/rabbitmq et redémarrez-le"
+    ),
+    STREAMS_SILENT: (
+        "les streams ne confirment rien depuis 20 s : si tous les nœuds tournent, cherchez un nœud "
+        "dont le disque ne répond plus, et ouvrez entre eux les ports 6000-6500"
+    ),
     "a sentence that is not known, sorry": "",
 }
 """Sentences of the health report, each with the French text that the page must show."""

@@ -205,9 +205,9 @@ const REASONS = [
   [/^the broker has not answered yet$/, "le broker n'a pas encore répondu"],
   [/^the broker has not answered for (\d+) s$/, "le broker n'a pas répondu depuis $1 s"],
   [
-    /^it has no guard, [^;]*$/,
-    "il n'a pas de garde, un client peut donc arrêter le hub : installez les fichiers de " +
-      "deploy/rabbitmq et redémarrez-le",
+    /^it has just started, or it has no guard, [^;]*$/,
+    "il vient de démarrer, ou il n'a pas de garde, et un client peut alors arrêter le hub : " +
+      "installez les fichiers de deploy/rabbitmq et redémarrez-le",
   ],
   [
     /^its Erlang modules are of another release [^;]*$/,
@@ -251,8 +251,8 @@ const REASONS = [
   ],
   [
     /^hub\.events has confirmed nothing for (\d+) s\. .*$/,
-    "les streams ne confirment rien depuis $1 s : si tous les nœuds tournent, ouvrez entre " +
-      "eux les ports 6000-6500",
+    "les streams ne confirment rien depuis $1 s : si tous les nœuds tournent, cherchez un nœud " +
+      "dont le disque ne répond plus, et ouvrez entre eux les ports 6000-6500",
   ],
   [/^a foreign consumer$/, "un consommateur étranger"],
   [/^no consumer$/, "aucun consommateur"],
