@@ -122,10 +122,13 @@ def test_the_health_check_explains_that_the_partner_hub_refuses_the_link_certifi
     wait_until("the link runs again", lambda: link(mesh)["health"] == "UP")
 
     certificates.authority.revoke(HEALTH)
-    for connection in mesh.fire.management.get("connections", "username", HEALTH):
-        mesh.fire.management.delete("connections", connection["name"])
-    broken()
-    certificates.authority.issue(HEALTH)  # into the same file
+    try:
+        for connection in mesh.fire.management.get("connections", "username", HEALTH):
+            # The list is some seconds old, and has connections of the link's earlier starts.
+            mesh.fire.management.delete_if_there("connections", connection["name"])
+        broken()
+    finally:
+        certificates.authority.issue(HEALTH)  # into the same file
     wait_until("the new one is taken", lambda: link(mesh)["health"] == "UP")
 
 
