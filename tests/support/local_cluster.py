@@ -3,10 +3,14 @@
 import signal
 import urllib.error
 import urllib.parse
+from collections.abc import Sequence
 
-from deploy.local import LocalCluster, LocalClusterError
+import psutil
+
+from deploy.local import LocalCluster, LocalClusterError, processes
+from deploy.local.balancer import Balancer
 from deploy.local.node import Node
-from deploy.local.processes import Service
+from deploy.local.processes import Process, Service
 
 
 def sigstop(service: Service) -> None:
@@ -18,6 +22,19 @@ def kill9_epmd(cluster: LocalCluster) -> None:
     """Kill every epmd with SIGKILL; `up` restarts them."""
     for epmd in cluster.epmds:
         epmd.kill9()
+
+
+def reload_balancer(balancer: Balancer, enter: Sequence[str] = ()) -> Process:
+    """Start a new HAProxy that takes over from the running one, and return the old process.
+
+    `enter` is the command prefix of the balancer's network namespace.
+    """
+    (old,) = balancer.processes()
+    running = psutil.Process(old.pid)
+    command = [*enter, *running.cmdline(), "-sf", str(old.pid)]
+    log = balancer.folder / "haproxy.log"
+    processes.spawn(command, running.environ(), folder=balancer.folder, log=log)
+    return old
 
 
 def leader_of(cluster: LocalCluster, vhost: str, queue: str) -> Node:

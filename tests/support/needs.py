@@ -69,6 +69,11 @@ RABBITMQ_4_2: Final = Need("RabbitMQ 4.2", "", lambda: find_broker().version().s
 RABBITMQ_4_3: Final = Need("RabbitMQ 4.3", "", lambda: _series() >= (4, 3))
 HAPROXY: Final = Need("the balancer HAProxy", "haproxy", lambda: _finds(haproxy))
 NETWORK_TOOLS: Final = Need("the command ip", "iproute2", lambda: _has("ip"))
+DISK_TOOLS: Final = Need(
+    "the commands mkfs.ext4 and fsfreeze",
+    "e2fsprogs util-linux",
+    lambda: _has("mkfs.ext4", "fsfreeze"),
+)
 MONITORING: Final = Need(
     "Prometheus or its Alertmanager",
     "prometheus prometheus-alertmanager",

@@ -21,7 +21,7 @@ from router.status.nodes import UNREACHED
 from tests.support import maintenance
 from tests.support.bench_load import wait_confirmed, wait_more
 from tests.support.hub import Hub
-from tests.support.local_cluster import leader_of
+from tests.support.local_cluster import leader_of, reload_balancer
 from tests.support.log_lines import plain
 from tests.support.loss import wait_readiness
 from tests.support.needs import HAPROXY, RABBITMQ, need, need_namespaces
@@ -150,6 +150,28 @@ def test_the_hub_keeps_delivering_during_a_network_partition_and_the_health_chec
             lambda: said not in hub.get("/health")[1],
             FAILOVER_PATIENCE_SECONDS,
         )
+
+
+@pytest.mark.long
+def test_a_reloaded_balancer_keeps_no_client_on_a_node_that_is_cut_off_later(
+    hub: Hub, trio: LocalCluster
+) -> None:
+    """The old process checks no node, so its clients would stay on the lost one."""
+    network, balancer = trio.network, trio.balancer
+    assert network is not None and balancer is not None
+    with hub.run() as router, hub.load(rate=RATE) as load:
+        router.wait_ready()
+        load.start()
+        wait_more(load, MESSAGES, FAILOVER_PATIENCE_SECONDS)
+        old = reload_balancer(balancer, network.enter(balancer.address))
+        wait_until("the old process has ended", lambda: old not in balancer.processes())
+        wait_more(load, MESSAGES, FAILOVER_PATIENCE_SECONDS)
+        for other in trio.nodes[1:]:
+            network.partition(trio.nodes[0].address, other.address)
+        wait_confirmed(load, load.progress().published + MESSAGES, FAILOVER_PATIENCE_SECONDS)
+        assert load.stop_sending(FAILOVER_PATIENCE_SECONDS), "every publish is confirmed"
+        verdict = load.finish()
+    assert verdict.ok, verdict.faults
 
 
 @pytest.mark.long
