@@ -24,8 +24,8 @@
 %% On a busy node, the probe may need this many rounds to open its file.
 -define(STARTING_ROUNDS, 5).
 -define(PROBE_FILE, "hubex-probe").
-%% The time that the reason for the end gets to reach the logs.
--define(LAST_WORDS_MS, 1000).
+%% The time that each of the two steps before the exit gets, whether or not it finishes.
+-define(STEP_MS, 500).
 
 %% What the judge has counted since RabbitMQ began to run.
 -record(counts, {
@@ -114,20 +114,31 @@ runs(Log) -> is_pid(whereis(Log)).
 
 %% ---- the end -------------------------------------------------------------------------------------
 
-%% Log the reason on every node, because this node's log may be on the failed disk, and exit with
-%% code 1. Each log gets a process of its own, so that a hanging file or a congested link holds up
-%% nothing. Standard error is left alone: a write to it that hangs would hold a scheduler.
+%% Log the reason on every node, because this node's log may be on the failed disk. Then leave the
+%% peers, and exit with code 1. Standard error is left alone: a write to it that hangs would hold a
+%% scheduler.
 end_node(Why) ->
-    Words = ["hubex_storage: ~s ends itself, because ~s", [node(), Why]],
-    Writes = [fun() -> log_here(Words) end | [fun() -> erpc:cast(Peer, logger, critical, Words) end || Peer <- nodes()]],
-    [spawn_opt(Write, [{priority, high}]) || Write <- Writes],
-    timer:sleep(?LAST_WORDS_MS),
+    Line = ["hubex_storage: ", atom_to_list(node()), " ends itself, because ", Why],
+    LogOnPeers = [fun() -> erpc:cast(Peer, logger, critical, ["~s", [Line]]) end || Peer <- nodes()],
+    step([fun() -> log_here(Line) end | LogOnPeers]),
+    step([fun leave_peers/0]),
     erlang:halt(1, [{flush, false}]).
 
+%% Each job gets a process of its own, so that a hanging file or a congested link holds up nothing.
+step(Jobs) ->
+    [spawn_opt(Job, [{priority, high}]) || Job <- Jobs],
+    timer:sleep(?STEP_MS).
+
 %% A log's handler buffers its lines while it is busy, as it is with the reports of a failing disk.
-log_here([Format, Arguments]) ->
-    logger:critical(Format, Arguments),
+log_here(Line) ->
+    logger:critical("~s", [Line]),
     [catch Handler:filesync(Id) || #{id := Id, module := Handler} <- logger:get_handler_config()].
+
+%% The exit cannot finish while the disk hangs, and the node's sockets then stay open. Its peers
+%% would need another 10 s to give it up (`net_ticktime`), and the page would be that much later.
+leave_peers() ->
+    net_kernel:allow([node()]),
+    [erlang:disconnect_node(Peer) || Peer <- nodes()].
 
 %% ---- the probe -----------------------------------------------------------------------------------
 
