@@ -205,3 +205,9 @@ def test_the_global_haproxy_connection_limit_covers_clients_and_administrators_t
         int, re.findall(r"(?m)^ +maxconn (\d+)", CONFIGURATION.read_text())
     )
     assert clients + administrators <= whole and clients >= 4 * TESTED_MAX_CLIENTS
+
+
+def test_the_old_process_of_a_reloaded_haproxy_may_keep_its_clients_for_at_most_5_seconds() -> None:
+    """This is the promise of docs/concepts/broker.md. loss/test_cluster.py makes a real reload."""
+    (seconds,) = re.findall(r"(?m)^ +hard-stop-after (\d+)s$", CONFIGURATION.read_text())
+    assert int(seconds) <= 5

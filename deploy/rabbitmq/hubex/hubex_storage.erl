@@ -25,7 +25,8 @@
 -define(STARTING_ROUNDS, 5).
 -define(PROBE_FILE, "hubex-probe").
 %% The time that each of the two steps before the exit gets, whether or not it finishes.
--define(STEP_MS, 500).
+-define(LOGGING_MS, 1000).
+-define(LEAVING_MS, 500).
 
 %% What the judge has counted since RabbitMQ began to run.
 -record(counts, {
@@ -120,14 +121,14 @@ runs(Log) -> is_pid(whereis(Log)).
 end_node(Why) ->
     Line = ["hubex_storage: ", atom_to_list(node()), " ends itself, because ", Why],
     LogOnPeers = [fun() -> erpc:cast(Peer, logger, critical, ["~s", [Line]]) end || Peer <- nodes()],
-    step([fun() -> log_here(Line) end | LogOnPeers]),
-    step([fun leave_peers/0]),
+    step([fun() -> log_here(Line) end | LogOnPeers], ?LOGGING_MS),
+    step([fun leave_peers/0], ?LEAVING_MS),
     erlang:halt(1, [{flush, false}]).
 
 %% Each job gets a process of its own, so that a hanging file or a congested link holds up nothing.
-step(Jobs) ->
+step(Jobs, Ms) ->
     [spawn_opt(Job, [{priority, high}]) || Job <- Jobs],
-    timer:sleep(?STEP_MS).
+    timer:sleep(Ms).
 
 %% A log's handler buffers its lines while it is busy, as it is with the reports of a failing disk.
 log_here(Line) ->

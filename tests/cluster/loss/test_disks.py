@@ -98,7 +98,7 @@ def test_a_node_whose_disk_has_errors_ends_and_the_other_two_deliver_every_messa
     victim = leader_of(trio, hub.vhost, hub.clients[0].dispatch_queue)
     with traffic(hub) as load, disks[victim].failing():
         wait_ended(hub, victim, "its write-ahead log")
-        assert not victim.processes()
+        wait_until("the node has exited", lambda: not victim.processes())
         assert_all_is_delivered(load)
 
 
