@@ -2,13 +2,17 @@
 outside is a stub."""
 
 import os
+import re
 import shutil
 import subprocess
+import sys
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
 import pytest
+
+from tests.support.needs import optional
 
 ROOT = Path(__file__).parents[3]
 LOCKS = ("requirements/hub.lock", "requirements/build.lock", "requirements/dev.lock")
@@ -25,6 +29,7 @@ REAL_TOOLS = (
     "flock",
     "mktemp",
     "rm",
+    "wc",
 )
 
 PYTHON = """#!/bin/sh
@@ -53,12 +58,18 @@ def _script(path: Path, text: str) -> Path:
 
 
 @pytest.fixture
-def checkout(tmp_path: Path) -> Path:
-    folder = tmp_path / "a checkout"
+def name() -> str:
+    """The name of the checkout's folder."""
+    return "a checkout"
+
+
+@pytest.fixture
+def checkout(tmp_path: Path, name: str) -> Path:
+    folder = tmp_path / name
     (folder / "deploy" / "local").mkdir(parents=True)
     (folder / "requirements").mkdir()
-    for name in ("hubex", "pyproject.toml", *LOCKS, "deploy/local/apt_install.sh"):
-        shutil.copy(ROOT / name, folder / name)
+    for file in ("hubex", "pyproject.toml", *LOCKS, "deploy/local/apt_install.sh"):
+        shutil.copy(ROOT / file, folder / file)
     return folder
 
 
@@ -91,6 +102,7 @@ def run(tmp_path: Path, checkout: Path, calls: Path) -> Run:
             env={
                 **plain,
                 "PATH": str(tools),
+                "TMPDIR": str(tmp_path),  # The stubs are run from it, and /tmp may forbid that.
                 "HUBEX_PYTHON": "",
                 "CALLS": str(calls),
                 "CONSOLE": str(console),
@@ -194,6 +206,62 @@ def test_the_launcher_refuses_a_python_older_than_the_minimum_supported_version(
     done = run("--help", OLD="1")
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr == "hubex: Python 3.11 or newer is needed; python3 is 3.9.2\n"
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "hubex[1]",
+        "CHU\\xavier x",
+        "the $HOME",
+        "a:b",
+        "two\nlines",
+        "blank ",
+        "l'" + "long" * 30,
+        os.fsdecode("été".encode("latin-1")),
+    ],
+    ids=ascii,
+)
+def test_the_launcher_refuses_a_path_that_pip_cannot_use_before_it_installs_anything(
+    run: Run, checkout: Path
+) -> None:
+    done = run("demo", HUBEX_PYTHON=sys.executable)
+    assert done.returncode == 2
+    assert re.fullmatch("hubex: this folder's path .+: clone hubex elsewhere\n", done.stderr)
+    assert not (checkout / ".venv").exists()
+
+
+@pytest.mark.parametrize("name", ["banc d'essai/C#", "[1] (é)/hubex", "long" * 30])
+def test_the_launcher_accepts_an_unusual_path_that_pip_can_use(run: Run) -> None:
+    assert run("demo").returncode == 0
+
+
+def test_the_launcher_hides_the_callers_packages_and_turns_off_only_pips_user_setting(
+    run: Run, tmp_path: Path
+) -> None:
+    show = 'echo "${PYTHONPATH-unset} $PIP_USER $PIP_PROXY"'
+    python = PYTHON.replace('echo "$*" >>', f'{show} >>"$CALLS.settings"; echo "$*" >>')
+    (tmp_path / "console").write_text(f"#!/bin/sh\n{show}\n")
+    done = run("run", stubs={"python3": python}, PYTHONPATH="/other", PIP_USER="1", PIP_PROXY="p")
+    assert done.stdout == "unset 0 p\n"
+    assert set((tmp_path / "calls.settings").read_text().splitlines()) == {"unset 0 p"}
+
+
+@pytest.mark.parametrize("command", ["demo", "test", "local up"])
+def test_the_launcher_refuses_at_once_to_keep_a_broker_in_a_folder_without_permissions(
+    run: Run, calls: Path, checkout: Path, command: str
+) -> None:
+    """There every file is executable, and chmod changes nothing."""
+    lock = _script(checkout / ".hubex-install.lock", "")
+    assert run(*command.split()).returncode == 0, "a clone that was copied from there works"
+
+    lock.chmod(0o777)
+    done = run(*command.split(), stubs={"chmod": "#!/bin/sh\n"})
+    assert (done.returncode, calls.read_text()) == (2, "")
+    assert done.stderr == (
+        "hubex: this folder keeps no file permissions: clone hubex onto another disk\n"
+    )
+    assert run("validate", "case.json").returncode == 0
 
 
 def test_the_launcher_explains_a_missing_venv_module(run: Run) -> None:
@@ -309,7 +377,7 @@ def test_the_launcher_installs_system_packages_without_touching_services(
 ) -> None:
     """Not by what packages call, nor afterwards; whoever calls the same tools elsewhere reaches
     them."""
-    run("bench", "chaos", stubs=INSTALLING, SCRIPTS=SCRIPTS, TMPDIR=str(tmp_path))
+    run("bench", "chaos", stubs=INSTALLING, SCRIPTS=SCRIPTS)
     said = calls.read_text()
     (line,) = (
         line for line in said.splitlines() if line.startswith("apt-get") and " iproute2" in line
@@ -351,13 +419,13 @@ wheels=$3/usr/share/python-wheels
 
 
 @pytest.fixture
-def run_on_bare_debian(run: Run, tmp_path: Path) -> Run:
+def run_on_bare_debian(run: Run) -> Run:
     """Like `run`, for a user who has neither root, sudo nor python3-venv.
 
     tests/support/first_run.sh does the same on a real Debian.
     """
     stubs = {"apt-get": APT_WITHOUT_ROOT, "dpkg-deb": DPKG_DEB, "id": "#!/bin/sh\necho 1000\n"}
-    return partial(run, stubs=stubs, NO_ENSUREPIP="1", TMPDIR=str(tmp_path))
+    return partial(run, stubs=stubs, NO_ENSUREPIP="1")
 
 
 @pytest.mark.parametrize("command", ["demo", "--help"])
@@ -377,7 +445,7 @@ def test_the_launcher_downloads_the_distributions_pip_if_it_cannot_install_pytho
     done = run_on_bare_debian(command, **machine)
     assert (done.returncode, done.stdout) == (0, f"ran in {tmp_path}: {command}\n")
     called = calls.read_text()
-    assert "pip-1-py3-none-any.whl/pip install" in called
+    assert "pip-1-py3-none-any.whl/pip install --isolated --no-user" in called
     assert called.count(" update\n") == updates
     assert called.count("apt-get") == called.count("AllowUnauthenticated=false")
     assert not list(tmp_path.glob("tmp.*")), "the download is deleted"
@@ -413,3 +481,19 @@ def test_the_launcher_installs_python3_venv_where_it_may_and_then_downloads_no_p
     assert done.returncode == 0
     assert "python3-venv" in calls.read_text()
     assert "python3-pip-whl" not in calls.read_text()
+
+
+@optional(bool(shutil.which("git")), "git")
+def test_the_launcher_keeps_its_bytes_in_a_checkout_whose_git_converts_line_ends(
+    tmp_path: Path,
+) -> None:
+    for name in (".gitattributes", "hubex"):
+        shutil.copy(ROOT / name, tmp_path)
+    for command in ("init --quiet", "add .", "checkout-index --all --prefix=copy/"):
+        subprocess.run(
+            ["git", "-c", "core.autocrlf=true", *command.split()],
+            cwd=tmp_path,
+            env={"PATH": os.environ["PATH"]},  # A hook's GIT_DIR would name the real repository.
+            check=True,
+        )
+    assert (tmp_path / "copy" / "hubex").read_bytes() == (ROOT / "hubex").read_bytes()
