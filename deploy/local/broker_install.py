@@ -37,6 +37,16 @@ DOWNLOAD_SECONDS: Final = 900
 SLOW_SECONDS: Final = 3.0
 RETRY_SECONDS: Final = 3600.0
 """After a download that failed slowly, do not try again for this long."""
+UNUSABLE_IN_PATH: Final = "'\"\\$`:*?[]{}"
+"""What RabbitMQ cannot have in its own path, besides blanks.
+
+Its scripts hand that path to a shell, put it into lists with colons, and read it as a pattern.
+"""
+DOWNLOAD_ADVICE: Final = (
+    "This download does not read pip's settings. Name your proxy in https_proxy,\n"
+    "a file with its certificate authority in SSL_CERT_FILE, or a mirror (its URL\n"
+    "without /conda-forge) in CONDA_CHANNEL_ALIAS."
+)
 
 
 class InstallError(Exception):
@@ -79,10 +89,10 @@ def _install() -> None:
 def _install_pinned_once() -> None:
     """Install the pinned RabbitMQ, unless another process has just done so. Raises InstallError."""
     folder = pinned_folder()
-    if any(character.isspace() for character in str(folder)):
-        # RabbitMQ's scripts split their own path.
+    if any(character.isspace() or character in UNUSABLE_IN_PATH for character in str(folder)):
         raise InstallError(
-            f"RabbitMQ cannot run from '{cache()}'.\nPoint XDG_CACHE_HOME at a path without blanks."
+            f"RabbitMQ cannot run from '{cache()}'.\n"
+            f"Point XDG_CACHE_HOME at a path without blanks or any of {UNUSABLE_IN_PATH}"
         )
     scratch = cache() / "scratch"
     try:
@@ -118,8 +128,11 @@ def _install_pinned(folder: Path, scratch: Path) -> None:
     try:
         _install_rattler()
         started = time.monotonic()
-        asyncio.run(_download(folder, scratch))
-    except Exception as error:  # rattler's errors have no common class.
+        try:
+            asyncio.run(_download(folder, scratch))
+        except Exception as error:  # rattler's errors have no common class.
+            raise InstallError(f"{error}\n{DOWNLOAD_ADVICE}") from error
+    except (InstallError, OSError) as error:
         pause_seconds = RETRY_SECONDS if time.monotonic() - started > SLOW_SECONDS else 0
         advice = "hubex tries again within an hour, or as soon as this file is deleted."
         note.write_text(f"The download from conda-forge failed:\n{error}\n{advice}\n")
@@ -160,7 +173,9 @@ def _install_rattler() -> None:
 async def _download(folder: Path, scratch: Path) -> None:
     """Download the pinned packages, check their hashes, and install them without their scripts."""
     rattler = importlib.import_module("rattler")  # Only a machine that lacks the broker has it.
-    channel = rattler.Channel("conda-forge").base_url
+    # rattler reads https_proxy and SSL_CERT_FILE by itself, but not conda's setting for a mirror.
+    mirror = os.environ.get("CONDA_CHANNEL_ALIAS", "").rstrip("/")
+    channel = rattler.Channel(f"{mirror}/conda-forge" if mirror else "conda-forge").base_url
     records = []
     for package in pinned_packages():
         file = f"{package.name}-{package.version}-{package.build}.conda"
@@ -174,8 +189,9 @@ async def _download(folder: Path, scratch: Path) -> None:
         )
     # The installer retries for long. The first package is tiny, and shows at once whether the
     # channel answers.
-    streaming = importlib.import_module("rattler.package_streaming")
-    await streaming.download_bytes(rattler.Client(timeout=ANSWER_SECONDS), records[0].url)
+    if not channel.startswith("file:"):
+        streaming = importlib.import_module("rattler.package_streaming")
+        await streaming.download_bytes(rattler.Client(timeout=ANSWER_SECONDS), records[0].url)
     _say(f"installing RabbitMQ {pinned_version()} into {cache()} (once)")
     client = rattler.Client(timeout=DOWNLOAD_SECONDS)
     await rattler.install(

@@ -125,18 +125,24 @@ def test_a_failed_rabbitmq_installation_says_why_and_is_retried_next_time(
     assert broker_install.main() == 1
     said = capsys.readouterr().err
     assert all(words in said for words in ("timed out", "HUBEX_RABBITMQ"))
+    assert all(name in said for name in ("https_proxy", "SSL_CERT_FILE", "CONDA_CHANNEL_ALIAS"))
     registry.error = None
     assert broker_install.main() == 0
 
 
-def test_a_blank_in_the_home_gives_an_error_that_names_the_folder_and_the_remedy(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize("home", ["my home", "o'neil", "CHU\\martin", "a:b", "[1]"])
+def test_a_home_from_which_rabbitmq_cannot_run_is_named_with_the_remedy_before_any_download(
+    registry: Registry,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    home: str,
 ) -> None:
     monkeypatch.delenv("XDG_CACHE_HOME")
-    monkeypatch.setenv("HOME", str(tmp_path / "my home"))
-    assert broker_install.main() == 1
+    monkeypatch.setenv("HOME", str(tmp_path / home))
+    assert (broker_install.main(), registry.downloads) == (1, 0)
     said = capsys.readouterr().err
-    assert f"{tmp_path}/my home/.cache/hubex" in said
+    assert f"{tmp_path}/{home}/.cache/hubex" in said
     assert "Point XDG_CACHE_HOME at a path without blanks" in said
 
 
