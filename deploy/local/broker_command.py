@@ -87,8 +87,13 @@ class Broker:
     tools: Path
     prefix: tuple[str, ...] = ()
 
-    def command(self, program: str) -> list[str]:
-        """Return the command line of a RabbitMQ or Erlang program, such as rabbitmqctl or epmd."""
+    def command(self, program: str, folder: Path | None = None) -> list[str]:
+        """Return the command line of a RabbitMQ or Erlang program, such as rabbitmqctl or epmd.
+
+        If `folder` is given, the program runs in it, even after a prefix such as chroot has changed
+        the working directory.
+        """
+        enter_folder = ("sh", "-c", 'cd "$0" && exec "$@"', str(folder)) if folder else ()
         # Conda, Debian and the official image all keep Erlang there. Any other is found on the
         # PATH.
         erlang = self.tools.parent.parent / "erlang" / "bin"
@@ -97,6 +102,7 @@ class Broker:
             "env",
             path,
             *self.prefix,
+            *enter_folder,
             str(self.tools / program) if program.startswith("rabbitmq") else program,
         ]
 

@@ -2,6 +2,10 @@
 
 The files that every node of a hub has come from deploy/rabbitmq; this module adds the local
 settings.
+
+Invariant: RabbitMQ gets only paths that are relative to the node's folder, in which it runs. It
+reads some paths as patterns, hands others to a shell, and takes a # for a comment. So the name of a
+parent folder could make it skip the settings that keep it on loopback.
 """
 
 import json
@@ -17,6 +21,7 @@ from router.settings.files import write_atomically
 MIB: Final = 1024 * 1024
 DEPLOYED: Final = Path(__file__).parents[1] / "rabbitmq"
 COMMON: Final = ("rabbitmq.conf", "rabbitmq-env.conf", "advanced.config", "hubex/*")
+DEFINITIONS: Final = "definitions.json"
 
 PLUGINS: Final = (
     "rabbitmq_management",
@@ -41,11 +46,7 @@ def install(path: Path, text: str) -> bool:
 
 
 class Tls(NamedTuple):
-    """The paths of a node's TLS files, relative to the node's folder.
-
-    They are relative because Erlang reads its configuration as Latin-1, and the name of a parent
-    folder may contain any character.
-    """
+    """The paths of a node's TLS files, relative to the node's folder."""
 
     bundle: str
     certificate: str
@@ -53,7 +54,7 @@ class Tls(NamedTuple):
     cluster: str
 
 
-def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: bool) -> str:
+def local_conf(address: str, ports: Ports, nodes: int, tls: bool) -> str:
     """Return a node's own configuration, which is read after the common one.
 
     `nodes` is the number of nodes in the cluster.
@@ -66,7 +67,7 @@ def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: b
         "prometheus.tcp.ip": address,
         "prometheus.tcp.port": ports.prometheus,
         # Users come from here at every start; a node that reads definitions makes no guest.
-        "load_definitions": definitions,
+        "load_definitions": DEFINITIONS,
         "disk_free_limit.absolute": 256 * MIB,
         "vm_memory_high_watermark.absolute": _memory_bytes(nodes),
         # A killed node reads its write-ahead log before it serves; small enough for seconds.
@@ -109,13 +110,6 @@ def _listener(place: str, tls: bool) -> dict[str, str]:
     return {"listeners.tcp.1": place, "auth_mechanisms.1": "PLAIN"}
 
 
-HERE: Final = """\
-# The paths of the certificates are relative to this folder; chroot would start elsewhere.
-cd "$(dirname "$RABBITMQ_CONF_ENV_FILE")"
-
-"""
-
-
 def common_files(tls: Tls | None) -> dict[str, str]:
     """Return the text of each file that all nodes share (`COMMON`), by its path in deploy/rabbitmq.
 
@@ -124,7 +118,6 @@ def common_files(tls: Tls | None) -> dict[str, str]:
     """
     paths = (path for pattern in COMMON for path in DEPLOYED.glob(pattern))
     texts = {str(path.relative_to(DEPLOYED)): path.read_text(encoding="utf-8") for path in paths}
-    texts["rabbitmq-env.conf"] = HERE + texts["rabbitmq-env.conf"]
     # The users come from definitions.
     unused = ("default_user", "default_pass", *(() if tls else ("management.ssl.",)))
     lines = texts["rabbitmq.conf"].splitlines(keepends=True)
@@ -187,7 +180,7 @@ Beside three busy loops on two cores, `rabbitmqctl eval` took 31 s without the f
 """
 
 
-def node_environment(name: str, address: str, ports: Ports, folder: Path) -> dict[str, str]:
+def node_environment(name: str, address: str, ports: Ports) -> dict[str, str]:
     """Return the variables that keep a node and its tools from reading anything in /etc."""
     # Also binds the short-lived Erlang processes of the start script to this address.
     interface = f"-kernel inet_dist_use_interface {{{address.replace('.', ',')}}}"
@@ -199,18 +192,19 @@ def node_environment(name: str, address: str, ports: Ports, folder: Path) -> dic
         "RABBITMQ_DIST_PORT": str(ports.distribution),
         "RABBITMQ_CTL_DIST_PORT_MIN": str(ports.tools[0]),
         "RABBITMQ_CTL_DIST_PORT_MAX": str(ports.tools[1]),
-        "RABBITMQ_CONF_ENV_FILE": str(folder / "rabbitmq-env.conf"),
-        "RABBITMQ_CONFIG_FILE": str(folder / "rabbitmq.conf"),
-        "RABBITMQ_CONFIG_FILES": str(folder / "conf.d"),
-        "RABBITMQ_ADVANCED_CONFIG_FILE": str(folder / "advanced.config"),
-        "RABBITMQ_ENABLED_PLUGINS_FILE": str(folder / "enabled_plugins"),
-        "RABBITMQ_MNESIA_BASE": str(folder / "data"),
-        "RABBITMQ_MNESIA_DIR": str(folder / "data" / "node"),
-        "RABBITMQ_FEATURE_FLAGS_FILE": str(folder / "data" / "feature_flags"),
-        "RABBITMQ_PLUGINS_EXPAND_DIR": str(folder / "data" / "plugins"),
-        "RABBITMQ_GENERATED_CONFIG_DIR": str(folder / "data" / "config"),
-        "RABBITMQ_PID_FILE": str(folder / "data" / "pid"),
-        "RABBITMQ_LOG_BASE": str(folder / "log"),
+        # A shell would search the PATH for a name without a slash.
+        "RABBITMQ_CONF_ENV_FILE": "./rabbitmq-env.conf",
+        "RABBITMQ_CONFIG_FILE": "rabbitmq.conf",
+        "RABBITMQ_CONFIG_FILES": "conf.d",
+        "RABBITMQ_ADVANCED_CONFIG_FILE": "advanced.config",
+        "RABBITMQ_ENABLED_PLUGINS_FILE": "enabled_plugins",
+        "RABBITMQ_MNESIA_BASE": "data",
+        "RABBITMQ_MNESIA_DIR": "data/node",
+        "RABBITMQ_FEATURE_FLAGS_FILE": "data/feature_flags",
+        "RABBITMQ_PLUGINS_EXPAND_DIR": "data/plugins",
+        "RABBITMQ_GENERATED_CONFIG_DIR": "data/config",
+        "RABBITMQ_PID_FILE": "data/pid",
+        "RABBITMQ_LOG_BASE": "log",
         # The start script then replaces itself by the Erlang machine and keeps its pid.
         "detached": "true",
     }

@@ -9,11 +9,12 @@ import base64
 import hashlib
 import secrets
 from collections.abc import Mapping
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
-from deploy.local.processes import output_of
+from deploy.local.processes import LocalClusterError, output_of
 from deploy.pki.authority import Authority
 from deploy.pki.making import CertificateUse
 from router.settings.files import write_atomically
@@ -33,6 +34,10 @@ SPARE: Final = timedelta(days=30)
 """`up` renews a server's certificate that expires within this time."""
 
 
+def _is_open_to_others(file: Path) -> bool:
+    return bool(file.stat().st_mode & 0o077)
+
+
 class Passwords:
     """The passwords and the Erlang cookie under one folder."""
 
@@ -40,15 +45,24 @@ class Passwords:
         self.folder = folder
 
     def make(self, home: Path) -> None:
-        """Create the missing passwords, and the Erlang cookie in `home`."""
+        """Create the missing passwords, and the Erlang cookie in `home`.
+
+        Raises LocalClusterError if others can read the cookie, which Erlang would refuse.
+        """
         self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         for owner in (ADMIN, ROUTER, MONITOR, WATCH, WATCH_TOKEN, CLIENTS):
             if not self.file(owner).exists():
                 write_atomically(self.file(owner), f"{secrets.token_urlsafe(24)}\n".encode(), 0o600)
         cookie = home / ".erlang.cookie"
         if not cookie.exists():
-            # Erlang refuses a cookie that others can read.
             write_atomically(cookie, secrets.token_hex(20).encode(), 0o400)
+        if _is_open_to_others(cookie):
+            with suppress(OSError):  # A copy of the folder may have lost the permissions.
+                cookie.chmod(0o400)
+        if _is_open_to_others(cookie):
+            raise LocalClusterError(
+                f"{home.parent} keeps no file permissions: clone hubex onto another disk"
+            )
 
     def file(self, owner: str) -> Path:
         return self.folder / f"{owner}.password"

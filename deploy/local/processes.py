@@ -78,7 +78,6 @@ def output_of(
     seconds: float,
     *,
     env: Mapping[str, str] | None = None,
-    cwd: Path | None = None,
 ) -> str:
     """Run a command, and return its output.
 
@@ -86,9 +85,7 @@ def output_of(
     error's text begins with `name`.
     """
     try:
-        done = subprocess.run(
-            command, env=env, cwd=cwd, capture_output=True, text=True, timeout=seconds
-        )
+        done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=seconds)
     except subprocess.TimeoutExpired:
         raise LocalClusterError(f"{name}: no answer in {seconds:.0f} s") from None
     except OSError as error:
@@ -101,11 +98,6 @@ def output_of(
 def find(tag: str) -> list[Process]:
     """Return the running processes with this tag, oldest first."""
     _children[:] = [child for child in _children if child.poll() is None]
-    for child in _children:
-        # A child's environment reads as empty for a moment during each exec, including that of a
-        # command prefix. Wait, or the child would be missed.
-        while child.poll() is None and not _environment(child.pid):
-            time.sleep(EXECUTION_SECONDS)
     return sorted(process for pid in psutil.pids() if (process := _read(pid, tag)))
 
 
@@ -130,7 +122,10 @@ def wait_gone(processes: Iterable[Process], tag: str, seconds: float) -> bool:
 
 def _read(pid: int, tag: str) -> Process | None:
     """Return the process if it is alive and carries the tag."""
-    environment = _environment(pid)
+    # An environment reads as empty for a moment during each exec, and a node's start has several.
+    # Only of our own children do we know that they live even so.
+    while not (environment := _environment(pid)) and _is_living_child(pid):
+        time.sleep(EXECUTION_SECONDS)
     if environment.get(TAG) != tag:
         return None
     try:
@@ -140,6 +135,10 @@ def _read(pid: int, tag: str) -> Process | None:
         return Process(started, pid, found.name(), environment.get(ROLE, ""))
     except psutil.Error:
         return None
+
+
+def _is_living_child(pid: int) -> bool:
+    return any(child.pid == pid and child.poll() is None for child in _children)
 
 
 def _environment(pid: int) -> dict[str, str]:

@@ -17,6 +17,15 @@ def free_port() -> int:
         return port
 
 
+def has_ipv6_loopback() -> bool:
+    """Return whether ::1 exists. If sysctl turns IPv6 off, sockets open but cannot bind to it."""
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        return False
+    return True
+
+
 def listeners(pids: Iterable[int]) -> set[Listener]:
     """(address, port) of every TCP socket, IPv4 and IPv6, that one of them listens on."""
     inodes = {inode for pid in pids for inode in _socket_inodes(pid)}

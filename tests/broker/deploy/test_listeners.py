@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from deploy.local import LocalCluster
+from deploy.local import LocalCluster, temporary_cluster
 from deploy.local.broker_files import common_files
 from deploy.local.ports import free_base_port
-from tests.support.listening import Listener, listeners
-from tests.support.needs import RABBITMQ
+from tests.support.listening import Listener, has_ipv6_loopback, listeners
+from tests.support.needs import RABBITMQ, optional
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.needs(RABBITMQ)
@@ -33,6 +33,19 @@ def test_the_local_broker_listens_only_on_loopback(cluster: LocalCluster) -> Non
     assert _foreign(found) == set()
     # epmd takes both loopbacks where there are two.
     assert found - {("::1", ports.epmd)} == {("127.0.0.1", port) for port in wanted}
+
+
+def test_a_local_broker_in_a_folder_with_special_characters_reads_its_own_settings(
+    tmp_path: Path,
+) -> None:
+    """Without its settings, it would listen on RabbitMQ's usual ports of all addresses."""
+    with temporary_cluster(
+        tmp_path / "banc d'essai" / "C#" / "CHU\\martin [1]{é}*$x", "odd"
+    ) as own:
+        own.ctl("status")
+        found = listeners(own.pids())
+        assert ("127.0.0.1", own.ports.amqp) in found
+        assert _foreign(found) == set()
 
 
 @pytest.mark.long
@@ -66,7 +79,14 @@ def test_the_shipped_rabbitmq_conf_binds_the_prometheus_exporter_to_loopback() -
 
 
 @pytest.mark.parametrize(
-    "family, host", [(socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1"), (socket.AF_INET, "")]
+    "family, host",
+    [
+        (socket.AF_INET, "127.0.0.1"),
+        pytest.param(
+            socket.AF_INET6, "::1", marks=optional(has_ipv6_loopback(), "IPv6 on loopback")
+        ),
+        (socket.AF_INET, ""),
+    ],
 )
 def test_the_socket_listing_helper_detects_loopback_and_wildcard_listeners(
     family: socket.AddressFamily, host: str

@@ -1,5 +1,6 @@
 import asyncio
 import json
+import shlex
 from pathlib import Path
 
 import pytest
@@ -120,7 +121,8 @@ def test_the_demo_advises_one_export_and_then_commands_that_fit_80_columns(
     hub = DemoHub(tmp_path / ".hubex", print)
     hub.cluster = LocalCluster(tmp_path / ".hubex", base_port=20_000, name="demo")
     hub.config = load_config(None, {})
-    _, after = "\n".join(advice_for(hub, "link")).split(f"export HUBEX_CONFIG={hub.config_path}")
+    export = f"export HUBEX_CONFIG={shlex.quote(str(hub.config_path))}"
+    _, after = "\n".join(advice_for(hub, "link")).split(export)
     assert "./hubex send .hubex/demo/message.json" in after
     assert "--config" not in after and "\\" not in after
     assert max(map(len, after.splitlines())) <= 80

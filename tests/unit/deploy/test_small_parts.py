@@ -14,6 +14,7 @@ import pytest
 
 from deploy.local import LocalCluster, LocalClusterError, processes
 from deploy.local.access import settings_toml
+from deploy.local.credentials import Passwords
 from deploy.local.layout import Layout, Shape
 from deploy.local.node import Node
 from deploy.local.ports import BLOCK, LOWEST, free_base_port, is_port_taken
@@ -99,15 +100,60 @@ def test_the_local_cluster_does_not_signal_a_process_with_another_tag_or_start_t
         processes.send(found, tag, signal.SIGKILL)
 
 
+@pytest.mark.parametrize("readings", ["-", "--", "+-", "+-+-"])
 def test_a_spawned_process_is_found_even_if_its_environment_is_briefly_unreadable(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, readings: str
 ) -> None:
-    tag, really, empty = f"test of {os.getpid()}", processes._environment, iter([b"", b""])
-    monkeypatch.setattr(processes, "_environment", lambda pid: next(empty, None) or really(pid))
+    """Each `-` is a reading that falls into an exec, and each `+` is one between two execs."""
+    tag, really, coming = f"test of {os.getpid()}", processes._environment, iter(readings)
+
+    def during_execs(pid: int) -> dict[str, str]:
+        environment = really(pid)
+        is_hidden = environment.get(processes.TAG) == tag and next(coming, "+") == "-"
+        return {} if is_hidden else environment
+
     processes.spawn(["sleep", "60"], {processes.TAG: tag}, folder=tmp_path, log=tmp_path / "log")
     (found,) = processes.find(tag)
-    processes.send(found, tag, signal.SIGKILL)
+    try:
+        with monkeypatch.context() as patch:
+            patch.setattr(processes, "_environment", during_execs)
+            assert [process.pid for process in processes.find(tag)] == [found.pid]
+            assert [process.pid for process in processes.find(tag)] == [found.pid]
+    finally:
+        processes.send(found, tag, signal.SIGKILL)
     assert processes.wait_gone([found], tag, 10)
+
+
+def test_no_setting_of_a_node_names_the_folder_that_holds_it(tmp_path: Path) -> None:
+    """RabbitMQ would read some characters of that name as a pattern, a comment or a quote."""
+    root = tmp_path / "CHU\\martin"
+    node = LocalCluster(root, base_port=20_000).nodes[0]
+    node._secrets.make(root)
+    node.install()
+    files = [file.read_text() for file in node.folder.rglob("*") if file.is_file()]
+    variables = [value for name, value in node._environment.items() if name.startswith("RABBITMQ")]
+    assert files and variables
+    assert not [text for text in files + variables if root.name in text]
+
+
+def test_waiting_for_a_node_that_has_ended_does_not_take_the_whole_timeout(tmp_path: Path) -> None:
+    node = LocalCluster(tmp_path, base_port=free_base_port("127.0.0.1")).nodes[0]
+    assert not node.wait_serving(float("inf"))
+
+
+def test_a_folder_that_keeps_no_permissions_is_refused_before_the_broker_starts(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    passwords, cookie = Passwords(tmp_path / "secrets"), tmp_path / ".erlang.cookie"
+    passwords.make(tmp_path)
+    cookie.chmod(0o777)
+    passwords.make(tmp_path)
+    assert cookie.stat().st_mode & 0o777 == 0o400, "a disk that keeps permissions is mended"
+
+    cookie.chmod(0o777)
+    monkeypatch.setattr(Path, "chmod", lambda *_: None)
+    with pytest.raises(LocalClusterError, match="no file permissions: clone hubex onto another"):
+        passwords.make(tmp_path)
 
 
 @pytest.mark.parametrize(

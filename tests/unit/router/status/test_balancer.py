@@ -13,6 +13,7 @@ from deploy.pki.authority import Authority
 from router.settings.tls import TlsFiles
 from router.status.dependencies import balancer_part
 from router.status.health import Health
+from tests.support.listening import has_ipv6_loopback
 from tests.support.needs import optional
 
 HEADER = b"AMQP\x00\x00\x09\x01"
@@ -120,7 +121,7 @@ def test_over_tls_the_load_balancer_is_healthy_only_if_it_answers_in_amqp(
     assert balancer_part(HOST, port, files(authority)).why == "no connection (Connection refused)"
 
 
-@optional(socket.has_dualstack_ipv6(), "IPv6")
+@optional(has_ipv6_loopback(), "IPv6 on loopback")
 def test_the_load_balancer_health_check_works_with_an_ipv6_address(authority: Authority) -> None:
     port = listening(by_tls(authority), "::1")
     part = balancer_part("::1", port, files(authority))
