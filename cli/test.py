@@ -3,6 +3,7 @@
 import os
 import secrets
 import sys
+import tempfile
 from typing import Annotated, Final
 
 import typer
@@ -83,8 +84,20 @@ def test(
     if nightly:
         typer.echo(f"To repeat the seeds of this run, set PYTHONHASHSEED={seed}.")
 
+    choose_temporary_folder()
     os.chdir(folder)
     command = [sys.executable, "-P", "-m", "pytest", *options, *context.args]
     if on_production_broker:
         command = ["/bin/sh", "tests/support/unstable.sh", str(cache() / "unstable"), *command]
     raise typer.Exit(run_and_clean_up(command))
+
+
+def choose_temporary_folder() -> None:
+    """Point TMPDIR into the cache if the usual temporary folder is mounted with `noexec`.
+
+    Some tests run scripts that they have written. The cache allows that, or RabbitMQ could not run.
+    """
+    if sys.platform == "linux" and os.statvfs(tempfile.gettempdir()).f_flag & os.ST_NOEXEC:
+        folder = cache() / "tmp"
+        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        os.environ["TMPDIR"] = str(folder)
