@@ -192,11 +192,11 @@ def node_environment(name: str, address: str, ports: Ports) -> dict[str, str]:
         "RABBITMQ_DIST_PORT": str(ports.distribution),
         "RABBITMQ_CTL_DIST_PORT_MIN": str(ports.tools[0]),
         "RABBITMQ_CTL_DIST_PORT_MAX": str(ports.tools[1]),
-        # A shell would search the PATH for a name without a slash.
+        # A shell and Erlang's loader would each search their own path for a name without a slash.
         "RABBITMQ_CONF_ENV_FILE": "./rabbitmq-env.conf",
-        "RABBITMQ_CONFIG_FILE": "rabbitmq.conf",
+        "RABBITMQ_CONFIG_FILE": "./rabbitmq.conf",
         "RABBITMQ_CONFIG_FILES": "conf.d",
-        "RABBITMQ_ADVANCED_CONFIG_FILE": "advanced.config",
+        "RABBITMQ_ADVANCED_CONFIG_FILE": "./advanced.config",
         "RABBITMQ_ENABLED_PLUGINS_FILE": "enabled_plugins",
         "RABBITMQ_MNESIA_BASE": "data",
         "RABBITMQ_MNESIA_DIR": "data/node",
