@@ -37,7 +37,7 @@ DOWNLOAD_SECONDS: Final = 900
 SLOW_SECONDS: Final = 3.0
 RETRY_SECONDS: Final = 3600.0
 """After a download that failed slowly, do not try again for this long."""
-UNUSABLE_IN_PATH: Final = "'\"\\$`:*?[]{}"
+UNUSABLE_IN_PATH: Final = "'\"\\$`&;|<>():*?[]{}"
 """What RabbitMQ cannot have in its own path, besides blanks.
 
 Its scripts hand that path to a shell, put it into lists with colons, and read it as a pattern.

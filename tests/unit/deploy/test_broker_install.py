@@ -130,7 +130,7 @@ def test_a_failed_rabbitmq_installation_says_why_and_is_retried_next_time(
     assert broker_install.main() == 0
 
 
-@pytest.mark.parametrize("home", ["my home", "o'neil", "CHU\\martin", "a:b", "[1]"])
+@pytest.mark.parametrize("home", ["my home", "o'neil", "CHU\\martin", "R&D", "a:b", "[1]"])
 def test_a_home_from_which_rabbitmq_cannot_run_is_named_with_the_remedy_before_any_download(
     registry: Registry,
     tmp_path: Path,
