@@ -227,7 +227,7 @@ def test_the_launcher_refuses_a_path_that_pip_cannot_use_before_it_installs_anyt
 ) -> None:
     done = run("demo", HUBEX_PYTHON=sys.executable)
     assert done.returncode == 2
-    assert re.fullmatch("hubex: this folder's path .+: clone hubex elsewhere\n", done.stderr)
+    assert re.fullmatch("hubex: clone hubex elsewhere: this path .{1,40}\n", done.stderr)
     assert not (checkout / ".venv").exists()
 
 
@@ -245,6 +245,19 @@ def test_the_launcher_hides_the_callers_packages_and_turns_off_only_pips_user_se
     done = run("run", stubs={"python3": python}, PYTHONPATH="/other", PIP_USER="1", PIP_PROXY="p")
     assert done.stdout == "unset 0 p\n"
     assert set((tmp_path / "calls.settings").read_text().splitlines()) == {"unset 0 p"}
+
+
+@pytest.mark.parametrize("locale", ["C", "fr_XX.UTF-8"])
+def test_the_launcher_gives_python_utf_8_and_the_callers_language_if_the_locale_has_no_accents(
+    run: Run, tmp_path: Path, locale: str
+) -> None:
+    """Python 3.11 reads the checkout's path from the venv in the locale's encoding."""
+    program = "import locale, os; print(locale.getencoding(), os.environ['LC_MESSAGES'])"
+    (tmp_path / "console").write_text(f'#!/bin/sh\n"$PYTHON" -I -S -c "{program}"\n')
+    assert (
+        run("run", LC_ALL=locale, PYTHON=os.path.realpath(sys.executable)).stdout
+        == f"UTF-8 {locale}\n"
+    )
 
 
 @pytest.mark.parametrize("command", ["demo", "test", "local up"])
