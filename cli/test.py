@@ -4,13 +4,14 @@ import os
 import secrets
 import sys
 import tempfile
+from pathlib import Path
 from typing import Annotated, Final
 
 import typer
 
 from cli.parts.fail import fail
 from cli.parts.supervisor import run_and_clean_up
-from deploy.local.broker_command import cache
+from deploy.local.broker_command import cache, is_plain_path
 from deploy.local.places import checkout
 
 XDIST_OPTIONS: Final = ("--dist", "loadfile", "--no-loadscope-reorder", "--max-worker-restart", "0")
@@ -93,11 +94,14 @@ def test(
 
 
 def choose_temporary_folder() -> None:
-    """Point TMPDIR into the cache if the usual temporary folder is mounted with `noexec`.
+    """Point TMPDIR into the cache if programs cannot run from the usual temporary folder.
 
-    Some tests run scripts that they have written. The cache allows that, or RabbitMQ could not run.
+    Some tests install or write programs there. That needs a plain path, and a mount without
+    `noexec`. The cache has both, or RabbitMQ could not run.
     """
-    if sys.platform == "linux" and os.statvfs(tempfile.gettempdir()).f_flag & os.ST_NOEXEC:
+    usual = Path(tempfile.gettempdir())
+    is_noexec = sys.platform == "linux" and os.statvfs(usual).f_flag & os.ST_NOEXEC
+    if is_noexec or not is_plain_path(usual):
         folder = cache() / "tmp"
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         os.environ["TMPDIR"] = str(folder)

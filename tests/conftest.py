@@ -42,6 +42,8 @@ def pytest_configure(config: pytest.Config) -> None:
     needs.configure(config)
     # Commands speak the language of the locale, and the tests expect English.
     os.environ["LC_ALL"] = "C.UTF-8"
+    # pytest names its temporary folder after the login, which in a Windows domain has a backslash.
+    os.environ["LOGNAME"] = str(os.getuid())
     # A shell makes a background job ignore Ctrl-C, and every program that a test starts would
     # inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:

@@ -28,6 +28,11 @@ MACHINE_FOLDERS: Final = (DEBIAN, Path("/opt/rabbitmq/sbin"), Path("/usr/local/o
 LOCK: Final = Path(__file__).parents[1] / "rabbitmq" / "conda.lock"
 COMPLETE: Final = "complete"
 """The marker file that is written last, when an installation is complete."""
+UNUSABLE_IN_PATH: Final = "'\"\\$`&;|<>():*?[]{}"
+"""What RabbitMQ cannot have in its own path, besides blanks.
+
+Its scripts hand that path to a shell, put it into lists with colons, and read it as a pattern.
+"""
 
 
 class BrokerNotFound(Exception):
@@ -64,6 +69,11 @@ def cache() -> Path:
     """
     named = Path(os.environ.get("XDG_CACHE_HOME", ""))
     return (named if named.is_absolute() else Path.home() / ".cache") / "hubex"
+
+
+def is_plain_path(path: Path) -> bool:
+    """Return whether RabbitMQ could run from this path."""
+    return not any(character.isspace() or character in UNUSABLE_IN_PATH for character in str(path))
 
 
 def pinned_folder() -> Path:

@@ -20,9 +20,11 @@ from typing import Final
 
 from deploy.local.broker_command import (
     COMPLETE,
+    UNUSABLE_IN_PATH,
     BrokerNotFound,
     cache,
     find_broker,
+    is_plain_path,
     named_broker,
     pinned_folder,
     pinned_packages,
@@ -37,11 +39,6 @@ DOWNLOAD_SECONDS: Final = 900
 SLOW_SECONDS: Final = 3.0
 RETRY_SECONDS: Final = 3600.0
 """After a download that failed slowly, do not try again for this long."""
-UNUSABLE_IN_PATH: Final = "'\"\\$`&;|<>():*?[]{}"
-"""What RabbitMQ cannot have in its own path, besides blanks.
-
-Its scripts hand that path to a shell, put it into lists with colons, and read it as a pattern.
-"""
 DOWNLOAD_ADVICE: Final = (
     "This download does not read pip's settings. Name your proxy in https_proxy,\n"
     "a file with its certificate authority in SSL_CERT_FILE, or a mirror (its URL\n"
@@ -89,7 +86,7 @@ def _install() -> None:
 def _install_pinned_once() -> None:
     """Install the pinned RabbitMQ, unless another process has just done so. Raises InstallError."""
     folder = pinned_folder()
-    if any(character.isspace() or character in UNUSABLE_IN_PATH for character in str(folder)):
+    if not is_plain_path(folder):
         raise InstallError(
             f"RabbitMQ cannot run from '{cache()}'.\n"
             f"Point XDG_CACHE_HOME at a path without blanks or any of {UNUSABLE_IN_PATH}"

@@ -137,8 +137,8 @@ def _send_signal(processes: list[psutil.Process], number: signal.Signals) -> Non
 @contextmanager
 def private_postgres() -> Iterator[Postgres]:
     need(POSTGRESQL)
-    # The server's account may not enter pytest's temporary folders.
-    with tempfile.TemporaryDirectory() as folder:
+    # The server's account may not enter pytest's temporary folders, or a TMPDIR in the cache.
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder:
         server = Postgres(Path(folder))
         server.start()
         try:
