@@ -132,6 +132,9 @@ def test_a_command_names_the_lost_node_that_keeps_the_lock_and_its_advice_frees_
     advice = refused.stderr[refused.stderr.index("rabbitmqctl") :]
     survivor.tool(*shlex.split(advice))
     assert is_added(operator, "fr.health.node.cut")
+    # A thawed node may know no leader of an idle queue. It then needs 5 s to delete each one, and
+    # the fixture's removal of the vhost times out. A node that starts again finds the leaders.
+    lost.kill9()
 
 
 def test_a_dead_node_that_starts_again_frees_the_lock_that_it_has_kept(
