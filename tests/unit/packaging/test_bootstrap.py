@@ -225,7 +225,9 @@ def test_the_launcher_refuses_a_python_older_than_the_minimum_supported_version(
 def test_the_launcher_refuses_a_path_that_pip_cannot_use_before_it_installs_anything(
     run: Run, checkout: Path
 ) -> None:
-    done = run("demo", HUBEX_PYTHON=sys.executable)
+    # Not by HUBEX_PYTHON, which the launcher passes over if that Python lacks ensurepip.
+    real_python = {"python3": '#!/bin/sh\nexec "$PYTHON" "$@"\n'}
+    done = run("demo", stubs=real_python, PYTHON=sys.executable)
     assert done.returncode == 2
     assert re.fullmatch("hubex: clone hubex elsewhere: this path .{1,40}\n", done.stderr)
     assert not (checkout / ".venv").exists()
