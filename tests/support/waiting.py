@@ -8,6 +8,8 @@ from typing import TypeVar
 PATIENCE_SECONDS = 60.0
 """A busy machine takes ten times as long as an idle one. Whoever passes waits no longer than it
 takes."""
+FAILOVER_PATIENCE_SECONDS = 2 * PATIENCE_SECONDS
+"""A failover may have to wait for a missing confirm, and then for the longest back-off."""
 STALL_CPU_SECONDS = 5.0
 """Twenty times the cost of the worst message. Quadratic work on an input of a mebibyte takes
 minutes."""

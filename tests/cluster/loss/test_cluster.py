@@ -26,7 +26,7 @@ from tests.support.log_lines import plain
 from tests.support.loss import wait_readiness
 from tests.support.needs import HAPROXY, RABBITMQ, need, need_namespaces
 from tests.support.scale import Scale
-from tests.support.waiting import PATIENCE_SECONDS, wait_until
+from tests.support.waiting import FAILOVER_PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch, everything
 
 CLIENTS = 6
@@ -35,8 +35,6 @@ MESSAGES = 30
 """So many messages pass between two steps of a test."""
 BURST = 300
 """So many messages are published at once, so that a fault finds some in every stage."""
-FAILOVER_PATIENCE_SECONDS = 2 * PATIENCE_SECONDS
-"""A failover may have to wait for a missing confirm, and then for the longest back-off."""
 REDELIVERIES_MAX = 2
 
 

@@ -20,14 +20,13 @@ from tests.support.disks import Disk, own_disk, reasons_for_ends
 from tests.support.hub import Hub
 from tests.support.local_cluster import leader_of, sigstop
 from tests.support.needs import DISK_TOOLS, HAPROXY, RABBITMQ, need, need_mounts
-from tests.support.waiting import PATIENCE_SECONDS, wait_until
+from tests.support.waiting import FAILOVER_PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.long
 
 CLIENTS = 6
 RATE = 30.0
 MESSAGES = 30
-FAILOVER_PATIENCE_SECONDS = 2 * PATIENCE_SECONDS
 OVER_STALLED_ROUNDS_SECONDS = 30
 """A fault that must end no node lasts this long, which is more than the 20 rounds of rule 2."""
 
