@@ -185,7 +185,7 @@ async def _download(folder: Path, scratch: Path) -> None:
             rattler.RepoDataRecord(record, file, f"{channel}{package.platform}/{file}", channel)
         )
     # The installer retries for long. The first package is tiny, and shows at once whether the
-    # channel answers.
+    # channel answers. This request cannot read a mirror that is a local folder.
     if not channel.startswith("file:"):
         streaming = importlib.import_module("rattler.package_streaming")
         await streaming.download_bytes(rattler.Client(timeout=ANSWER_SECONDS), records[0].url)

@@ -57,7 +57,8 @@ class Passwords:
         if not cookie.exists():
             write_atomically(cookie, secrets.token_hex(20).encode(), 0o400)
         if _is_open_to_others(cookie):
-            with suppress(OSError):  # A copy of the folder may have lost the permissions.
+            # Copying the folder may have widened the cookie's permissions, so try to restore them.
+            with suppress(OSError):
                 cookie.chmod(0o400)
         if _is_open_to_others(cookie):
             raise LocalClusterError(

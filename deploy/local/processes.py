@@ -123,7 +123,7 @@ def wait_gone(processes: Iterable[Process], tag: str, seconds: float) -> bool:
 def _read(pid: int, tag: str) -> Process | None:
     """Return the process if it is alive and carries the tag."""
     # An environment reads as empty for a moment during each exec, and a node's start has several.
-    # Only of our own children do we know that they live even so.
+    # It is also empty once a process has ended, so only a child that still runs is read again.
     while not (environment := _environment(pid)) and _is_living_child(pid):
         time.sleep(EXECUTION_SECONDS)
     if environment.get(TAG) != tag:
