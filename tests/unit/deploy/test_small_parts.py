@@ -84,10 +84,13 @@ def test_generated_toml_settings_are_parsed_back_unchanged() -> None:
 def test_the_local_cluster_does_not_signal_a_process_with_another_tag_or_start_time() -> None:
     tag = f"test of {os.getpid()}"
     with subprocess.Popen(
-        [sys.executable, "-c", "input()"],
+        [sys.executable, "-c", "input('started')"],
         stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
         env={processes.TAG: tag, processes.ROLE: "r"},
     ) as child:
+        # Popen can return before the exec has ended, and until then the environment reads as empty.
+        assert child.stdout is not None and child.stdout.read(1)
         (found,) = processes.find(tag)
         assert (found.pid, found.role) == (child.pid, "r")
         later = processes.Process(found.started + 1, found.pid, found.program, found.role)
