@@ -23,12 +23,14 @@ from tests.support.tls_server import OTHER_NAME, TlsServer, TunnelProxy
 
 PACKAGE = "rabbitmq-server-1.0-0"
 # A process of its own, because the installer keeps its network settings from its first use.
+# Like the installer, it skips Python's shutdown.
 DOWNLOAD = """
-import asyncio, pathlib, sys
+import asyncio, os, pathlib, sys
 from deploy.local import broker_command, broker_install
 folder = pathlib.Path(sys.argv[1])
 broker_command.LOCK = folder / "conda.lock"
 asyncio.run(broker_install._download(folder / "installed", folder / "scratch"))
+os._exit(0)
 """
 
 

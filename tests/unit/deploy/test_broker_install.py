@@ -3,6 +3,8 @@ conda-forge."""
 
 import asyncio
 import re
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -163,6 +165,19 @@ def test_a_rabbitmq_named_in_the_environment_is_used_without_a_download(
     monkeypatch.setenv("HUBEX_RABBITMQ", variable)
     assert (broker_install.main(), registry.downloads) == (0, 0)
     assert find_broker().command("rabbitmqctl")[2:] == command
+
+
+def test_the_installer_exits_with_its_own_code_even_if_pythons_shutdown_would_crash(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """The exit handler stands for a thread of rattler, whose crash depends on the scheduler."""
+    monkeypatch.setenv("HUBEX_RABBITMQ", "/opt/rabbitmq/sbin")
+    program = (
+        "import atexit, os, runpy\n"
+        "atexit.register(os._exit, 139)\n"
+        f"runpy.run_module({broker_install.__name__!r}, run_name='__main__')"
+    )
+    assert subprocess.run([sys.executable, "-P", "-c", program]).returncode == 0
 
 
 def test_a_command_prefix_in_the_environment_wraps_the_pinned_rabbitmq_and_its_erlang(
