@@ -208,6 +208,6 @@ def _say(text: str) -> None:
 
 
 if __name__ == "__main__":
-    # Python's shutdown is skipped, because a thread of rattler can crash the process during it. The
-    # launcher would then take a complete installation for a failed one.
+    # Skip Python's shutdown. A thread of rattler can crash the process during it, and the launcher
+    # would take a complete installation for a failed one.
     os._exit(main())

@@ -23,7 +23,7 @@ from tests.support.tls_server import OTHER_NAME, TlsServer, TunnelProxy
 
 PACKAGE = "rabbitmq-server-1.0-0"
 # A process of its own, because the installer keeps its network settings from its first use.
-# Like the installer, it skips Python's shutdown.
+# On success it skips Python's shutdown, like the installer.
 DOWNLOAD = """
 import asyncio, os, pathlib, sys
 from deploy.local import broker_command, broker_install
