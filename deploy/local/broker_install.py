@@ -184,8 +184,8 @@ async def _download(folder: Path, scratch: Path) -> None:
         records.append(
             rattler.RepoDataRecord(record, file, f"{channel}{package.platform}/{file}", channel)
         )
-    # The installer retries for long. The first package is tiny, and shows at once whether the
-    # channel answers. This request cannot read a mirror that is a local folder.
+    # rattler.install retries for a long time, so fetch the first, tiny package to see at once
+    # whether the channel answers. download_bytes cannot read a mirror that is a local folder.
     if not channel.startswith("file:"):
         streaming = importlib.import_module("rattler.package_streaming")
         await streaming.download_bytes(rattler.Client(timeout=ANSWER_SECONDS), records[0].url)

@@ -225,7 +225,7 @@ def test_the_launcher_refuses_a_python_older_than_the_minimum_supported_version(
 def test_the_launcher_refuses_a_path_that_pip_cannot_use_before_it_installs_anything(
     run: Run, checkout: Path
 ) -> None:
-    # Not by HUBEX_PYTHON, which the launcher passes over if that Python lacks ensurepip.
+    # A stub runs the real Python, because the launcher skips a HUBEX_PYTHON that lacks ensurepip.
     real_python = {"python3": '#!/bin/sh\nexec "$PYTHON" "$@"\n'}
     done = run("demo", stubs=real_python, PYTHON=sys.executable)
     assert done.returncode == 2
