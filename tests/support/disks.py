@@ -1,6 +1,6 @@
-"""Gives a local node a disk of its own, which a test can make hang or fail. Needs root.
+"""Makes the storage of a local node fail, and reads what hubex_storage.erl says about it.
 
-The disk is an ext4 file system in a sparse file, on a loop device.
+A node's own disk is an ext4 file system in a sparse file, on a loop device. It needs root.
 """
 
 import shutil
@@ -9,13 +9,51 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import msgspec
+
 from deploy.local.broker_command import find_broker
 from deploy.local.node import Node
+from router.broker.monitor import ListedNode
+from tests.support.waiting import wait_until
 
 DISK_BYTES = 16 * 1024**3
 FREEZE_UNTIL_END_OF_INPUT = (
     'fsfreeze --freeze "$0" && { echo; read -r _; fsfreeze --unfreeze "$0"; }'
 )
+UNOPENED_PROBE_FILE = "it cannot open the file hubex-probe in the node's data folder"
+
+
+def evaluate(node: Node, expressions: str) -> str:
+    """Run Erlang expressions inside the node, and return the last one's value as text."""
+    return node.tool("rabbitmqctl", "eval", f"{expressions}.").strip()
+
+
+def wait_module_runs(node: Node) -> None:
+    wait_until(
+        "hubex_storage runs", lambda: evaluate(node, "is_pid(whereis(hubex_storage))") == "true"
+    )
+
+
+def why_broken(node: Node) -> str | None:
+    """Return the reason that `hubex health` gives for hubex_storage.erl, or None if it works."""
+    guard = msgspec.convert(node.api(f"nodes/{node.name}"), ListedNode).guard()
+    return guard.broken.get("hubex_storage") if guard else "it has not reported"
+
+
+@contextmanager
+def unopened_probe_file(node: Node) -> Iterator[None]:
+    """Keep the probe from opening its file. The block begins when the node has reported that."""
+    obstacle = node.folder / "data" / "node" / "hubex-probe"
+    wait_module_runs(node)
+    wait_until("the probe has deleted its file's name", lambda: not obstacle.exists())
+    obstacle.mkdir()
+    try:
+        # The probe keeps its file open, so it meets the obstacle only after a restart.
+        evaluate(node, "exit(whereis(hubex_storage), kill)")
+        wait_until("the node reports its probe", lambda: why_broken(node) == UNOPENED_PROBE_FILE)
+        yield
+    finally:
+        obstacle.rmdir()
 
 
 def reasons_for_ends(node: Node) -> set[str]:

@@ -5,7 +5,8 @@
 %% The module judges in rounds of one second. It counts rounds and never time, so that a paused
 %% machine or a stepped clock changes nothing. While RabbitMQ runs, a node ends by two rules:
 %%
-%%   1. A write-ahead log that the node had is gone in 5 rounds in a row.
+%%   1. A write-ahead log has failed in 5 rounds. It fails in a round if it is gone, or if it ran in
+%%      the round before as another process. 30 rounds in a row without a failure set its count to 0.
 %%   2. Since its own last synced write, there were 20 rounds in which a majority of the cluster's
 %%      members reported one.
 %%
@@ -16,10 +17,11 @@
 -export([run/0]).
 
 -define(ROUND_MS, 1000).
-%% The registered names of the write-ahead logs: that of the quorum queues, and that of the metadata
-%% store and the stream coordinator.
--define(LOGS, [ra_log_wal, ra_coordination_log_wal]).
--define(LOG_GONE_ROUNDS, 5).
+%% The systems of Ra, RabbitMQ's Raft library, each of which has one write-ahead log. `coordination`
+%% holds the metadata store and the stream coordinator.
+-define(SYSTEMS, [quorum_queues, coordination]).
+-define(LOG_FAILED_ROUNDS, 5).
+-define(LOG_STEADY_ROUNDS, 30).
 -define(STALLED_ROUNDS, 20).
 %% On a busy node, the probe may need this many rounds to open its file.
 -define(STARTING_ROUNDS, 5).
@@ -31,15 +33,23 @@
 %% What the judge has counted since RabbitMQ began to run.
 -record(counts, {
     rounds = 0,
-    %% For each log that is gone, the number of rounds in a row in which it was.
-    gone = #{},
+    %% A `#log{}` for each write-ahead log, by its registered name.
+    logs = #{},
     %% The rounds that count for rule 2.
     stalled = 0
 }).
 
+-record(log, {
+    %% The log's process in the last round; `undefined` if it was gone, or before the first round.
+    pid,
+    %% The rounds that count for rule 1.
+    failed = 0,
+    %% The rounds in a row without a failure.
+    steady = 0
+}).
+
 run() ->
     process_flag(priority, high),
-    remember_logs(),
     spawn_opt(fun probe/0, [link, {priority, high}]),
     spawn_link(fun follow_members/0),
     judge(#counts{}, closed).
@@ -50,7 +60,6 @@ run() ->
 judge(Counts, ProbeBefore) ->
     timer:sleep(?ROUND_MS),
     {Writers, Probe} = take_reports([], ProbeBefore),
-    remember_logs(),
     case rabbit:is_running() of
         true ->
             Counted = count_round(Counts, Writers, Probe),
@@ -71,12 +80,25 @@ take_reports(Writers, Probe) ->
         {Writers, Probe}
     end.
 
-count_round(#counts{rounds = Rounds, gone = Gone, stalled = Stalled}, Writers, Probe) ->
+count_round(#counts{rounds = Rounds, logs = Logs, stalled = Stalled}, Writers, Probe) ->
+    Names = [Name || {ok, Name} <- lists:map(fun log_name/1, ?SYSTEMS)],
     #counts{
         rounds = Rounds + 1,
-        gone = maps:from_list([{Log, maps:get(Log, Gone, 0) + 1} || Log <- ?LOGS, was_seen(Log), not runs(Log)]),
+        logs = maps:from_list([{Name, count_log(maps:get(Name, Logs, #log{}), whereis(Name))} || Name <- Names]),
         stalled = count_stall(Stalled, Writers, Probe)
     }.
+
+%% A restart counts because a large log that cannot start is hardly ever gone: each attempt registers
+%% the name, and then reads the whole file. A return after a round without the log does not count, or
+%% one crash would count twice.
+count_log(#log{pid = PidBefore, failed = Failed, steady = Steady}, Pid) ->
+    IsGone = Pid =:= undefined,
+    HasRestarted = is_pid(PidBefore) andalso Pid =/= PidBefore,
+    if
+        IsGone; HasRestarted -> #log{pid = Pid, failed = Failed + 1, steady = 0};
+        Steady + 1 >= ?LOG_STEADY_ROUNDS -> #log{pid = Pid, failed = 0, steady = Steady + 1};
+        true -> #log{pid = Pid, failed = Failed, steady = Steady + 1}
+    end.
 
 count_stall(Stalled, Writers, Probe) ->
     HasWritten = lists:member(node(), Writers),
@@ -91,27 +113,32 @@ is_majority(Nodes) ->
     Members = persistent_term:get({?MODULE, members}, []),
     2 * length([Node || Node <- Nodes, lists:member(Node, Members)]) > length(Members).
 
-apply_rules(#counts{gone = Gone, stalled = Stalled}) ->
-    [end_node(["its write-ahead log ", atom_to_list(Log), " has ended"])
-     || {Log, Rounds} <- maps:to_list(Gone), Rounds >= ?LOG_GONE_ROUNDS],
+apply_rules(#counts{logs = Logs, stalled = Stalled}) ->
+    [end_node(["its write-ahead log ", atom_to_list(Name), " has ended or keeps restarting"])
+     || {Name, #log{failed = Failed}} <- maps:to_list(Logs), Failed >= ?LOG_FAILED_ROUNDS],
     Stalled >= ?STALLED_ROUNDS
         andalso end_node("its disk takes no write, while the disks of most nodes do").
 
 %% Have `hubex health` name this module while one of its rules cannot work.
 report_doubts(Probe) ->
-    Unseen = [["it has never seen the write-ahead log ", atom_to_list(Log)] || Log <- ?LOGS, not was_seen(Log)],
+    Unnamed = [["it cannot find the write-ahead log of ", atom_to_list(System)]
+               || System <- ?SYSTEMS, log_name(System) =:= unknown],
     Unopened = ["it cannot open the file " ?PROBE_FILE " in the node's data folder" || Probe =:= closed],
-    case Unseen ++ Unopened of
+    case Unnamed ++ Unopened of
         [] -> ok;
         Doubts -> hubex_node:report_broken(?MODULE, lists:join(", and ", Doubts))
     end.
 
-%% Note which logs the node has. A persistent term outlives a restart of this module.
-remember_logs() -> [persistent_term:put({?MODULE, seen, Log}, true) || Log <- ?LOGS, runs(Log)].
-
-was_seen(Log) -> persistent_term:get({?MODULE, seen, Log}, false).
-
-runs(Log) -> is_pid(whereis(Log)).
+%% Return `{ok, Name}` with the registered name of a system's write-ahead log, or `unknown`. Ra reads
+%% the name from a persistent term, which outlives the log.
+log_name(System) ->
+    % A call to a missing module would wait while the code server searches the disk.
+    CanAsk = erlang:function_exported(ra_system, lookup_name, 2),
+    case CanAsk andalso (catch ra_system:lookup_name(System, wal)) of
+        % No process can have the name `undefined`.
+        {ok, Name} when is_atom(Name), Name =/= undefined -> {ok, Name};
+        _ -> unknown
+    end.
 
 %% ---- the end -------------------------------------------------------------------------------------
 

@@ -16,7 +16,13 @@ from router import names
 from router.status.health import STREAMS_SILENT
 from router.status.nodes import UNREACHED
 from tests.support.bench_load import wait_more
-from tests.support.disks import Disk, own_disk, reasons_for_ends
+from tests.support.disks import (
+    UNOPENED_PROBE_FILE,
+    Disk,
+    own_disk,
+    reasons_for_ends,
+    unopened_probe_file,
+)
 from tests.support.hub import Hub
 from tests.support.local_cluster import leader_of, sigstop
 from tests.support.needs import DISK_TOOLS, HAPROXY, RABBITMQ, need, need_mounts
@@ -127,6 +133,16 @@ def test_a_storage_that_hangs_for_all_nodes_ends_none_and_loses_no_message(
         assert_no_node_has_ended(trio)
         assert_all_is_delivered(load)
     assert_no_node_has_ended(trio)
+
+
+def test_a_node_whose_probe_cannot_open_its_file_stays_while_its_peers_write(
+    hub: Hub, trio: LocalCluster
+) -> None:
+    with traffic(hub) as load, unopened_probe_file(trio.nodes[0]):
+        wait_until("health names the module", lambda: UNOPENED_PROBE_FILE in hub.get("/health")[1])
+        time.sleep(OVER_STALLED_ROUNDS_SECONDS)
+        assert_no_node_has_ended(trio)
+        assert_all_is_delivered(load)
 
 
 def test_a_paused_node_does_not_end_when_it_resumes(hub: Hub, trio: LocalCluster) -> None:
