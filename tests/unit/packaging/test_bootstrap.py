@@ -8,6 +8,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from functools import partial
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -29,6 +30,7 @@ REAL_TOOLS = (
     "flock",
     "mktemp",
     "rm",
+    "tr",
     "wc",
 )
 
@@ -41,7 +43,10 @@ case "$*" in
 *python_version*) echo 3.9.2 ;;
 *--without-pip*) mkdir -p "$6/bin" && cp "$0" "$6/bin/python" ;;
 "-P -m venv"*) mkdir -p "$5/bin" && cp "$0" "$5/bin/python" ;;
-*".whl/pip install"*) [ -e "${2%/pip}" ] && { [ -z "$INTERRUPT" ] || kill -INT "$PPID"; } ;;
+*"pip config list") [ -z "$PYTHON_WITH_PIP" ] || exec "$PYTHON_WITH_PIP" "$@" ;;
+*".whl/pip install"*)
+    echo "PIP_CONFIG_FILE=$PIP_CONFIG_FILE" >>"$CALLS"
+    [ -e "${2%/pip}" ] && { [ -z "$INTERRUPT" ] || kill -INT "$PPID"; } ;;
 *broker_install*) [ -z "$NO_BROKER" ] || { echo "hubex: RabbitMQ is not installed" >&2; exit 1; } ;;
 *"--no-build-isolation"*) for here; do :; done; cp "$CONSOLE" "$here/.venv/bin/hubex" ;;
 esac
@@ -247,6 +252,59 @@ def test_the_launcher_hides_the_callers_packages_and_turns_off_only_pips_user_se
     done = run("run", stubs={"python3": python}, PYTHONPATH="/other", PIP_USER="1", PIP_PROXY="p")
     assert done.stdout == "unset 0 p\n"
     assert set((tmp_path / "calls.settings").read_text().splitlines()) == {"unset 0 p"}
+
+
+@optional(find_spec("pip") is not None, "pip, which a venv of uv lacks")
+class TestSettingsThatSendPipElsewhere:
+    """The real pip reads the settings."""
+
+    @pytest.fixture
+    def pip_conf(self, tmp_path: Path) -> Path:
+        file = tmp_path / "pip.conf"
+        # Empty values hide those of this machine's /etc/pip.conf.
+        file.write_text("[DEFAULT]\ntarget =\nprefix =\nroot =\n[global]\n[install]\n")
+        return file
+
+    @pytest.fixture
+    def run(self, run: Run, pip_conf: Path) -> Run:
+        return partial(run, PYTHON_WITH_PIP=sys.executable, PIP_CONFIG_FILE=str(pip_conf))
+
+    @pytest.mark.parametrize("variable", ["PIP_TARGET", "PIP_PREFIX", "PIP_ROOT"])
+    def test_the_launcher_names_the_variable_and_installs_only_once_it_is_unset(
+        self, run: Run, calls: Path, variable: str
+    ) -> None:
+        done = run("demo", **{variable: "/elsewhere"})
+        assert done.returncode == 2
+        assert done.stderr == f"hubex: unset {variable}: pip would install outside .venv\n"
+        assert "pip install" not in calls.read_text()
+        assert run("demo").returncode == 0
+
+    @pytest.mark.parametrize("setting", ["target", "prefix"])
+    @pytest.mark.parametrize("section", ["[global]", "[install]"])
+    def test_the_launcher_names_the_setting_of_pip_conf_even_if_pip_is_quiet(
+        self, run: Run, calls: Path, pip_conf: Path, section: str, setting: str
+    ) -> None:
+        lines = f"{section}\nquiet = 1\n{setting} = /l'autre dossier"
+        pip_conf.write_text(pip_conf.read_text().replace(section, lines))
+        done = run("demo")
+        assert done.returncode == 2
+        assert done.stderr.startswith(f"hubex: remove the setting '{setting}' from pip.conf: ")
+        assert "pip install" not in calls.read_text()
+
+    @pytest.mark.parametrize("command", ["demo", "test", "bench micro"])
+    def test_the_launcher_refuses_a_later_setting_only_for_a_command_that_may_run_pip(
+        self, run: Run, calls: Path, command: str
+    ) -> None:
+        run("--version")
+        assert run("--version", PIP_TARGET="/elsewhere").returncode == 0
+        assert run(*command.split(), PIP_TARGET="/elsewhere").returncode == 2
+        assert calls.read_text() == "-P -m pip config list\n"
+
+    def test_the_launcher_accepts_settings_that_move_no_installation(
+        self, run: Run, pip_conf: Path
+    ) -> None:
+        pip_conf.write_text(f"{pip_conf.read_text()}[download]\ntarget = /elsewhere\n")
+        assert run("demo", PIP_TARGET="", PIP_ROOT_USER_ACTION="ignore").returncode == 0
 
 
 @pytest.mark.parametrize("locale", ["C", "fr_XX.UTF-8"])
@@ -460,7 +518,8 @@ def test_the_launcher_downloads_the_distributions_pip_if_it_cannot_install_pytho
     done = run_on_bare_debian(command, **machine)
     assert (done.returncode, done.stdout) == (0, f"ran in {tmp_path}: {command}\n")
     called = calls.read_text()
-    assert "pip-1-py3-none-any.whl/pip install --isolated --no-user" in called
+    assert "pip-1-py3-none-any.whl/pip install --isolated" in called
+    assert "PIP_CONFIG_FILE=/dev/null" in called, "no pip.conf can send pip itself elsewhere"
     assert called.count(" update\n") == updates
     assert called.count("apt-get") == called.count("AllowUnauthenticated=false")
     assert not list(tmp_path.glob("tmp.*")), "the download is deleted"
