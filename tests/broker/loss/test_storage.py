@@ -10,6 +10,7 @@ import psutil
 import pytest
 
 from deploy.local import state_root, temporary_cluster
+from deploy.local.broker_command import find_broker
 from deploy.local.node import BOOT_SECONDS, Node
 from tests.support.disks import (
     evaluate,
@@ -25,8 +26,6 @@ OVER_LOG_FAILED_ROUNDS_SECONDS = 7
 """Longer than the 5 rounds of rule 1, and than the pause before the node's exit."""
 OVER_LOG_STEADY_ROUNDS_SECONDS = 35
 """Longer than the 30 rounds without a failure that set a log's count to 0."""
-BETWEEN_KILLS_MS = 4000
-"""The log's supervisor gives up at the third restart within 5 s, and so never at this pace."""
 
 
 @pytest.fixture
@@ -49,7 +48,9 @@ def end_log(name: str) -> str:
 
 def kill_log(times: int) -> str:
     """Return an Erlang expression that kills the quorum queues' log, and pauses after each kill."""
-    kill_once = f"exit(whereis(ra_log_wal), kill), timer:sleep({BETWEEN_KILLS_MS})"
+    # The log's supervisor must not give up. It allows two restarts in 5 s, but on 4.2 only one.
+    pause_ms = 7000 if find_broker().version().startswith("4.2.") else 4000
+    kill_once = f"exit(whereis(ra_log_wal), kill), timer:sleep({pause_ms})"
     return f"[begin {kill_once} end || _ <- lists:seq(1, {times})]"
 
 
