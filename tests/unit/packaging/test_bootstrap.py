@@ -281,15 +281,26 @@ class TestSettingsThatSendPipElsewhere:
 
     @pytest.mark.parametrize("setting", ["target", "prefix"])
     @pytest.mark.parametrize("section", ["[global]", "[install]"])
-    def test_the_launcher_names_the_setting_of_pip_conf_even_if_pip_is_quiet(
+    def test_the_launcher_names_the_setting_of_pip_conf_and_says_nothing_else(
         self, run: Run, calls: Path, pip_conf: Path, section: str, setting: str
     ) -> None:
-        lines = f"{section}\nquiet = 1\n{setting} = /l'autre dossier"
+        lines = f"{section}\n{setting} = /l'autre dossier\ntimeout = 60\ntrusted-host = mirror"
         pip_conf.write_text(pip_conf.read_text().replace(section, lines))
         done = run("demo")
         assert done.returncode == 2
-        assert done.stderr.startswith(f"hubex: remove the setting '{setting}' from pip.conf: ")
+        assert done.stderr == (
+            f"hubex: remove the setting '{setting}' from pip.conf: "
+            "pip would install outside .venv\n"
+        )
         assert "pip install" not in calls.read_text()
+
+    @pytest.mark.parametrize("other", ["PIP_QUIET", "PIP_ISOLATED", "PIP_GLOBAL", "PIP_SITE"])
+    def test_the_launcher_finds_a_setting_that_another_hides_from_pips_list(
+        self, run: Run, pip_conf: Path, other: str
+    ) -> None:
+        assert "PIP_TARGET" in run("demo", PIP_TARGET="/elsewhere", **{other: "1"}).stderr
+        pip_conf.write_text(f"{pip_conf.read_text()}target = /elsewhere\n")
+        assert "'target'" in run("demo", **{other: "1"}).stderr
 
     @pytest.mark.parametrize("command", ["demo", "test", "bench micro"])
     def test_the_launcher_refuses_a_later_setting_only_for_a_command_that_may_run_pip(
