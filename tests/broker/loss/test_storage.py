@@ -54,6 +54,12 @@ def kill_log(times: int) -> str:
     return f"[begin {kill_once} end || _ <- lists:seq(1, {times})]"
 
 
+def stop_app_for_some_rounds(node: Node) -> None:
+    node.tool("rabbitmqctl", "stop_app")
+    time.sleep(OVER_LOG_FAILED_ROUNDS_SECONDS)
+    node.tool("rabbitmqctl", "start_app")
+
+
 def restart_with_edited_module(node: Node, module: str, old: str, new: str) -> None:
     """Replace a text in the node's own copy of a module, and start the node again. Do not wait."""
     source = node.folder / "hubex" / f"{module}.erl"
@@ -87,9 +93,7 @@ def assert_ended_for_log(node: Node, name: str) -> None:
 def test_a_node_outlives_stop_app_and_a_restarted_log_but_ends_with_a_log_that_stays_gone(
     node: Node,
 ) -> None:
-    node.tool("rabbitmqctl", "stop_app")
-    time.sleep(OVER_LOG_FAILED_ROUNDS_SECONDS)
-    node.tool("rabbitmqctl", "start_app")
+    stop_app_for_some_rounds(node)
     evaluate(node, kill_log(times=1))
     assert_stays(node)
 
@@ -121,8 +125,7 @@ def test_a_logs_count_returns_to_zero_after_steady_rounds_and_after_stop_app(nod
     evaluate(node, kill_log(times=3))
     time.sleep(OVER_LOG_STEADY_ROUNDS_SECONDS)
     evaluate(node, kill_log(times=3))
-    node.tool("rabbitmqctl", "stop_app")
-    node.tool("rabbitmqctl", "start_app")
+    stop_app_for_some_rounds(node)
     evaluate(node, kill_log(times=3))
     assert_stays(node)
 
