@@ -33,6 +33,9 @@ def optional(is_there: bool, what: str) -> pytest.MarkDecorator:
     return pytest.mark.skipif(not is_there, reason=f"{OPTIONAL}needs {what}")
 
 
+ONLY_WITH_PIP: Final = optional(find_spec("pip") is not None, "pip, which a venv of uv lacks")
+
+
 def _has(*commands: str) -> bool:
     return all(map(shutil.which, commands))
 

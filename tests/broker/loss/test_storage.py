@@ -10,7 +10,6 @@ import psutil
 import pytest
 
 from deploy.local import state_root, temporary_cluster
-from deploy.local.broker_command import find_broker
 from deploy.local.node import BOOT_SECONDS, Node
 from tests.support.disks import (
     evaluate,
@@ -19,7 +18,7 @@ from tests.support.disks import (
     wait_module_runs,
     why_broken,
 )
-from tests.support.needs import RABBITMQ, need
+from tests.support.needs import RABBITMQ, RABBITMQ_4_2, need
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 OVER_LOG_FAILED_ROUNDS_SECONDS = 7
@@ -49,7 +48,7 @@ def end_log(name: str) -> str:
 def kill_log(times: int) -> str:
     """Return an Erlang expression that kills the quorum queues' log, and pauses after each kill."""
     # The log's supervisor must not give up. It allows two restarts in 5 s, but on 4.2 only one.
-    pause_ms = 7000 if find_broker().version().startswith("4.2.") else 4000
+    pause_ms = 7000 if RABBITMQ_4_2.is_there() else 4000
     kill_once = f"exit(whereis(ra_log_wal), kill), timer:sleep({pause_ms})"
     return f"[begin {kill_once} end || _ <- lists:seq(1, {times})]"
 

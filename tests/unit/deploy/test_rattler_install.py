@@ -7,7 +7,6 @@ import hashlib
 import sys
 import sysconfig
 import venv
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 from zipfile import ZipFile
@@ -15,9 +14,9 @@ from zipfile import ZipFile
 import pytest
 
 from deploy.local import broker_install
-from tests.support.needs import optional
+from tests.support.needs import ONLY_WITH_PIP
 
-pytestmark = optional(find_spec("pip") is not None, "pip, which a venv of uv lacks")
+pytestmark = ONLY_WITH_PIP
 
 LIBRARY: Final = "rattler/rattler.abi3.so"
 METADATA: Final = "py_rattler-1.dist-info/METADATA"

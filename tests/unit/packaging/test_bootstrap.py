@@ -8,12 +8,11 @@ import subprocess
 import sys
 from collections.abc import Callable
 from functools import partial
-from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
 
-from tests.support.needs import optional
+from tests.support.needs import ONLY_WITH_PIP, optional
 
 ROOT = Path(__file__).parents[3]
 LOCKS = ("requirements/hub.lock", "requirements/build.lock", "requirements/dev.lock")
@@ -254,7 +253,7 @@ def test_the_launcher_hides_the_callers_packages_and_turns_off_only_pips_user_se
     assert set((tmp_path / "calls.settings").read_text().splitlines()) == {"unset 0 p"}
 
 
-@optional(find_spec("pip") is not None, "pip, which a venv of uv lacks")
+@ONLY_WITH_PIP
 class TestSettingsThatSendPipElsewhere:
     """The real pip reads the settings."""
 
