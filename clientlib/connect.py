@@ -38,11 +38,11 @@ from router.errors import BrokerError
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from router.settings.tls import (
-    HUNG_UP,
     Tell,
     TlsFiles,
     broker_tls,
     client_tls,
+    is_transient,
     next_context,
     nobody,
     watch_tls,
@@ -314,7 +314,7 @@ def _explained(error: Exception, login: Login) -> tuple[str, int]:
         case TimeoutError():
             return f"the broker at {_place(login)} does not answer", 0
         case AMQPConnectionError() if reason := tls_reason(error):
-            code = 0 if isinstance(error.__cause__, HUNG_UP) else _REFUSED
+            code = 0 if is_transient(error.__cause__) else _REFUSED
             return f"no TLS with {_place(login)}: {reason}", code
         case AMQPConnectionError() | OSError():
             return f"no broker answers at {_place(login)}, or the connection to it was lost", 0

@@ -165,6 +165,16 @@ HUNG_UP: Final = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
 """The errors that mean that the server closed the connection without giving a reason."""
 
 
+def is_transient(error: BaseException | None) -> bool:
+    """Return whether a handshake failed without a fault of either side's certificate.
+
+    A broker sends the alert `internal_error` while too many clients connect at once
+    (docs/protocol.md#connecting).
+    """
+    is_busy = isinstance(error, ssl.SSLError) and error.reason == "TLSV1_ALERT_INTERNAL_ERROR"
+    return is_busy or isinstance(error, HUNG_UP)
+
+
 def handshake_failure(error: ssl.SSLError) -> str:
     """Explain in words why the TLS handshake with a server failed."""
     reason = error.reason or type(error).__name__

@@ -9,13 +9,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-import msgspec
-
 from deploy.local.broker_command import find_broker
 from deploy.local.node import Node
-from router.broker.monitor import ListedNode
+from tests.support.modules import evaluate, why_broken
 from tests.support.waiting import wait_until
 
+MODULE = "hubex_storage"
 DISK_BYTES = 16 * 1024**3
 FREEZE_UNTIL_END_OF_INPUT = (
     'fsfreeze --freeze "$0" && { echo; read -r _; fsfreeze --unfreeze "$0"; }'
@@ -23,21 +22,10 @@ FREEZE_UNTIL_END_OF_INPUT = (
 UNOPENED_PROBE_FILE = "it cannot open the file hubex-probe in the node's data folder"
 
 
-def evaluate(node: Node, expressions: str) -> str:
-    """Run Erlang expressions inside the node, and return the last one's value as text."""
-    return node.tool("rabbitmqctl", "eval", f"{expressions}.").strip()
-
-
 def wait_module_runs(node: Node) -> None:
     wait_until(
         "hubex_storage runs", lambda: evaluate(node, "is_pid(whereis(hubex_storage))") == "true"
     )
-
-
-def why_broken(node: Node) -> str | None:
-    """Return the reason that `hubex health` gives for hubex_storage.erl, or None if it works."""
-    guard = msgspec.convert(node.api(f"nodes/{node.name}"), ListedNode).guard()
-    return guard.broken.get("hubex_storage") if guard else "it has not reported"
 
 
 @contextmanager
@@ -50,7 +38,9 @@ def unopened_probe_file(node: Node) -> Iterator[None]:
     try:
         # The probe keeps its file open, so it meets the obstacle only after a restart.
         evaluate(node, "exit(whereis(hubex_storage), kill)")
-        wait_until("the node reports its probe", lambda: why_broken(node) == UNOPENED_PROBE_FILE)
+        wait_until(
+            "the node reports its probe", lambda: why_broken(node, MODULE) == UNOPENED_PROBE_FILE
+        )
         yield
     finally:
         obstacle.rmdir()

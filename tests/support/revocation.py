@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from ipaddress import ip_address
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
@@ -31,9 +32,10 @@ def signed(
     is_authority: bool = False,
     hours: float = 8000,
     key: Key | None = None,
+    address: str = "",
 ) -> Signer:
     """Make a certificate that names these distribution points, and ends in so many hours. `by`
-    None: a root."""
+    None: a root. A server's certificate needs its IP `address`."""
     key, ends = key or new_key(), datetime.now(UTC) + timedelta(hours=hours)
     name = x509.Name.from_rfc4514_string(subject) if isinstance(subject, str) else subject
     issuer, issuers_key = (by.certificate.subject, by.key) if by else (name, key)
@@ -60,6 +62,9 @@ def signed(
     builder = builder.add_extension(
         x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False
     )
+    if address:
+        server_names = x509.SubjectAlternativeName([x509.IPAddress(ip_address(address))])
+        builder = builder.add_extension(server_names, critical=False)
     if points := [
         x509.DistributionPoint([x509.UniformResourceIdentifier(url)], None, None, None)
         for url in urls
@@ -78,20 +83,25 @@ def made_list(
     to_hours: float,
     *extensions: x509.ExtensionType,
     revoked: Iterable[Signer] = (),
+    other_entries: int = 0,
 ) -> bytes:
-    """Make a list in DER, valid between so many hours from now."""
+    """Make a list in DER, valid between so many hours from now.
+
+    Beside the `revoked` certificates, the list has `other_entries` made-up serial numbers.
+    """
     first, last = (datetime.now(UTC) + timedelta(hours=hours) for hours in (from_hours, to_hours))
-    builder = x509.CertificateRevocationListBuilder(signer.certificate.subject, first, last)
+    serials = [each.certificate.serial_number for each in revoked]
+    serials += (x509.random_serial_number() for _ in range(other_entries))
+    entries = [x509.RevokedCertificateBuilder(serial, first).build() for serial in serials]
+    builder = x509.CertificateRevocationListBuilder(
+        signer.certificate.subject, first, last, [], entries
+    )
     builder = builder.add_extension(
         x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.key.public_key()), False
     )
     for extension in extensions:
         builder = builder.add_extension(
             extension, critical=not isinstance(extension, x509.CRLNumber)
-        )
-    for each in revoked:
-        builder = builder.add_revoked_certificate(
-            x509.RevokedCertificateBuilder(each.certificate.serial_number, first).build()
         )
     return builder.sign(signer.key, hashes.SHA256()).public_bytes(Encoding.DER)
 

@@ -2,6 +2,10 @@
 %% them to each TLS handshake (`crl_cache` in advanced.config). Also reports the lists and the
 %% node's certificates to `hubex health`. See docs/how-to/fetch-revocation-lists.md.
 %%
+%% The module also makes handshakes take turns at a long list, and makes OTP read a certificate's
+%% file again when its content has changed. See docs/concepts/broker.md#long-revocation-lists and
+%% docs/concepts/broker.md#replaced-files.
+%%
 %% One process, the "judge", tests each new list with a "trial": a handshake on loopback. A "source"
 %% is a certificate from which `hubex pki fetch` learned where a list is published.
 %%
@@ -27,6 +31,19 @@
 %% rabbitmq-env.conf.
 -define(TRUST_CACHE_SECONDS, 6).
 
+%% The name of both the ETS table and the process of OTP's cache of PEM files.
+-define(PEM_CACHE, ssl_pem_cache).
+-define(KEY_TYPES, ['PrivateKeyInfo', 'RSAPrivateKey', 'DSAPrivateKey', 'ECPrivateKey']).
+
+-define(TURNS, hubex_tls_turns).
+%% From this size on, which is about 1 000 entries, an authority's lists are checked in turns.
+-define(LONG_LISTS_BYTES, 50000).
+%% How long a handshake waits for its turn. The rest of its five seconds is left for the check.
+-define(TURN_WAIT_MS, 2000).
+%% A handshake that has had its turn for this long has timed out, so the next one need not wait.
+-define(TURN_MAX_MS, 5000).
+-define(TURN_POLL_MS, 2).
+
 %% Copies of public_key's records and identifiers, because not every installation has its header
 %% files.
 -record('OTPTBSCertificate', {version, serial, signature, issuer, validity, subject, key, issuer_id, subject_id, extensions}).
@@ -40,12 +57,17 @@
 -define(DELTAS, {2, 5, 29, 46}).
 
 run() ->
+    % The cache has a process of its own, because the judge may need many seconds for a long list.
+    spawn_link(fun keep_cache_fresh/0),
+    keep_reporting().
+
+keep_reporting() ->
     Options = listener_options(),
-    Cluster = [Option || {ok, [[File]]} <- [init:get_argument(ssl_dist_optfile)], {ok, [Sides]} <- [file:consult(File)],
-                         Option <- proplists:get_value(server, Sides)],
-    Shown = fun(Key, Among) -> [base64:encode(Der) || {K, File} <- Among, K =:= Key, Der <- certificates(read(File))] end,
-    hubex_node:tell(certificates, #{server => Shown(certfile, Options), trusted => Shown(cacertfile, Options),
-                                    cluster => Shown(certfile, Cluster)}),
+    OnDisk = fun(File) -> certificates(read(File)) end,
+    Shown = fun(Read, Key, Among) -> [base64:encode(Der) || {K, File} <- Among, K =:= Key, Der <- Read(File)] end,
+    hubex_node:tell(certificates, #{server => Shown(fun served_certificates/1, certfile, Options),
+                                    trusted => Shown(OnDisk, cacertfile, Options),
+                                    cluster => Shown(OnDisk, certfile, cluster_options())}),
     case proplists:get_value(crl_cache, Options) of
         {Cache, {_, [{dir, Folder}]}} ->
             {ok, Facts} = ask(Folder, infinity),
@@ -54,10 +76,89 @@ run() ->
             ok
     end,
     timer:sleep(?ROUND_MS),
-    run().
+    keep_reporting().
 
 listener_options() ->
     [Option || [_ | _] <- [application:get_env(rabbit, ssl_listeners, [])], Option <- application:get_env(rabbit, ssl_options, [])].
+
+cluster_options() ->
+    [Option || {ok, [[File]]} <- [init:get_argument(ssl_dist_optfile)], {ok, [Sides]} <- [file:consult(File)],
+               Option <- proplists:get_value(server, Sides)].
+
+%% ---- OTP's cache of PEM files --------------------------------------------------------------------
+%%
+%% OTP reads a cached file again only if the file's date is later than OTP's last look at it. A
+%% rename or `cp -p` keeps an older date, so this section compares the contents.
+%%
+%% The cache holds private keys, and a crash report would show them. So no error may leave this
+%% section: `hubex_node:attempt` reports only the name of the function that failed.
+
+keep_cache_fresh() ->
+    hubex_node:attempt(?MODULE, fun refresh_cache/0, ok),
+    timer:sleep(?ROUND_MS),
+    keep_cache_fresh().
+
+%% Drop each file that has a good replacement from the cache, and report those with a bad one.
+refresh_cache() ->
+    % Streams replicate with cluster.pem, which must change on all nodes at once.
+    ClusterFiles = [filename:absname(unicode:characters_to_binary(File)) || {certfile, File} <- cluster_options()],
+    % Unlike a pattern in a list comprehension, this function fails if a later OTP has other rows.
+    Compare = fun({File, Cached}) -> {File, replacement(File, Cached)} end,
+    Found = [Each || {File, _} = Each <- lists:map(Compare, ets:tab2list(?PEM_CACHE)),
+                     not lists:member(filename:absname(File), ClusterFiles)],
+    % OTP sends this message for a file with a new date. Emptying the cache instead would make OTP
+    % read every file of authorities again, even a bad one.
+    [gen_server:cast(?PEM_CACHE, {invalidate_pem, File}) || {File, good} <- Found],
+    case lists:sort([[File, " (", Why, ")"] || {File, {bad, Why}} <- Found]) of
+        [] -> ok;
+        Bad -> hubex_node:report_broken(?MODULE, ["it cannot use the new " | lists:join(", ", Bad)])
+    end.
+
+%% Compare a file with its cached PEM entries. Return `none`, `good` or `{bad, Why}`.
+replacement(File, Cached) ->
+    case pem_entries(File) of
+        {ok, Cached} -> none;
+        {ok, Entries} -> fitness(Entries, Cached);
+        % OTP drops a deleted file by itself. It may be the file of a link that was removed.
+        deleted -> none;
+        unreadable -> {bad, "it cannot be read"}
+    end.
+
+pem_entries(File) ->
+    case file:read_file(File) of
+        {ok, Pem} -> try {ok, public_key:pem_decode(Pem)} catch _:_ -> unreadable end;
+        {error, Why} when Why =:= enoent; Why =:= enotdir -> deleted;
+        {error, _} -> unreadable
+    end.
+
+%% Return `good` if a file's new PEM entries can serve wherever its cached ones did.
+fitness(Entries, Cached) ->
+    Count = fun(Types, Among) -> length([Type || {Type, _, _} <- Among, lists:member(Type, Types)]) end,
+    Lacks = fun(Types) -> Count(Types, Cached) > 0 andalso Count(Types, Entries) =:= 0 end,
+    Faults = [{not lists:all(fun can_decode/1, Entries -- Cached), "it cannot be read"},
+              {Lacks(['Certificate']), "it has no certificate"},
+              {Lacks(?KEY_TYPES), "it has no private key"},
+              % OTP takes no key from a file that has several.
+              {Count(?KEY_TYPES, Cached) =:= 1 andalso Count(?KEY_TYPES, Entries) > 1, "it has several private keys"}],
+    case lists:keyfind(true, 1, Faults) of
+        false -> good;
+        {true, Why} -> {bad, Why}
+    end.
+
+%% Return false for a damaged certificate, and for a key that is damaged or needs a password.
+can_decode({'Certificate', Der, _}) ->
+    try public_key:pkix_decode_cert(Der, otp) of _ -> true catch _:_ -> false end;
+can_decode({Type, _, _} = Entry) ->
+    not lists:member(Type, ?KEY_TYPES) orelse try public_key:pem_entry_decode(Entry) of _ -> true catch _:_ -> false end.
+
+%% Return the certificates that a new connection gets from a file. While the file has a bad
+%% replacement, these are the cached ones, and the alert about their end must go on.
+served_certificates(File) ->
+    try
+        [Der || {'Certificate', Der, _} <- ets:lookup_element(?PEM_CACHE, unicode:characters_to_binary(File), 2)]
+    catch
+        error:_ -> certificates(read(File))
+    end.
 
 %% ---- what a handshake asks (ssl_crl_cache_api) ---------------------------------------------------
 
@@ -82,20 +183,30 @@ select(Names, Handle) ->
 fresh_crl(_, List) -> List.
 
 %% The `verify_fun`: decide as OTP does by default, but also refuse a revoked intermediate
-%% authority. OTP uses the event `valid` only for authorities.
+%% authority. OTP uses the event `valid` only for authorities. It checks the client's certificate
+%% against the lists right after the event `valid_peer`.
 verify(Authority, valid, State) ->
-    [in_force(Cache) || {crl_cache, {?MODULE, {_, Cache}}} <- listener_options()],
+    % This waits for the judge, which also renews the signed lists.
+    listener_lists(),
     case is_revoked(element(2, Authority), persistent_term:get(?SIGNED, [])) of
         true -> {fail, {bad_cert, {revoked, unspecified}}};
         false -> {valid, State}
     end;
-verify(_, valid_peer, State) -> {valid, State};
+verify(Client, valid_peer, State) ->
+    has_long_lists(element(2, Client)) andalso take_turn(),
+    {valid, State};
 verify(_, {extension, _}, State) -> {unknown, State};
 verify(_, Refusal, _) -> {fail, Refusal}.
 
 is_revoked(#?TBS{issuer = Issuer, serial = Serial}, Lists) ->
     Read = [element(2, public_key:der_decode('CertificateList', Der)) || #{issuer := Of, der := Der} <- Lists, Of =:= hash(Issuer)],
     lists:any(fun(#'TBSCertList'{revoked = Entries}) -> is_list(Entries) andalso lists:keymember(Serial, 2, Entries) end, Read).
+
+has_long_lists(#?TBS{issuer = Issuer}) ->
+    Hash = hash(Issuer),
+    lists:sum([byte_size(Der) || #{issuer := Of, der := Der} <- listener_lists(), Of =:= Hash]) >= ?LONG_LISTS_BYTES.
+
+listener_lists() -> [List || {crl_cache, {?MODULE, {_, Cache}}} <- listener_options(), List <- in_force(Cache)].
 
 %% Return the lists in force. Each handshake runs in its own process, and waits for the judge only
 %% once.
@@ -114,6 +225,63 @@ newest(Lists) ->
     Sorted = lists:sort([{Issued, List} || #{issued := Issued} = List <- Lists]),
     maps:values(maps:from_list([{Keys, List} || {_, #{keys := Keys} = List} <- Sorted])).
 
+%% ---- turns at a long list ------------------------------------------------------------------------
+%%
+%% OTP decodes the whole list in each handshake. If many handshakes shared the cores for that, all
+%% would time out. A turn only delays OTP's check, and never replaces it.
+%%
+%% Clients connect before hubex_node is loaded, so this section must not call that module.
+
+%% Wait for the calling handshake's turn, or end the handshake.
+%%
+%% OTP answers an error with the alert `internal_error`, which blames no certificate. After a result
+%% of `{fail, _}` it would try the client's other chains, and could end with `unknown_ca`.
+take_turn() ->
+    Request = make_ref(),
+    started(?TURNS, fun give_turns/0) ! {turn_wanted, self(), Request, now_ms() + ?TURN_WAIT_MS},
+    receive
+        {Request, your_turn} -> ok
+    after ?TURN_WAIT_MS ->
+        error(no_turn_at_the_revocation_list)
+    end.
+
+give_turns() ->
+    process_flag(priority, high),
+    give_turns(0).
+
+%% Give one turn for each scheduler. The waiting requests stay in the mailbox, in their order.
+give_turns(Taken) ->
+    HasFreeTurn = Taken < erlang:system_info(schedulers_online),
+    receive
+        {'DOWN', _, process, _, _} ->
+            give_turns(Taken - 1);
+        {turn_wanted, Handshake, Request, Deadline} when HasFreeTurn ->
+            case now_ms() < Deadline of
+                true ->
+                    spawn_opt(fun() -> turn(Handshake, Request) end, [monitor, {priority, high}]),
+                    give_turns(Taken + 1);
+                false ->
+                    give_turns(Taken)
+            end
+    end.
+
+%% Let a handshake go on, and return when its turn is over.
+turn(Handshake, Request) ->
+    Handshake ! {Request, your_turn},
+    wait_while_busy(Handshake, now_ms() + ?TURN_MAX_MS),
+    % Otherwise each open connection would keep the memory in which it decoded the list.
+    garbage_collect(Handshake, [{async, Request}]).
+
+%% OTP does not say when a check has passed. But a check never waits, so it is over when its process
+%% first waits or ends.
+wait_while_busy(Handshake, Deadline) ->
+    timer:sleep(?TURN_POLL_MS),
+    IsBusy = case process_info(Handshake, status) of
+        {status, Status} -> lists:member(Status, [running, runnable, garbage_collecting]);
+        undefined -> false
+    end,
+    IsBusy andalso now_ms() < Deadline andalso wait_while_busy(Handshake, Deadline).
+
 %% ---- the judge's process -------------------------------------------------------------------------
 
 %% Have the files judged as they are now, and return the facts for health.
@@ -129,13 +297,16 @@ ask(Folder, WaitMs) ->
         receive {Alias, Facts} -> {ok, Facts} after 0 -> late end
     end.
 
-%% Return the judge's pid, and start the judge if needed: clients may connect before `run` is
-%% called. If the judge crashes, the lists in force stay.
-judge(Folder) ->
-    case whereis(?JUDGE) of
+%% Return the judge's pid. If the judge crashes, the lists in force stay.
+judge(Folder) -> started(?JUDGE, fun() -> serve(Folder, #{digest => none, until => 0}, #{}) end).
+
+%% Return the pid of a registered process, and start the process if needed: clients may connect
+%% before `run` is called, or after the process has crashed.
+started(Name, Loop) ->
+    case whereis(Name) of
         undefined ->
-            Pid = spawn(fun() -> serve(Folder, #{digest => none, until => 0}, #{}) end),
-            try register(?JUDGE, Pid), Pid catch error:badarg -> exit(Pid, kill), judge(Folder) end;
+            Pid = spawn(Loop),
+            try register(Name, Pid), Pid catch error:badarg -> exit(Pid, kill), started(Name, Loop) end;
         Pid ->
             Pid
     end.
@@ -466,3 +637,5 @@ seconds({generalTime, Text}) ->
 holds(Test) -> try Test() catch error:_ -> false end.
 
 now_seconds() -> os:system_time(second).
+
+now_ms() -> erlang:monotonic_time(millisecond).

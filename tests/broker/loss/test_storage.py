@@ -12,12 +12,12 @@ import pytest
 from deploy.local import state_root, temporary_cluster
 from deploy.local.node import BOOT_SECONDS, Node
 from tests.support.disks import (
-    evaluate,
+    MODULE,
     reasons_for_ends,
     unopened_probe_file,
     wait_module_runs,
-    why_broken,
 )
+from tests.support.modules import evaluate, restart_with_edited_module, why_broken
 from tests.support.needs import RABBITMQ, RABBITMQ_4_2, need
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
@@ -57,15 +57,6 @@ def stop_app_for_some_rounds(node: Node) -> None:
     node.tool("rabbitmqctl", "stop_app")
     time.sleep(OVER_LOG_FAILED_ROUNDS_SECONDS)
     node.tool("rabbitmqctl", "start_app")
-
-
-def restart_with_edited_module(node: Node, module: str, old: str, new: str) -> None:
-    """Replace a text in the node's own copy of a module, and start the node again. Do not wait."""
-    source = node.folder / "hubex" / f"{module}.erl"
-    assert old in source.read_text()
-    node.stop()
-    source.write_text(source.read_text().replace(old, new))
-    node.start()
 
 
 def exit_code_after(node: Node, expressions: str) -> int:
@@ -135,7 +126,7 @@ def test_an_unopened_probe_file_is_reported_and_retried_and_a_lost_log_still_end
 ) -> None:
     with unopened_probe_file(node):
         assert node.serves()
-    wait_until("the module works again", lambda: why_broken(node) is None)
+    wait_until("the module works again", lambda: why_broken(node, MODULE) is None)
 
     with unopened_probe_file(node):
         assert exit_code_after(node, end_log("ra_log_wal")) == 1
@@ -145,10 +136,10 @@ def test_an_unopened_probe_file_is_reported_and_retried_and_a_lost_log_still_end
 def test_a_system_that_ra_does_not_know_is_reported_and_only_the_other_log_ends_the_node(
     node: Node,
 ) -> None:
-    restart_with_edited_module(node, "hubex_storage", "[quorum_queues,", "[renamed,")
+    restart_with_edited_module(node, MODULE, "[quorum_queues,", "[renamed,")
     assert node.wait_serving()
     unnamed = "it cannot find the write-ahead log of renamed"
-    wait_until("health names the module", lambda: why_broken(node) == unnamed)
+    wait_until("health names the module", lambda: why_broken(node, MODULE) == unnamed)
     assert_stays(node)
 
     assert exit_code_after(node, end_log("ra_coordination_log_wal")) == 1
@@ -171,17 +162,17 @@ def test_an_answer_of_ra_that_is_no_name_is_reported_and_ends_neither_node_nor_j
         f"ra_system:store(System#{{names := {names}}})",
     )
     unnamed = "it cannot find the write-ahead log of quorum_queues"
-    wait_until("health names the module", lambda: why_broken(node) == unnamed)
+    wait_until("health names the module", lambda: why_broken(node, MODULE) == unnamed)
     assert_stays(node)
     assert pid_of_judge(node) == judge
 
 
 @pytest.mark.long
 def test_a_ra_that_lacks_the_lookup_is_reported_and_ends_neither_node_nor_judge(node: Node) -> None:
-    restart_with_edited_module(node, "hubex_storage", "lookup_name", "renamed")
+    restart_with_edited_module(node, MODULE, "lookup_name", "renamed")
     assert node.wait_serving()
     lacking = "this RabbitMQ lacks ra_system:renamed/2"
-    wait_until("health names the module", lambda: why_broken(node) == lacking)
+    wait_until("health names the module", lambda: why_broken(node, MODULE) == lacking)
     judge = pid_of_judge(node)
     assert_stays(node)
     assert pid_of_judge(node) == judge

@@ -1,124 +1,34 @@
 """The broker judges its revocation lists, and health says what real handshakes then do."""
 
 import json
-import socket
-import ssl
 from collections.abc import Callable, Iterator
-from functools import partial
 from pathlib import Path
 from typing import Any
 
-import msgspec
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.x509.name import _ASN1Type
 
 from deploy.local import LocalCluster
-from deploy.pki.fetching import FAILED, fetch_lists
-from deploy.pki.list_stores import update_folder
-from deploy.pki.making import Signer, issuer_hash, key_pem, pem
-from router.broker.monitor import ListedNode
+from deploy.pki.making import key_pem, pem
 from router.core.directory.clients import Client
 from router.settings.files import write_atomically
-from router.status.dependencies import METHOD_FRAME, PROTOCOL_HEADER
 from router.status.revocation import (
     BY_ANOTHER_KEY,
     LOCKED_OUT,
     NOT_TRIED,
     REVOKED,
     TURNED_AWAY,
-    revocation_parts,
-    revocations_of,
 )
 from tests.support.hub import A, Hub, started, wait_until
 from tests.support.revocation import (
-    Answer,
-    distribution_point,
     ends_of,
     made_list,
     signed,
     signer_of,
 )
-from tests.support.waiting import PATIENCE_SECONDS
-
-
-class Site:
-    """The shared broker, with further authorities and their distribution point."""
-
-    def __init__(
-        self, cluster: LocalCluster, folder: Path, url: str, answers: dict[str, Answer]
-    ) -> None:
-        assert cluster.certificates is not None
-        self.cluster, self.folder, self.url, self.answers = cluster, folder, url, answers
-        self.authority = cluster.certificates.authority
-        self._trusted = self.authority.bundle.read_bytes()
-
-    def trust(self, *authorities: Signer) -> None:
-        write_atomically(
-            self.authority.bundle, self._trusted + pem(*(each.certificate for each in authorities))
-        )
-
-    def client(self, by: Signer, path: str) -> Signer:
-        return signed(by, "CN=client", self.url + path)
-
-    def fetch(self, *sources: Signer) -> None:
-        (file := self.folder / "source").write_bytes(pem(*(each.certificate for each in sources)))
-        update = partial(fetch_lists, [str(file)], self.authority.bundle, proxy="", say=print)
-        assert not update_folder(self.authority.crl_folder, update).get(FAILED)
-
-    def put(self, of: Signer, number: int, content: bytes) -> None:
-        write_atomically(
-            self.authority.crl_folder / f"{issuer_hash(of.certificate.subject)}.r{number}", content
-        )
-
-    def gets_in(self, client: Signer, *chain: Signer) -> bool:
-        file, host = self.folder / "client.pem", self.cluster.address
-        file.write_bytes(
-            pem(*(each.certificate for each in (client, *chain))) + key_pem(client.key)
-        )
-        context = ssl.create_default_context(cadata=self._trusted.decode())
-        context.load_cert_chain(file)
-        with socket.create_connection((host, self.cluster.amqp_port), PATIENCE_SECONDS) as plain:
-            try:
-                with context.wrap_socket(plain, server_hostname=host) as connection:
-                    connection.sendall(PROTOCOL_HEADER)
-                    return connection.recv(1) == METHOD_FRAME
-            except (ssl.SSLError, ConnectionError):
-                return False
-
-    def wait_in(self, client: Signer, *chain: Signer) -> None:
-        wait_until("the client gets in", lambda: self.gets_in(client, *chain))
-
-    def wait_health(self, worst: str, words: str) -> None:
-        def is_said() -> bool:
-            nodes = msgspec.convert(
-                self.cluster.nodes[0].api("nodes?columns=name,running,applications"),
-                list[ListedNode],
-            )
-            said = [
-                (part.health.name, f"{part.name}: {part.why}")
-                for part in revocation_parts(revocations_of(nodes))
-            ]
-            print(said)
-            found = max(
-                (health for health, _ in said), key=["UP", "DEGRADED", "DOWN"].index, default=""
-            )
-            return found == worst and any(words in text for _, text in said)
-
-        wait_until(f"health is {worst}: {words}", is_said)
-
-
-@pytest.fixture
-def site(tls_cluster: LocalCluster, tmp_path: Path) -> Iterator[Site]:
-    answers: dict[str, Answer] = {}
-    with distribution_point(answers) as url:
-        made = Site(tls_cluster, tmp_path, url, answers)
-        own = set(made.authority.crl_folder.iterdir())
-        yield made
-    for file in set(made.authority.crl_folder.iterdir()) - own:
-        file.unlink()
-    made.authority.renew_lists()
+from tests.support.tls_site import Site
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -1,0 +1,104 @@
+"""A broker with TLS, to which a test adds authorities, clients and revocation lists."""
+
+import socket
+import ssl
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+
+import msgspec
+
+from deploy.local import LocalCluster
+from deploy.pki.fetching import FAILED, fetch_lists
+from deploy.pki.list_stores import update_folder
+from deploy.pki.making import Signer, issuer_hash, key_pem, pem
+from router.broker.monitor import ListedNode
+from router.settings.files import write_atomically
+from router.status.dependencies import METHOD_FRAME, PROTOCOL_HEADER
+from router.status.revocation import revocation_parts, revocations_of
+from tests.support.revocation import Answer, signed
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
+
+
+class Site:
+    """The shared broker, with further authorities and their distribution point."""
+
+    def __init__(
+        self, cluster: LocalCluster, folder: Path, url: str, answers: dict[str, Answer]
+    ) -> None:
+        assert cluster.certificates is not None
+        self.cluster, self.folder, self.url, self.answers = cluster, folder, url, answers
+        self.authority = cluster.certificates.authority
+        self._trusted = self.authority.bundle.read_bytes()
+
+    def trust(self, *authorities: Signer) -> None:
+        write_atomically(
+            self.authority.bundle, self._trusted + pem(*(each.certificate for each in authorities))
+        )
+
+    def client(self, by: Signer, path: str) -> Signer:
+        return signed(by, "CN=client", self.url + path)
+
+    def fetch(self, *sources: Signer) -> None:
+        (file := self.folder / "source").write_bytes(pem(*(each.certificate for each in sources)))
+        update = partial(fetch_lists, [str(file)], self.authority.bundle, proxy="", say=print)
+        assert not update_folder(self.authority.crl_folder, update).get(FAILED)
+
+    def put(self, of: Signer, number: int, content: bytes) -> None:
+        write_atomically(
+            self.authority.crl_folder / f"{issuer_hash(of.certificate.subject)}.r{number}", content
+        )
+
+    def context(self, client: Signer, *chain: Signer) -> ssl.SSLContext:
+        file = self.folder / "client.pem"
+        file.write_bytes(
+            pem(*(each.certificate for each in (client, *chain))) + key_pem(client.key)
+        )
+        context = ssl.create_default_context(cadata=self._trusted.decode())
+        context.load_cert_chain(file)
+        return context
+
+    @contextmanager
+    def connection(self, context: ssl.SSLContext, port: int = 0) -> Iterator[ssl.SSLSocket]:
+        """Make a TLS handshake, by default with the clients' port."""
+        host = self.cluster.address
+        address = (host, port or self.cluster.amqp_port)
+        with (
+            socket.create_connection(address, PATIENCE_SECONDS) as plain,
+            context.wrap_socket(plain, server_hostname=host) as connection,
+        ):
+            yield connection
+
+    def refusal(self, context: ssl.SSLContext) -> str:
+        """Return "" if the broker greets this client, or else its alert or the socket's error."""
+        try:
+            with self.connection(context) as connection:
+                connection.sendall(PROTOCOL_HEADER)
+                return "" if connection.recv(1) == METHOD_FRAME else "closed"
+        except (ssl.SSLError, ConnectionError) as error:
+            return getattr(error, "reason", None) or type(error).__name__
+
+    def gets_in(self, client: Signer, *chain: Signer) -> bool:
+        return not self.refusal(self.context(client, *chain))
+
+    def wait_in(self, client: Signer, *chain: Signer) -> None:
+        wait_until("the client gets in", lambda: self.gets_in(client, *chain))
+
+    def wait_health(self, worst: str, words: str) -> None:
+        def is_said() -> bool:
+            nodes = msgspec.convert(
+                self.cluster.nodes[0].api("nodes?columns=name,running,applications"),
+                list[ListedNode],
+            )
+            said = [
+                (part.health.name, f"{part.name}: {part.why}")
+                for part in revocation_parts(revocations_of(nodes))
+            ]
+            print(said)
+            found = max(
+                (health for health, _ in said), key=["UP", "DEGRADED", "DOWN"].index, default=""
+            )
+            return found == worst and any(words in text for _, text in said)
+
+        wait_until(f"health is {worst}: {words}", is_said)
