@@ -27,10 +27,16 @@ def chain_ends(shown: Certificates, trusted: Certificates) -> int:
 
 
 def authority_ends(trusted: Certificates, now: float) -> dict[str, int]:
-    """Return the expiry time of each authority by name, leaving out replaced authorities."""
+    """Return the expiry time of each authority by name, leaving out replaced authorities.
+
+    An authority that was issued again with the same name and key never counts as replaced. The
+    broker may still put the old certificate into a client's chain, and refuses that client once the
+    old certificate has expired (docs/how-to/renew-a-certificate.md#change-the-authority).
+    """
     ends: dict[str, int] = {}
     for each in trusted:
-        if not any(_replaces(other, each, now) for other in trusted):
+        is_reissued = any(_reissues(other, each) for other in trusted)
+        if is_reissued or not any(_replaces(other, each, now) for other in trusted):
             names = each.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
             name = str(names[0].value) if names else each.subject.rfc4514_string()
             ends[name] = min(_ends(each), ends.get(name, _ends(each)))
@@ -46,16 +52,22 @@ def is_signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
     return True
 
 
+def _reissues(new: x509.Certificate, old: x509.Certificate) -> bool:
+    """Return whether `new` is a later certificate with the name and the key of `old`."""
+    is_later = (_ends(new), new.not_valid_before_utc) > (_ends(old), old.not_valid_before_utc)
+    return is_later and new.subject == old.subject and new.public_key() == old.public_key()
+
+
 def _replaces(new: x509.Certificate, old: x509.Certificate, now: float) -> bool:
     """Return whether a new authority replaces an old one, whose expiry then needs no alert.
 
-    If the new authority has another key, clients may depend on the old one until it expires. If it
-    has another name, it may be unrelated, so the old expiry is reported for one more day.
+    Clients may depend on the old authority until it expires. If the new one has another name, it
+    may be unrelated, so the old expiry is reported for one more day.
     """
     if not new.not_valid_before_utc.timestamp() <= max(now, _ends(old)) < _ends(new):
         return False
     if new.subject == old.subject:
-        return _ends(old) <= now or new.public_key() == old.public_key()
+        return _ends(old) <= now
     return _ends(old) + DAY_SECONDS <= now and new.not_valid_before_utc > old.not_valid_before_utc
 
 

@@ -40,7 +40,6 @@ def test_the_expiry_of_a_certificate_is_the_earliest_expiry_in_its_chain(
 @pytest.mark.parametrize(
     ("beside", "hours_later", "is_told"),
     [
-        (RENEWED, 0, False),
         (REKEYED, 0, True),
         (REKEYED, 13, False),
         (RENAMED, 13, True),
@@ -53,3 +52,20 @@ def test_the_expiry_of_a_ca_is_reported_until_the_ca_is_replaced(
 ) -> None:
     ends = authority_ends([OLD.certificate, beside.certificate], time.time() + hours_later * 3600)
     assert (ends_of(OLD) in ends.values()) is is_told
+
+
+@pytest.mark.parametrize("hours_later", [0, 13, 37])
+@pytest.mark.parametrize("others", [(), (REKEYED,), (RENAMED,)])
+def test_a_ca_that_was_issued_again_with_its_key_is_reported_until_it_is_removed(
+    others: tuple[Signer, ...], hours_later: int
+) -> None:
+    now = time.time() + hours_later * 3600
+    later = [each.certificate for each in (RENEWED, *others)]
+    assert authority_ends([OLD.certificate, *later], now)["issuing"] == ends_of(OLD)
+    assert authority_ends([*later, OLD.certificate], now)["issuing"] == ends_of(OLD)
+    assert authority_ends(later, now)["issuing"] == ends_of(RENEWED)
+
+
+def test_an_expired_ca_that_is_listed_twice_still_counts_as_replaced() -> None:
+    trusted = [each.certificate for each in (OLD, OLD, REKEYED)]
+    assert authority_ends(trusted, time.time() + 13 * 3600) == {"issuing": ends_of(REKEYED)}
