@@ -8,6 +8,8 @@ from pathlib import Path
 from typing import Final
 
 BUSY_SECONDS: Final = 5.0
+LOG_KEPT_BYTES: Final = 64 * 1024**2
+"""The size to which the write-ahead log shrinks again after a large transaction."""
 
 
 def connect(file: Path) -> sqlite3.Connection:
@@ -28,6 +30,8 @@ def connect(file: Path) -> sqlite3.Connection:
         database.execute("PRAGMA synchronous = FULL")
         # Cache up to 32 MiB. Message ids are random, so a flood touches all pages of an index.
         database.execute("PRAGMA cache_size = -32768")
+        # After a day's stop, the watch deletes all its events in one transaction.
+        database.execute(f"PRAGMA journal_size_limit = {LOG_KEPT_BYTES}")
     except Exception:
         database.close()
         raise

@@ -1,6 +1,7 @@
 """Finds messages for `hubex trace` and the operators' page, by id or by parties, state and time."""
 
 from collections.abc import Callable
+from math import inf
 from pathlib import Path
 from typing import Any, Final
 
@@ -8,6 +9,7 @@ from msgspec.structs import replace
 
 from admin.trace.files import LocalLogs
 from admin.trace.story import TracedMessage, describe_messages, find_related_events
+from admin.trace.stretches import Search, search_in_stretches
 from router.conversions.context import own_id
 from router.observe.events import Action, MessageEvent
 from router.observe.sink import STDOUT_TARGET
@@ -35,16 +37,18 @@ def by_id(
     return describe_messages(find_events(settings, identifier, tell, log))
 
 
-def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[TracedMessage], str]:
+def by_filters(
+    settings: Config, query: Query, state: str = "", patience_seconds: float = inf
+) -> tuple[list[TracedMessage], str]:
     """Return the messages that match the query, oldest first, and a warning if the list was cut.
 
     `state` is a `State`, `OVERDUE`, "unreported" for messages whose error report could not be
-    delivered and was only logged, or "" for any state. Raises EventsError.
+    delivered and was only logged, or "" for any state. A search by party or use case reads no
+    further back after `patience_seconds`. Raises EventsError.
     """
     watch = WatchClient(settings.watch)
-    events = [
-        each.event for each in watch.events(replace(query, **_BY_STATE.get(state, {}))).events
-    ]
+    query = replace(query, **_BY_STATE.get(state, {}))
+    events, covered_seconds = _search(watch, query, patience_seconds)
     ids = {event.distribution_id for event in events} - {""}
     # Ask again by id, because the filters miss the answers, whose sender and recipient are swapped.
     # A message that the hub could not read may have no id.
@@ -57,13 +61,27 @@ def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[Tr
     wanted = {OVERDUE: State.DELIVERED, Action.UNREPORTED: ""}.get(state, state)
     messages = [message for message in found if message.distribution_id in ids] + nameless
     messages = [message for message in messages if wanted in ("", message.outcome)]
-    if "state" in _BY_STATE.get(state, {}):
+    if query.state:
         messages = [message for message in messages if not message.about]
         is_cut = len({event.distribution_id for event in events if not event.references}) >= IDS_MAX
     else:
         is_cut = len(events) == query.most
     cut = f"these are the last {len(events)} events only: ask for a shorter time" if is_cut else ""
+    if covered_seconds is not None:
+        hours, minutes = divmod(int(covered_seconds // 60), 60)
+        cut = (
+            f"the search ran out of time, and covers only the last {hours} h {minutes} min "
+            "of the period: search again with an earlier end"
+        )
     return sorted(messages, key=lambda message: message.stages[0].at), cut
+
+
+def _search(watch: WatchClient, query: Query, patience_seconds: float) -> Search:
+    """Ask the watch in stretches if it might have to read every event of the query's period."""
+    has_unindexed_filter = any((query.sender, query.recipient, query.client, query.use_case))
+    if has_unindexed_filter and not query.state:
+        return search_in_stretches(watch, query, patience_seconds)
+    return Search([each.event for each in watch.events(query).events])
 
 
 def find_events(

@@ -20,6 +20,9 @@ from web.operators.counters import LISTED_EVENTS, Counters
 from web.operators.overview import Overview
 from web.shared.requests import ApiError, answer, guest_of, hub_of, number_of
 
+SEARCH_SECONDS: Final = 15.0
+"""A search reads no further back after this long, because all pages share a few threads."""
+
 
 def _require_operator(request: Request) -> None:
     if not guest_of(request).is_operator:
@@ -90,7 +93,7 @@ def _find_id(config: Config, identifier: str, notes: list[str]) -> list[Traced]:
 
 def _find_filtered(config: Config, query: Query, state: str, notes: list[str]) -> list[Traced]:
     try:
-        found, cut = by_filters(config, query, state)
+        found, cut = by_filters(config, query, state, SEARCH_SECONDS)
     except EventsError as error:
         french = (
             "La veille ne répond pas. Cette machine seulement : cherchez un identifiant, "

@@ -118,6 +118,11 @@ const FRENCH = [
     /^these are the last (\d+) events only: ask for a shorter time$/,
     "seulement les $1 derniers événements : demandez une durée plus courte",
   ],
+  [
+    /^the search ran out of time, and covers only the last (\d+ h \d+ min) of the period: .*$/,
+    "la recherche a manqué de temps, et ne couvre que les dernières $1 de la période : " +
+      "relancez-la en reculant « Jusqu'à »",
+  ],
   [/^(.*) is damaged: not all of it can be read$/, "$1 est abîmé : tout n'a pas pu être lu"],
 ];
 

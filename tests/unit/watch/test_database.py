@@ -5,7 +5,7 @@ import sys
 from contextlib import closing
 from pathlib import Path
 
-from watch.database import connect
+from watch.database import LOG_KEPT_BYTES, connect
 
 WRITE = """
 import sys
@@ -34,3 +34,13 @@ def test_opening_a_second_sqlite_connection_keeps_the_first_one_seeing_other_wri
         heard = [word for (word,) in first.execute("SELECT word FROM heard")]
     assert heard == ["one", "two", "three"]
     assert file.stat().st_mode & 0o777 == 0o600
+
+
+def test_the_write_ahead_log_shrinks_again_after_a_large_transaction(tmp_path: Path) -> None:
+    log = tmp_path / "a.sqlite-wal"
+    with closing(connect(tmp_path / "a.sqlite")) as database:
+        database.execute("CREATE TABLE heard (word)")
+        database.execute("INSERT INTO heard VALUES (zeroblob(?))", (LOG_KEPT_BYTES + 1024**2,))
+        assert log.stat().st_size > LOG_KEPT_BYTES
+        database.execute("INSERT INTO heard VALUES ('one')")
+        assert log.stat().st_size <= LOG_KEPT_BYTES
