@@ -29,6 +29,7 @@ REAL_TOOLS = (
     "flock",
     "mktemp",
     "rm",
+    "ln",
     "tr",
     "wc",
 )
@@ -158,6 +159,36 @@ def test_the_launcher_reinstalls_only_when_its_dependency_files_change(
     (checkout / changed).write_text("# changed")
     assert run("run").returncode == 0
     assert "pip install" in calls.read_text()
+
+
+@pytest.mark.parametrize("is_old_one_gone", [True, False])
+def test_the_launcher_makes_the_venv_again_when_its_python_is_another_program(
+    run: Run, calls: Path, checkout: Path, tmp_path: Path, is_old_one_gone: bool
+) -> None:
+    # As in a real venv, `python` leads through the system's `python3` to one version's program.
+    old, new = (_script(tmp_path / name, PYTHON) for name in ("python3.11", "python3.13"))
+    (system := tmp_path / "python3").symlink_to(old)
+    (inside := checkout / ".venv/bin/python").parent.mkdir(parents=True)
+    inside.symlink_to(system)
+    assert run("run").returncode == 0
+    assert run("run").returncode == 0 and calls.read_text() == ""
+
+    system.unlink()
+    system.symlink_to(new)
+    if is_old_one_gone:
+        old.unlink()
+    assert run("run").returncode == 0
+    assert "-m venv --clear" in calls.read_text() and "pip install" in calls.read_text()
+    assert run("run").returncode == 0 and calls.read_text() == ""
+
+
+def test_the_launcher_makes_the_venv_again_when_its_python_is_gone(
+    run: Run, calls: Path, checkout: Path
+) -> None:
+    run("run")
+    (checkout / ".venv/bin/python").unlink()
+    assert run("run").returncode == 0
+    assert "-m venv --clear" in calls.read_text() and "pip install" in calls.read_text()
 
 
 def test_the_launcher_installs_dev_dependencies_only_for_test_and_bench(
