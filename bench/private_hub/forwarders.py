@@ -289,6 +289,7 @@ class RivalForwarder(Forwarder):
         self, name: str, hub: BenchHub, routes: Sequence[SenderRoute], folder: Path
     ) -> None:
         self.name = name
+        self._hub = hub
         self._folder = folder
         queues = _dispatch_queues(routes)
         count = min(worker_count(hub.config), len(queues))
@@ -314,8 +315,22 @@ class RivalForwarder(Forwarder):
         for index, job in enumerate(self._jobs):
             errors = self._folder / f"{self.name}-{index}.stderr"
             self._processes.append(ChildProcess(MODULES[self.name], job, errors))
-        if not wait_until(self._are_connected, READY_SECONDS):
-            raise LoadError(f"{self.name} is not connected after {READY_SECONDS:.0f} s")
+        # FastStream subscribes to one queue after the other, while it already drains the first
+        # ones. So the wait goes on for as long as the backlog changes.
+        backlog = self._backlog()
+        while not wait_until(self._are_connected, READY_SECONDS):
+            backlog_before, backlog = backlog, self._backlog()
+            if backlog == backlog_before:
+                raise LoadError(
+                    f"{self.name} is not connected, "
+                    f"and has forwarded nothing for {READY_SECONDS:.0f} s"
+                )
+
+    def _backlog(self) -> int:
+        """Return how many messages the rival's queues hold. Raises ManagementError."""
+        own = {queue for job in self._jobs for queue in job.queues}
+        queues = self._hub.api.get("queues", self._hub.vhost, columns="name,messages")
+        return sum(queue.get("messages") or 0 for queue in queues if queue["name"] in own)
 
     def _are_connected(self) -> bool:
         self.check()
