@@ -32,6 +32,11 @@ SAID = {
     "this machine only: `hubex watch` does not answer at localhost:1 (refused)": (
         "cette machine seulement : `hubex watch` ne répond pas à localhost:1"
     ),
+    "the search ran out of time, and covers only the last 4 h 30 min of the period: "
+    "search again with an earlier end": (
+        "la recherche a manqué de temps, et ne couvre que les dernières 4 h 30 min de la période : "
+        "relancez-la en reculant « Jusqu'à »"
+    ),
 }
 """Sentences of `hubex trace`, each with the French text that the pages must show."""
 ALL = (

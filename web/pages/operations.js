@@ -78,7 +78,8 @@ function submit(event) {
 }
 
 async function search(criteria) {
-  state.criteria = criteria;
+  // A search may take 15 s, during which the last one's rows must not pass for its answer.
+  update(state, { criteria, found: null, problem: "" });
   const given = Object.fromEntries(Object.entries(criteria).filter(([, value]) => value));
   history.replaceState(null, "", messagesAt(given));
   for (const field of main.querySelectorAll("[name]")) {

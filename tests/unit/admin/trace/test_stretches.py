@@ -21,6 +21,7 @@ from watch.index import Index
 from watch.pages import WatchPages, require_token
 from watch.run import Watch
 from watch.store import Store
+from web.operators.operations import _find_filtered
 
 HOUR = 3600
 DAY = 24 * HOUR
@@ -43,8 +44,8 @@ class Site:
         self.read_counts: list[int] = []
         """For each request with a party, how many events lie in its period."""
 
-    def search(self, patience_seconds: float = DAY, **filters: Any) -> tuple[list[str], str]:
-        messages, note = by_filters(self.settings, Query(**filters), "", patience_seconds)
+    def search(self, **filters: Any) -> tuple[list[str], str]:
+        messages, note = by_filters(self.settings, Query(**filters))
         return [message.distribution_id for message in messages], note
 
 
@@ -114,14 +115,15 @@ def test_a_search_by_party_stops_when_it_has_enough_and_says_so(site: Site) -> N
     assert sum(site.read_counts) < len(AGES_SECONDS) / 2
 
 
-def test_a_search_that_runs_out_of_time_shows_what_it_has_and_how_far_back_it_looked(
+def test_the_operators_page_stops_a_slow_search_and_says_how_far_back_it_looked(
     site: Site,
 ) -> None:
     site.request_seconds, site.stall_seconds = 0.0, 8.0
-    found, note = site.search(15.0, recipient=SAMU.id, since=DAY)
+    notes: list[str] = []
+    found = _find_filtered(site.settings, Query(recipient=SAMU.id, since=DAY), "", notes)
     assert len(site.read_counts) == 2
-    assert note.startswith("the search ran out of time, and covers only the last 4 h 30 min")
-    assert found == ids(4.5 * HOUR + 1)
+    assert notes[0].startswith("the search ran out of time, and covers only the last 4 h 30 min")
+    assert [message.distribution_id for message in found] == ids(4.5 * HOUR + 1)
 
 
 def test_a_search_without_a_party_or_for_overdue_messages_stays_one_request(
