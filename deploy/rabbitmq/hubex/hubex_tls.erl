@@ -237,40 +237,39 @@ newest(Lists) ->
 %% OTP answers an error with the alert `internal_error`, which blames no certificate. After a result
 %% of `{fail, _}` it would try the client's other chains, and could end with `unknown_ca`.
 take_turn() ->
-    Request = make_ref(),
-    started(?TURNS, fun give_turns/0) ! {turn_wanted, self(), Request, now_ms() + ?TURN_WAIT_MS},
+    Tag = make_ref(),
+    started(?TURNS, fun give_turns/0) ! {turn_wanted, {self(), Tag, now_ms() + ?TURN_WAIT_MS}},
     receive
-        {Request, your_turn} -> ok
+        {Tag, your_turn} -> ok
     after ?TURN_WAIT_MS ->
         error(no_turn_at_the_revocation_list)
     end.
 
 give_turns() ->
     process_flag(priority, high),
-    give_turns(0).
+    give_turns(0, []).
 
-%% Give one turn for each scheduler. The waiting requests stay in the mailbox, in their order.
-give_turns(Taken) ->
-    HasFreeTurn = Taken < erlang:system_info(schedulers_online),
+%% Give one turn for each scheduler, to the newest request first. In a full line, the oldest request
+%% has always waited nearly `TURN_WAIT_MS`, and its client may give up before the check ends.
+give_turns(Taken, Requests) ->
+    Now = now_ms(),
+    Waiting = [Each || {_, _, Deadline} = Each <- Requests, Now < Deadline],
+    CanGive = Waiting =/= [] andalso Taken < erlang:system_info(schedulers_online),
     receive
-        {'DOWN', _, process, _, _} ->
-            give_turns(Taken - 1);
-        {turn_wanted, Handshake, Request, Deadline} when HasFreeTurn ->
-            case now_ms() < Deadline of
-                true ->
-                    spawn_opt(fun() -> turn(Handshake, Request) end, [monitor, {priority, high}]),
-                    give_turns(Taken + 1);
-                false ->
-                    give_turns(Taken)
-            end
+        {turn_wanted, Newest} -> give_turns(Taken, [Newest | Waiting]);
+        {'DOWN', _, process, _, _} -> give_turns(Taken - 1, Waiting)
+    after if CanGive -> 0; true -> infinity end ->
+        [{Handshake, Tag, _} | Older] = Waiting,
+        spawn_opt(fun() -> turn(Handshake, Tag) end, [monitor, {priority, high}]),
+        give_turns(Taken + 1, Older)
     end.
 
 %% Let a handshake go on, and return when its turn is over.
-turn(Handshake, Request) ->
-    Handshake ! {Request, your_turn},
+turn(Handshake, Tag) ->
+    Handshake ! {Tag, your_turn},
     wait_while_busy(Handshake, now_ms() + ?TURN_MAX_MS),
     % Otherwise each open connection would keep the memory in which it decoded the list.
-    garbage_collect(Handshake, [{async, Request}]).
+    garbage_collect(Handshake, [{async, Tag}]).
 
 %% OTP does not say when a check has passed. But a check never waits, so it is over when its process
 %% first waits or ends.

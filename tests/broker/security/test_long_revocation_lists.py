@@ -86,6 +86,13 @@ def no_turns(node: Node) -> Iterator[None]:
         yield
 
 
+def take_turn(client: Signer) -> str:
+    """Return the Erlang expression with which a handshake of this client waits for its turn."""
+    der = base64.b64encode(client.certificate.public_bytes(Encoding.DER)).decode()
+    certificate = f'public_key:pkix_decode_cert(base64:decode("{der}"), otp)'
+    return f"hubex_tls:verify({certificate}, valid_peer, [])"
+
+
 def wait_verdict(site: Site, context: ssl.SSLContext) -> str:
     """Connect until the broker greets the client or calls it revoked, and return which it did."""
 
@@ -157,10 +164,21 @@ def test_the_next_handshake_gets_a_turn_after_the_process_that_gives_them_has_en
 def test_a_handshake_that_stalls_loses_its_turn(
     site: Site, clients: Clients, node: Node, then: str
 ) -> None:
-    der = base64.b64encode(clients.good.certificate.public_bytes(Encoding.DER)).decode()
-    certificate = f'public_key:pkix_decode_cert(base64:decode("{der}"), otp)'
-    with running(node, "stalled", f"hubex_tls:verify({certificate}, valid_peer, [])", then):
+    with running(node, "stalled", take_turn(clients.good), then):
         site.wait_in(clients.good)
+
+
+def test_the_newest_waiting_handshake_gets_the_next_turn(clients: Clients, node: Node) -> None:
+    ask = f"spawn(fun() -> {take_turn(clients.good)}, Test ! {{turn, N}} end)"
+    is_queued = "process_info(Giver, message_queue_len) >= {message_queue_len, N}"
+    wait = f"(fun Wait() -> {is_queued} orelse Wait() end)()"
+    order = evaluate(
+        node,
+        "{Test, Giver} = {self(), whereis(hubex_tls_turns)}, erlang:suspend_process(Giver), "
+        f"[begin {ask}, {wait} end || N <- [1, 2, 3]], erlang:resume_process(Giver), "
+        "[receive {turn, Each} -> Each end || _ <- [1, 2, 3]]",
+    )
+    assert order == "[3,2,1]"
 
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
