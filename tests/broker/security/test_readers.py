@@ -160,6 +160,12 @@ def test_an_inbox_raft_log_is_compacted_although_each_segment_has_an_unacked_mes
         if number % 50:
             reader.ack(arrived)
     wait_until("the disk is freed", lambda: disk_bytes(hub, inbox) < 550 * MIB, 90)
+    # While a compaction runs, Ra leaves links to the merged segment. A local broker's data folder
+    # has a relative path, so these links dangle, and a read through one would close the connection.
+    wait_until(
+        "the compaction has ended",
+        lambda: not any(segment.is_symlink() for segment in segments(hub, inbox)),
+    )
     hub.disconnect()
     assert [each.body for each in hub.admin.take_many(inbox, 16)] == [MEGABYTE] * 16
 
@@ -186,11 +192,15 @@ def roll_over(hub: Hub) -> None:
     hub.cluster.ctl("eval", "ra_log_wal:force_roll_over(ra_log_wal).")
 
 
-def disk_bytes(hub: Hub, inbox: str) -> int:
+def segments(hub: Hub, inbox: str) -> list[Path]:
     configs = hub.cluster.folder.glob("node-*/data/**/quorum/*/*/config")
     (folder,) = (
         config.parent for config in configs if f'"{inbox}"'.encode() in config.read_bytes()
     )
+    return list(folder.glob("*.segment"))
+
+
+def disk_bytes(hub: Hub, inbox: str) -> int:
     with suppress(FileNotFoundError):
-        return sum(segment.lstat().st_size for segment in folder.glob("*.segment"))
+        return sum(segment.lstat().st_size for segment in segments(hub, inbox))
     return disk_bytes(hub, inbox)  # the broker has just deleted a file

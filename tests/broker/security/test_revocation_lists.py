@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.x509.name import _ASN1Type
 
 from deploy.local import LocalCluster
-from deploy.pki.making import key_pem, pem
+from deploy.pki.making import CLOCKS_APART, key_pem, pem
 from router.core.directory.clients import Client
 from router.settings.files import write_atomically
 from router.status.revocation import (
@@ -254,9 +254,11 @@ def test_the_health_check_fails_on_an_expired_revocation_list_until_a_fresh_one_
         )
 
     hub.wait_metric("hubex_revocation_list_ends_seconds", ends_of(signer))
+    # Dated as the authority dates its own lists, or the node would refuse its next one as older.
+    from_hours = -CLOCKS_APART.total_seconds() / 3600
     site.answers |= {
-        "/old": (old := made_list(signer, 0, 10 / 3600)),
-        "/new": made_list(signer, 0, 168),
+        "/old": (old := made_list(signer, from_hours, 10 / 3600)),
+        "/new": made_list(signer, from_hours, 168),
     }
     site.put(signer, 0, old)
     wait_until(
