@@ -31,6 +31,7 @@ from deploy.pki.making import CertificateUse, Signer
 from deploy.pki.revocation import parse_list
 from router.settings.files import locked, write_atomically
 from router.settings.tls import PkiError, certificate_file
+from router.settings.x509_fields import issuer_of
 
 AUTHORITY_LIFETIME: Final = timedelta(days=3650)
 """How long an authority is valid: longer than any pilot, as replacing it involves all partners."""
@@ -155,8 +156,8 @@ class Authority:
             for each in parsed:
                 if each.signer is None:
                     raise PkiError(
-                        f"the nodes have a list of {each.crl.issuer.rfc4514_string()}, whose key "
-                        f"is not in {self.folder}: restore a newer backup"
+                        f"the nodes have a list of {issuer_of(each.crl).rfc4514_string()}, "
+                        f"whose key is not in {self.folder}: restore a newer backup"
                     )
                 listed.setdefault(names[each.signer], []).extend(each.crl)
             oldest = books.authorities[0]

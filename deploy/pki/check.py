@@ -21,6 +21,7 @@ from deploy.pki.revocation import parse_list
 from deploy.pki.verification import refusal
 from router.settings.chains import is_signed
 from router.settings.tls import PkiError, common_names
+from router.settings.x509_fields import extensions_of, issuer_of, subject_of
 
 AUTHORITIES_MAX: Final = 10
 """The most authorities that the broker accepts between a certificate and its root."""
@@ -82,7 +83,7 @@ def check(
                     f"{why} ({' < '.join(_subject(each) for each in path)})"
                 )
     days = (leaf.not_valid_after_utc - now).days
-    issuer = leaf.issuer.rfc4514_string()
+    issuer = issuer_of(leaf).rfc4514_string()
     return Checked(", ".join(names), use, issuer, leaf.not_valid_after_utc, days, tuple(faults))
 
 
@@ -128,18 +129,18 @@ def _chain(
     if len(path) == 1 or path[-1] not in roots:
         yield (
             f"no trusted root signed {_subject(path[-1])}: "
-            f"{path[-1].issuer.rfc4514_string()} is not there"
+            f"{issuer_of(path[-1]).rfc4514_string()} is not there"
         )
     elif len(path) - 2 > AUTHORITIES_MAX:
         yield f"more than {AUTHORITIES_MAX} authorities lead to a root"
 
 
 def _subject(certificate: x509.Certificate) -> str:
-    return certificate.subject.rfc4514_string()
+    return subject_of(certificate).rfc4514_string()
 
 
 def _may_sign(certificate: x509.Certificate) -> bool:
-    extensions = certificate.extensions
+    extensions = extensions_of(certificate)
     if not _has(certificate, _E.BASIC_CONSTRAINTS):
         return False
     if not extensions.get_extension_for_class(x509.BasicConstraints).value.ca:
@@ -153,7 +154,7 @@ def _may_sign(certificate: x509.Certificate) -> bool:
 def _revocations(path: Sequence[x509.Certificate], crl_folder: Path) -> Iterable[str]:
     """Yield a fault for each revoked certificate of a chain, including its authorities."""
     for certificate, issuer in zip(path, path[1:], strict=False):
-        for file in crl_folder.glob(f"{issuer_hash(certificate.issuer)}.r*"):
+        for file in crl_folder.glob(f"{issuer_hash(issuer_of(certificate))}.r*"):
             # Like the broker, go by the other lists if one cannot be read.
             with suppress(PkiError, OSError):
                 listed = parse_list(file.read_bytes(), [issuer])
@@ -183,7 +184,7 @@ def _allows(certificate: x509.Certificate, use: CertificateUse) -> bool:
     """Return whether the extended key usage allows a use. Without that extension, all are."""
     if not _has(certificate, _E.EXTENDED_KEY_USAGE):
         return True
-    allowed = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
+    allowed = extensions_of(certificate).get_extension_for_class(x509.ExtendedKeyUsage).value
     return EXTENDED_USAGE[use] in allowed
 
 
@@ -198,9 +199,8 @@ def _usage(certificate: x509.Certificate, use: CertificateUse) -> Iterable[str]:
     if isinstance(key, ec.EllipticCurvePublicKey) and key.curve.name not in TLS_CURVES:
         yield f"its key is on the curve {key.curve.name}: use one of {', '.join(TLS_CURVES)}"
     if _has(certificate, _E.KEY_USAGE):
-        if not certificate.extensions.get_extension_for_class(
-            x509.KeyUsage
-        ).value.digital_signature:
+        key_usage = extensions_of(certificate).get_extension_for_class(x509.KeyUsage).value
+        if not key_usage.digital_signature:
             yield "key usage lacks digitalSignature"
 
 
@@ -214,4 +214,4 @@ def _name(
 
 
 def _has(certificate: x509.Certificate, oid: x509.ObjectIdentifier) -> bool:
-    return any(extension.oid == oid for extension in certificate.extensions)
+    return any(extension.oid == oid for extension in extensions_of(certificate))

@@ -16,6 +16,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from router.settings.x509_fields import der_element
+
 Key = ec.EllipticCurvePrivateKey
 CLOCKS_APART: Final = timedelta(minutes=5)
 """How far a new certificate is backdated, because the clocks of other machines may be late."""
@@ -116,7 +118,8 @@ def issuer_hash(name: x509.Name) -> str:
     It is eight hexadecimal digits of the SHA-1 of the canonical name (ASCII in lower case, single
     spaces, UTF-8).
     """
-    canonical = b"".join(_der(_SET, b"".join(sorted(map(_canonical, part)))) for part in name.rdns)
+    parts = (b"".join(sorted(map(_canonical, part))) for part in name.rdns)
+    canonical = b"".join(der_element(_SET, part) for part in parts)
     return hashlib.sha1(canonical, usedforsecurity=False).digest()[3::-1].hex()
 
 
@@ -185,14 +188,10 @@ def _canonical(attribute: "x509.NameAttribute[str | bytes]") -> bytes:
     value = attribute.value.encode() if isinstance(attribute.value, str) else attribute.value
     first, second, *others = map(int, attribute.oid.dotted_string.split("."))
     oid = b"".join(map(_base_128, (40 * first + second, *others)))
-    return _der(_SEQUENCE, _der(_OID, oid) + _der(_UTF8_STRING, b" ".join(value.lower().split())))
+    text = b" ".join(value.lower().split())
+    return der_element(_SEQUENCE, der_element(_OID, oid) + der_element(_UTF8_STRING, text))
 
 
 def _base_128(number: int) -> bytes:
     shifts = range((max(number.bit_length(), 1) - 1) // 7 * 7, -1, -7)
     return bytes(number >> shift & 0x7F | (0x80 if shift else 0) for shift in shifts)
-
-
-def _der(tag: int, content: bytes) -> bytes:
-    length = len(content).to_bytes((len(content).bit_length() + 7) // 8 or 1, "big")
-    return bytes((tag,) if len(content) < 0x80 else (tag, 0x80 | len(length))) + length + content

@@ -6,6 +6,8 @@ from typing import Final
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 
+from router.settings.x509_fields import subject_of
+
 DAY_SECONDS: Final = 86_400
 Certificates = Sequence[x509.Certificate]
 
@@ -37,8 +39,8 @@ def authority_ends(trusted: Certificates, now: float) -> dict[str, int]:
     for each in trusted:
         is_reissued = any(_reissues(other, each) for other in trusted)
         if is_reissued or not any(_replaces(other, each, now) for other in trusted):
-            names = each.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
-            name = str(names[0].value) if names else each.subject.rfc4514_string()
+            names = subject_of(each).get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+            name = str(names[0].value) if names else subject_of(each).rfc4514_string()
             ends[name] = min(_ends(each), ends.get(name, _ends(each)))
     return ends
 
@@ -55,7 +57,7 @@ def is_signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
 def _reissues(new: x509.Certificate, old: x509.Certificate) -> bool:
     """Return whether `new` is a later certificate with the name and the key of `old`."""
     is_later = (_ends(new), new.not_valid_before_utc) > (_ends(old), old.not_valid_before_utc)
-    return is_later and new.subject == old.subject and new.public_key() == old.public_key()
+    return is_later and subject_of(new) == subject_of(old) and new.public_key() == old.public_key()
 
 
 def _replaces(new: x509.Certificate, old: x509.Certificate, now: float) -> bool:
@@ -66,7 +68,7 @@ def _replaces(new: x509.Certificate, old: x509.Certificate, now: float) -> bool:
     """
     if not new.not_valid_before_utc.timestamp() <= max(now, _ends(old)) < _ends(new):
         return False
-    if new.subject == old.subject:
+    if subject_of(new) == subject_of(old):
         return _ends(old) <= now
     return _ends(old) + DAY_SECONDS <= now and new.not_valid_before_utc > old.not_valid_before_utc
 

@@ -168,11 +168,12 @@ HUNG_UP: Final = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
 def is_transient(error: BaseException | None) -> bool:
     """Return whether a handshake failed without a fault of either side's certificate.
 
-    A broker sends the alert `internal_error` while too many clients connect at once
-    (docs/protocol.md#connecting).
+    The alert `internal_error` reports a fault of the node that sends it, and the next try may reach
+    another node (docs/protocol.md#connecting).
     """
-    is_busy = isinstance(error, ssl.SSLError) and error.reason == "TLSV1_ALERT_INTERNAL_ERROR"
-    return is_busy or isinstance(error, HUNG_UP)
+    if isinstance(error, HUNG_UP):
+        return True
+    return isinstance(error, ssl.SSLError) and error.reason == "TLSV1_ALERT_INTERNAL_ERROR"
 
 
 def handshake_failure(error: ssl.SSLError) -> str:
@@ -227,6 +228,7 @@ def common_names(certificate: "x509.Certificate") -> Sequence[str]:
     """Return every CN of the certificate's subject, usually one."""
     from cryptography.x509.oid import NameOID
 
-    return [
-        str(each.value) for each in certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
-    ]
+    from router.settings.x509_fields import subject_of
+
+    names = subject_of(certificate).get_attributes_for_oid(NameOID.COMMON_NAME)
+    return [str(each.value) for each in names]

@@ -11,11 +11,18 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
+from cryptography.x509.name import _ASN1Type
 
 from deploy.pki.authority import Authority
 from deploy.pki.making import Key, Signer, new_key
+from router.settings.x509_fields import der_element
 
 Answer = bytes | Callable[[BaseHTTPRequestHandler], None]
+
+IN_TELETEX = x509.Name(
+    [x509.NameAttribute(x509.NameOID.COMMON_NAME, "Autorit? ancienne", _ASN1Type.T61String)]
+)
+"""The name in which `in_latin1` and `list_in_latin1` put an "é" in place of the question mark."""
 
 
 def signer_of(authority: Authority) -> Signer:
@@ -33,6 +40,7 @@ def signed(
     hours: float = 8000,
     key: Key | None = None,
     address: str = "",
+    extensions: Iterable[x509.ExtensionType] = (),
 ) -> Signer:
     """Make a certificate that names these distribution points, and ends in so many hours. `by`
     None: a root. A server's certificate needs its IP `address`."""
@@ -70,6 +78,8 @@ def signed(
         for url in urls
     ]:
         builder = builder.add_extension(x509.CRLDistributionPoints(points), critical=False)
+    for extension in extensions:
+        builder = builder.add_extension(extension, critical=False)
     return Signer(builder.sign(issuers_key, hashes.SHA256()), key)
 
 
@@ -104,6 +114,41 @@ def made_list(
             extension, critical=not isinstance(extension, x509.CRLNumber)
         )
     return builder.sign(signer.key, hashes.SHA256()).public_bytes(Encoding.DER)
+
+
+def scope(
+    *points: str | x509.Name,
+    users: bool = False,
+    authorities: bool = False,
+    reason: x509.ReasonFlags | None = None,
+) -> x509.ExtensionType:
+    """Make the extension that limits a list to some points (URLs or names), subjects or reason."""
+    names = [
+        x509.UniformResourceIdentifier(each) if isinstance(each, str) else x509.DirectoryName(each)
+        for each in points
+    ]
+    reasons = frozenset([reason]) if reason else None
+    return x509.IssuingDistributionPoint(
+        names or None, None, users, authorities, reasons, False, False
+    )
+
+
+def in_latin1(made: Signer, by: Signer) -> Signer:
+    """Sign a certificate again, with `IN_TELETEX` in Latin-1, which `cryptography` cannot write."""
+    der = _signed_in_latin1(made.certificate.tbs_certificate_bytes, by)
+    return Signer(x509.load_der_x509_certificate(der), made.key)
+
+
+def list_in_latin1(der: bytes, by: Signer) -> bytes:
+    return _signed_in_latin1(x509.load_der_x509_crl(der).tbs_certlist_bytes, by)
+
+
+def _signed_in_latin1(to_be_signed: bytes, by: Signer) -> bytes:
+    sequence, bit_string = 0x30, 0x03
+    ecdsa_with_sha256 = bytes.fromhex("300a06082a8648ce3d040302")
+    changed = to_be_signed.replace(b"Autorit?", "Autorité".encode("latin-1"))
+    signature = der_element(bit_string, b"\0" + by.key.sign(changed, ec.ECDSA(hashes.SHA256())))
+    return der_element(sequence, changed + ecdsa_with_sha256 + signature)
 
 
 @contextmanager

@@ -15,6 +15,7 @@ from deploy.pki.list_stores import update_folder
 from deploy.pki.making import Signer, issuer_hash, key_pem, pem
 from router.broker.monitor import ListedNode
 from router.settings.files import write_atomically
+from router.settings.x509_fields import subject_of
 from router.status.dependencies import METHOD_FRAME, PROTOCOL_HEADER
 from router.status.revocation import revocation_parts, revocations_of
 from tests.support.revocation import Answer, signed
@@ -46,9 +47,13 @@ class Site:
         assert not update_folder(self.authority.crl_folder, update).get(FAILED)
 
     def put(self, of: Signer, number: int, content: bytes) -> None:
-        write_atomically(
-            self.authority.crl_folder / f"{issuer_hash(of.certificate.subject)}.r{number}", content
-        )
+        name = f"{issuer_hash(subject_of(of.certificate))}.r{number}"
+        write_atomically(self.authority.crl_folder / name, content)
+
+    def put_source(self, *certificates: Signer) -> None:
+        """Make these certificates known to the node, as a fetch would, but fetch no list."""
+        content = pem(*(each.certificate for each in certificates))
+        write_atomically(self.authority.crl_folder / "source-of-a-test", content)
 
     def context(self, client: Signer, *chain: Signer) -> ssl.SSLContext:
         file = self.folder / "client.pem"
@@ -81,6 +86,16 @@ class Site:
 
     def gets_in(self, client: Signer, *chain: Signer) -> bool:
         return not self.refusal(self.context(client, *chain))
+
+    def verdict(self, client: Signer, *chain: Signer) -> str:
+        """Return "in", "revoked" or the refusal, which must be the same with TLS 1.2 and 1.3."""
+        context = self.context(client, *chain)
+        refusals = set()
+        for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+            context.maximum_version = version
+            refusals.add(self.refusal(context))
+        (refusal,) = refusals
+        return {"": "in", "SSLV3_ALERT_CERTIFICATE_REVOKED": "revoked"}.get(refusal, refusal)
 
     def wait_in(self, client: Signer, *chain: Signer) -> None:
         wait_until("the client gets in", lambda: self.gets_in(client, *chain))

@@ -25,6 +25,7 @@ from tests.support.hub import A, Hub, started, wait_until
 from tests.support.revocation import (
     ends_of,
     made_list,
+    scope,
     signed,
     signer_of,
 )
@@ -35,18 +36,6 @@ from tests.support.tls_site import Site
 def left_well(tls_cluster: LocalCluster) -> Iterator[None]:
     yield
     Site(tls_cluster, Path(), "", {}).wait_health("UP", "hubex CA")
-
-
-def scope(
-    *urls: str, authorities: bool = False, reason: x509.ReasonFlags | None = None
-) -> x509.ExtensionType:
-    names, reasons = (
-        [x509.UniformResourceIdentifier(url) for url in urls],
-        frozenset([reason]) if reason else None,
-    )
-    return x509.IssuingDistributionPoint(
-        names or None, None, False, authorities, reasons, False, False
-    )
 
 
 def test_an_unusable_revocation_list_neither_locks_out_valid_clients_nor_lets_revoked_ones_in(

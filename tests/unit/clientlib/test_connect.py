@@ -63,20 +63,21 @@ def test_each_connection_error_becomes_a_one_line_hint_without_the_password(
 
 
 @pytest.mark.parametrize(
-    ("cause", "is_final"),
+    ("cause", "reason", "is_final"),
     [
-        (ssl.SSLCertVerificationError(), True),
-        (ssl.SSLError(), True),  # an alert: the broker refuses ours
-        (ssl.SSLEOFError(), False),
-        (ConnectionResetError(104, "reset"), False),
-        (ConnectionRefusedError(111, "refused"), False),
+        (ssl.SSLCertVerificationError(), "SAID_BY_OPENSSL", True),
+        (ssl.SSLError(), "SSLV3_ALERT_CERTIFICATE_REVOKED", True),
+        (ssl.SSLError(), "TLSV1_ALERT_INTERNAL_ERROR", False),
+        (ssl.SSLEOFError(), "SAID_BY_OPENSSL", False),
+        (ConnectionResetError(104, "reset"), "", False),
+        (ConnectionRefusedError(111, "refused"), "", False),
     ],
 )
 def test_a_refused_certificate_is_a_permanent_error_and_an_interrupted_handshake_is_not(
-    cause: OSError, is_final: bool
+    cause: OSError, reason: str, is_final: bool
 ) -> None:
     if isinstance(cause, ssl.SSLError):
-        cause.reason = "SAID_BY_OPENSSL"
+        cause.reason = reason
 
     async def fail() -> None:
         async with refusals(LOGIN):

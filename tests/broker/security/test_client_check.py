@@ -1,0 +1,227 @@
+"""A handshake refuses each revoked client, and decodes no list that the judge has tried.
+
+The steps are those of docs/concepts/broker.md#the-check-of-a-client.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import NamedTuple
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding
+
+from deploy.local.node import BOOT_SECONDS
+from deploy.pki.making import Signer
+from router.status.revocation import BY_ANOTHER_KEY, NOT_TRIED, TURNED_AWAY
+from tests.support.modules import evaluate, restart_with_edited_module, running
+from tests.support.revocation import made_list, scope, signed
+from tests.support.tls_site import Site
+
+LONG_ENTRIES = 2000
+UNDETERMINED = "SSLV3_ALERT_BAD_CERTIFICATE"
+VERIFY = "{hubex_tls, verify, 3}"
+"""The listener's handshakes call this function, and the judge's trials do not."""
+DECODE = "{public_key, der_decode, 2}"
+
+
+class Count:
+    """What the traced handshakes have done. It is known when the block of `traced` has ended."""
+
+    handshakes = 0
+    decoded_lists = 0
+
+
+@contextmanager
+def traced(site: Site) -> Iterator[Count]:
+    (node,) = site.cluster.nodes
+    trace = (
+        f"erlang:trace_pattern({DECODE}, [{{['CertificateList', '_'], [], []}}], [local]), "
+        f"erlang:trace_pattern({VERIFY}, true, [local]), "
+        "erlang:trace(new_processes, true, [call, arity])"
+    )
+    numbers = (
+        "Delivered = erlang:trace_delivered(all), receive {_, all, Delivered} -> ok end, "
+        "{messages, Calls} = process_info(whereis(tracer), messages), "
+        f"Handshakes = lists:usort([Pid || {{_, Pid, call, {VERIFY}}} <- Calls]), "
+        f"Decoded = [Pid || {{_, Pid, call, {DECODE}}} <- Calls, lists:member(Pid, Handshakes)], "
+        "{length(Handshakes), length(Decoded)}"
+    )
+    count = Count()
+    with running(node, "tracer", trace):
+        yield count
+        found = evaluate(node, numbers).strip("{}").split(",")
+    count.handshakes, count.decoded_lists = map(int, found)
+
+
+class Clients(NamedTuple):
+    good: Signer
+    stolen: Signer
+
+
+def clients_of(authority: Signer, *urls: str) -> Clients:
+    return Clients(*(signed(authority, "CN=client", *urls) for _ in range(2)))
+
+
+def as_fetched(der: bytes, url: str) -> bytes:
+    """Return the file of a list that was fetched from this URL."""
+    return x509.load_der_x509_crl(der).public_bytes(Encoding.PEM) + f"Source: {url}\n".encode()
+
+
+@pytest.mark.parametrize("has_points", (False, True), ids=("no points", "points"))
+def test_the_revoked_clients_of_both_keys_of_one_authority_stay_out(
+    site: Site, has_points: bool
+) -> None:
+    """OTP stops at the first list that is good for a client, so it lets one of the two in."""
+    name = f"CN=two keys {has_points}"
+    keys = [signed(None, name) for _ in range(2)]
+    site.trust(*keys)
+    clients = [clients_of(key, *[f"{site.url}/{at}"] * has_points) for at, key in enumerate(keys)]
+    for at, key in enumerate(keys):
+        site.put(key, at, made_list(key, -1, 99, revoked=[clients[at].stolen]))
+    site.wait_in(clients[0].good)
+    assert [site.verdict(each.good) for each in clients] == ["in", "in"]
+    assert [site.verdict(each.stolen) for each in clients] == ["revoked", "revoked"]
+    site.wait_health("DEGRADED", BY_ANOTHER_KEY)
+
+
+def test_a_client_is_revoked_by_the_list_of_any_of_its_points(site: Site) -> None:
+    site.trust(authority := signed(None, "CN=two points"))
+    urls = [f"{site.url}/{at}" for at in range(2)]
+    good, *stolen = (signed(authority, "CN=client", *urls) for _ in range(3))
+    for at, url in enumerate(urls):
+        site.put(authority, at, made_list(authority, -1, 99, scope(url), revoked=[stolen[at]]))
+    site.wait_in(good)
+    assert [site.verdict(each) for each in stolen] == ["revoked", "revoked"]
+
+
+@pytest.mark.parametrize("names_its_issuer", (False, True), ids=("no scope", "its issuer as scope"))
+def test_a_whole_list_without_a_source_revokes_a_client_whose_own_point_has_a_good_list(
+    site: Site, names_its_issuer: bool
+) -> None:
+    site.trust(authority := signed(None, f"CN=part and whole {names_its_issuer}"))
+    url = f"{site.url}/part"
+    good, stolen = clients_of(authority, url)
+    scopes = [scope(authority.certificate.subject, url + "-other")] * names_its_issuer
+    site.put(authority, 0, made_list(authority, -1, 99, scope(url)))
+    site.put(authority, 1, made_list(authority, -2, 99, *scopes, revoked=[stolen]))
+    site.wait_in(good)
+    assert site.verdict(stolen) == "revoked"
+
+
+def test_only_the_newest_whole_list_of_a_key_counts_even_if_an_older_one_has_no_source(
+    site: Site,
+) -> None:
+    site.trust(authority := signed(None, "CN=on hold"))
+    url = f"{site.url}/whole"
+    good, released = clients_of(authority, url)
+    site.put(authority, 0, made_list(authority, -9, 99, revoked=[released]))
+    site.wait_in(good)
+    assert site.verdict(released) == "revoked"
+    site.put(authority, 1, as_fetched(made_list(authority, -1, 99), url))
+    assert site.verdict(released) == "in"
+
+
+def test_a_list_whose_signer_is_known_but_heads_no_valid_chain_revokes_nobody(site: Site) -> None:
+    site.trust(root := signed(None, "CN=root of an unknown authority"))
+    authority = signed(root, "CN=only in the chain", is_authority=True)
+    impostor = signed(None, authority.certificate.subject)
+    good, stolen = clients_of(authority)
+    site.put_source(impostor)
+    site.put(authority, 0, made_list(authority, -1, 99, revoked=[stolen]))
+    site.put(authority, 1, made_list(impostor, 0, 99, revoked=[good]))
+    site.wait_in(good, authority)
+    assert site.verdict(stolen, authority) == "revoked"
+
+
+def test_a_signer_that_only_a_source_has_answers_only_for_the_clients_of_its_own_key(
+    site: Site,
+) -> None:
+    site.trust(root := signed(None, "CN=root of two keys"))
+    listed, unlisted = (signed(root, "CN=one list", is_authority=True) for _ in range(2))
+    site.put_source(listed, unlisted)
+    site.put(listed, 0, made_list(listed, -1, 99))
+    site.wait_in(signed(listed, "CN=client"), listed)
+    assert site.verdict(signed(unlisted, "CN=client"), unlisted) == UNDETERMINED
+
+
+@pytest.mark.parametrize("has_points", (False, True), ids=("no points", "points"))
+@pytest.mark.parametrize("place", ("ca.pem", "a source"))
+def test_a_handshake_decodes_neither_its_issuers_long_list_nor_that_of_the_root(
+    site: Site, place: str, has_points: bool
+) -> None:
+    root = signed(None, f"CN=root in {place} {has_points}")
+    authority, former = (signed(root, f"CN=long {at}", is_authority=True) for at in range(2))
+    url = f"{site.url}/long"
+    good, stolen = clients_of(authority, *[url] * has_points)
+    if place == "ca.pem":
+        site.trust(root, authority)
+    else:
+        site.trust(root)
+        site.put_source(authority)
+    long_list = made_list(authority, -1, 99, revoked=[stolen], other_entries=LONG_ENTRIES)
+    site.put(authority, 0, as_fetched(long_list, url))
+    site.put(root, 0, made_list(root, -1, 99, revoked=[former], other_entries=LONG_ENTRIES))
+    site.wait_in(good, authority)
+    with traced(site) as count:
+        assert site.verdict(good, authority) == "in"
+        assert site.verdict(stolen, authority) == "revoked"
+        assert site.verdict(signed(former, "CN=client"), former) == "revoked"
+    assert (count.handshakes, count.decoded_lists) == (6, 0)
+
+
+def test_otp_decodes_a_list_that_was_not_tried_and_still_refuses_its_revoked_clients(
+    site: Site,
+) -> None:
+    site.trust(root := signed(None, "CN=root of a list that is not tried"))
+    site.put(root, 0, made_list(root, -1, 99))
+    authority = signed(root, "CN=not tried", is_authority=True)
+    good, stolen = clients_of(authority)
+    site.put(authority, 0, made_list(authority, -1, 99, revoked=[stolen]))
+    site.wait_in(good, authority)
+    site.wait_health("DEGRADED", NOT_TRIED)
+    with traced(site) as count:
+        assert [site.verdict(each, authority) for each in (good, stolen)] == ["in", "revoked"]
+    assert count.decoded_lists >= count.handshakes == 4
+
+
+def test_a_certificate_outside_its_lists_scope_is_refused_without_decoding_and_health_names_it(
+    site: Site,
+) -> None:
+    site.trust(authority := signed(None, "CN=only users"))
+    url = f"{site.url}/users"
+    site.put(authority, 0, made_list(authority, -1, 99, scope(url, users=True)))
+    site.wait_in(signed(authority, "CN=client", url))
+    with traced(site) as count:
+        assert site.verdict(signed(authority, "CN=below", url, is_authority=True)) == UNDETERMINED
+    assert (count.handshakes, count.decoded_lists) == (2, 0)
+    site.wait_health("DEGRADED", f"only users: on {site.cluster.nodes[0].name}: {TURNED_AWAY}")
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("public_key:pkix_crls_validate(", "public_key:renamed_in_a_later_release("),
+        ("is_map_key(Serial, Serials)", "is_map_key(Serial, [Serials])"),
+        ("has_passed() -> get(?PASSED) =/= undefined", "has_passed() -> false"),
+    ],
+    ids=["it fails in OTP", "it fails at the serial numbers", "OTP still gets the lists"],
+)
+def test_when_the_hubs_check_is_broken_otp_lets_a_good_client_in_and_no_revoked_one(
+    site: Site, old: str, new: str
+) -> None:
+    (node,) = site.cluster.nodes
+    site.trust(authority := signed(None, "CN=broken check"))
+    good, stolen = clients_of(authority)
+    site.put(authority, 0, made_list(authority, -1, 99, revoked=[stolen]))
+    restart_with_edited_module(node, "hubex_tls", old, new)
+    try:
+        assert node.wait_serving(BOOT_SECONDS)
+        site.wait_in(good)
+        with traced(site) as count:
+            assert site.verdict(good) == "in"
+        assert count.decoded_lists >= count.handshakes == 2, "OTP's own check has run"
+        assert site.verdict(stolen) == "revoked"
+    finally:
+        # This installs the real module again, and restarts the node.
+        site.cluster.up()
