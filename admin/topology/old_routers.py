@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping
 
 from router.core.directory.version import Version
-from router.directory.release import MAY_LEAVE_HEALTH_FORMAT, RouterRelease
+from router.directory.release import MAY_LEAVE_HEALTH_FORMAT, OTHER_HOSTS_FORMAT, RouterRelease
 from router.settings.strict import SettingsFault
 from validators.manifest import Manifest
 
@@ -11,11 +11,13 @@ from validators.manifest import Manifest
 def new_format(before: Version | None, version: Version, manifests: Mapping[str, Manifest]) -> int:
     """Return the directory format that routers must be able to read for `version`, or 0.
 
-    The result is 0, which every router reads, unless `version` follows `before` and has a new or
-    changed pack that sets `may_leave_health`.
+    The result is 0, which every router reads, unless `version` follows `before` and brings the
+    first link with `other_hosts`, or a new or changed pack that sets `may_leave_health`.
     """
     if before is None:
         return 0
+    if _has_other_hosts(version) and not _has_other_hosts(before):
+        return OTHER_HOSTS_FORMAT
     changed_packs = (
         manifest
         for name, manifest in manifests.items()
@@ -24,6 +26,10 @@ def new_format(before: Version | None, version: Version, manifests: Mapping[str,
     if any(manifest.may_leave_health for manifest in changed_packs):
         return MAY_LEAVE_HEALTH_FORMAT
     return 0
+
+
+def _has_other_hosts(version: Version) -> bool:
+    return any(link.other_hosts for link in version.content.links)
 
 
 def old_router_faults(

@@ -15,7 +15,9 @@ from router.names import DIRECTORY
 
 MAY_LEAVE_HEALTH_FORMAT: Final = 4
 """From this format on, a pack's manifest may have `may_leave_health`."""
-NEWEST_FORMAT: Final = MAY_LEAVE_HEALTH_FORMAT
+OTHER_HOSTS_FORMAT: Final = 5
+"""From this format on, a link may have `other_hosts`."""
+NEWEST_FORMAT: Final = OTHER_HOSTS_FORMAT
 """The newest format of the directory and its packs that this release reads.
 
 Raise it with any change of their schemas: tests/unit/admin/topology/test_old_routers.py says how.

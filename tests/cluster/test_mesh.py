@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator
+from contextlib import ExitStack
 from typing import Any
 
 import pytest
@@ -13,11 +14,13 @@ from tests.support.mesh import FIRE, HEALTH, PARTNER_MAX_BYTES, SAMU, SDIS, VHOS
 from tests.support.messages import encoded
 from tests.support.needs import RABBITMQ
 from tests.support.party import error_of
+from tests.support.relay import Relay
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.needs(RABBITMQ), pytest.mark.long]
 
 SHOVELS = 6
+MACHINES = ("127.0.54.1", "127.0.54.2", "127.0.54.3")
 
 
 @pytest.fixture(scope="module")
@@ -143,6 +146,34 @@ def test_applying_a_hub_link_is_idempotent_and_removing_it_deletes_all_its_shove
         assert api.get("shovels", VHOST) == [] == api.get("parameters", "shovel", VHOST)
     finally:
         apply_links(mesh.health, *links)
+
+
+@pytest.mark.parametrize("survivor", MACHINES)
+def test_a_link_with_other_hosts_carries_cases_through_whichever_machine_of_the_partner_is_left(
+    mesh: Mesh, survivor: str
+) -> None:
+    """Of the two lost machines, one refuses connections, and the other takes them and is silent."""
+    (own,) = mesh.health.links
+    frozen, _stopped = (each for each in MACHINES if each != survivor)
+    sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
+    with ExitStack() as stack:
+        serving = stack.enter_context(Relay(survivor))
+        silent = stack.enter_context(Relay(frozen, serving.port))
+        serving.target = silent.target = own.port
+        silent.is_silent = True
+        stack.callback(apply_links, mesh.health, own)
+        first, *others = MACHINES
+        spread = replace(
+            own, host=first, other_hosts=tuple(others), port=serving.port, tls_name=own.host
+        )
+        apply_links(mesh.health, spread)
+        assert "nothing to change" in mesh.health.apply()
+        for sender, recipient in ((sdis, samu), (samu, sdis)):
+            recipient.receives(sender.send(sender.message(recipient)))
+        assert serving.is_used
+        # The next change of the shovels would repeat a message that they have not settled yet.
+        for hub in mesh:
+            hub.nothing_waits()
 
 
 def test_blocking_the_partner_on_either_hub_closes_the_link(mesh: Mesh) -> None:

@@ -173,6 +173,33 @@ def test_a_link_uses_the_key_file_and_server_name_that_it_is_given(config: Confi
         assert (options["keyfile"], options["server_name_indication"]) == wanted
 
 
+def test_a_link_without_other_hosts_keeps_the_uri_of_earlier_releases(config: Config) -> None:
+    """Any other text would make `topology apply` restart the shovels of each upgraded site."""
+    assert shovels(config)["hub-link-to-fr.fire.hub-ack"].value["dest-uri"] == (
+        f"amqps://mq.fire.example:5671/{VHOST}?cacertfile=/ca.pem&certfile=/link.pem"
+        "&keyfile=/link.pem&verify=verify_peer&server_name_indication=mq.fire.example"
+        "&auth_mechanism=external&heartbeat=10"
+    )
+
+
+@pytest.mark.parametrize(("tls_name", "checked_name"), (("", LINK.host), ("name", "name")))
+def test_each_shovel_of_a_link_with_other_hosts_gets_one_uri_for_each_host(
+    config: Config, tls_name: str, checked_name: str
+) -> None:
+    other_hosts = ("10.0.0.2", LINK.host, "fd00::3")
+    made = shovels(config, other_hosts=other_hosts, port=5999, tls_name=tls_name)
+    for name, shovel in made.items():
+        far_uris = shovel.value["dest-uri" if "-to-" in name else "src-uri"]
+        assert isinstance(far_uris, list), "as the management API returns it"
+        parts = [urlsplit(uri) for uri in far_uris]
+        addresses = [each.netloc for each in parts]
+        assert addresses == [f"{LINK.host}:5999", "10.0.0.2:5999", "[fd00::3]:5999"]
+        for options in (parse_qs(each.query) for each in parts):
+            assert options["server_name_indication"] == [checked_name]
+            assert options["verify"] == ["verify_peer"]
+            assert options["connection_timeout"] == ["5000"]
+
+
 def test_every_shovel_acknowledges_a_message_only_after_its_confirm(config: Config) -> None:
     for shovel in shovels(config).values():
         assert shovel.value["ack-mode"] == "on-confirm" and "src-predeclared" not in shovel.value
