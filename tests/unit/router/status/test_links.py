@@ -23,6 +23,7 @@ NAMES = [
     for way in ("to", "from")
     for kind in ("message", "ack", "info")
 ]
+SENDING, FETCHING = NAMES[:3], NAMES[3:]
 
 
 class Api(Management):
@@ -40,6 +41,19 @@ class Api(Management):
         if self.error is not None:
             raise self.error
         return [{"name": name, "state": state} for name, state in self.states.items()]
+
+
+class ApiWithNodes(Api):
+    """All shovels run, some on the node "drained". The others' node is as `elsewhere` says."""
+
+    def __init__(self, on_drained: list[str], elsewhere: str | None) -> None:
+        super().__init__(dict.fromkeys(NAMES, "running"))
+        self.nodes = dict.fromkeys(NAMES, elsewhere) | dict.fromkeys(on_drained, "drained")
+
+    def get(self, *path: str, **query: str) -> Any:
+        if path == ("nodes",):
+            return [{"name": name, "being_drained": name == "drained"} for name in ("a", "drained")]
+        return [each | {"node": self.nodes[each["name"]]} for each in super().get(*path)]
 
 
 def links_in(reader: BrokerReader) -> list[Part]:
@@ -69,6 +83,25 @@ def test_a_hub_link_is_healthy_only_when_all_its_shovels_run() -> None:
     assert part.health is Health.DEGRADED and "topology apply" in part.why
     (part,) = link_parts(Api({}, Unreachable("away")))
     assert part.health is Health.DEGRADED and "away" in part.why
+
+
+@pytest.mark.parametrize("name", SENDING)
+def test_a_link_is_broken_while_a_sending_shovel_runs_on_a_node_in_maintenance(name: str) -> None:
+    api = ApiWithNodes([name], elsewhere="a")
+    (part,) = link_parts(api)
+    assert part.health is Health.DEGRADED
+    assert "sends nothing" in part.why and part.why.endswith("stop drained")
+    (state,) = link_states(LAYOUT.links, Monitor(api))
+    assert not state.is_sending
+
+
+@pytest.mark.parametrize("elsewhere", ("a", None), ids=("on another node", "on an unknown node"))
+@pytest.mark.parametrize("on_drained", ([], FETCHING), ids=("none", "the fetching ones"))
+def test_a_node_in_maintenance_breaks_no_link_whose_sending_shovels_are_not_known_to_be_there(
+    on_drained: list[str], elsewhere: str | None
+) -> None:
+    (state,) = link_states(LAYOUT.links, Monitor(ApiWithNodes(on_drained, elsewhere)))
+    assert (state.why, state.is_sending) == ("", True)
 
 
 @pytest.mark.parametrize("way", ("both", "fetch", "send"))
