@@ -1,12 +1,21 @@
 """`hubex pki`: what it prints, and how it ends."""
 
+import codecs
 import json
 import os
+import re
+import subprocess
 from collections.abc import Callable
 from datetime import timedelta
 from pathlib import Path
 
 import pytest
+from cryptography.hazmat.primitives.serialization import (
+    Encoding,
+    NoEncryption,
+    PrivateFormat,
+    load_pem_private_key,
+)
 
 from cli import app as command_line
 from demo.files import furnish
@@ -315,6 +324,81 @@ def test_the_check_detects_a_revoked_certificate_a_wrong_key_and_a_missing_revoc
         file.unlink()
     code, lines, _ = run(*check, str(other))
     assert code == 1 and "unable to get certificate CRL" in lines[-1]
+
+
+@pytest.fixture
+def blocks(run: Run, tmp_path: Path) -> dict[str, bytes]:
+    """The PEM blocks of a client's file and of its authority, and what can stand between them."""
+    run("init")
+    run("issue", A)
+    own = (tmp_path / f"pki/clients/{A}.pem").read_bytes()
+    key_begins = own.index(b"-----BEGIN PRIVATE")
+    key = load_pem_private_key(own, None)
+    return {
+        "certificate": own[:key_begins],
+        "key": own[key_begins:],
+        "EC-key": key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption()),
+        "UTF-16-key": own[key_begins:].decode().encode("utf-16"),
+        "root": (tmp_path / "pki/ca.pem").read_bytes(),
+        "mark": codecs.BOM_UTF8,
+        "comment": b"Bag Attributes\n",
+    }
+
+
+CHECK_OWN = ("check", "--ca", "pki/ca.pem", "own.pem")
+
+
+def write_joined(blocks: dict[str, bytes], own: str, trusted: str) -> None:
+    """Write the two files of `CHECK_OWN`, each from the blocks that its words name."""
+    for file, names in ((Path("own.pem"), own), (Path("pki/ca.pem"), trusted)):
+        file.write_bytes(b"".join(blocks[name] for name in names.split()))
+        file.chmod(0o600)
+
+
+@pytest.mark.parametrize(
+    ("own", "trusted", "named"),
+    [
+        ("mark certificate key", "root", "own.pem"),
+        ("certificate mark key", "root", "own.pem"),
+        ("certificate key mark root", "root", "own.pem"),
+        ("mark certificate", "root", "own.pem"),
+        ("certificate key", "mark root", "pki/ca.pem"),
+        ("certificate", "root mark root", "pki/ca.pem"),
+    ],
+)
+def test_the_check_refuses_a_byte_order_mark_before_a_block_and_its_advice_mends_the_file(
+    run: Run, blocks: dict[str, bytes], own: str, trusted: str, named: str
+) -> None:
+    write_joined(blocks, own, trusted)
+    code, lines, _ = run(*CHECK_OWN)
+    (said,) = (line for line in lines if "byte-order mark" in line)
+    assert code == 1 and said.startswith(f"{named}: ")
+    (command,) = re.findall("`(.*)`", said)
+    subprocess.run(["sh", "-c", command.replace("FILE", named)], check=True)
+    assert run(*CHECK_OWN)[0] == 0
+
+
+@pytest.mark.parametrize(
+    ("own", "advice"),
+    [
+        ("key certificate key", "holds 2 private keys, so a broker node takes none: keep"),
+        ("certificate key EC-key", "holds 2 private keys, so a broker node takes none: keep"),
+        ("certificate UTF-16-key", "save the block as ASCII"),
+    ],
+)
+def test_the_check_refuses_a_file_from_which_a_node_takes_no_key(
+    run: Run, blocks: dict[str, bytes], own: str, advice: str
+) -> None:
+    write_joined(blocks, own, "root")
+    code, lines, _ = run(*CHECK_OWN)
+    assert code == 1 and advice in lines[-1]
+
+
+def test_the_check_passes_a_byte_order_mark_that_hides_only_a_comment(
+    run: Run, blocks: dict[str, bytes]
+) -> None:
+    write_joined(blocks, "mark comment certificate key", "mark comment root")
+    assert run(*CHECK_OWN)[0] == 0
 
 
 @pytest.mark.parametrize(
