@@ -35,7 +35,7 @@ spec:
                 - &scratch {name: scratch, mountPath: /tmp}
           containers:
             - name: hubex
-              image: hubex:4.4.2
+              image: hubex:4.5.0
               command:
                 - sh
                 - -euc
