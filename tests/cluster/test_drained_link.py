@@ -37,7 +37,8 @@ def hub(three: LocalCluster, make_hub: Callable[..., Hub]) -> Iterator[Hub]:
     assert three.certificates is not None
     link = {
         "client": FIRE.id,
-        "host": "localhost",
+        "host": three.address,
+        "tls_name": "localhost",
         "port": three.amqp_port,
         "vhost": VHOST,
         "ca_file": three.certificates.authority.bundle,
@@ -92,5 +93,5 @@ def test_a_link_is_called_broken_while_its_node_is_drained_and_sends_once_that_n
     node.stop()
     with at_the_partner(three) as far:
         arrived = wait_until("the case has crossed", lambda: far.get(FAR_QUEUE))
-    assert json.loads(arrived.payload)["distributionID"] == case["distributionID"]
+    assert json.loads(arrived.body)["distributionID"] == case["distributionID"]
     wait_until("the link runs again", lambda: link_health(hub)[0] == "UP")
