@@ -21,7 +21,7 @@ def mark_faults(content: bytes) -> Iterator[str]:
         yield f"{_SKIPPED}: save the block as ASCII, and not as UTF-16"
 
 
-def key_faults(content: bytes) -> Iterator[str]:
+def several_keys_faults(content: bytes) -> Iterator[str]:
     """Yield a problem, and how to mend it, if the file has more than one private key."""
     count = len(_PRIVATE_KEY.findall(content))
     if count > 1:

@@ -41,6 +41,7 @@ def signed(
     key: Key | None = None,
     address: str = "",
     extensions: Iterable[x509.ExtensionType] = (),
+    names_issuers_serial: bool = False,
 ) -> Signer:
     """Make a certificate that names these distribution points, and ends in so many hours. `by`
     None: a root. A server's certificate needs its IP `address`."""
@@ -64,9 +65,13 @@ def signed(
         decipher_only=False,
     )
     builder = builder.add_extension(usage, critical=True)
-    builder = builder.add_extension(
-        x509.AuthorityKeyIdentifier.from_issuer_public_key(issuers_key.public_key()), False
-    )
+    issuer_id = x509.AuthorityKeyIdentifier.from_issuer_public_key(issuers_key.public_key())
+    if by and names_issuers_serial:
+        above = [x509.DirectoryName(by.certificate.issuer)]
+        issuer_id = x509.AuthorityKeyIdentifier(
+            issuer_id.key_identifier, above, by.certificate.serial_number
+        )
+    builder = builder.add_extension(issuer_id, critical=False)
     builder = builder.add_extension(
         x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False
     )

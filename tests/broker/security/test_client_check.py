@@ -23,6 +23,14 @@ UNDETERMINED = "SSLV3_ALERT_BAD_CERTIFICATE"
 VERIFY = "{hubex_tls, verify, 3}"
 """The listener's handshakes call this function, and the judge's trials do not."""
 DECODE = "{public_key, der_decode, 2}"
+CLIENT = "CN=client"
+POLICY = x509.CertificatePolicies([x509.PolicyInformation(x509.ObjectIdentifier("1.2.3"), None)])
+CONSTRAINTS = {
+    "policies": x509.PolicyConstraints(require_explicit_policy=0, inhibit_policy_mapping=None),
+    "names": x509.NameConstraints(
+        [x509.DirectoryName(x509.Name.from_rfc4514_string(CLIENT))], None
+    ),
+}
 
 
 class Count:
@@ -60,7 +68,7 @@ class Clients(NamedTuple):
 
 
 def clients_of(authority: Signer, *urls: str) -> Clients:
-    return Clients(*(signed(authority, "CN=client", *urls) for _ in range(2)))
+    return Clients(*(signed(authority, CLIENT, *urls) for _ in range(2)))
 
 
 def as_fetched(der: bytes, url: str) -> bytes:
@@ -85,10 +93,39 @@ def test_the_revoked_clients_of_both_keys_of_one_authority_stay_out(
     site.wait_health("DEGRADED", BY_ANOTHER_KEY)
 
 
+@pytest.mark.parametrize("constraint", CONSTRAINTS)
+def test_the_revoked_clients_of_both_keys_stay_out_if_their_authority_is_constrained(
+    site: Site, constraint: str
+) -> None:
+    """The look-alike of a trial meets no constraint, and the lists must still count as tried."""
+    root = signed(None, f"CN=root with {constraint}")
+    limits = [POLICY, CONSTRAINTS[constraint]]
+    keys = [signed(root, f"CN={constraint}", is_authority=True, extensions=limits) for _ in "ab"]
+    site.trust(root, *keys)
+    good, stolen = ([signed(key, CLIENT, extensions=[POLICY]) for key in keys] for _ in range(2))
+    for at, key in enumerate(keys):
+        site.put(key, at, made_list(key, -1, 99, revoked=[stolen[at]]))
+    site.wait_in(good[0], keys[0])
+    assert list(map(site.verdict, good, keys)) == ["in", "in"]
+    assert list(map(site.verdict, stolen, keys)) == ["revoked", "revoked"]
+
+
+def test_the_list_of_another_key_does_not_answer_for_a_client_that_names_its_issuers_serial(
+    site: Site,
+) -> None:
+    site.trust(*(keys := [signed(None, "CN=named by serial") for _ in range(2)]))
+    with_list, without_list = (signed(key, CLIENT, names_issuers_serial=True) for key in keys)
+    site.put(keys[0], 0, made_list(keys[0], -1, 99))
+    site.wait_in(with_list)
+    with traced(site) as count:
+        assert [site.verdict(each) for each in (with_list, without_list)] == ["in", UNDETERMINED]
+    assert (count.handshakes, count.decoded_lists) == (4, 0)
+
+
 def test_a_client_is_revoked_by_the_list_of_any_of_its_points(site: Site) -> None:
     site.trust(authority := signed(None, "CN=two points"))
     urls = [f"{site.url}/{at}" for at in range(2)]
-    good, *stolen = (signed(authority, "CN=client", *urls) for _ in range(3))
+    good, *stolen = (signed(authority, CLIENT, *urls) for _ in range(3))
     for at, url in enumerate(urls):
         site.put(authority, at, made_list(authority, -1, 99, scope(url), revoked=[stolen[at]]))
     site.wait_in(good)
@@ -141,8 +178,8 @@ def test_a_signer_that_only_a_source_has_answers_only_for_the_clients_of_its_own
     listed, unlisted = (signed(root, "CN=one list", is_authority=True) for _ in range(2))
     site.put_source(listed, unlisted)
     site.put(listed, 0, made_list(listed, -1, 99))
-    site.wait_in(signed(listed, "CN=client"), listed)
-    assert site.verdict(signed(unlisted, "CN=client"), unlisted) == UNDETERMINED
+    site.wait_in(signed(listed, CLIENT), listed)
+    assert site.verdict(signed(unlisted, CLIENT), unlisted) == UNDETERMINED
 
 
 @pytest.mark.parametrize("has_points", (False, True), ids=("no points", "points"))
@@ -166,7 +203,7 @@ def test_a_handshake_decodes_neither_its_issuers_long_list_nor_that_of_the_root(
     with traced(site) as count:
         assert site.verdict(good, authority) == "in"
         assert site.verdict(stolen, authority) == "revoked"
-        assert site.verdict(signed(former, "CN=client"), former) == "revoked"
+        assert site.verdict(signed(former, CLIENT), former) == "revoked"
     assert (count.handshakes, count.decoded_lists) == (6, 0)
 
 
@@ -191,7 +228,7 @@ def test_a_certificate_outside_its_lists_scope_is_refused_without_decoding_and_h
     site.trust(authority := signed(None, "CN=only users"))
     url = f"{site.url}/users"
     site.put(authority, 0, made_list(authority, -1, 99, scope(url, users=True)))
-    site.wait_in(signed(authority, "CN=client", url))
+    site.wait_in(signed(authority, CLIENT, url))
     with traced(site) as count:
         assert site.verdict(signed(authority, "CN=below", url, is_authority=True)) == UNDETERMINED
     assert (count.handshakes, count.decoded_lists) == (2, 0)

@@ -384,6 +384,7 @@ def test_the_check_refuses_a_byte_order_mark_before_a_block_and_its_advice_mends
         ("key certificate key", "holds 2 private keys, so a broker node takes none: keep"),
         ("certificate key EC-key", "holds 2 private keys, so a broker node takes none: keep"),
         ("certificate UTF-16-key", "save the block as ASCII"),
+        ("UTF-16-key", "save the block as ASCII"),
     ],
 )
 def test_the_check_refuses_a_file_from_which_a_node_takes_no_key(

@@ -133,6 +133,13 @@ def test_the_remote_queues_and_routing_key_of_a_hub_link_must_match_its_directio
     assert [fault in each for each in found] == [True] * bool(fault)
 
 
+def test_a_host_with_a_port_is_refused_among_the_other_hosts_of_a_link() -> None:
+    link = replace(LINK, other_hosts=("mq2.example", "192.0.2.11:5671", "192.0.2.12", "fd00::3"))
+    assert faults(replace(FIRE, vhosts=("v",)), links=(link,)) == [
+        "link fr.fire.hub (v): has 192.0.2.11:5671 in other_hosts"
+    ]
+
+
 def test_inbox_names_of_a_removed_partner_hub_stay_reserved_but_its_id_prefixes_can_be_reused() -> (
     None
 ):
