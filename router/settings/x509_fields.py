@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 Signed = x509.Certificate | x509.CertificateRevocationList
 
 _DEPTH_MAX: Final = 16
-"""Names lie less deep than this. A download may be nested without end."""
+"""How deep to look for names. The limit keeps a crafted download from exhausting the stack."""
 _OCTET_STRING: Final = 0x04
 _TELETEX_STRING: Final = 0x14
 _CONSTRUCTED: Final = 0x20

@@ -15,7 +15,6 @@ from deploy.pki.list_stores import update_folder
 from deploy.pki.making import Signer, issuer_hash, key_pem, pem
 from router.broker.monitor import ListedNode
 from router.settings.files import write_atomically
-from router.settings.x509_fields import subject_of
 from router.status.dependencies import METHOD_FRAME, PROTOCOL_HEADER
 from router.status.revocation import revocation_parts, revocations_of
 from tests.support.revocation import Answer, signed
@@ -47,7 +46,7 @@ class Site:
         assert not update_folder(self.authority.crl_folder, update).get(FAILED)
 
     def put(self, of: Signer, number: int, content: bytes) -> None:
-        name = f"{issuer_hash(subject_of(of.certificate))}.r{number}"
+        name = f"{issuer_hash(of.certificate.subject)}.r{number}"
         write_atomically(self.authority.crl_folder / name, content)
 
     def put_source(self, *certificates: Signer) -> None:

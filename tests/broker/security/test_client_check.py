@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 import pytest
 from cryptography import x509
-from cryptography.hazmat.primitives.serialization import Encoding
 
 from deploy.local.node import BOOT_SECONDS
 from deploy.pki.making import Signer
+from deploy.pki.revocation import Listed
 from router.status.revocation import BY_ANOTHER_KEY, NOT_TRIED, TURNED_AWAY
 from tests.support.modules import evaluate, restart_with_edited_module, running
 from tests.support.revocation import made_list, scope, signed
@@ -73,7 +73,7 @@ def clients_of(authority: Signer, *urls: str) -> Clients:
 
 def as_fetched(der: bytes, url: str) -> bytes:
     """Return the file of a list that was fetched from this URL."""
-    return x509.load_der_x509_crl(der).public_bytes(Encoding.PEM) + f"Source: {url}\n".encode()
+    return Listed(x509.load_der_x509_crl(der), signer=None, urls=(url,)).content()
 
 
 @pytest.mark.parametrize("has_points", (False, True), ids=("no points", "points"))
