@@ -13,6 +13,7 @@ from typing import Final
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import ExtensionOID
 from msgspec import Struct
 
@@ -25,6 +26,12 @@ from router.settings.x509_fields import extensions_of, issuer_of, subject_of
 
 AUTHORITIES_MAX: Final = 10
 """The most authorities that the broker accepts between a certificate and its root."""
+
+CLIENT_CHAIN_MAX_BYTES: Final = 30 * 1024
+"""The most that a client's certificates may have together, in DER (docs/protocol.md#connecting).
+
+That leaves room for TLS's own fields within `max_handshake_size` (deploy/rabbitmq/advanced.config).
+"""
 
 TLS_CURVES: Final = ("secp256r1", "secp384r1", "secp521r1")
 
@@ -70,6 +77,8 @@ def check(
             faults.append(
                 "a server's certificate names its hosts as subject alternative names; it has none"
             )
+        if use is CertificateUse.CLIENT:
+            faults += _size(certificates)
         if crl_folder is not None:
             faults += _revocations(path, crl_folder)
         if not faults:
@@ -92,6 +101,16 @@ def _validity(certificate: x509.Certificate, now: datetime) -> Iterable[str]:
         yield f"expired on {certificate.not_valid_after_utc:%Y-%m-%d}"
     if now < certificate.not_valid_before_utc:
         yield f"not valid before {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} UTC"
+
+
+def _size(certificates: Sequence[x509.Certificate]) -> Iterable[str]:
+    """Yield a fault if a client's file is too large. A client sends all of it, needed or not."""
+    size_bytes = sum(len(each.public_bytes(Encoding.DER)) for each in certificates)
+    if size_bytes > CLIENT_CHAIN_MAX_BYTES:
+        yield (
+            f"its certificates have {size_bytes} bytes in DER, and a client may send "
+            f"{CLIENT_CHAIN_MAX_BYTES}: keep only its own and its intermediate authorities"
+        )
 
 
 def _path(

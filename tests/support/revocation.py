@@ -1,7 +1,7 @@
 """Certificates and revocation lists with any dates, and a distribution point on loopback."""
 
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -19,6 +19,8 @@ from router.settings.x509_fields import der_element
 
 Answer = bytes | Callable[[BaseHTTPRequestHandler], None]
 
+SEQUENCE, BIT_STRING = 0x30, 0x03
+"""Tags of DER."""
 IN_TELETEX = x509.Name(
     [x509.NameAttribute(x509.NameOID.COMMON_NAME, "Autorit? ancienne", _ASN1Type.T61String)]
 )
@@ -149,11 +151,53 @@ def list_in_latin1(der: bytes, by: Signer) -> bytes:
 
 
 def _signed_in_latin1(to_be_signed: bytes, by: Signer) -> bytes:
-    sequence, bit_string = 0x30, 0x03
+    return _signed_der(to_be_signed.replace(b"Autorit?", "Autorité".encode("latin-1")), by)
+
+
+def _signed_der(to_be_signed: bytes, by: Signer) -> bytes:
     ecdsa_with_sha256 = bytes.fromhex("300a06082a8648ce3d040302")
-    changed = to_be_signed.replace(b"Autorit?", "Autorité".encode("latin-1"))
-    signature = der_element(bit_string, b"\0" + by.key.sign(changed, ec.ECDSA(hashes.SHA256())))
-    return der_element(sequence, changed + ecdsa_with_sha256 + signature)
+    signature = by.key.sign(to_be_signed, ec.ECDSA(hashes.SHA256()))
+    bits = der_element(BIT_STRING, b"\0" + signature)
+    return der_element(SEQUENCE, to_be_signed + ecdsa_with_sha256 + bits)
+
+
+def with_only(made: Signer, by: Signer, *kept: type[x509.ExtensionType]) -> Signer:
+    """Sign a certificate again, with only these of its extensions."""
+    old = made.certificate
+    builder = x509.CertificateBuilder(
+        old.issuer,
+        old.subject,
+        made.key.public_key(),
+        old.serial_number,
+        old.not_valid_before_utc,
+        old.not_valid_after_utc,
+        [each for each in old.extensions if isinstance(each.value, kept)],
+    )
+    return Signer(builder.sign(by.key, hashes.SHA256()), made.key)
+
+
+def in_version_1(made: Signer, by: Signer) -> Signer:
+    """Sign a certificate again in X.509 version 1, which `cryptography` cannot write."""
+    version_3 = bytes.fromhex("a003020102")
+    without_extensions = with_only(made, by).certificate.tbs_certificate_bytes
+    _, _, later_fields = without_extensions.partition(version_3)
+    der = _signed_der(der_element(SEQUENCE, later_fields), by)
+    return Signer(x509.load_der_x509_certificate(der), made.key)
+
+
+def chain_of_size(
+    issuer: Signer, subject: str, size_bytes: int, authorities: Sequence[Signer] = ()
+) -> list[Signer]:
+    """Make a client's certificate. Return it and the `authorities`, with so many bytes in DER."""
+    padding_bytes = 0
+    # The sizes of a signature and of a serial number vary, so this takes a few tries.
+    while True:
+        padding = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.2.3"), bytes(padding_bytes))
+        chain = [signed(issuer, subject, extensions=[padding]), *authorities]
+        made_bytes = sum(len(each.certificate.public_bytes(Encoding.DER)) for each in chain)
+        if made_bytes == size_bytes:
+            return chain
+        padding_bytes += size_bytes - made_bytes
 
 
 @contextmanager

@@ -86,14 +86,18 @@ class Site:
     def gets_in(self, client: Signer, *chain: Signer) -> bool:
         return not self.refusal(self.context(client, *chain))
 
-    def verdict(self, client: Signer, *chain: Signer) -> str:
-        """Return "in", "revoked" or the refusal, which must be the same with TLS 1.2 and 1.3."""
+    def refusals(self, client: Signer, *chain: Signer) -> set[str]:
+        """Return what `refusal` says with TLS 1.2 and with TLS 1.3."""
         context = self.context(client, *chain)
         refusals = set()
         for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
             context.maximum_version = version
             refusals.add(self.refusal(context))
-        (refusal,) = refusals
+        return refusals
+
+    def verdict(self, client: Signer, *chain: Signer) -> str:
+        """Return "in", "revoked" or the refusal, which must be the same with TLS 1.2 and 1.3."""
+        (refusal,) = self.refusals(client, *chain)
         return {"": "in", "SSLV3_ALERT_CERTIFICATE_REVOKED": "revoked"}.get(refusal, refusal)
 
     def wait_in(self, client: Signer, *chain: Signer) -> None:

@@ -122,6 +122,67 @@ def test_the_list_of_another_key_does_not_answer_for_a_client_that_names_its_iss
     assert (count.handshakes, count.decoded_lists) == (4, 0)
 
 
+@pytest.mark.parametrize("has_points", (False, True), ids=("no points", "points"))
+@pytest.mark.parametrize("fault", ("has ended", "fails its trial"))
+def test_a_key_without_a_list_in_force_revokes_by_the_list_that_it_has_signed(
+    site: Site, fault: str, has_points: bool
+) -> None:
+    name = f"CN=a list that {fault} {has_points}"
+    root = signed(None, f"CN=root of one that {fault} {has_points}")
+    old, new = (signed(root, name, is_authority=True) for _ in range(2))
+    site.trust(root, old, new)
+    url = f"{site.url}/new"
+    good, stolen = clients_of(new, *[url] * has_points)
+    if fault == "has ended":
+        unfit = made_list(new, -9, -1, revoked=[stolen])
+    else:
+        # A trial's certificate is a client's, and so it is outside this scope.
+        unfit = made_list(new, -1, 99, scope(url, authorities=True), revoked=[stolen])
+    site.put(old, 0, made_list(old, -1, 99))
+    site.put(new, 1, as_fetched(unfit, url) if has_points else unfit)
+    site.wait_in(signed(old, CLIENT), old)
+    assert [site.verdict(each, new) for each in (good, stolen)] == ["in", "revoked"]
+
+
+def test_an_ended_list_lets_nobody_in_and_holds_nobody_once_its_key_has_a_list_in_force(
+    site: Site,
+) -> None:
+    authority, bystander = signed(None, "CN=released"), signed(None, "CN=bystander")
+    site.trust(authority, bystander)
+    good, on_hold = clients_of(authority)
+    site.put(authority, 0, made_list(authority, -9, -1, revoked=[on_hold]))
+    site.put(bystander, 0, made_list(bystander, -1, 99))
+    site.wait_in(signed(bystander, CLIENT))
+    assert all(site.refusals(good)) and all(site.refusals(on_hold))
+    site.put(authority, 1, made_list(authority, -1, 99))
+    site.wait_in(good)
+    assert site.verdict(on_hold) == "in"
+
+
+def test_a_keys_list_in_force_under_another_name_does_not_silence_its_ended_list(
+    site: Site,
+) -> None:
+    old, new = (signed(None, "CN=former name") for _ in range(2))
+    renamed = signed(None, "CN=later name", key=new.key)
+    site.trust(old, new, renamed)
+    good, stolen = clients_of(new)
+    site.put(old, 0, made_list(old, -1, 99))
+    site.put(new, 1, made_list(new, -9, -1, revoked=[stolen]))
+    site.put(renamed, 0, made_list(renamed, -1, 99))
+    site.wait_in(good)
+    assert site.verdict(stolen) == "revoked"
+
+
+def test_an_ended_list_that_was_not_tried_revokes_nobody(site: Site) -> None:
+    site.trust(authority := signed(None, "CN=with an impostor"))
+    impostor = signed(None, authority.certificate.subject)
+    good = signed(authority, CLIENT)
+    site.put_source(impostor)
+    site.put(impostor, 0, made_list(impostor, -9, -1, revoked=[good]))
+    site.put(authority, 1, made_list(authority, -1, 99))
+    site.wait_in(good)
+
+
 def test_a_client_is_revoked_by_the_list_of_any_of_its_points(site: Site) -> None:
     site.trust(authority := signed(None, "CN=two points"))
     urls = [f"{site.url}/{at}" for at in range(2)]

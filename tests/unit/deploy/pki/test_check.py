@@ -18,7 +18,7 @@ from deploy.pki.making import (
     new_signer,
 )
 from deploy.pki.revocation import parse_list
-from tests.support.revocation import made_list, signed
+from tests.support.revocation import chain_of_size, made_list, signed
 
 NOW = datetime.now(UTC).replace(microsecond=0)
 DAY = timedelta(days=1)
@@ -91,6 +91,24 @@ def test_the_certificate_check_rejects_a_certificate_signed_by_a_client() -> Non
     middle = new_certificate(ROOT, key, CertificateUse.CLIENT, A, (), NOW, 30 * DAY)
     leaf = new_certificate(Signer(middle, key), new_key(), CertificateUse.CLIENT, A, (), NOW, DAY)
     assert f"CN={A} is not allowed to sign certificates" in found(leaf, middle).faults
+
+
+def test_the_certificate_check_rejects_a_clients_file_with_over_30_kib_of_certificates() -> None:
+    at_limit, beyond = (
+        [each.certificate for each in chain_of_size(ROOT, f"CN={A}", size_bytes)]
+        for size_bytes in (30_720, 30_721)
+    )
+    assert found(*at_limit).faults == ()
+    (fault,) = found(*beyond).faults
+    assert fault.startswith("its certificates have 30721 bytes in DER, and a client may send 30720")
+
+
+def test_the_certificate_check_counts_needless_certificates_but_only_in_a_clients_file() -> None:
+    needless = [each.certificate for each in chain_of_size(OTHER, "CN=other", 30_720)]
+    (fault,) = found(certificate(), *needless).faults
+    assert "bytes in DER" in fault
+    server = certificate(ROOT, CertificateUse.SERVER, "broker", 7 * DAY, "localhost")
+    assert found(server, *needless).faults == ()
 
 
 def test_the_certificate_check_requires_one_common_name_that_is_a_known_login() -> None:
