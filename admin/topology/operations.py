@@ -266,7 +266,7 @@ class SetRights(Operation, frozen=True):
 
 
 class PutShovel(Operation, frozen=True):
-    """Creates or updates a shovel.
+    """Creates or updates a shovel. It may have to wait, and so has no `perform`: see `put_shovel`.
 
     The certificate files and the remote permissions are checked only when the shovel connects.
     """
@@ -278,11 +278,6 @@ class PutShovel(Operation, frozen=True):
 
     def __str__(self) -> str:
         return f"{'+' if self.is_new else '~'} [{self.vhost}] shovel {self.shovel.name}"
-
-    def perform(self, api: Management, config: Config) -> None:
-        api.put(
-            "parameters", "shovel", self.vhost, self.shovel.name, body={"value": self.shovel.value}
-        )
 
 
 class DeleteShovel(Operation, frozen=True):

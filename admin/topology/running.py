@@ -8,7 +8,8 @@ from admin.directory.writer import DirectoryWriter
 from admin.topology.broker_state import read_actual
 from admin.topology.command import Say
 from admin.topology.diff import plan
-from admin.topology.operations import CreateQueue, DeleteQueue, Operation
+from admin.topology.operations import CreateQueue, DeleteQueue, Operation, PutShovel
+from admin.topology.shovels import put_shovel
 from admin.topology.summary import SCREEN_LINES, format_operations
 from router.broker.management import Management, ManagementError
 from router.broker.queues import NACK_DELAY_MS
@@ -61,6 +62,8 @@ def perform(
             say(str(operation))
         if isinstance(operation, CreateQueue):
             writer.declare(operation.vhost, operation.queue)
+        elif isinstance(operation, PutShovel):
+            put_shovel(api, operation, say, writer.check)
         else:
             operation.perform(api, config)
         if show is not None:

@@ -18,6 +18,7 @@ from admin.topology.departures import (
     count_messages,
 )
 from admin.topology.diff import plan
+from admin.topology.operations import PutShovel
 from admin.topology.reading import read_broker
 from admin.topology.running import SETTLE_SECONDS, perform, wait_for_delayed_messages
 from router.broker.management import Management
@@ -95,4 +96,6 @@ def open_inboxes(
         version,
         read_broker(config, api, (vhost.name for vhost in version.content.vhosts)),
     )
-    perform(config, api, writer, (*todo.make, *todo.let_in), lambda _: None)
+    # A shovel may have to wait, which the operator must be told. The command's own plan has it.
+    steps = [step for step in (*todo.make, *todo.let_in) if not isinstance(step, PutShovel)]
+    perform(config, api, writer, steps, lambda _: None)

@@ -37,6 +37,12 @@ def shovels_of(links: Iterable[PartnerLink], clients: Iterable[Client]) -> tuple
     return tuple(_shovels(link, by_id.get(link.client) or Client(link.client)) for link in links)
 
 
+def partner_of(shovel_name: str) -> str:
+    """Return the client id of the partner hub whose link has the shovel of this name."""
+    prefix = _TO if shovel_name.startswith(_TO) else _FROM
+    return shovel_name.removeprefix(prefix).rpartition("-")[0]
+
+
 def _shovels(link: PartnerLink, client: Client) -> LinkShovels:
     kinds = (kind for kind in names.KINDS if link.sends and (client.reports or kind != names.INFO))
     sources = range(1, len(link.far_queues) + 1) or names.KINDS

@@ -16,6 +16,7 @@ from deploy.pki.authority import Authority
 from router.broker.management import (
     Management,
     ManagementError,
+    NoAnswer,
     NotFound,
     Refused,
     Unauthorized,
@@ -184,8 +185,9 @@ def test_a_closed_management_port_raises_unreachable() -> None:
         port = unused.getsockname()[1]
     with pytest.raises(
         Unreachable, match=f"127.0.0.1:{port} cannot be reached: Connection refused"
-    ):
+    ) as caught:
         Management(f"http://127.0.0.1:{port}", "u", SECRET).get("overview")
+    assert not isinstance(caught.value, NoAnswer)
 
 
 def test_a_management_request_to_a_silent_server_times_out() -> None:
@@ -193,7 +195,7 @@ def test_a_management_request_to_a_silent_server_times_out() -> None:
         api = Management(
             f"http://127.0.0.1:{silent.getsockname()[1]}", "u", SECRET, timeout_seconds=0.1
         )
-        with pytest.raises(Unreachable, match="no answer in time"):
+        with pytest.raises(NoAnswer, match="no answer in time"):
             api.get("overview")
 
 
