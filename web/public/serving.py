@@ -26,7 +26,6 @@ from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth, monitor_of
 from router.core.directory.version import Content
 from router.settings.http_client import reused_connections
-from router.status.links import MOVING
 from router.tasks import TaskScope
 from web.public.annuaire import (
     CLIENTS_PATH,
@@ -194,9 +193,7 @@ def ask_broker(
         linked = {link.vhost for link in links}
         moving: set[tuple[str, str]] = set()
         for vhost in linked:
-            moving.update(
-                (vhost, each.name) for each in monitor.shovels(vhost) if each.state in MOVING
-            )
+            moving.update((vhost, each.name) for each in monitor.shovels(vhost) if each.is_moving)
     except ManagementError as error:
         return BrokerView(
             error=str(error), is_unreachable=isinstance(error, Unreachable)

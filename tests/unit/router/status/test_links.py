@@ -1,5 +1,6 @@
 """The health of the links to partner hubs follows the states of their shovels."""
 
+from collections.abc import Sequence
 from typing import Any
 
 import pytest
@@ -14,6 +15,7 @@ from router.status.health import DirectorySummary, Health, Part, PartKind
 from router.status.links import link_states
 from tests.support.connections import NOW, OVER_TLS
 from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, config_in, version
+from web.public.serving import ask_broker
 
 CONFIG = config_in()
 LINKED = version(A, FIRE, links=(LINK,))
@@ -56,6 +58,23 @@ class ApiWithNodes(Api):
         return [each | {"node": self.nodes[each["name"]]} for each in super().get(*path)]
 
 
+class ApiWithRows(Api):
+    """Lists each shovel of the link once for each of these states, with its timestamp."""
+
+    def __init__(self, rows: Sequence[tuple[str, object]]) -> None:
+        self.rows = rows
+
+    def get(self, *path: str, **query: str) -> Any:
+        if path != ("shovels", VHOST):
+            return []
+        assert "timestamp" in query["columns"].split(",")
+        return [
+            {"name": name, "state": state, "timestamp": timestamp}
+            for state, timestamp in self.rows
+            for name in NAMES
+        ]
+
+
 def links_in(reader: BrokerReader) -> list[Part]:
     return [part for part in reader.parts() if part.kind is PartKind.LINK]
 
@@ -83,6 +102,35 @@ def test_a_hub_link_is_healthy_only_when_all_its_shovels_run() -> None:
     assert part.health is Health.DEGRADED and "topology apply" in part.why
     (part,) = link_parts(Api({}, Unreachable("away")))
     assert part.health is Health.DEGRADED and "away" in part.why
+
+
+@pytest.mark.parametrize(
+    ("stale", "present", "is_up"),
+    [
+        (("terminated", "2027-01-04 10:00:00"), ("running", "2027-01-04 10:00:01"), True),
+        (("running", "2027-01-04 10:00:00"), ("terminated", "2027-01-04 10:00:01"), False),
+        (("running", "2027-01-04 10:00:00"), ("blocked", "2027-01-04 10:00:01"), False),
+        (("starting", "2027-01-04 9:59:59"), ("running", "2027-01-04 10:00:00"), True),
+        (("running", "2026-12-31 23:59:59"), ("starting", "2027-01-01 0:00:00"), False),
+        (("terminated", "2027-01-04 10:00:00"), ("running", "2027-01-04 10:00:00"), True),
+        (("starting", "2027-01-04 10:00:00"), ("flow", "2027-01-04 10:00:00"), True),
+        (("running", None), ("starting", "2027-01-04 10:00:00"), False),
+        (("running", "9999"), ("starting", "2027-01-04 10:00:00"), False),
+        (("running", "2027-13-04 10:00:00"), ("starting", "2027-01-04 10:00:00"), False),
+        (("starting", 1_900_000_000), ("running", "2027-01-04 10:00:00"), True),
+        (("starting", "soon"), ("running", None), True),
+    ],
+    ids=str,
+)
+def test_of_a_shovels_rows_the_newest_counts_and_in_a_tie_one_that_moves_messages(
+    stale: tuple[str, object], present: tuple[str, object], is_up: bool
+) -> None:
+    for rows in ((stale, present), (present, stale)):
+        monitor = Monitor(ApiWithRows(rows))
+        (state,) = link_states(LAYOUT.links, monitor)
+        assert (not state.why, state.is_sending) == (is_up, is_up)
+        _, moving_for_public_health = ask_broker(monitor, LINKED.content)
+        assert len(moving_for_public_health) == (len(NAMES) if is_up else 0)
 
 
 @pytest.mark.parametrize("name", SENDING)
