@@ -1,5 +1,9 @@
 # Checked against its schema. It has not run on a forge yet.
 version: 2
+multi-ecosystem-groups:
+  # One pull request changes Compose and Kubernetes, because a test wants the same versions in both.
+  images:
+    schedule: {interval: monthly}
 updates:
   - package-ecosystem: github-actions
     directories: [/, /.github/actions/tools]
@@ -41,3 +45,23 @@ updates:
     directory: /
     schedule: {interval: monthly}
     cooldown: {default-days: 7}
+
+  # The makers' images. Each site builds the image `hubex` itself. A later series of RabbitMQ must pass
+  # its tests first (docs/concepts/broker.md#versions).
+  - package-ecosystem: docker-compose
+    directory: /deploy
+    multi-ecosystem-group: images
+    patterns: ["*"]
+    cooldown: {default-days: 7}
+    ignore:
+      - dependency-name: hubex
+      - {dependency-name: rabbitmq, versions: [">= 4.4"]}
+
+  - package-ecosystem: docker
+    directories: [/deploy/kubernetes/base, /deploy/kubernetes/components/*]
+    multi-ecosystem-group: images
+    patterns: ["*"]
+    cooldown: {default-days: 7}
+    ignore:
+      - dependency-name: hubex
+      - {dependency-name: rabbitmq, versions: [">= 4.4"]}

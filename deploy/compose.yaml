@@ -67,7 +67,7 @@ services:
         chmod -R g+rX /srv/broker
 
   broker:
-    image: rabbitmq:4.3.6-management
+    image: rabbitmq:4.3.8-management
     user: "999:999" # the image's user rabbitmq
     group_add: ["10001"] # may read what `certificates` gave it
     cap_drop: [ALL]
@@ -156,14 +156,14 @@ services:
     restart: unless-stopped
 
   prometheus:
-    image: prom/prometheus:v3.5.0
+    image: prom/prometheus:v3.13.5
     profiles: [monitoring]
     volumes: ["./prometheus:/etc/prometheus:ro", "prometheus:/prometheus"]
     ports: ["127.0.0.1:9090:9090", "127.0.0.1:9093:9093"]
     restart: unless-stopped
 
   alertmanager:
-    image: prom/alertmanager:v0.28.1
+    image: prom/alertmanager:v0.34.2
     profiles: [monitoring]
     # Prometheus finds it at 127.0.0.1, as on a plain machine.
     network_mode: service:prometheus

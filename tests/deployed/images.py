@@ -82,7 +82,7 @@ def stand_ins() -> Path:
     """Return an archive with an image for each of STAND_INS, under the names that deploy/ gives
     them."""
     texts = "".join(file.read_text() for file in sorted((ROOT / "deploy").rglob("*.yaml")))
-    named = {"pause:1", *re.findall(r"image: (?:&\w+ )?(\S+:\S+)", texts)}
+    named = {"pause:1", *re.findall(r"image: (\S+:\S+)", texts)}
     wanted = {
         tag: STAND_INS[name]
         for tag in sorted(named)

@@ -34,7 +34,7 @@ spec:
           labelSelector: *balancer
       containers:
         - name: haproxy
-          image: haproxy:3.2.4
+          image: haproxy:3.2.26
           env:
             # HAProxy asks for whole names: it uses no search list.
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}

@@ -40,7 +40,8 @@ spec:
         # Erlang wants its cookie for its owner alone, which a Secret's volume cannot give. The links lead to Secrets,
         # so that renewed certificates and lists are seen. With an empty volume, join.escript makes way for the node.
         - name: prepare
-          image: &image rabbitmq:4.3.6-management
+          # Dependabot cannot change an image that has a YAML anchor.
+          image: rabbitmq:4.3.8-management
           command:
             - sh
             - -euc
@@ -70,7 +71,7 @@ spec:
             - {name: data, mountPath: /var/lib/rabbitmq}
       containers:
         - name: rabbitmq
-          image: *image
+          image: rabbitmq:4.3.8-management
           env:
             - *pod
             - *node

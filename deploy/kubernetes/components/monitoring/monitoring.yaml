@@ -41,7 +41,7 @@ spec:
             - {name: merged, mountPath: /merged}
       containers:
         - name: prometheus
-          image: prom/prometheus:v3.5.0
+          image: prom/prometheus:v3.13.5
           args:
             - --config.file=/etc/prometheus/prometheus.yml
             - --storage.tsdb.path=/prometheus
@@ -64,7 +64,7 @@ spec:
             - {name: alerts, mountPath: /etc/prometheus/alerts}
             - {name: data, mountPath: /prometheus, subPath: prometheus}
         - name: alertmanager
-          image: prom/alertmanager:v0.28.1
+          image: prom/alertmanager:v0.34.2
           args:
             - --config.file=/etc/alertmanager/alertmanager.yml
             - --storage.path=/alertmanager
