@@ -35,7 +35,7 @@ spec:
                 - &scratch {name: scratch, mountPath: /tmp}
           containers:
             - name: hubex
-              image: hubex:4.5.0
+              image: hubex:4.5.1
               command:
                 - sh
                 - -euc
