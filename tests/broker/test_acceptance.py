@@ -1,7 +1,7 @@
 """A running hub as its clients see it: what reaches which inbox, in which format, and what comes
 back. Each single check of a message is tested in tests/unit/router/core/routing.
 
-These are the broker tests of plain `./hubex test`. They are in one file so that one broker and one
+These are the hub's tests in plain `./hubex test`. They are in one file so that one broker and one
 hub serve them all.
 """
 

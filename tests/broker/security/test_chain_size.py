@@ -1,12 +1,12 @@
-"""The broker refuses a chain of over 32 KiB, and takes each one that `hubex pki check` accepts.
+"""The broker refuses a chain of over 32 KiB, and takes one of the protocol's 30 KiB.
 
 See docs/protocol.md#connecting.
 """
 
-from deploy.pki.check import CLIENT_CHAIN_MAX_BYTES
 from tests.support.revocation import chain_of_size, made_list, signed
 from tests.support.tls_site import Site
 
+CLIENT_CHAIN_MAX_BYTES = 30 * 1024
 HANDSHAKE_MAX_BYTES = 32 * 1024
 
 
