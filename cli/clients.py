@@ -26,7 +26,7 @@ from admin.topology.file import first_content, follow
 from bench.running_hub.clients import BENCH_LOGIN, bench_ids, with_bench_clients
 from cli.app import add_group
 from cli.parts.authority import require_authority_machine
-from cli.parts.fail import fail, failing, tell
+from cli.parts.fail import fail, failing, interrupt_when_terminated, tell
 from cli.parts.kit import write_kit
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, progress_bar, say
@@ -304,6 +304,7 @@ def unblock(id: Id, config: ConfigFile = None) -> None:
 
     A certificate that was revoked stays revoked.
     """
+    interrupt_when_terminated()
     with _failing():
         settings = settings_of(config)
         unblock_client(settings, management_of(settings), id, say)

@@ -8,11 +8,11 @@ import signal
 import time
 from contextlib import closing
 from pathlib import Path
-from typing import Annotated, NoReturn
+from typing import Annotated
 
 import typer
 
-from cli.parts.fail import fail, failing, tell, when_terminated
+from cli.parts.fail import fail, failing, interrupt_when_terminated, tell
 from clientlib.connect import ClientError
 from clientlib.language import translate
 from clientlib.messages import sample_case
@@ -183,8 +183,4 @@ def _obey_signals() -> None:
     asyncio ends its tasks properly only under Python's own SIGINT handler.
     """
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    when_terminated(_interrupt)
-
-
-def _interrupt(_number: int, _frame: object) -> NoReturn:
-    raise KeyboardInterrupt
+    interrupt_when_terminated()

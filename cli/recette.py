@@ -11,12 +11,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from hashlib import sha256
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Final, NoReturn
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
 from cli.app import add_group
-from cli.parts.fail import fail, failing, tell, when_terminated
+from cli.parts.fail import fail, failing, interrupt_when_terminated, tell
 from cli.parts.models import models_of
 from cli.parts.settings import NO_CONFIGURATION, ConfigFile, is_configured, settings_of
 from cli.parts.terminal import say
@@ -337,7 +337,7 @@ def _remote(invitation: str, client: str, config: Path | None) -> Iterator["Remo
     from web.sandbox.recette.remote import HubAway, Remote, ServerRefused
     from web.shared.access import Access
 
-    when_terminated(_interrupt)
+    interrupt_when_terminated()
     with failing(ServerRefused, HubAway):
         if invitation:
             yield Remote(invitation, client, tell)
@@ -360,10 +360,6 @@ def _remote(invitation: str, client: str, config: Path | None) -> Iterator["Remo
         finally:
             access.revoke(name)
             access.close()
-
-
-def _interrupt(_number: int, _frame: object) -> NoReturn:
-    raise KeyboardInterrupt
 
 
 def _count(number: int, noun: str) -> str:

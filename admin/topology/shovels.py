@@ -51,12 +51,7 @@ def put_shovel(
 
     try:
         if not _is_answered(put):
-            # A command that is killed can print nothing, so this line has the cure too.
-            say(
-                f"waiting up to {PATIENCE_MINUTES} minutes for the broker to replace {name}: "
-                f"the partner may be silent, or have an alarm. If this command ends here, "
-                f"{_cure(name)}"
-            )
+            say(_waiting_line(name))
             _repeat_until_answered(delete_and_put, deadline, name)
     except KeyboardInterrupt:
         say(f"interrupted: {_cure(name)}")
@@ -84,10 +79,22 @@ def _is_answered(requests: Callable[[], None]) -> bool:
     return True
 
 
+def _waiting_line(name: str) -> str:
+    # A command that is killed can print nothing more, so this line names the cure too.
+    partner = partner_of(name)
+    return (
+        f"waiting up to {PATIENCE_MINUTES} minutes for the broker to replace {name}: the partner "
+        "may be silent, or have an alarm. Let this command finish, or else the link needs "
+        f"`hubex clients block {partner}` and then `hubex clients unblock {partner}`"
+    )
+
+
 def _cure(name: str) -> str:
     partner = partner_of(name)
     return (
         f"the shovel {name} may be missing, even if `hubex topology apply` finds nothing to "
-        f"change. Run `hubex clients block {partner}` until it succeeds, and then "
-        f"`hubex clients unblock {partner}`, which makes all the link's shovels again"
+        "change. These commands make all the link's shovels again. Repeat the first one until it "
+        "succeeds:\n"
+        f"    hubex clients block {partner}\n"
+        f"    hubex clients unblock {partner}"
     )

@@ -4,6 +4,7 @@ import signal
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from difflib import get_close_matches
+from types import FrameType
 from typing import NoReturn
 
 import typer
@@ -51,8 +52,13 @@ def failing(*errors: type[Exception], prefix: str = "") -> Iterator[None]:
         raise typer.Exit(INTERRUPTED) from None
 
 
-def when_terminated(handler: Callable[[int, object], None]) -> None:
+def when_terminated(handler: Callable[[int, FrameType | None], None]) -> None:
     """Install `handler` for SIGTERM, and for SIGHUP unless that is ignored (nohup)."""
     signal.signal(signal.SIGTERM, handler)
     if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
         signal.signal(signal.SIGHUP, handler)
+
+
+def interrupt_when_terminated() -> None:
+    """Make SIGTERM and SIGHUP act as Ctrl-C, so that the command can clean up or give advice."""
+    when_terminated(signal.default_int_handler)

@@ -59,16 +59,17 @@ def test_one_apply_moves_a_link_away_from_a_silent_host_and_the_held_case_crosse
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("stop", (signal.SIGINT, signal.SIGTERM), ids=("Ctrl-C", "SIGTERM"))
 def test_an_interrupted_apply_names_the_cure_which_brings_the_link_back(
-    hub: Hub, old_host: Relay
+    hub: Hub, old_host: Relay, stop: signal.Signals
 ) -> None:
     config = ("--config", str(hub.config))
     case = send_case(hub)
     with started("topology", "apply", *config) as apply:
         assert apply.stdout is not None
         assert any(line.startswith("waiting up to") for line in apply.stdout)
-        apply.send_signal(signal.SIGINT)
-        assert f"`hubex clients block {FIRE.id}`" in apply.stdout.read()
+        apply.send_signal(stop)
+        assert f"    hubex clients block {FIRE.id}" in apply.stdout.read().splitlines()
         assert apply.wait() == 130
 
     old_host.cut()

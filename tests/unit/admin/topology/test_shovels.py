@@ -78,7 +78,7 @@ def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
 
 
 def has_cure(text: object) -> bool:
-    return all(f"`hubex clients {verb} {FIRE.id}`" in str(text) for verb in ("block", "unblock"))
+    return all(f"hubex clients {verb} {FIRE.id}" in str(text) for verb in ("block", "unblock"))
 
 
 def test_a_put_that_is_answered_deletes_nothing_and_says_nothing(scene: Scene) -> None:
