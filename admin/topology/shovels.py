@@ -23,7 +23,7 @@ PAUSE_SECONDS: Final = 1.0
 
 
 class ShovelInDoubt(ManagementError):
-    """A shovel may be stored without running, or may be deleted. The text gives the cure."""
+    """A shovel may be stored without running, or may be deleted. Further lines give the cure."""
 
 
 def put_shovel(
