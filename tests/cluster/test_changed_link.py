@@ -34,19 +34,13 @@ def api_of(hub: Hub, node: Node) -> Management:
     return management_of(load_config(hub.config, through(node)))
 
 
-def apply_through(hub: Hub, node: Node) -> None:
-    """Apply the directory's file. The changed shovels then run on this node."""
-    done = hub.hubex("topology", "apply", "--config", str(hub.config), **through(node))
-    assert done.returncode == 0, done.stderr
-
-
 def states_on(hub: Hub, node: Node) -> list[str]:
     rows = hub.management.get("shovels", VHOST)
     return [row["state"] for row in rows if row["node"] == node.name]
 
 
 def is_up_for_each_node(hub: Hub) -> list[bool]:
-    """Return whether the link is up, by each node's list. Their rows differ in order."""
+    """Return whether the link is up, by each node's list, whose order depends on the node."""
     links = Content(hub.clients, vhosts=hub.vhosts, links=hub.links).shovels
     monitors = (Monitor(api_of(hub, node)) for node in hub.cluster.nodes)
     return [not state.why for monitor in monitors for state in link_states(links, monitor)]
@@ -58,12 +52,13 @@ def test_a_link_that_is_changed_through_another_node_while_it_is_down_is_called_
     hub = hub_with_link
     new_node, _, old_node = three.nodes
     edit_link(hub, host="127.0.0.1", port=free_port())
-    apply_through(hub, old_node)
+    # A changed shovel starts on the node that got the request.
+    hub.apply(**through(old_node))
     wait_for_link(hub, "DEGRADED")
     case = send_case(hub)
 
     edit_link(hub, host=three.address, port=three.amqp_port)
-    apply_through(hub, new_node)
+    hub.apply(**through(new_node))
     assert next_case_at_the_partner(three) == case
     wait_until("each node calls the link up", lambda: all(is_up_for_each_node(hub)))
     assert states_on(hub, old_node), "the former node has kept stale rows"

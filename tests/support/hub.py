@@ -205,9 +205,9 @@ class Hub:
         first = {} if file.exists() else {"vhosts": self.vhosts}
         write_directory(file, listed, load_config(self.config, {}).ids, links=self.links, **first)
 
-    def apply(self) -> str:
+    def apply(self, **environment: str) -> str:
         """`hubex topology apply`; what it said."""
-        done = self.hubex("topology", "apply", "--config", str(self.config))
+        done = self.hubex("topology", "apply", "--config", str(self.config), **environment)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
