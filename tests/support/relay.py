@@ -34,6 +34,9 @@ class Relay:
         return self
 
     def __exit__(self, *_: object) -> None:
+        # On Linux, a close alone leaves the waiting `accept` to take one more connection.
+        with contextlib.suppress(OSError):
+            self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
         self.cut()
 
