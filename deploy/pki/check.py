@@ -14,7 +14,7 @@ from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
-from cryptography.x509.oid import ExtensionOID
+from cryptography.x509.oid import ExtensionOID, PublicKeyAlgorithmOID
 from msgspec import Struct
 
 from deploy.pki.making import EXTENDED_USAGE, CertificateUse, issuer_hash
@@ -32,6 +32,12 @@ CLIENT_CHAIN_MAX_BYTES: Final = 30 * 1024
 
 That leaves room for TLS's own fields within `max_handshake_size` (deploy/rabbitmq/advanced.config).
 """
+
+CLIENT_KEY_ALGORITHMS: Final = {
+    PublicKeyAlgorithmOID.RSAES_PKCS1_v1_5: "rsaEncryption",
+    PublicKeyAlgorithmOID.EC_PUBLIC_KEY: "id-ecPublicKey",
+}
+"""The kinds of key that a client may have, with OpenSSL's names (docs/protocol.md#connecting)."""
 
 TLS_CURVES: Final = ("secp256r1", "secp384r1", "secp521r1")
 
@@ -78,7 +84,7 @@ def check(
                 "a server's certificate names its hosts as subject alternative names; it has none"
             )
         if use is CertificateUse.CLIENT:
-            faults += _size(certificates)
+            faults += [*_key_algorithm(leaf), *_size(certificates)]
         if crl_folder is not None:
             faults += _revocations(path, crl_folder)
         if not faults:
@@ -101,6 +107,16 @@ def _validity(certificate: x509.Certificate, now: datetime) -> Iterable[str]:
         yield f"expired on {certificate.not_valid_after_utc:%Y-%m-%d}"
     if now < certificate.not_valid_before_utc:
         yield f"not valid before {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} UTC"
+
+
+def _key_algorithm(certificate: x509.Certificate) -> Iterable[str]:
+    """Yield a fault if the broker refuses a client with this kind of key.
+
+    The OID decides, because `cryptography` shows an RSA-PSS key as an ordinary RSA key.
+    """
+    if certificate.public_key_algorithm_oid not in CLIENT_KEY_ALGORITHMS:
+        kinds = " or ".join(CLIENT_KEY_ALGORITHMS.values())
+        yield f"the broker refuses its kind of key: a client's key must be {kinds}"
 
 
 def _size(certificates: Sequence[x509.Certificate]) -> Iterable[str]:

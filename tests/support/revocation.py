@@ -6,15 +6,16 @@ from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from ipaddress import ip_address
+from typing import Any
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 from cryptography.x509.name import _ASN1Type
 
 from deploy.pki.authority import Authority
-from deploy.pki.making import Key, Signer, new_key
+from deploy.pki.making import Signer, new_key
 from router.settings.x509_fields import der_element
 
 Answer = bytes | Callable[[BaseHTTPRequestHandler], None]
@@ -40,7 +41,7 @@ def signed(
     *urls: str,
     is_authority: bool = False,
     hours: float = 8000,
-    key: Key | None = None,
+    key: Any = None,
     address: str = "",
     extensions: Iterable[x509.ExtensionType] = (),
     names_issuers_serial: bool = False,
@@ -87,7 +88,8 @@ def signed(
         builder = builder.add_extension(x509.CRLDistributionPoints(points), critical=False)
     for extension in extensions:
         builder = builder.add_extension(extension, critical=False)
-    return Signer(builder.sign(issuers_key, hashes.SHA256()), key)
+    digest = None if isinstance(issuers_key, ed25519.Ed25519PrivateKey) else hashes.SHA256()
+    return Signer(builder.sign(issuers_key, digest), key)
 
 
 def ends_of(signer: Signer) -> float:
@@ -183,6 +185,14 @@ def in_version_1(made: Signer, by: Signer) -> Signer:
     _, _, later_fields = without_extensions.partition(version_3)
     der = _signed_der(der_element(SEQUENCE, later_fields), by)
     return Signer(x509.load_der_x509_certificate(der), made.key)
+
+
+def for_pss_only(made: Signer, by: Signer) -> Signer:
+    """Sign a certificate again, with its RSA key marked as one of the kind RSA-PSS."""
+    rsa_encryption = bytes.fromhex("06092a864886f70d0101010500")
+    rsassa_pss = bytes.fromhex("06092a864886f70d01010a3000")
+    to_be_signed = made.certificate.tbs_certificate_bytes.replace(rsa_encryption, rsassa_pss)
+    return Signer(x509.load_der_x509_certificate(_signed_der(to_be_signed, by)), made.key)
 
 
 def chain_of_size(

@@ -1,11 +1,13 @@
 """What `check` finds, certificate by certificate."""
 
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import dsa, ed448, ed25519, rsa
 from cryptography.x509.oid import NameOID
 
 from deploy.pki.check import Checked, check
@@ -18,7 +20,7 @@ from deploy.pki.making import (
     new_signer,
 )
 from deploy.pki.revocation import parse_list
-from tests.support.revocation import chain_of_size, made_list, signed
+from tests.support.revocation import chain_of_size, for_pss_only, made_list, signed
 
 NOW = datetime.now(UTC).replace(microsecond=0)
 DAY = timedelta(days=1)
@@ -109,6 +111,38 @@ def test_the_certificate_check_counts_needless_certificates_but_only_in_a_client
     assert "bytes in DER" in fault
     server = certificate(ROOT, CertificateUse.SERVER, "broker", 7 * DAY, "localhost")
     assert found(server, *needless).faults == ()
+
+
+OTHER_KIND_OF_KEY = (
+    "the broker refuses its kind of key: a client's key must be rsaEncryption or id-ecPublicKey"
+)
+
+
+@pytest.mark.parametrize(
+    "make_key",
+    (
+        ed25519.Ed25519PrivateKey.generate,
+        ed448.Ed448PrivateKey.generate,
+        lambda: dsa.generate_private_key(1024),
+    ),
+    ids=("Ed25519", "Ed448", "DSA"),
+)
+def test_the_certificate_check_rejects_a_client_whose_key_is_neither_rsa_nor_ec(
+    make_key: Callable[[], object],
+) -> None:
+    client = signed(ROOT, f"CN={A}", key=make_key())
+    assert found(client.certificate).faults == (OTHER_KIND_OF_KEY,)
+
+
+def test_the_certificate_check_accepts_a_clients_rsa_key_unless_it_is_for_pss_only() -> None:
+    client = signed(ROOT, f"CN={A}", key=rsa.generate_private_key(65537, 2048))
+    assert found(client.certificate).faults == ()
+    assert found(for_pss_only(client, ROOT).certificate).faults == (OTHER_KIND_OF_KEY,)
+
+
+def test_the_certificate_check_accepts_a_client_whose_authority_has_an_ed25519_key() -> None:
+    root = signed(None, "CN=Ed25519", key=ed25519.Ed25519PrivateKey.generate())
+    assert check([signed(root, f"CN={A}").certificate], [root.certificate], {A}, NOW).faults == ()
 
 
 def test_the_certificate_check_requires_one_common_name_that_is_a_known_login() -> None:
