@@ -1,56 +1,114 @@
-"""A link to a partner whose certificate has a wildcard. A TLS listener stands in for the partner's
-broker."""
+"""What a link's shovels ask of the partner's TLS (docs/how-to/link-hubs.md).
+
+A TLS listener stands in for the partner's broker.
+"""
 
 import socket
 import ssl
-from collections.abc import Callable
+import uuid
+from collections.abc import Callable, Iterator
+from typing import Final
 
 import pytest
 
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from tests.support.hub import Hub
-from tests.support.waiting import PATIENCE_SECONDS
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
-PARTNER = Client("fr.fire.hub", speaks_for=("fr.fire",))
+PARTNER: Final = Client("fr.fire.hub", speaks_for=("fr.fire",))
+WILDCARD: Final = "*.fire.example.org"
+BYTES_BEFORE_SESSION_ID: Final = 5 + 4 + 2 + 32
+"""A ClientHello begins with its record's header, its own, a version and a random (RFC 8446)."""
+
+Call = Callable[..., socket.socket]
+
+
+@pytest.fixture
+def call_of_a_shovel(make_hub: Callable[..., Hub], tls_cluster: LocalCluster) -> Iterator[Call]:
+    """Return a function that makes a link with these settings, and accepts its first connection."""
+    certificates = tls_cluster.certificates
+    assert certificates is not None
+    with socket.create_server(("127.0.0.1", 0)) as partner:
+        partner.settimeout(PATIENCE_SECONDS)
+
+        def accept(**settings: object) -> socket.socket:
+            link = {
+                "client": PARTNER.id,
+                "host": "127.0.0.1",
+                "port": partner.getsockname()[1],
+                "tls_name": WILDCARD,
+                "vhost": "wildcard",
+                "ca_file": certificates.authority.bundle,
+                "certificate_file": certificates.client("fr.health.hub"),
+            }
+            make_hub([PARTNER], on=tls_cluster, vhost="wildcard", links=[link | settings])
+            connection, _ = partner.accept()
+            return connection
+
+        yield accept
+
+
+@pytest.fixture
+def partners_tls(tls_cluster: LocalCluster) -> ssl.SSLContext:
+    """The TLS of an honest partner, whose certificate has a wildcard."""
+    assert tls_cluster.certificates is not None
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    certificate = tls_cluster.certificates.authority.issue(uuid.uuid4().hex, (WILDCARD,))
+    context.load_cert_chain(certificate)
+    return context
+
+
+def greets(connection: socket.socket, context: ssl.SSLContext) -> bool:
+    """Return whether the shovel finishes the handshake and begins to speak AMQP."""
+    try:
+        with context.wrap_socket(connection, server_side=True) as encrypted:
+            return encrypted.recv(4) == b"AMQP"
+    except OSError:
+        return False
 
 
 @pytest.mark.parametrize(
     "hosts",
-    ({"host": "127.0.0.1"}, {"host": "127.0.0.2", "other_hosts": ["127.0.0.3", "127.0.0.1"]}),
+    ({}, {"host": "127.0.0.2", "other_hosts": ["127.0.0.3", "127.0.0.1"]}),
     ids=("its only host", "the last of three hosts"),
 )
-@pytest.mark.parametrize(
-    "tls_name, connects", (("*.fire.example.org", True), ("*.police.example.org", False))
-)
+@pytest.mark.parametrize("tls_name, connects", ((WILDCARD, True), ("*.police.example.org", False)))
 def test_a_shovel_to_a_partner_hub_checks_its_certificate_against_the_configured_tls_name(
-    make_hub: Callable[..., Hub],
-    tls_cluster: LocalCluster,
+    call_of_a_shovel: Call,
+    partners_tls: ssl.SSLContext,
     hosts: dict[str, object],
     tls_name: str,
     connects: bool,
 ) -> None:
-    certificates = tls_cluster.certificates
-    assert certificates is not None
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    own_name = f"wildcard-{len(hosts)}-{connects}".lower()
-    context.load_cert_chain(certificates.authority.issue(own_name, ("*.fire.example.org",)))
-    with socket.create_server(("127.0.0.1", 0)) as partner:
-        partner.settimeout(PATIENCE_SECONDS)
-        link = {
-            "client": PARTNER.id,
-            **hosts,
-            "port": partner.getsockname()[1],
-            "tls_name": tls_name,
-            "vhost": "wildcard",
-            "ca_file": certificates.authority.bundle,
-            "certificate_file": certificates.client("fr.health.hub"),
-        }
-        make_hub([PARTNER], on=tls_cluster, vhost="wildcard", links=[link])
-        with partner.accept()[0] as connection:
-            try:
-                with context.wrap_socket(connection, server_side=True) as encrypted:
-                    greeting = encrypted.recv(4)
-            except OSError:
-                greeting = b""
-    assert (greeting == b"AMQP") is connects
+    with call_of_a_shovel(tls_name=tls_name, **hosts) as connection:
+        assert greets(connection, partners_tls) is connects
+
+
+@pytest.mark.quick
+def test_a_shovel_refuses_a_partner_with_only_tls_1_2_and_the_log_has_the_runbooks_word(
+    call_of_a_shovel: Call, partners_tls: ssl.SSLContext, tls_cluster: LocalCluster
+) -> None:
+    partners_tls.maximum_version = ssl.TLSVersion.TLSv1_2
+    with call_of_a_shovel() as connection:
+        assert not greets(connection, partners_tls)
+
+    (log,) = tls_cluster.nodes[0].folder.rglob("node.log")
+
+    def is_logged() -> bool:
+        lines = log.read_text(errors="replace").lower().splitlines()
+        return any("shovel" in line and "protocol_version" in line for line in lines)
+
+    wait_until("the runbook's search finds the cause", is_logged)
+
+
+@pytest.mark.quick
+def test_a_shovel_sends_an_empty_legacy_session_id_and_greets_a_partner_with_tls_1_3(
+    call_of_a_shovel: Call, partners_tls: ssl.SSLContext
+) -> None:
+    """An empty id shows that the shovel does not use the middlebox compatibility mode."""
+    with call_of_a_shovel() as connection:
+        hello = connection.recv(BYTES_BEFORE_SESSION_ID + 1, socket.MSG_PEEK | socket.MSG_WAITALL)
+        session_id_bytes = hello[BYTES_BEFORE_SESSION_ID]
+        assert session_id_bytes == 0
+        assert greets(connection, partners_tls)
