@@ -1,6 +1,6 @@
 """The health of the links to partner hubs follows the states of their shovels."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import pytest
@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from admin.clients.state import states_of
 from admin.topology.desired import desired_vhost
-from router.broker.management import Management, NotFound, Unreachable
+from router.broker.management import Management, NotFound, Unreachable, UnusableAnswer
 from router.broker.monitor import Monitor
 from router.status.broker_reader import STALE_SECONDS, BrokerReader
 from router.status.health import DirectorySummary, Health, Part, PartKind
@@ -26,6 +26,7 @@ NAMES = [
     for kind in ("message", "ack", "info")
 ]
 SENDING, FETCHING = NAMES[:3], NAMES[3:]
+FakeConnection = tuple[str, str, str | Exception]
 
 
 class Api(Management):
@@ -59,20 +60,40 @@ class ApiWithNodes(Api):
 
 
 class ApiWithRows(Api):
-    """Lists each shovel of the link once for each of these states, with its timestamp."""
+    """Lists each shovel of the link once for each node of `rows`, in that node's state.
 
-    def __init__(self, rows: Sequence[tuple[str, object]]) -> None:
-        self.rows = rows
+    `connections` gives each connection's node, type and `connection_name`, or else the error with
+    which the broker answers a request for that name.
+    """
+
+    def __init__(self, rows: Mapping[str, str], connections: Sequence[FakeConnection]) -> None:
+        self.rows, self.connections = rows, connections
 
     def get(self, *path: str, **query: str) -> Any:
-        if path != ("shovels", VHOST):
-            return []
-        assert "timestamp" in query["columns"].split(",")
-        return [
-            {"name": name, "state": state, "timestamp": timestamp}
-            for state, timestamp in self.rows
-            for name in NAMES
-        ]
+        if path == ("shovels", VHOST):
+            return [
+                {"name": name, "state": state, "node": node}
+                for node, state in self.rows.items()
+                for name in NAMES
+            ]
+        if path == ("vhosts", VHOST, "connections"):
+            assert query == {"columns": "name,node,type"}, "a client chooses other columns"
+            opening = {"name": "opening", "node": []}
+            return [opening] + [
+                {"name": str(number), "node": node, "type": kind}
+                for number, (node, kind, _) in enumerate(self.connections)
+            ]
+        if path[0] == "connections":
+            _, kind, name = self.connections[int(path[1])]
+            assert kind == "direct", "a client's own properties may be unreadable"
+            if isinstance(name, Exception):
+                raise name
+            return {"client_properties": {"connection_name": name}} if name else []
+        return []
+
+
+def shovel_connections(node: str, kind: str = "direct") -> list[FakeConnection]:
+    return [(node, kind, f"Shovel {name}") for name in NAMES]
 
 
 def links_in(reader: BrokerReader) -> list[Part]:
@@ -104,33 +125,52 @@ def test_a_hub_link_is_healthy_only_when_all_its_shovels_run() -> None:
     assert part.health is Health.DEGRADED and "away" in part.why
 
 
-@pytest.mark.parametrize(
-    ("stale", "present", "is_up"),
-    [
-        (("terminated", "2027-01-04 10:00:00"), ("running", "2027-01-04 10:00:01"), True),
-        (("running", "2027-01-04 10:00:00"), ("terminated", "2027-01-04 10:00:01"), False),
-        (("running", "2027-01-04 10:00:00"), ("blocked", "2027-01-04 10:00:01"), False),
-        (("starting", "2027-01-04 9:59:59"), ("running", "2027-01-04 10:00:00"), True),
-        (("running", "2026-12-31 23:59:59"), ("starting", "2027-01-01 0:00:00"), False),
-        (("terminated", "2027-01-04 10:00:00"), ("running", "2027-01-04 10:00:00"), True),
-        (("starting", "2027-01-04 10:00:00"), ("flow", "2027-01-04 10:00:00"), True),
-        (("running", None), ("starting", "2027-01-04 10:00:00"), False),
-        (("running", "9999"), ("starting", "2027-01-04 10:00:00"), False),
-        (("running", "2027-13-04 10:00:00"), ("starting", "2027-01-04 10:00:00"), False),
-        (("starting", 1_900_000_000), ("running", "2027-01-04 10:00:00"), True),
-        (("starting", "soon"), ("running", None), True),
-    ],
-    ids=str,
-)
-def test_of_a_shovels_rows_the_newest_counts_and_in_a_tie_one_that_moves_messages(
-    stale: tuple[str, object], present: tuple[str, object], is_up: bool
-) -> None:
-    for rows in ((stale, present), (present, stale)):
-        monitor = Monitor(ApiWithRows(rows))
+ON_A, ON_B = shovel_connections("a"), shovel_connections("b")
+CLOSED: list[FakeConnection] = [
+    ("b", "direct", NotFound("closed")),
+    ("b", "direct", UnusableAnswer("closed during the request")),
+]
+NO_SHOVELS: list[FakeConnection] = [("b", "direct", "Shovel other"), ("b", "direct", "")]
+SEVERAL_ROWS: dict[str, tuple[str, str, list[FakeConnection], str]] = {
+    "a works while b goes on trying": ("running", "terminated", ON_A, "running"),
+    "a is blocked beside a stale row": ("blocked", "running", ON_A, "blocked"),
+    "a connects beside a stale row": ("starting", "running", ON_A, "starting"),
+    "both are connected": ("running", "starting", ON_A + ON_B, "running"),
+    "both are connected, and a is slowed": ("flow", "starting", ON_A + ON_B, "flow"),
+    "neither is connected": ("terminated", "running", [], "terminated"),
+    "a client takes the names": (
+        "terminated", "running", shovel_connections("b", "network"), "terminated",
+    ),
+    "b has other direct connections": ("terminated", "running", NO_SHOVELS, "terminated"),
+    "b's connections have closed": ("terminated", "running", CLOSED, "terminated"),
+    "closed connections come first": ("running", "starting", CLOSED + ON_A, "running"),
+}  # fmt: skip
+"""The states on the nodes a and b, the vhost's connections, and the state that counts."""
+
+
+@pytest.mark.parametrize("story", SEVERAL_ROWS)
+def test_of_a_shovels_rows_that_of_the_node_with_its_own_connection_counts(story: str) -> None:
+    on_a, on_b, connections, expected = SEVERAL_ROWS[story]
+    is_up = expected in ("running", "flow")
+    for rows in ({"a": on_a, "b": on_b}, {"b": on_b, "a": on_a}):
+        monitor = Monitor(ApiWithRows(rows, connections))
+        assert [each.state for each in monitor.shovels(VHOST)] == [expected] * len(NAMES)
         (state,) = link_states(LAYOUT.links, monitor)
         assert (not state.why, state.is_sending) == (is_up, is_up)
         _, moving_for_public_health = ask_broker(monitor, LINKED.content)
         assert len(moving_for_public_health) == (len(NAMES) if is_up else 0)
+
+
+def test_each_shovel_of_a_link_is_placed_on_the_node_of_its_own_connection() -> None:
+    api = ApiWithRows({"a": "running", "b": "running"}, ON_A[:2] + ON_B[2:])
+    nodes = {each.name: each.node for each in Monitor(api).shovels(VHOST)}
+    assert [nodes[name] for name in NAMES] == ["a", "a", "b", "b", "b", "b"]
+
+
+def test_a_link_with_several_rows_is_not_known_if_its_connections_cannot_be_read() -> None:
+    api = ApiWithRows({"a": "running", "b": "starting"}, [("a", "direct", Unreachable("away"))])
+    (part,) = link_parts(api)
+    assert (part.health, part.why) == (Health.DEGRADED, "not known: away")
 
 
 @pytest.mark.parametrize("name", SENDING)
