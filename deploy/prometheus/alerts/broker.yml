@@ -2,13 +2,24 @@
 groups:
   - name: hub-broker
     rules:
+      # A Prometheus that stores nothing has no `up` at all. It knows nothing of the broker, and its BrokerDown would
+      # silence the true alerts of the other Prometheuses.
       - alert: BrokerDown
-        expr: sum(up{job="rabbitmq"}) == 0 or absent(up{job="rabbitmq"})
+        expr: sum(up{job="rabbitmq"}) == 0 or (absent(up{job="rabbitmq"}) and on () up)
         for: 30s
         labels: {severity: critical, team: broker}
         annotations:
           summary: 'No node of the broker answers: nothing passes the hub'
           runbook_url: '{{ $externalLabels.runbooks }}#brokerdown'
+      # Not in monitoring.yml, which the Prometheus operator does not get. Its Prometheus may see only the hub's pods,
+      # and when all are gone, this is its only page.
+      - alert: PrometheusBlind
+        expr: absent(up)
+        for: 1m
+        labels: {severity: critical, team: hub}
+        annotations:
+          summary: 'A Prometheus has no sample of any target: either it stores nothing, or the whole hub is gone'
+          runbook_url: '{{ $externalLabels.runbooks }}#prometheusblind'
       # The forecast of an hour ago must agree, so that a single burst is no trend.
       - alert: BrokerDiskLow
         expr: |

@@ -2,9 +2,9 @@
 groups:
   - name: hub-router
     rules:
-      # Before HubUnhealthy and HubRouterDown, which it silences.
+      # Before HubUnhealthy and HubRouterDown, which it silences. Without any `up` there is PrometheusBlind.
       - alert: HubDown
-        expr: sum(hubex_workers_ready) == 0 or absent(hubex_workers_ready)
+        expr: sum(hubex_workers_ready) == 0 or (absent(hubex_workers_ready) and on () up)
         for: 1m
         labels: {severity: critical, team: hub}
         annotations:

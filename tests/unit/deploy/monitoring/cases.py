@@ -73,7 +73,13 @@ def latency(alert: str, histogram: str) -> Case:
 
 ROUTER: Final = (
     level("HubDown", f"hubex_workers_ready{{{HUB}}}", 2, 0),
-    Case("HubDown", {f"hubex_workers_ready{{{HUB}}}": "2x9 _x19 2x60"}, 9, 28, 38),
+    Case(
+        "HubDown",
+        {f"hubex_workers_ready{{{HUB}}}": "2x9 _x19 2x60", f"up{{{NODE}}}": "1x90"},
+        9,
+        28,
+        38,
+    ),
     level("HubRouterDown", f"up{{{HUB}}}", 1, 0),
     # Beside it a part that is UP, and one that is bad for a moment.
     Case(
@@ -235,6 +241,8 @@ QUEUES: Final = (
 
 BROKER: Final = (
     level("BrokerDown", f"up{{{NODE}}}", 1, 0),
+    Case("BrokerDown", {f"up{{{NODE}}}": "1x9 _x19 1x60", f"up{{{HUB}}}": "1x90"}, 9, 28, 38),
+    Case("PrometheusBlind", {f"up{{{NODE}}}": "0x9 stale _x18 0x60"}, 10, 11, 30),
     Case(
         "BrokerDiskLow",
         {

@@ -1,6 +1,7 @@
 """Lets promtool run all shipped rules on given series, at the shipped interval."""
 
 import json
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -13,13 +14,19 @@ WELL: Final = {f"hubex_workers_ready{{{HUB}}}": "2x200", f"up{{{HUB}}}": "1x200"
 WELL['up{job="rabbitmq"}'] = "1x200"
 
 
-def run(folder: Path, series: Series, **checks: list[dict[str, Any]]) -> None:
+def run(
+    folder: Path,
+    series: Series,
+    rule_files: Sequence[Path] = RULE_FILES,
+    /,
+    **checks: list[dict[str, Any]],
+) -> None:
     """Run promtool's checks on a hub that is well but for `series`."""
     interval = load(PROMETHEUS / "prometheus.yml")["global"]["evaluation_interval"]
     given = [{"series": name, "values": values} for name, values in (WELL | series).items()]
     story = {"interval": interval, "input_series": given} | checks
     whole = {
-        "rule_files": list(map(str, RULE_FILES)),
+        "rule_files": list(map(str, rule_files)),
         "evaluation_interval": interval,
         "tests": [story],
     }

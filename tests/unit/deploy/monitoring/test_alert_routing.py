@@ -121,6 +121,12 @@ def test_inhibit_rules_name_existing_alerts_and_never_inhibit_their_own_source()
         assert sources and targets and not sources & targets
 
 
+def test_the_alert_of_a_blind_prometheus_neither_inhibits_nor_is_inhibited() -> None:
+    for rule in load(ALERTMANAGER)["inhibit_rules"]:
+        named = _named(rule["source_matchers"]) | _named(rule["target_matchers"])
+        assert "PrometheusBlind" in ALERTS - named
+
+
 def _named(matchers: list[Any]) -> set[str]:
     """The alerts that a rule's first matcher, on alertname, takes; each of its words takes at least
     one."""
