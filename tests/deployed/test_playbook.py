@@ -259,6 +259,11 @@ class TestPilot:
         assert len(pages(hub, "HubTestPage")) == 1
         assert "HubTestPage" in (hub.folder / "mail.log").read_text()
 
+    def test_each_alertmanager_runs_with_the_short_peer_timeout(self, hub: Machines) -> None:
+        pid = "$(systemctl show --value --property MainPID prometheus-alertmanager)"
+        for command in hub.on_each(f"ps -ww -o args= {pid}"):
+            assert "--cluster.peer-timeout=3s" in command.split()
+
     def test_certificate_commands_fail_on_other_machines_and_name_the_machine_of_the_authority(
         self, hub: Machines
     ) -> None:

@@ -154,6 +154,16 @@ def test_the_generated_alertmanager_config_has_each_shipped_receiver_and_no_exam
     assert config["global"]["smtp_require_tls"]
 
 
+def test_the_last_alertmanager_notifies_within_the_group_interval_of_a_rooms_page() -> None:
+    """One that waits longer for its peers pages a room again after the room has recovered."""
+    options = (ROLE / "templates" / "prometheus-alertmanager.j2").read_text()
+    (peer_timeout_seconds,) = map(int, re.findall(r"--cluster\.peer-timeout=(\d+)s ", options))
+    routes = yaml.safe_load((DEPLOY / "alertmanager" / "alertmanager.yml").read_text())["route"]
+    (of_rooms,) = (each for each in routes["routes"] if "client" in each.get("group_by", ()))
+    longest_wait_seconds = (len(ADDRESSES) - 1) * peer_timeout_seconds
+    assert 0 < longest_wait_seconds < int(of_rooms["group_interval"].removesuffix("s"))
+
+
 # ---- the wait for UP -----------------------------------------------------------------------------
 
 OTHER_POLICY = (
