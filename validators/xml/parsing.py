@@ -2,9 +2,14 @@
 
 Comments and processing instructions are dropped, but text that continues after one is reported,
 because many readers stop there. A DOCTYPE is refused before the parser sees it.
+
+libxml2 keeps each name that it has read in a dictionary, which lxml shares among all parsers of a
+thread and never empties. One client can fill it with new names. That must cost no other client a
+message, so a body that meets a full dictionary is parsed again in a thread of its own.
 """
 
 import re
+from concurrent.futures import ThreadPoolExecutor
 from typing import Final, NamedTuple, cast
 
 from lxml import etree
@@ -73,9 +78,16 @@ def _parser(remove_blank_text: bool, whole: bool = False) -> etree.XMLParser:
     )
 
 
-_PLAIN: Final = _parser(remove_blank_text=True)
-_EXACT: Final = _parser(remove_blank_text=False)
-_WHOLE: Final = _parser(remove_blank_text=False, whole=True)
+class _Parsers:
+    """One parser for each way in which a body is read."""
+
+    def __init__(self) -> None:
+        self.plain = _parser(remove_blank_text=True)
+        self.exact = _parser(remove_blank_text=False)
+        self.whole = _parser(remove_blank_text=False, whole=True)
+
+
+_SHARED_PARSERS: Final = _Parsers()
 _TORN: Final = etree.XPath(
     "descendant-or-self::*[node()[2] and not(*) and text()[normalize-space()][last()]["
     "preceding-sibling::comment() or preceding-sibling::processing-instruction()"
@@ -91,7 +103,8 @@ since a text that contains `]]>` needs two sections.
 def parse(body: bytes, envelope: str = "") -> Parsed:
     """Parse XML, or raise ContentFaults. `envelope` is the envelope's namespace.
 
-    White space between elements may be dropped; white space in a text never is.
+    White space between elements may be dropped; white space in a text never is. Raises MemoryError
+    if libxml2 lacks memory even with a new dictionary, which is not the message's fault.
     """
     if is_crowded_xml(body):
         raise ContentFaults([CROWDED])
@@ -112,7 +125,10 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
     # elements.
     split = has_comment_cdata_or_doctype or _has_processing_instruction(body)
     try:
-        return _split(body, envelope) if split else Parsed(_tree(body, _PLAIN))
+        try:
+            return _parse_with(_SHARED_PARSERS, body, envelope, split)
+        except MemoryError:
+            return _parse_in_new_thread(body, envelope, split)
     except (etree.XMLSyntaxError, ValueError) as error:
         refuse_wide(body)
         if _LATE_DECLARATION(body) is not None:
@@ -124,6 +140,25 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
         ):
             raise half_a_character(f"{line}:{column}") from None
         raise _refused("xml", "XML 1.0", f"{line}:{column}" if line else "bytes") from None
+
+
+def _parse_with(parsers: _Parsers, body: bytes, envelope: str, split: bool) -> Parsed:
+    """Parse the body. Raises MemoryError where lxml reports a lack of memory as a syntax error."""
+    try:
+        return _split(body, envelope, parsers) if split else Parsed(_tree(body, parsers.plain))
+    except etree.XMLSyntaxError as error:
+        if getattr(error, "code", 0) == etree.ErrorTypes.ERR_NO_MEMORY:
+            raise MemoryError("libxml2 has no memory left") from None
+        raise
+
+
+def _parse_in_new_thread(body: bytes, envelope: str, split: bool) -> Parsed:
+    """Parse the body with an empty dictionary of names, which lxml frees with the returned tree.
+
+    The parsers must be new too, because a thread adopts the dictionary of its first parser.
+    """
+    with ThreadPoolExecutor(max_workers=1) as executor:
+        return executor.submit(_parse_with, _Parsers(), body, envelope, split).result()
 
 
 def _has_doctype(body: bytes) -> bool:
@@ -151,13 +186,13 @@ def _tree(body: bytes, parser: etree.XMLParser) -> etree._Element:
     return root
 
 
-def _split(body: bytes, envelope: str) -> Parsed:
+def _split(body: bytes, envelope: str, parsers: _Parsers) -> Parsed:
     """Parse a body with comments, CDATA or processing instructions, and find the split texts.
 
     The body is parsed twice, with and without these nodes. The returned tree does not have them.
     """
-    root = _tree(body, _EXACT)
-    whole = etree.fromstring(body, _WHOLE)
+    root = _tree(body, parsers.exact)
+    whole = etree.fromstring(body, parsers.whole)
     torn = set(cast("list[etree._Element]", _TORN(whole, envelope=envelope)))
     if not torn:
         return Parsed(root)
