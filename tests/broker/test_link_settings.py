@@ -14,7 +14,8 @@ import pytest
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from tests.support.hub import Hub
-from tests.support.waiting import PATIENCE_SECONDS, wait_until
+from tests.support.modules import wait_for_log_line
+from tests.support.waiting import PATIENCE_SECONDS
 
 PARTNER: Final = Client("fr.fire.hub", speaks_for=("fr.fire",))
 WILDCARD: Final = "*.fire.example.org"
@@ -92,14 +93,7 @@ def test_a_shovel_refuses_a_partner_with_only_tls_1_2_and_the_log_has_the_runboo
     partners_tls.maximum_version = ssl.TLSVersion.TLSv1_2
     with call_of_a_shovel() as connection:
         assert not greets(connection, partners_tls)
-
-    (log,) = tls_cluster.nodes[0].folder.rglob("node.log")
-
-    def is_logged() -> bool:
-        lines = log.read_text(errors="replace").lower().splitlines()
-        return any("shovel" in line and "protocol_version" in line for line in lines)
-
-    wait_until("the runbook's search finds the cause", is_logged)
+    wait_for_log_line(tls_cluster.nodes[0], "Shovel", "protocol_version")
 
 
 @pytest.mark.quick

@@ -7,6 +7,7 @@ import msgspec
 
 from deploy.local.node import Node
 from router.broker.monitor import Guard, ListedNode
+from tests.support.waiting import wait_until
 
 
 def evaluate(node: Node, expressions: str) -> str:
@@ -37,6 +38,16 @@ def why_broken(node: Node, module: str) -> str | None:
     """Return the reason that `hubex health` gives for a module, or None if the module works."""
     guard = guard_of(node)
     return guard.broken.get(module) if guard else "it has not reported"
+
+
+def wait_for_log_line(node: Node, *words: str) -> None:
+    """Wait until a line of the node's log has all these words."""
+
+    def is_logged() -> bool:
+        lines = (node.folder / "log" / "node.log").read_text(errors="replace").splitlines()
+        return any(all(word in line for word in words) for line in lines)
+
+    wait_until(f"the node's log has {words}", is_logged)
 
 
 def restart_with_edited_module(node: Node, module: str, old: str, new: str) -> None:
