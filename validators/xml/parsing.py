@@ -51,6 +51,10 @@ _LONG_NAMESPACE: Final = re.compile(
 ).search
 
 
+class ParserMemoryError(MemoryError):
+    """libxml2 has no room for a body or its names. That is never the message's fault."""
+
+
 class Parsed(NamedTuple):
     """A parsed XML tree.
 
@@ -103,8 +107,8 @@ since a text that contains `]]>` needs two sections.
 def parse(body: bytes, envelope: str = "") -> Parsed:
     """Parse XML, or raise ContentFaults. `envelope` is the envelope's namespace.
 
-    White space between elements may be dropped; white space in a text never is. Raises MemoryError
-    if libxml2 lacks memory even with a new dictionary, which is not the message's fault.
+    White space between elements may be dropped; white space in a text never is. Raises
+    ParserMemoryError if libxml2 lacks memory even with a new dictionary.
     """
     if is_crowded_xml(body):
         raise ContentFaults([CROWDED])
@@ -127,7 +131,7 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
     try:
         try:
             return _parse_with(_SHARED_PARSERS, body, envelope, split)
-        except MemoryError:
+        except ParserMemoryError:
             return _parse_in_new_thread(body, envelope, split)
     except (etree.XMLSyntaxError, ValueError) as error:
         refuse_wide(body)
@@ -143,12 +147,12 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
 
 
 def _parse_with(parsers: _Parsers, body: bytes, envelope: str, split: bool) -> Parsed:
-    """Parse the body. Raises MemoryError where lxml reports a lack of memory as a syntax error."""
+    """Parse the body. Raises ParserMemoryError, which lxml would report as a syntax error."""
     try:
         return _split(body, envelope, parsers) if split else Parsed(_tree(body, parsers.plain))
     except etree.XMLSyntaxError as error:
         if getattr(error, "code", 0) == etree.ErrorTypes.ERR_NO_MEMORY:
-            raise MemoryError("libxml2 has no memory left") from None
+            raise ParserMemoryError from None
         raise
 
 

@@ -90,3 +90,13 @@ def test_a_body_that_meets_no_lack_of_memory_starts_no_thread(
     attempts = lack_memory(lambda _: False)
     outcome(body)
     assert attempts and all(map(in_this_thread, attempts))
+
+
+def test_a_lack_of_memory_outside_libxml2_is_not_tried_again(lack_memory: Watch) -> None:
+    def exhaust(_: Attempt) -> bool:
+        raise MemoryError
+
+    attempts = lack_memory(exhaust)
+    with pytest.raises(MemoryError):
+        parse(PLAIN)
+    assert len(attempts) == 1
