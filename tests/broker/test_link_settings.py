@@ -3,15 +3,18 @@
 A TLS listener stands in for the partner's broker.
 """
 
+import os
 import socket
 import ssl
 import uuid
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Final
 
 import pytest
 
 from deploy.local import LocalCluster
+from deploy.local.node import Node
 from router.core.directory.clients import Client
 from tests.support.hub import Hub
 from tests.support.modules import wait_for_log_line
@@ -25,11 +28,20 @@ BYTES_BEFORE_SESSION_ID: Final = 5 + 4 + 2 + 32
 Call = Callable[..., socket.socket]
 
 
+def path_for(node: Node, file: Path) -> str:
+    """Return a file's absolute path for this node, by way of the node's working directory.
+
+    A shovel cannot open a path with a blank or an accent, and the checkout's path may have both.
+    """
+    return f"/proc/self/cwd/{os.path.relpath(file, node.folder)}"
+
+
 @pytest.fixture
 def call_of_a_shovel(make_hub: Callable[..., Hub], tls_cluster: LocalCluster) -> Iterator[Call]:
     """Return a function that makes a link with these settings, and accepts its first connection."""
     certificates = tls_cluster.certificates
     assert certificates is not None
+    (node,) = tls_cluster.nodes
     with socket.create_server(("127.0.0.1", 0)) as partner:
         partner.settimeout(PATIENCE_SECONDS)
 
@@ -40,8 +52,8 @@ def call_of_a_shovel(make_hub: Callable[..., Hub], tls_cluster: LocalCluster) ->
                 "port": partner.getsockname()[1],
                 "tls_name": WILDCARD,
                 "vhost": "wildcard",
-                "ca_file": certificates.authority.bundle,
-                "certificate_file": certificates.client("fr.health.hub"),
+                "ca_file": path_for(node, certificates.authority.bundle),
+                "certificate_file": path_for(node, certificates.client("fr.health.hub")),
             }
             make_hub([PARTNER], on=tls_cluster, vhost="wildcard", links=[link | settings])
             connection, _ = partner.accept()
