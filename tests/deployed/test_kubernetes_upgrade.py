@@ -95,8 +95,8 @@ def test_the_backup_cron_job_saves_enough_to_restore_the_clients_and_the_certifi
         echo RESTIC_PASSWORD=invented >>backup.env
         {commands("restic init")}
         mv pilot ~/lost
-        {commands("restic restore")}""")
-    assert re.search(r"restoring snapshot .* at \d{4}-\d\d-\d\d \d\d:\d\d", said)
+        {commands("restore.sh")}""")
+    assert re.search(r"restored the keys from the backup of \d{4}-\d\d-\d\d \d\d:\d\d", said)
     assert STOLEN in (site.folder / "clients.toml").read_text()
     assert "revoked" in site.run(". release/commands.sh kubernetes; hubex pki list")
     differences = site.run("diff -rq ~/lost pilot || true").splitlines()

@@ -1,9 +1,11 @@
 """The backup's scripts, with the real restic and a folder as its repository."""
 
+import json
 import os
 import re
 import shutil
 import subprocess
+from datetime import datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -13,6 +15,13 @@ from tests.support.needs import installed
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.long
+
+# Root may read every file, and the backup's account may not.
+AS_ACCOUNT = [] if os.geteuid() else ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+
+
+def date_in(days: float) -> str:
+    return f"{datetime.now() + timedelta(days=days):%F %T}"
 
 
 @pytest.fixture(scope="module")
@@ -49,8 +58,52 @@ class Machine:
             r"--retry-lock \w+", "--retry-lock 2s", text.replace("/etc/hubex", str(self.etc))
         )
         return subprocess.call(
-            ["sh", "-c", text, script, *options], env=self.environment | variables
+            [*AS_ACCOUNT, "sh", "-c", text, script, *options], env=self.environment | variables
         )
+
+    def back_up(
+        self, directory: str, *, days_ahead: float = 0, meanwhile: str = ":", **variables: str
+    ) -> int:
+        """Back up this directory, with a clock that is wrong by so many days.
+
+        The command `meanwhile` runs just before restic reads the files.
+        """
+        programs = {
+            "hubex": f"echo {directory}",
+            "date": f'exec {shutil.which("date")} --date "{date_in(days_ahead)}" "$@"',
+            "restic": f'if [ "$1" = backup ]; then {meanwhile}; '
+            f'set -- "$@" --time "{date_in(days_ahead)}"; fi\nexec {self._restic} "$@"',
+        }
+        for name, text in programs.items():
+            self.etc.with_name(name).write_text(f"#!/bin/sh\n{text}\n")
+            self.etc.with_name(name).chmod(0o755)
+        try:
+            return self.run("backup.sh", **variables)
+        finally:
+            self.etc.with_name("date").unlink()
+            self.etc.with_name("restic").unlink()
+
+    def back_up_without_number(self, directory: str, *, days_ahead: float = 0) -> None:
+        """Make a snapshot as release 4.6.0 does."""
+        if not self.share.exists():
+            self.restic("init")
+        (self.etc / "directory-backup.toml").write_text(directory)
+        when = f"--time={date_in(days_ahead)}"
+        self.restic("backup", "--tag=machine,directory", when, str(self.etc))
+
+    def lose(self) -> None:
+        self.etc.rename(self.etc.with_name("lost"))
+        self.etc.mkdir()
+
+    def restored_directory(self) -> str:
+        """Lose the machine, restore it, and return the directory that it then has."""
+        self.lose()
+        assert self.run("restore.sh") == 0
+        return (self.etc / "clients.toml").read_text().strip()
+
+    def days(self) -> list[str]:
+        """Return the day of each snapshot."""
+        return [each["time"][:10] for each in json.loads(self.restic("snapshots", "--json"))]
 
     def change_books_after(self, command: str) -> None:
         """Let the authority change just when this command of restic has ended."""
@@ -185,3 +238,148 @@ def test_a_restore_that_cannot_put_a_file_back_fails_and_the_next_one_adds_what_
     assert machine.run("restore.sh") == 0
     assert key.read_text() == machine.books.read_text() == "saved"
     assert settings.read_text() == "newer"
+
+
+@pytest.mark.parametrize("days_ahead", [(400, 0), (0, -400), (0, 400), (400,)], ids=str)
+def test_a_restore_takes_the_last_backup_of_any_machine_whatever_its_clock_said(
+    machine: Machine, days_ahead: tuple[int, ...]
+) -> None:
+    dates = []
+    for index, days in enumerate(days_ahead):
+        machine.books.write_text(f"books {index}")
+        dates.append(date_in(days))
+        assert machine.back_up(f"version {index}", days_ahead=days, RESTIC_HOST=f"mq{index}") == 0
+    assert machine.restored_directory() == f"version {index}"
+    assert machine.books.read_text() == f"books {index}"
+    # No backup has inherited the date of another. Midnight may have passed.
+    for day, date in zip(machine.days(), sorted(dates), strict=True):
+        assert abs(datetime.fromisoformat(day) - datetime.fromisoformat(date)) < timedelta(days=1)
+
+
+@pytest.mark.parametrize("days_ahead", [(-2, -1), (-2, 9, 10, -1), (9, -1), (-1, 9), (9,)], ids=str)
+def test_a_restore_takes_the_last_of_the_backups_without_a_number(
+    machine: Machine, days_ahead: tuple[int, ...]
+) -> None:
+    for days in days_ahead:
+        machine.back_up_without_number(f"day {days}", days_ahead=days)
+    assert machine.restored_directory() == f"day {days_ahead[-1]}"
+
+
+def test_a_backup_comes_after_one_without_a_number_that_is_dated_ahead(machine: Machine) -> None:
+    machine.back_up_without_number("open", days_ahead=9)
+    assert machine.back_up("blocked") == 0
+    assert machine.restored_directory() == "blocked"
+
+
+def test_a_restore_takes_the_backup_that_was_made_after_a_rollback(machine: Machine) -> None:
+    assert machine.back_up("open") == 0
+    machine.back_up_without_number("blocked")
+    assert machine.restored_directory() == "blocked"
+
+
+def test_a_backup_reads_back_its_own_snapshot_and_not_one_that_is_dated_ahead(
+    machine: Machine,
+) -> None:
+    key = machine.etc / "key.pem"
+    key.write_text("invented")
+    assert machine.back_up("first") == 0
+    packs = list(machine.share.glob("data/*/*"))
+    saved = {
+        file: file.rename(machine.etc.with_name(file.name)) for file in machine.etc.glob("*.*")
+    }
+    assert machine.back_up("ahead", days_ahead=9) == 0
+    for file, aside in saved.items():
+        aside.rename(file)
+    for pack in packs:
+        pack.chmod(0o600)
+        pack.write_bytes(bytes(pack.stat().st_size))
+    assert machine.back_up("last") != 0
+
+
+@pytest.mark.parametrize("unreadable", ["tls/ca/the key.pem", "tls/ca"])
+def test_a_restore_takes_only_what_the_last_backup_could_not_read_from_an_earlier_one(
+    machine: Machine, unreadable: str, capfd: pytest.CaptureFixture[str]
+) -> None:
+    key, retired = machine.etc / "tls/ca/the key.pem", machine.etc / "tls/retired.pem"
+    key.parent.mkdir()
+    for file in (key, retired, machine.books):
+        file.write_text("first")
+    assert machine.back_up("open") == 0
+    retired.unlink()
+    # The script cannot foresee this failure.
+    assert machine.back_up("open", meanwhile=f"chmod 0 '{key}'") != 0
+    machine.books.write_text("revoked")
+    (machine.etc / unreadable).chmod(0)
+    assert machine.back_up("blocked") != 0
+
+    assert machine.restored_directory() == "blocked"
+    assert (key.read_text(), machine.books.read_text()) == ("first", "revoked")
+    assert not retired.exists() and not list(machine.etc.glob(".*"))
+    assert "tls/ca/the key.pem from that of" in capfd.readouterr().out
+
+
+def test_a_restore_fails_and_names_a_file_that_no_backup_has_until_the_operator_brings_it(
+    machine: Machine, capfd: pytest.CaptureFixture[str]
+) -> None:
+    key = machine.etc / "new.pem"
+    key.touch(mode=0)
+    assert machine.back_up("blocked") != 0
+    machine.lose()
+    capfd.readouterr()
+    assert machine.run("restore.sh") != 0
+    assert "new.pem" in capfd.readouterr().err and not any(machine.etc.iterdir())
+
+    key.write_text("brought")
+    assert machine.run("restore.sh") == 0
+    assert key.read_text() == "brought" and (machine.etc / "admin.password").exists()
+
+
+def test_a_restore_fills_another_folder_and_says_when_there_is_no_backup(
+    machine: Machine, tmp_path: Path, capfd: pytest.CaptureFixture[str]
+) -> None:
+    pilot = tmp_path / "pilot"
+    pilot.mkdir()
+    assert machine.run("restore.sh", str(pilot)) == 0
+    said = capfd.readouterr()
+    assert not said.out and "There is no backup" in said.err
+    assert machine.back_up("blocked") == 0
+    assert machine.run("restore.sh", str(pilot)) == 0
+    assert (pilot / "clients.toml").read_text() == "blocked\n"
+
+
+def test_backups_that_are_dated_ahead_neither_stop_the_pruning_nor_push_out_the_others(
+    machine: Machine,
+) -> None:
+    for days in (-100, -100, -10, -10, *range(40, 40 * 31, 40)):
+        machine.back_up_without_number("open", days_ahead=days)
+    before = machine.days()
+    assert machine.back_up("blocked", HUBEX_BACKUP_PRUNES="yes") == 0
+    after = machine.days()
+    assert set(before) <= set(after) and after.count(before[2]) == 1
+    assert machine.restored_directory() == "blocked"
+
+
+def test_pruning_keeps_the_last_backup_and_the_last_whole_one_of_a_clock_that_was_behind(
+    machine: Machine,
+) -> None:
+    key = machine.etc / "tls" / "key.pem"
+    machine.books.write_text("first")
+    # By their dates, only the oldest backup and the latest of that day would stay.
+    noon = 0.5 - datetime.now().hour / 24 - 100
+    for days in (0, -400, noon, noon - 0.01):
+        key.write_text(f"day {days}")
+        assert machine.back_up("open", days_ahead=days, RESTIC_HOST="mq2") == 0
+    key.chmod(0)
+    for days in (noon - 0.04, noon - 0.02):
+        machine.books.write_text(f"day {days}")
+        assert machine.back_up("open", days_ahead=days, RESTIC_HOST="mq2") != 0
+    key.unlink()
+    machine.books.unlink()
+    assert machine.back_up("blocked", RESTIC_HOST="mq1", HUBEX_BACKUP_PRUNES="yes") == 0
+
+    assert len(machine.days()) == 6
+    assert machine.restored_directory() == "blocked"
+    assert (key.read_text(), machine.books.read_text()) == (
+        f"day {noon - 0.01}",
+        f"day {noon - 0.02}",
+    )

@@ -3,6 +3,9 @@
 #
 # Without --scheduled, the run is the first set-up, which may make the repository. With HUBEX_BACKUP_PRUNES=yes, the first run of
 # each day also removes old backups.
+#
+# A clock may be wrong, so the tag `number=N` gives the order of the backups, and not their date. A backup may fail to read a file,
+# so it holds the list `.contents` of all that it should have. restore.sh reads both (docs/how-to/back-up.md#what-a-restore-takes).
 set -eu
 umask 077
 cd /etc/hubex
@@ -39,7 +42,47 @@ echo "$address $id" >.repository && mv .repository repository
 # A command of the authority locks the folder tls, so no half-made change is read.
 digest_of_books() { [ ! -e tls/books.json ] || flock tls sha256sum tls/books.json; }
 
+# Prints "NUMBER ID DAY HOST TAGS" for each backup, the last one first. A backup without a number has its date in seconds as one.
+list_backups() {
+    snapshots=$(restic --no-lock snapshots --json) || return
+    printf %s "$snapshots" | python3 -Ic '
+import json, sys
+from datetime import datetime
+
+rows = []
+for snapshot in json.load(sys.stdin):
+    tags = snapshot.get("tags", [])
+    numbers = [tag.removeprefix("number=") for tag in tags if tag.startswith("number=")]
+    number = int(numbers[0] if numbers else datetime.fromisoformat(snapshot["time"]).timestamp())
+    rows.append((number, snapshot["id"], snapshot["time"][:10], snapshot.get("hostname"), ",".join(tags)))
+for row in sorted(rows, reverse=True):
+    print(*row)
+'
+}
+
+# The number is above all others. It is also at least the time, so that it can be compared with a backup that has only a date.
+next_number() {
+    backups=$(list_backups) || return
+    highest=${backups%% *}
+    now=$(date +%s)
+    echo $((${highest:-0} < now ? now : highest + 1))
+}
+
+# take_snapshot TAGS: saves what can be read, and fails if that is not all.
+take_snapshot() (
+    exec 9<tls
+    flock 9
+    trap 'rm -f .contents' EXIT
+    tags=$1
+    # restic names what cannot be read, so these two need not. A name with a line break would not fit into the list.
+    find . -name last-backup -o -name .export -o -path '*[[:cntrl:]]*' -o -type f,d,l -print >.contents 2>/dev/null || true
+    find . -type f -exec cat {} + >/dev/null 2>&1 || tags=$tags,partial
+    restic backup --quiet --retry-lock 5m --host "$host" --tag "$tags" --exclude last-backup --exclude .export /etc/hubex
+)
+
 save() {
+    # Before the export: a slow backup must not come after one that has a newer directory.
+    number=$(next_number)
     saved_books=$(digest_of_books)
     # Keys and revocations are saved even while the broker is away. Only a complete backup counts for health.
     is_complete=true
@@ -51,22 +94,55 @@ save() {
     ! $is_complete || tag=$tag,directory
     # A prune that was interrupted leaves a lock that stops every backup. restic removes only the locks of processes that have ended.
     restic unlock --quiet
-    flock tls restic backup --quiet --retry-lock 5m --host "$host" --tag $tag --exclude last-backup --exclude .export /etc/hubex
+    take_snapshot "$tag,number=$number"
     # restic checks the hash of all that it reads.
-    restic dump --quiet --retry-lock 5m --no-cache --host "$host" latest /etc/hubex >/dev/null
+    restic dump --quiet --retry-lock 5m --no-cache --host "$host" --tag "number=$number" latest /etc/hubex >/dev/null
     ! $is_complete || touch last-backup
 }
 
-prune_once_a_day() {
-    backups_today=$(restic --no-lock snapshots --json --host "$host" | grep -o "\"time\":\"$(date +%F)" | wc -l)
-    [ "$backups_today" = 1 ] || return 0
-    # A storage that only appends refuses this. The backup has succeeded all the same.
-    restic forget --quiet --retry-lock 5m --keep-within 2d --keep-daily 30 --keep-monthly 12 --prune ||
-        echo "Old backups were not removed."
+is_first_of_its_day() {
+    list_backups | awk -v host="$host" '$4 == host { day[++count] = $3 } END { exit day[1] == day[2] }'
+}
+
+# Prints the ids of the backups that are too old by their dates.
+# Dates in the future use up --keep-daily and --keep-monthly. A clock that is ahead now defeats --keep-within-…. So both are given.
+expired_backups() {
+    restic forget --no-lock --dry-run --json --keep-within 2d \
+        --keep-daily 30 --keep-within-daily 30d --keep-monthly 12 --keep-within-monthly 1y | python3 -Ic '
+import json, sys
+
+for group in json.load(sys.stdin):
+    for snapshot in group["remove"] or []:
+        print(snapshot["id"])
+'
+}
+
+# Prints the ids of what a restore may need, whatever its date: of each host and tag, the last backup and the last whole one.
+needed_backups() {
+    list_backups | awk '{
+        is_whole = $5 !~ /partial/
+        split($5, tags, ",")
+        for (each in tags) {
+            if (tags[each] !~ /^(authority|machine|directory)$/ || has_whole[$4, tags[each]]) continue
+            if (is_whole || !has_any[$4, tags[each]]) print $2
+            has_any[$4, tags[each]] = 1
+            has_whole[$4, tags[each]] = is_whole
+        }
+    }'
+}
+
+prune() {
+    expired=$(expired_backups) || return
+    needed=$(needed_backups | grep .) || return
+    unneeded=$(echo "$expired" | grep -vxF "$needed") || true
+    [ -z "$unneeded" ] || restic forget --quiet --retry-lock 5m --prune $unneeded
 }
 
 save
-if $is_complete && [ "${HUBEX_BACKUP_PRUNES-}" = yes ]; then prune_once_a_day; fi
+if $is_complete && [ "${HUBEX_BACKUP_PRUNES-}" = yes ] && is_first_of_its_day; then
+    # A storage that only appends refuses this. The backup has succeeded all the same.
+    prune || echo "Old backups were not removed."
+fi
 # systemd ignores a change of the books while this script runs, so this check comes last.
 until [ "$(digest_of_books)" = "$saved_books" ]; do save; done
 $is_complete
