@@ -156,7 +156,7 @@ def application(config: Config) -> Starlette:
 
     Raises SettingsError if the configuration, its packs or its database file are unusable.
     """
-    access = Access(config.ihm.file, signing_key(config))
+    access = Access(config.ihm.file, partial(signing_key, config))
     history = History(config.ihm.file)
     parts = RestartedParts(log_failure)
     parties = Parties(config, parts)

@@ -12,12 +12,13 @@ a row number for a later invitation.
 
 An operator's invitation that names no client is signed if the hub has a key, so the hub's other
 machines accept it too. Its token also serves as the cookie, so the browser stays logged in when one
-machine is lost.
+machine is lost. It counts only while the key that signed it is the hub's key, whatever is stored
+(docs/how-to/open-the-pages.md#on-three-machines).
 """
 
 import secrets
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from hashlib import sha256
 from pathlib import Path
 from typing import Final
@@ -32,6 +33,10 @@ from web.shared.signed_invitations import SignedInvitation, sign, verify
 
 VALID_SECONDS: Final = 7 * 86_400
 TOKEN_BYTES: Final = 24
+_UNSIGNED_CHARACTERS: Final = TOKEN_BYTES * 4 // 3
+"""The length of a random token. A signed token is longer."""
+_SIGNED: Final = 2
+"""The value of the column `is_operator` for an operator's invitation that is signed."""
 
 _GUEST: Final = "SELECT name, clients, is_operator, ends_at FROM invitation"
 _LOGIN: Final = "SELECT name, ends_at FROM login WHERE ends_at > ?"
@@ -62,13 +67,40 @@ class Access:
     Use an instance from one thread only. A command in another process may open the same file.
     """
 
-    def __init__(self, file: Path, key: bytes = b"") -> None:
+    def __init__(self, file: Path, key: bytes | Callable[[], bytes] = b"") -> None:
         """Open the database file. Raises SettingsError if the file cannot be used.
 
-        `key` signs operators' invitations. Without a key, no invitation is signed.
+        `key` signs operators' invitations. Without a key, no invitation is signed. A function is
+        asked at each use, so that a replaced key needs no restart.
         """
-        self._key = key
+        self._key = key if callable(key) else lambda: key
         self._database = open_database(file, IHM_STEPS)
+        self._mark_signed()
+
+    def _mark_signed(self) -> None:
+        """Mark the invitations that the key has signed, in a file that lacks the mark `_SIGNED`."""
+        for digest, is_of_key in self._signatures(is_operator=1).items():
+            if is_of_key:
+                self._database.execute(
+                    "UPDATE invitation SET is_operator = ? WHERE token = ?", (_SIGNED, digest)
+                )
+
+    def _signatures(self, is_operator: int) -> dict[str, bool]:
+        """Return, by its token's digest, whether the present key has signed a stored invitation.
+
+        Only rows with this value of `is_operator` are read. Without a key, the result is empty.
+        """
+        key = self._key()
+        if not key:
+            return {}
+        rows = self._database.execute(
+            "SELECT token, name, made_at, ends_at FROM invitation WHERE is_operator = ?",
+            (is_operator,),
+        )
+        return {
+            digest: digest == _digest(sign(SignedInvitation(*content), key))
+            for digest, *content in rows
+        }
 
     def close(self) -> None:
         self._database.close()
@@ -83,8 +115,9 @@ class Access:
         """Create an invitation and return its token, of which only a digest is stored."""
         now = time.time()
         ends_at = now + valid_seconds
-        if self._key and is_operator and not clients:
-            token = sign(SignedInvitation(name, now, ends_at), self._key)
+        key = self._key()
+        if key and is_operator and not clients:
+            token = sign(SignedInvitation(name, now, ends_at), key)
         else:
             token = secrets.token_urlsafe(TOKEN_BYTES)
         self._store(token, Guest(name, clients, is_operator, ends_at), now)
@@ -92,10 +125,11 @@ class Access:
 
     def _store(self, token: str, guest: Guest, made_at: float) -> None:
         clients = json.encode(guest.clients).decode()
+        is_operator = _SIGNED if _is_signed(token) else guest.is_operator
         self._database.execute(
             "INSERT OR IGNORE INTO invitation (token, name, clients, is_operator, ends_at, made_at)"
             " VALUES (?, ?, ?, ?, ?, ?)",
-            (_digest(token), guest.name, clients, guest.is_operator, guest.ends_at, made_at),
+            (_digest(token), guest.name, clients, is_operator, guest.ends_at, made_at),
         )
 
     def _accept_signed(self, token: str) -> bool:
@@ -105,7 +139,7 @@ class Access:
         machine, does not know earlier revocations, so it refuses every invitation older than
         itself.
         """
-        signed = verify(token, self._key)
+        signed = verify(token, self._key())
         if signed is None or signed.ends_at <= time.time():
             return False
         (refused_until,) = self._database.execute(
@@ -155,10 +189,12 @@ class Access:
         logins = self._database.execute(
             f"{_LOGIN} ORDER BY ends_at DESC", (time.time(),)
         ).fetchall()
-        return [
-            *map(_operator, logins),
-            *map(_guest, self._database.execute(f"{_GUEST} ORDER BY ends_at DESC")),
-        ]
+        ended = [digest for digest, is_of_key in self._signatures(_SIGNED).items() if not is_of_key]
+        invitations = self._database.execute(
+            f"{_GUEST} WHERE token NOT IN (SELECT value FROM json_each(?)) ORDER BY ends_at DESC",  # noqa: S608
+            (json.encode(ended).decode(),),
+        )
+        return [*map(_operator, logins), *map(_guest, invitations)]
 
     def log_in(self, name: str, seconds: float) -> str:
         """Start a session for an operator whom the identity provider knows; return its cookie."""
@@ -175,7 +211,7 @@ class Access:
 
         Return None if the token is unknown, revoked or expired. A signed token is its own cookie.
         """
-        if verify(token, self._key) is not None:
+        if _is_signed(token):
             return token if self.bearer(token) else None
         cookie = secrets.token_urlsafe(TOKEN_BYTES)
         added = self._database.execute(
@@ -186,7 +222,7 @@ class Access:
 
     def guest(self, cookie: str) -> Guest | None:
         """Return the guest that a cookie belongs to, or None if it is unknown or has expired."""
-        if verify(cookie, self._key) is not None:
+        if _is_signed(cookie):
             return self.bearer(cookie)
         if login := self._database.execute(
             f"{_LOGIN} AND cookie = ?", (time.time(), _digest(cookie))
@@ -201,8 +237,11 @@ class Access:
     def bearer(self, token: str) -> Guest | None:
         """Return the guest for an invitation's token, or None if it is unknown, revoked or expired.
 
-        An invitation that another machine has signed is stored at its first use.
+        An invitation that another machine has signed is stored at its first use. One that a former
+        key has signed is refused, even if it is stored.
         """
+        if _is_signed(token) and verify(token, self._key()) is None:
+            return None
         row = self._database.execute(
             f"{_GUEST} WHERE token = ? AND ends_at > ?", (_digest(token), time.time())
         ).fetchone()
@@ -231,6 +270,11 @@ def in_force(guest: Guest | None, has_provider: bool) -> Guest | None:
     if is_from_provider == has_provider:
         return guest
     return replace(guest, is_operator=False) if guest.clients else None
+
+
+def _is_signed(token: str) -> bool:
+    """Return whether a token has the form of a signed one, by whichever key."""
+    return len(token) > _UNSIGNED_CHARACTERS
 
 
 def _operator(row: tuple[str, float]) -> Guest:

@@ -117,6 +117,7 @@ UPDATE arrival SET is_exercise = 1
 )
 """The migration steps of the main database, which the setting `ihm.file` names.
 
+- `invitation.is_operator` is 2 for an operator's invitation that is signed.
 - `body` has a message's body as one client's page wrote or read it.
 - `arrival` has a row for each message that reached a client's inbox, as that recipient sees it.
   `message` cannot serve, because the sender may reuse the id for bodies that never arrive.

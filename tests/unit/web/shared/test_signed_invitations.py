@@ -1,5 +1,6 @@
 """Tests that an operator's invitation works on every machine, and stays revoked once revoked."""
 
+import sqlite3
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
@@ -78,3 +79,62 @@ def test_another_machine_refuses_forged_expired_and_non_operator_invitations(
         "",
     ]
     assert [own.enter(token) for token in tokens] == [None] * len(tokens)
+
+
+@pytest.mark.parametrize("new_key", [b"n" * 32, b""])
+@pytest.mark.parametrize("name", ["maker", "visited"])
+def test_an_invitation_ends_with_its_key_on_a_machine_that_has_stored_it(
+    machine: Machine, name: str, new_key: bytes
+) -> None:
+    maker, visited = machine("maker"), machine("visited")
+    token = maker.invite("Bob", (), is_operator=True)
+    assert visited.enter(token) == token
+    restarted = machine(name, new_key)
+    assert [restarted.enter(token), restarted.guest(token), restarted.bearer(token)] == [None] * 3
+
+
+def test_a_replaced_key_ends_its_invitations_without_a_restart(
+    machine: Machine, tmp_path: Path
+) -> None:
+    key_file = tmp_path / "key"
+    key_file.write_bytes(KEY)
+    running = machine("1", key_file.read_bytes)
+    old = running.invite("Bob", (), is_operator=True)
+    key_file.write_bytes(b"n" * 32)
+    new = machine("1", b"n" * 32).invite("Alice", (), is_operator=True)
+    assert (running.enter(old), running.enter(new)) == (None, new)
+    assert [guest.name for guest in running.guests()] == ["Alice"]
+
+
+def test_a_restart_with_the_same_key_ends_no_invitation(machine: Machine) -> None:
+    token = machine("1").invite("Bob", (), is_operator=True)
+    assert [guest.name for guest in machine("1", b"").guests()] == ["Bob"]
+    restarted = machine("1")
+    assert restarted.enter(token) == token
+    assert restarted.guests() == [restarted.guest(token)]
+
+
+@pytest.mark.parametrize(
+    ("key", "clients", "is_operator"),
+    [(KEY, ("fr.health.a",), False), (KEY, ("fr.health.a",), True), (b"", (), True)],
+)
+def test_an_unsigned_invitation_and_its_session_outlive_the_key(
+    machine: Machine, key: bytes, clients: tuple[str, ...], is_operator: bool
+) -> None:
+    before = machine("1", key)
+    token = before.invite("Marie", clients, is_operator)
+    cookie = before.enter(token)
+    after = machine("1", b"n" * 32)
+    assert cookie and after.enter(token)
+    assert after.guests() == [after.guest(cookie)] == [after.bearer(token)]
+
+
+def test_a_signed_invitation_stored_by_release_4_6_0_works_until_its_key_is_replaced(
+    machine: Machine, tmp_path: Path
+) -> None:
+    token = machine("1").invite("Bob", (), is_operator=True)
+    with closing(sqlite3.connect(tmp_path / "1")) as database, database:
+        database.execute("UPDATE invitation SET is_operator = 1")
+    assert machine("1", b"n" * 32).enter(token) is None
+    assert machine("1").enter(token) == token
+    assert machine("1", b"n" * 32).guests() == []
