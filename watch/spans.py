@@ -41,6 +41,13 @@ class _CountingExporter(OTLPSpanExporter):
             self.failed_spans += len(spans) if result is SpanExportResult.FAILURE else 0
 
 
+def _refuse_redirect(response: requests.Response, **_: object) -> None:
+    """Fail an export that the collector redirects, which the SDK would count as a success."""
+    if 300 <= response.status_code < 400:
+        response.close()
+        raise requests.HTTPError(f"the collector redirects ({response.status_code})")
+
+
 class Spans:
     """Exports spans to the collector at `otlp.url`. Only one thread may call `add`."""
 
@@ -48,6 +55,7 @@ class Spans:
         session = requests.Session()
         # As for every request of the hub, the environment's proxy is not used.
         session.trust_env = False
+        session.hooks["response"].append(_refuse_redirect)
         self._exporter = _CountingExporter(settings.url, timeout=TIMEOUT_SECONDS, session=session)
         self._provider = TracerProvider(
             resource=Resource.create({"service.name": SERVICE}), shutdown_on_exit=False

@@ -5,6 +5,9 @@
 # none      the watchdog: a message a minute to a service outside, which calls when it stays away
 global:
   resolve_timeout: 5m
+  # A redirect is a failed delivery: a login page at its end would answer 200, and nobody would be paged.
+  # A receiver's own http_config replaces this one as a whole, so each repeats it.
+  http_config: {follow_redirects: false}
   smtp_smarthost: 127.0.0.1:25
   smtp_from: alertes@hub.example
   smtp_require_tls: false
@@ -57,6 +60,7 @@ receivers:
   - name: pager
     webhook_configs:
       - url: http://127.0.0.1:9095/pager
+        http_config: {follow_redirects: false}
         send_resolved: true
   - name: hub
     email_configs:
@@ -64,6 +68,7 @@ receivers:
         send_resolved: true
     webhook_configs:
       - url: http://127.0.0.1:9095/hub
+        http_config: {follow_redirects: false}
         send_resolved: true
   - name: broker
     email_configs:
@@ -71,6 +76,7 @@ receivers:
         send_resolved: true
     webhook_configs:
       - url: http://127.0.0.1:9095/broker
+        http_config: {follow_redirects: false}
         send_resolved: true
   - name: partners
     email_configs:
@@ -78,10 +84,12 @@ receivers:
         send_resolved: true
     webhook_configs:
       - url: http://127.0.0.1:9095/partners
+        http_config: {follow_redirects: false}
         send_resolved: true
   - name: watchdog
     webhook_configs:
       - url: http://127.0.0.1:9096/watchdog
+        http_config: {follow_redirects: false}
         send_resolved: false
 
 # A cause silences its consequences, and nothing else: one machine of several that is down leaves the others' alerts

@@ -200,6 +200,34 @@ def silencing(folder: Path) -> Iterator[Callable[[list[dict[str, str]]], set[str
         process.wait()
 
 
+def is_page_delivered(folder: Path, settings: dict[str, Any]) -> bool:
+    """Return whether a real Alertmanager counts its first call of the pager as a delivery."""
+    _write(
+        folder / "alertmanager.yml", settings | {"route": {"receiver": "pager", "group_wait": "0s"}}
+    )
+    port = free_base_port("127.0.0.1")
+    alert = urllib.request.Request(
+        f"http://127.0.0.1:{port}/api/v2/alerts",
+        json.dumps([{"labels": {"alertname": "Any"}}]).encode(),
+        {"Content-Type": "application/json"},
+    )
+
+    def count(metric: str) -> float:
+        lines = page(port, "/metrics").splitlines()
+        start = f'alertmanager_{metric}{{integration="webhook"'
+        return sum(float(line.split()[-1]) for line in lines if line.startswith(start))
+
+    process = _start(folder, "prometheus-alertmanager", port, "--cluster.listen-address=")
+    try:
+        wait_until("Alertmanager is ready", lambda: _ready(port))
+        opener().open(alert, timeout=PATIENCE_SECONDS).close()
+        wait_until("the pager is called", lambda: count("notification_requests_total"))
+        return not count("notification_requests_failed_total")
+    finally:
+        process.kill()
+        process.wait()
+
+
 def _prometheus(ports: dict[str, int], broker_host: str) -> dict[str, Any]:
     settings: dict[str, Any] = load(PROMETHEUS / "prometheus.yml")
     settings["scrape_configs"] = [

@@ -63,7 +63,9 @@ def alertmanager_config(
     config: Config = yaml.safe_load(str(shipped))
     # Mail that leaves the machine needs TLS, unless the site says otherwise.
     config["global"]["smtp_require_tls"] = "smtp_smarthost" in mail_settings
-    config["global"].update(mail_settings)
+    # A site's HTTP settings, such as a proxy, add to the shipped ones, which refuse redirects.
+    http_config = config["global"]["http_config"] | dict(mail_settings.get("http_config") or {})
+    config["global"].update(mail_settings, http_config=http_config)
     config["receivers"] = [
         {"name": "pager", "webhook_configs": _unless_empty("url", pager_url, send_resolved=True)},
         {

@@ -9,6 +9,7 @@ from router.observe.events import message_event
 from router.settings.sections import OtlpConfig
 from tests.support.collector import Collector
 from tests.support.listening import free_port
+from tests.support.redirecting import answering
 from tests.support.shell import Shell
 from tests.unit.admin.trace.making import BEGAN, common, passed
 from watch import spans as spans_module
@@ -68,3 +69,12 @@ def test_the_error_says_what_to_install_when_the_opentelemetry_sdk_is_missing(
     config.write_text(f'[otlp]\nurl = "{AWAY}"\n[watch]\nport = {free_port()}\n')
     code, _, error = Shell(tmp_path, capsys)("watch", "--config", str(config))
     assert code == 2 and "requirements/otel.lock" in error
+
+
+@pytest.mark.parametrize(("status", "lost"), [(302, 1), (307, 1), (200, 0)])
+def test_spans_are_counted_as_lost_when_the_collector_redirects(status: int, lost: int) -> None:
+    with answering(status) as url:
+        spans = Spans(OtlpConfig(url=url))
+        spans.add(passed("a_1"))
+        spans.close()
+    assert spans.lost_spans == lost

@@ -20,9 +20,25 @@ def merged(release: Any, site: Any) -> Any:
     return release | {key: merged(release.get(key), value) for key, value in site.items()}
 
 
+def refuse_redirects(settings: Any) -> None:
+    """Turn redirects off in each `http_config` of these settings that does not mention them.
+
+    A receiver's own `http_config` replaces the global one, and by default follows a redirect. A
+    login page would then count as a delivery (docs/how-to/set-up-monitoring.md#redirects).
+    """
+    if isinstance(settings, list):
+        for each in settings:
+            refuse_redirects(each)
+    elif isinstance(settings, dict):
+        if isinstance(settings.get("http_config"), dict):
+            settings["http_config"].setdefault("follow_redirects", False)
+        refuse_redirects(list(settings.values()))
+
+
 if __name__ == "__main__":
     release_file, site_file, result_file = map(Path, sys.argv[1:])
     settings = merged(
         yaml.safe_load(release_file.read_text()), yaml.safe_load(site_file.read_text())
     )
+    refuse_redirects(settings.get("receivers"))
     result_file.write_text(yaml.safe_dump(settings))
