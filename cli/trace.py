@@ -155,12 +155,12 @@ def _show(message: TracedMessage, json: bool) -> None:
 def _follow(settings: Config, identifier: str, log: Path | None, json: bool) -> None:
     watch = WatchClient(settings.watch)
     # Before the search, so that no event falls between the two.
-    last = watch.events(Query(most=1)).last
+    start = watch.events(Query(most=1))
     history = find_events(settings, identifier, tell, log)
     for message in describe_messages(history):
         _show(message, json)
     tell(f"following {printable(identifier)}")
-    related = filter(EventFilter(identifier, history).accept, events_after(watch, last, tell))
+    related = filter(EventFilter(identifier, history).accept, events_after(watch, start, tell))
     for event in chain.from_iterable(each.steps() for each in related):
         stage = stage_of(event)
         if json:

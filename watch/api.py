@@ -25,11 +25,13 @@ IDS_MAX: Final = 500
 """The most messages that a query with the parameter `state` returns."""
 OVERDUE: Final = "overdue"
 
-_T = TypeVar("_T")
-
 
 class EventsError(Exception):
     """Events cannot be read from the watch or from a log file. The error text is one line."""
+
+
+class WatchChanged(EventsError):
+    """Two answers that belong together have come from different watches."""
 
 
 class Query(
@@ -81,11 +83,15 @@ class Events(Struct, frozen=True):
 
     To get the events that follow, ask again with `after=last`. `oldest` is the lowest number that
     the watch still keeps: if it is above `after` + 1, the caller has missed events.
+
+    Each watch has its own numbers, and so has a rebuilt file. Numbers can be compared only between
+    responses with the same `numbering`.
     """
 
     oldest: int
     last: int
     events: list[IndexedEvent]
+    numbering: int = 0
 
 
 class ClientDay(Struct, frozen=True):
@@ -175,7 +181,7 @@ class Summary(Struct, frozen=True):
     which means that the watch has recently processed new events.
 
     `latency` is a histogram of the time that messages spent in the hub: pairs of a bucket's upper
-    bound in seconds and its count, the fastest first.
+    bound in seconds and its count, the fastest first. `numbering` is that of `Events`.
     """
 
     hears: bool
@@ -184,6 +190,10 @@ class Summary(Struct, frozen=True):
     clients: list[ClientDay]
     verdicts: list[ClientStatus]
     latency: list[tuple[str, int]] = []
+    numbering: int = 0
+
+
+_Answer = TypeVar("_Answer", Events, Summary)
 
 
 class WatchClient:
@@ -225,7 +235,7 @@ class WatchClient:
         """Return the statistics of the last day, and the status of each client."""
         return self._get("summary", Summary)
 
-    def _get(self, page: str, shape: type[_T], wait_seconds: float = 0.0) -> _T:
+    def _get(self, page: str, shape: type[_Answer], wait_seconds: float = 0.0) -> _Answer:
         try:
             answer = http_client.request(
                 "GET",
@@ -240,3 +250,22 @@ class WatchClient:
         except (ConfigError, http_client.HttpError, msgspec.MsgspecError) as error:
             reason = str(error)
         raise EventsError(f"`hubex watch` does not answer at {self._address} ({reason})")
+
+
+class SameWatchClient(WatchClient):
+    """A client for one search, whose answers must all come from one watch. Use it in one thread.
+
+    Every method raises WatchChanged if another watch answers than at the first request.
+    """
+
+    _numbering: int | None = None
+
+    def _get(self, page: str, shape: type[_Answer], wait_seconds: float = 0.0) -> _Answer:
+        answer = super()._get(page, shape, wait_seconds)
+        if self._numbering not in (None, answer.numbering):
+            raise WatchChanged(
+                f"another `hubex watch` took over at {self._address} during the search: "
+                "search again"
+            )
+        self._numbering = answer.numbering
+        return answer

@@ -7,6 +7,7 @@ keeps one client's flood from evicting the events of all others.
 
 import json
 import re
+import secrets
 import sqlite3
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
@@ -77,6 +78,19 @@ class Index:
         client remembers from an earlier file.
         """
         self._database.execute("INSERT INTO newest VALUES (?)", (int(now * 1e6),))
+
+    def name_numbering(self) -> None:
+        """Give the file a random `numbering`, unless it has one."""
+        if not self.numbering:
+            self._database.execute(f"PRAGMA application_id = {1 + secrets.randbelow(2**31 - 1)}")
+
+    @property
+    def numbering(self) -> int:
+        """What tells this file's event numbers from those of any other file, which may overlap.
+
+        It is kept in the file's header, because a change of `SCHEMA` would rebuild every file.
+        """
+        return int(self._database.execute("PRAGMA application_id").fetchone()[0])
 
     @property
     def last(self) -> int:
@@ -152,7 +166,7 @@ class Index:
             found += [each for each in _decode_rows(rows) if not ids.isdisjoint(each.event.ids)]
             if len(found) == MOST_EVENTS:
                 break
-        return Events(oldest, last, found[::-1])
+        return Events(oldest, last, found[::-1], self.numbering)
 
     def newest(self, query: Query, now: float, listings: Sequence[Listing] = ()) -> Events:
         """Return up to `query.most` events that match the query's filters, newest first.
@@ -182,7 +196,7 @@ class Index:
             ORDER BY number DESC LIMIT :most""",  # noqa: S608
             asdict(query) | patterns | listed | bounds,
         )
-        return Events(oldest, last, _decode_rows(rows))
+        return Events(oldest, last, _decode_rows(rows), self.numbering)
 
     def following(self, after: int, most: int) -> Events:
         """Return up to `most` events after the number `after`, oldest first.
@@ -198,7 +212,7 @@ class Index:
         found = _decode_rows(self._database.execute(query, (after, most)))
         # If there are no events, let the caller continue from `last`. With its old number, its next
         # request would return at once too, instead of waiting.
-        return Events(oldest, found[-1].number if found else last, found)
+        return Events(oldest, found[-1].number if found else last, found, self.numbering)
 
     def _first_since(self, when: float) -> int:
         """Return the number of the first event that arrived from `when` on, or else `last` + 1."""

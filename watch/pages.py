@@ -114,6 +114,7 @@ class WatchPages:
             day.clients(client.id for client in (content.clients if content else ())),
             statuses,
             day.latency(),
+            store.index.numbering,
         )
 
     async def _livez(self, request: Request) -> Response:

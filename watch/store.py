@@ -105,6 +105,8 @@ class Store:
                 )
             elif version != VERSION:
                 raise Unusable("it is of another version")
+            if may_create:
+                self.index.name_numbering()
         except FILE_ERRORS:
             self.close()
             raise

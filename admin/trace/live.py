@@ -6,7 +6,7 @@ from typing import Final
 
 from admin.trace.story import logged_forms
 from router.observe.events import MessageEvent
-from watch.api import EventsError, WatchClient
+from watch.api import Events, EventsError, WatchClient
 
 RETRY_SECONDS: Final = 1.0
 
@@ -16,23 +16,27 @@ class EventFilter:
 
     def __init__(self, identifier: str, history: list[MessageEvent]) -> None:
         self._ids = (logged_forms(identifier) | {event.distribution_id for event in history}) - {""}
-        self._history = history
+        self._shown = list(history)
 
     def accept(self, event: MessageEvent) -> bool:
         """Return whether to show an event. If so, the event's message is followed from now on."""
-        if self._ids.isdisjoint(event.ids) or event in self._history:
+        if self._ids.isdisjoint(event.ids) or event in self._shown:
             return False
+        self._shown.append(event)
         self._ids |= {event.distribution_id} - {""}
         return True
 
 
 def events_after(
-    watch: WatchClient, number: int, tell: Callable[[str], None]
+    watch: WatchClient, start: Events, tell: Callable[[str], None]
 ) -> Iterator[MessageEvent]:
-    """Yield every event after the event numbered `number`, and keep waiting for more.
+    """Yield every event that is newer than the response `start`, and keep waiting for more.
 
-    `tell` is called with a line when the watch stops or resumes answering, or has lost events.
+    If another watch takes over, yield all its events, from the oldest. `tell` is called with a line
+    when that happens, and when the watch stops or resumes answering, or has lost events.
     """
+    number = start.last
+    numbering = start.numbering
     is_away = False
     while True:
         try:
@@ -45,8 +49,13 @@ def events_after(
             continue
         if is_away:
             tell("`hubex watch` answers again")
+        is_away = False
+        if page.numbering != numbering:
+            tell("another `hubex watch` has taken over: reading its events from the start")
+            numbering = page.numbering
+            number = page.oldest - 1
+            continue
         if page.events and page.oldest > number + 1:
             tell("`hubex watch` has lost some events: they are in the log only")
-        is_away = False
         number = page.last
         yield from (each.event for each in page.events)

@@ -1,9 +1,11 @@
 """Finds messages for `hubex trace` and the operators' page, by id or by parties, state and time."""
 
+import time
 from collections.abc import Callable
+from contextlib import suppress
 from math import inf
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from msgspec.structs import replace
 
@@ -14,13 +16,24 @@ from router.conversions.context import own_id
 from router.observe.events import Action, MessageEvent
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config
-from watch.api import IDS_MAX, OVERDUE, EventsError, Query, WatchClient
+from watch.api import (
+    IDS_MAX,
+    OVERDUE,
+    EventsError,
+    Query,
+    SameWatchClient,
+    WatchChanged,
+    WatchClient,
+)
 from watch.state import STATE_AFTER, State, statuses
 
 MOST_EVENTS: Final = 5000
 """The maximum number of events that a search by parties returns. Most messages have one event."""
 NOT_IN_WATCH: Final = "`hubex watch` has no event of it, and keeps none for more than 24 hours"
 NOT_HEARING: Final = "`hubex watch` runs, but is not up to date"
+MAY_BE_MISSING: Final = f"{NOT_HEARING}: the last events may be missing"
+RESTARTS: Final = 2
+"""How often a search starts again because another watch has taken over the address."""
 _BY_STATE: Final[dict[str, dict[str, Any]]] = {
     **{state: {"outcome": action} for action, state in STATE_AFTER.items()},
     State.ACKNOWLEDGED: {"outcome": Action.FORWARDED},
@@ -28,6 +41,8 @@ _BY_STATE: Final[dict[str, dict[str, Any]]] = {
     **{state: {"state": str(state)} for state in (OVERDUE, State.FAILED)},
 }
 """For each state, the query filter with which the watch finds messages that may be in it."""
+
+_T = TypeVar("_T")
 
 
 def by_id(
@@ -46,8 +61,33 @@ def by_filters(
     delivered and was only logged, or "" for any state. A search by party or use case reads no
     further back after `patience_seconds`. Raises EventsError.
     """
-    watch = WatchClient(settings.watch)
     query = replace(query, **_BY_STATE.get(state, {}))
+    deadline = time.monotonic() + patience_seconds
+
+    def search(watch: WatchClient, is_restart: bool) -> tuple[list[TracedMessage], str]:
+        # The watch that has taken over may still be filling its file.
+        is_behind = is_restart and not watch.summary().hears
+        messages, cut = _list_messages(watch, query, state, deadline - time.monotonic())
+        return messages, MAY_BE_MISSING if is_behind else cut
+
+    return _on_one_watch(settings, search)
+
+
+def _on_one_watch(settings: Config, search: Callable[[WatchClient, bool], _T]) -> _T:
+    """Run a search, and start it again if another watch answers halfway. Raises EventsError.
+
+    The second argument of `search` says whether it has been started again.
+    """
+    for restarts in range(RESTARTS):
+        with suppress(WatchChanged):
+            return search(SameWatchClient(settings.watch), restarts > 0)
+    return search(SameWatchClient(settings.watch), True)
+
+
+def _list_messages(
+    watch: WatchClient, query: Query, state: str, patience_seconds: float
+) -> tuple[list[TracedMessage], str]:
+    """Return the result of `by_filters` from one watch."""
     events, covered_seconds = _search(watch, query, patience_seconds)
     ids = {event.distribution_id for event in events} - {""}
     # Ask again by id, because the filters miss the answers, whose sender and recipient are swapped.
@@ -97,11 +137,16 @@ def find_events(
     if log is not None:
         return find_related_events(LocalLogs(log.absolute(), tell).find, identifier)
     target = settings.log.target
-    watch = WatchClient(settings.watch)
-    try:
-        if not watch.summary().hears:
-            tell(f"{NOT_HEARING}: the last events may be missing")
+
+    def search(watch: WatchClient, _is_restart: bool) -> list[MessageEvent]:
+        hears = watch.summary().hears
         events = find_related_events(watch.find, identifier)
+        if not hears:
+            tell(MAY_BE_MISSING)
+        return events
+
+    try:
+        events = _on_one_watch(settings, search)
     except EventsError as error:
         if target == STDOUT_TARGET:
             raise EventsError(

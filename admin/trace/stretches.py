@@ -4,7 +4,8 @@ The watch has no index of parties, so it reads every event of the period that a 
 day takes longer than a request may.
 
 Invariant: the borders between stretches are event numbers, so each event belongs to exactly one
-stretch, however much time passes between two requests.
+stretch, however much time passes between two requests. Each watch has its own numbers, so all
+requests must reach the same one (`SameWatchClient`).
 """
 
 import time

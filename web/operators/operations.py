@@ -13,7 +13,7 @@ from starlette.routing import Route
 from admin.trace.search import MOST_EVENTS, by_filters, by_id
 from admin.trace.story import TracedMessage as Traced
 from router.settings.config import Config
-from watch.api import OVERDUE, EventsError, Query, WatchClient
+from watch.api import OVERDUE, EventsError, Query, WatchChanged, WatchClient
 from watch.index import is_named, listed_ids
 from watch.state import State
 from web.operators.counters import LISTED_EVENTS, Counters
@@ -94,6 +94,12 @@ def _find_id(config: Config, identifier: str, notes: list[str]) -> list[Traced]:
 def _find_filtered(config: Config, query: Query, state: str, notes: list[str]) -> list[Traced]:
     try:
         found, cut = by_filters(config, query, state, SEARCH_SECONDS)
+    except WatchChanged:
+        raise ApiError(
+            502,
+            "Une autre veille a pris le relais pendant la recherche : relancez-la.",
+            "Another watch took over during the search: search again.",
+        ) from None
     except EventsError as error:
         french = (
             "La veille ne répond pas. Cette machine seulement : cherchez un identifiant, "

@@ -115,6 +115,10 @@ const FRENCH = [
   ],
   [/^`hubex watch` does not answer at (\S+).*$/, "`hubex watch` ne répond pas à $1"],
   [
+    /^another `hubex watch` took over at (\S+) during the search: search again$/,
+    "un autre `hubex watch` a pris le relais à $1 pendant la recherche : relancez-la",
+  ],
+  [
     /^these are the last (\d+) events only: ask for a shorter time$/,
     "seulement les $1 derniers événements : demandez une durée plus courte",
   ],

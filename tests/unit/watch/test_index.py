@@ -61,7 +61,7 @@ def test_the_event_index_returns_events_unchanged_with_consecutive_numbers(index
     assert [heard.event for heard in found.events] == [first, second, event(2)]
     assert numbered(found.events) == [*range(found.oldest, found.last + 1)]
     assert index.following(found.oldest, 1).events == found.events[1:2]
-    assert index.following(found.last, 10) == Events(found.oldest, found.last, [])
+    assert index.following(found.last, 10) == Events(found.oldest, found.last, [], index.numbering)
 
 
 def test_the_event_index_finds_a_message_and_its_replies_by_any_id(
