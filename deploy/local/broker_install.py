@@ -9,6 +9,7 @@ import asyncio
 import importlib
 import os
 import platform
+import re
 import shutil
 import subprocess
 import sys
@@ -44,6 +45,12 @@ DOWNLOAD_ADVICE: Final = (
     "a file with its certificate authority in SSL_CERT_FILE, or a mirror (its URL\n"
     "without /conda-forge) in CONDA_CHANNEL_ALIAS."
 )
+_URL: Final = re.compile(
+    r"""(?P<scheme>\w+://) (?:[^/\s]*@)? (?P<host>[^/\s?#]+) [/?#]\S*? (?=[)'"]?(?:\s|$))""",
+    re.VERBOSE,
+)
+_PATH_OF_URL: Final = re.compile(r"(url: |': )/\S+")
+"""How pip names a URL without its host, when a connection has failed."""
 
 
 class InstallError(Exception):
@@ -128,7 +135,7 @@ def _install_pinned(folder: Path, scratch: Path) -> None:
         try:
             asyncio.run(_download(folder, scratch))
         except Exception as error:  # rattler's errors have no common class.
-            raise InstallError(f"{error}\n{DOWNLOAD_ADVICE}") from error
+            raise InstallError(f"{_without_tokens(str(error))}\n{DOWNLOAD_ADVICE}") from error
     except (InstallError, OSError) as error:
         pause_seconds = RETRY_SECONDS if time.monotonic() - started > SLOW_SECONDS else 0
         advice = "hubex tries again within an hour, or as soon as this file is deleted."
@@ -136,6 +143,20 @@ def _install_pinned(folder: Path, scratch: Path) -> None:
         os.utime(note, (time.time() + pause_seconds,) * 2)
         raise failed from error
     note.unlink(missing_ok=True)
+
+
+def _without_tokens(error: str) -> str:
+    """Cut each URL in an error's text down to its host, because the rest may hold a token."""
+    mirror = _mirror()
+    if "/" in mirror and "://" not in mirror:  # rattler quotes a mirror that lacks its scheme.
+        host = mirror.rpartition("@")[2].partition("/")[0]
+        error = error.replace(mirror, f"{host}/…")
+    return _PATH_OF_URL.sub(r"\1/…", _URL.sub(r"\g<scheme>\g<host>/…", error))
+
+
+def _mirror() -> str:
+    # rattler reads https_proxy and SSL_CERT_FILE by itself, but not conda's setting for a mirror.
+    return os.environ.get("CONDA_CHANNEL_ALIAS", "").rstrip("/")
 
 
 def _failure_note() -> Path:
@@ -170,8 +191,7 @@ def _install_rattler() -> None:
 async def _download(folder: Path, scratch: Path) -> None:
     """Download the pinned packages, check their hashes, and install them without their scripts."""
     rattler = importlib.import_module("rattler")  # Only a machine that lacks the broker has it.
-    # rattler reads https_proxy and SSL_CERT_FILE by itself, but not conda's setting for a mirror.
-    mirror = os.environ.get("CONDA_CHANNEL_ALIAS", "").rstrip("/")
+    mirror = _mirror()
     channel = rattler.Channel(f"{mirror}/conda-forge" if mirror else "conda-forge").base_url
     records = []
     for package in pinned_packages():
@@ -200,7 +220,7 @@ def _run(command: list[str]) -> None:
     """Run a command quietly. Raises InstallError with the last line of its error output."""
     done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if done.returncode:
-        raise InstallError(done.stderr.strip().rpartition("\n")[2])
+        raise InstallError(_without_tokens(done.stderr.strip().rpartition("\n")[2]))
 
 
 def _say(text: str) -> None:

@@ -32,6 +32,20 @@ broker_command.LOCK = folder / "conda.lock"
 asyncio.run(broker_install._download(folder / "installed", folder / "scratch"))
 os._exit(0)
 """
+INSTALL_WITHOUT_FALLBACK = """
+import os
+from deploy.local import broker_install
+def find_broker():
+    raise broker_install.BrokerNotFound("no other")
+broker_install.find_broker = find_broker
+try:
+    broker_install._install_pinned_once()
+except broker_install.InstallError:
+    print(broker_install._failure_note().read_text(), flush=True)
+    broker_install._failure_note().unlink()
+broker_install.main()
+os._exit(0)
+"""
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -116,3 +130,45 @@ def test_the_download_installs_a_mirrors_package_only_if_it_has_the_locks_hash(
         is_installed = download(tmp_path, sha256, CONDA_CHANNEL_ALIAS=url)
     assert is_installed == (served == "pinned")
     assert (tmp_path / "installed" / "greeting").exists() == is_installed
+
+
+@pytest.mark.parametrize(
+    "alias",
+    [
+        "http://{host}/t/SECRET",
+        "http://{host}/conda-forge/a (b)/SECRET/",
+        "http://user:SECRET@{host}/SECRET",
+        "http://{host}/a?key=SECRET",
+        "{host}/SECRET",
+    ],
+)
+def test_a_failed_download_names_the_mirrors_host_and_no_token(tmp_path: Path, alias: str) -> None:
+    with serving(tmp_path, "http") as url:
+        host = url.removeprefix("http://")
+        environment = {
+            "PYTHONPYCACHEPREFIX": sys.pycache_prefix or "",
+            "XDG_CACHE_HOME": str(tmp_path),
+            "CONDA_CHANNEL_ALIAS": alias.format(host=host),
+        }
+        command = [sys.executable, "-P", "-c", INSTALL_WITHOUT_FALLBACK]
+        done = subprocess.run(command, env=environment, capture_output=True, text=True)
+    for note_or_error in (done.stdout, done.stderr):
+        assert host in note_or_error and "SECRET" not in note_or_error
+
+
+@pytest.mark.parametrize(
+    ("error", "shown"),
+    [
+        ("403 for url: https://pypi.test/SECRET/a.whl", "403 for url: https://pypi.test/…"),
+        ("pypi.test: gave up with url: /SECRET/a.whl (x)", "pypi.test: gave up with url: /… (x)"),
+        ("Permission denied: '/srv/a'", "Permission denied: '/srv/a'"),
+        (
+            "no file:///srv/a at http://proxy.test:3128",
+            "no file:///srv/a at http://proxy.test:3128",
+        ),
+    ],
+)
+def test_an_error_of_pip_loses_only_the_path_of_a_mirror(error: str, shown: str) -> None:
+    with pytest.raises(broker_install.InstallError) as raised:
+        broker_install._run([sys.executable, "-c", f"raise SystemExit({error!r})"])
+    assert str(raised.value) == shown

@@ -30,6 +30,7 @@ REAL_TOOLS = (
     "mktemp",
     "rm",
     "ln",
+    "sed",
     "tr",
     "wc",
 )
@@ -47,6 +48,7 @@ case "$*" in
 *".whl/pip install"*)
     echo "PIP_CONFIG_FILE=$PIP_CONFIG_FILE" >>"$CALLS"
     [ -e "${2%/pip}" ] && { [ -z "$INTERRUPT" ] || kill -INT "$PPID"; } ;;
+*--require-hashes*) [ -z "$PIP_FAILS_WITH" ] || { echo "$PIP_FAILS_WITH" >&2; exit 1; } ;;
 *broker_install*) [ -z "$NO_BROKER" ] || { echo "hubex: RabbitMQ is not installed" >&2; exit 1; } ;;
 *"--no-build-isolation"*) for here; do :; done; cp "$CONSOLE" "$here/.venv/bin/hubex" ;;
 esac
@@ -612,3 +614,22 @@ def test_the_launcher_keeps_its_bytes_in_a_checkout_whose_git_converts_line_ends
             check=True,
         )
     assert (tmp_path / "copy" / "hubex").read_bytes() == (ROOT / "hubex").read_bytes()
+
+
+@pytest.mark.parametrize(
+    ("error", "shown"),
+    [
+        (
+            "403 for url: https://u:KEY@pypi.test:81/KEY/a.whl",
+            "403 for url: https://pypi.test:81/…",
+        ),
+        ("broken by 'Timeout(pypi.test)': /KEY/simple/a/", "broken by 'Timeout(pypi.test)': /…"),
+        ("Permission denied: '/srv/a'", "Permission denied: '/srv/a'"),
+    ],
+)
+def test_the_launcher_shows_pips_error_without_the_path_of_a_mirror(
+    run: Run, error: str, shown: str
+) -> None:
+    done = run("version", PIP_FAILS_WITH=error)
+    assert done.returncode == 2
+    assert done.stderr.endswith(f"{shown}\nhubex: the dependencies could not be installed\n")
