@@ -190,7 +190,8 @@ _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
     "xml_int": lambda f: "nombre entier que l'XML ne peut pas porter (plus de 32 bits)",
     "xml_size": lambda f: f"trop long en XML (maximum : {f.expected} octets)",
     "left_out": lambda f: (
-        "partie que le JSON ne peut pas porter : seuls ceux qui lisent l'XML la reçoivent"
+        "partie que le JSON ne peut pas porter : seuls ceux qui lisent l'XML la reçoivent, "
+        "et le hub peut la retirer de ce qui sort de la santé"
     ),
     "values": lambda f: f"trop de valeurs (maximum : {f.expected})",
     "xml_text": lambda f: "texte avec un caractère que l'XML 1.0 ne peut pas porter",
@@ -252,7 +253,10 @@ _ENGLISH: Final[dict[str, Callable[[Fault], str]]] = {
     "xml_name": lambda f: "a field name that is no XML name",
     "xml_int": lambda f: "a whole number that XML cannot carry (beyond 32 bits)",
     "xml_size": lambda f: f"too long in XML (at most {f.expected} bytes)",
-    "left_out": lambda f: "a part that JSON cannot carry: only those who read XML get it",
+    "left_out": lambda f: (
+        "a part that JSON cannot carry: only those who read XML get it, "
+        "and the hub may remove it from what leaves the health force"
+    ),
     "values": lambda f: f"too many values (at most {f.expected})",
     "xml_text": lambda f: "a text with a character that XML 1.0 cannot carry",
     "more": lambda f: f"further faults not listed: {f.expected}",

@@ -10,6 +10,7 @@ from validators.faults import ContentFaults, Fault
 from validators.manifest import Manifest
 from validators.model import Object
 from validators.reading import parse as parse_json
+from validators.xml.copying import copy_fields
 from validators.xml.explaining import explain
 from validators.xml.parsing import Parsed, parse
 from validators.xml.reading import Irregular, QuickReader
@@ -72,6 +73,10 @@ class XmlForm:
     def write_message(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Convert a valid JSON message of this pack to XML. Raises Unwritable."""
         return self._writer.write(self._root.name, parse_json(body), max_bytes)
+
+    def copy_message(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
+        """Write a valid XML message anew, with only its fields (see `copying`). Raises TooLong."""
+        return copy_fields(parse(body, self._root.namespace).root, self._root, max_bytes)
 
     def write_case(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Convert content that has no envelope, `{"<root>": {…}}`, to XML. Raises Unwritable."""

@@ -92,11 +92,7 @@ class Writer:
     def _entry(self, slot: Slot, around: str | None) -> Entry:
         if is_name(slot.element) is None:
             return (slot.name, "", "", slot.many, None, _no_name)
-        namespace = "" if slot.namespace == around else f" xmlns={quoteattr(slot.namespace)}"
-        if slot.link == "extended":
-            namespace += f' xmlns:xlink="{XLINK}"'
-        link = "" if slot.link is None else f' xlink:type="{slot.link}"'
-        tags = (f"<{slot.element}{namespace}{link}>", f"</{slot.element}>")
+        tags = build_tags(slot, around)
         if slot.inner is None:
             return (slot.name, *tags, slot.many, _leaf(slot), _no_name)
         return (slot.name, *tags, slot.many, None, self._content(slot.inner))
@@ -112,6 +108,15 @@ class Writer:
             )
             entries += [self._entry(slot, xml_class.namespace) for slot in xml_class.order]
         return self._made[id(xml_class)]
+
+
+def build_tags(slot: Slot, around: str | None) -> tuple[str, str]:
+    """Return the start tag and the end tag of an element, within the default namespace `around`."""
+    namespace = "" if slot.namespace == around else f" xmlns={quoteattr(slot.namespace)}"
+    if slot.link == "extended":
+        namespace += f' xmlns:xlink="{XLINK}"'
+    link = "" if slot.link is None else f' xlink:type="{slot.link}"'
+    return f"<{slot.element}{namespace}{link}>", f"</{slot.element}>"
 
 
 def _object(entries: list[Entry]) -> Content:

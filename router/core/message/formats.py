@@ -59,6 +59,17 @@ def convert_format(
     return body, lost
 
 
+def write_xml_anew(body: bytes, pack: Pack, max_bytes: int) -> bytes:
+    """Return a valid XML body with nothing but its checked fields.
+
+    Raises NotConvertible if the result would exceed `max_bytes`.
+    """
+    try:
+        return pack.xml.copy_message(body, max_bytes)
+    except TooLong:
+        raise NotConvertible(cause("converted_too_large", limit=max_bytes)) from None
+
+
 _BYTE_ORDER_MARK: Final = b"\xef\xbb\xbf"
 _DECLARED: Final = re.compile(
     rb"""((?:\xef\xbb\xbf)?<\?xml\s[^>]{0,99}?encoding\s{0,99}=\s{0,99}["'])([^"']{1,99})"""

@@ -42,6 +42,7 @@ _NAMED: Final = re.compile(
     ).encode()
 ).search
 _ERROR_REPORT: Final = "RS-ERROR"  # its cause is a text that may quote the message
+_FREE_CONTENT: Final = "customContent"
 _ESCAPE: Final = re.compile(rb"\\.")
 # JSON can disguise the letters of a field's name with these escapes.
 _ESCAPED_LETTER: Final = re.compile(rb"\\u00[4-7]").search
@@ -87,6 +88,15 @@ def must_reduce(message: ValidMessage, client: Client) -> bool:
     return CASE[0] in use_cases and (
         b"customMap" in message.text or _ESCAPED_LETTER(message.text) is not None
     )
+
+
+def leaves_whole(message: ValidMessage) -> bool:
+    """Return whether a message has only free content, so that no field of it is checked.
+
+    Any other XML that leaves the health services is written anew, because a comment, an attribute
+    or an optional part of the envelope could name a patient (docs/reference/shared-fields.md).
+    """
+    return all(use_case == _FREE_CONTENT for use_case in message.use_cases)
 
 
 def count_strings(text: bytes) -> int:
