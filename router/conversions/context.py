@@ -128,6 +128,15 @@ class Context(Struct):
             before = get(element, way)
             put(element, way, f"{before}\n{text}" if before else text)
 
+    def write_first(self, element: Element, into: str, text: str) -> None:
+        """Put a text before the notes of the initial alert, or before a string field's lines."""
+        way = tuple(into.split("."))
+        if into == ALERT_NOTES:
+            put(element, way, [{"freetext": text}, *(get(element, way) or ())])
+        else:
+            after = get(element, way)
+            put(element, way, f"{text}\n{after}" if after else text)
+
     def _write_medical_note(self, element: Element, text: str) -> None:
         notes = self.root.setdefault("medicalNote", [])
         patient = element.get("patientId") or element.get("idPat") or ""

@@ -19,6 +19,7 @@ from router.conversions import ids
 from router.conversions.context import PART_SUFFIX, Context, Element, Rule, find_messages
 from router.conversions.crossing import BY_ROOT, HEADER, KEEP_HEADER, STATE, limit_fields
 from router.conversions.fit import Fitting
+from router.conversions.marks import disarm
 from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.rules import Compiler, ConversionRules, Models, UseCaseRules
 from router.conversions.site_codes import compile_maps
@@ -406,7 +407,7 @@ def _compile_step(rules: ConversionRules, name: str, models: Models) -> Mapping[
         limits: tuple[Rule, ...] = ()
         if name == TO_FIRE:
             limits = (_KEEP_STATUS,) if root == "resourcesStatus" else limit_fields(becomes)
-        compiled[root] = _UseCase(
-            (*Compiler(rules, models.get(becomes)).compile(lines), *limits), becomes, case.vehicles
-        )
+        first = (disarm,) if name == TO_HEALTH and root == "createCase" else ()
+        own = Compiler(rules, models.get(becomes)).compile(lines)
+        compiled[root] = _UseCase((*first, *own, *limits), becomes, case.vehicles)
     return compiled

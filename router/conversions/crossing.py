@@ -159,6 +159,8 @@ PATIENT_FIELDS: Final = (
 )
 """The health models' names for patient data, which no model in `CROSSING` uses."""
 _PRIVATE: Final = frozenset(name.lower() for name in (*HEALTH_ROOTS, *PATIENT_FIELDS))
+_VEHICLE_ROOTS: Final = ("resourcesInfo", "resourcesStatus", "resourcesEngagement")
+_PATIENT_IDS: Final = ("patientId", "idPat")
 
 NO_CAUSE: Final = (
     "Le motif ne quitte pas la force santé : appelez l'émetteur de ce rapport. / "
@@ -219,6 +221,27 @@ def _may_leave(value: Any, shape: Shape | None) -> bool:
         if not is_listed or not _may_leave(inner, shape and shape[name]):
             return False
     return True
+
+
+def without_patient_id(root: str, field: str, value: Any) -> Any:
+    """Return what may become text of a field's value, or None: never a vehicle's patient id.
+
+    A SAMU may pass a vehicle's texts on to the fire service, joined or wrapped so that the hub
+    would not find the id again (docs/concepts/conversions.md#text).
+    """
+    if root not in _VEHICLE_ROOTS:
+        return value
+    if field in _PATIENT_IDS:
+        return None
+    if type(value) is list:
+        return [without_patient_id(root, field, item) for item in value]
+    if type(value) is dict:
+        return {
+            name: without_patient_id(root, name, inner)
+            for name, inner in value.items()
+            if name not in _PATIENT_IDS
+        }
+    return value
 
 
 def stays_in_case(root: str, field: str) -> bool:

@@ -443,10 +443,13 @@ class _UseCase:
 def _say_rule(verb: str, line: Line) -> tuple[str, str, str] | None:
     """Describe a verb without codes: what is sent, what is received, and how that is reported."""
     match verb:
+        case "read" if "mark" in line:
+            sent = f'the hub\'s mark `[#{line["mark"]}=…]`, or its line "{line["label"]} : …"'
+            return sent, "the value in that mark or line", "filled"
         case "read":
             return f'the hub\'s line "{line["label"]} : …"', "the value in that line", "filled"
         case "erase":
-            return f'the hub\'s line "{line["label"]} : …"', "nothing", "lost"
+            return f'a line "{line["label"]} : …"', "nothing", "lost"
         case "differ":
             return (
                 "any value",

@@ -185,7 +185,7 @@ def test_a_line_with_200_000_blanks_is_read_only_if_they_end_it(value: str) -> N
 def test_a_patients_id_in_joined_texts_stays_behind_and_the_other_lines_arrive(
     older: Side, place: int, line_end: str
 ) -> None:
-    received, _ = convert(V3, older, vehicle_list(patientId=PATIENT))
+    received, _ = convert(V3, older, vehicle_list(freetext=[ID_LINE]))
     (resource,) = received[VEHICLE_LISTS[older]]
     own = ["Par la rocade", "Portail vert"]
     resource["freetext"] = ["\n".join([*own[:place], *resource["freetext"], *own[place:]])]
@@ -214,15 +214,36 @@ def test_each_line_with_a_patients_id_is_removed_and_nothing_else(
     assert passed_on["resource"][0].get("freetext") == kept
 
 
+# ---- a vehicle's `patientId` ---------------------------------------------------------------------
+
+
 @with_each_older_version
-@pytest.mark.parametrize("line_break", ["\n", "\r\n", "\r", "\x85", "\u2028"])
-def test_a_patients_id_with_line_breaks_stays_behind_whole(older: Side, line_break: str) -> None:
-    identifier = line_break.join(["", "Durand", "Durand 2", ""])
-    received, _ = convert(V3, older, vehicle_list(patientId=identifier))
-    (resource,) = received[VEHICLE_LISTS[older]]
-    assert "Identifiant du patient :  Durand Durand 2" in resource["freetext"]
-    passed_on, _ = convert(older, FIRE, {"resourcesInfo": received})
-    assert "Durand" not in str(passed_on)
+def test_a_vehicles_patient_id_is_named_as_lost_and_is_not_written_as_text(older: Side) -> None:
+    received, made = convert(V3, older, vehicle_list(patientId=PATIENT, freetext=["Par la cour"]))
+    assert received[VEHICLE_LISTS[older]][0]["freetext"] == ["Par la cour"]
+    assert PATIENT not in str(received)
+    assert "resource.patientId" in made.lost
+
+
+def test_a_sites_pack_without_the_patient_id_gets_no_text_for_it() -> None:
+    target = without_field("v3", "resourcesInfo", "resource", "patientId").pack
+    sent = whole(vehicle_list(patientId=PATIENT))
+    (made,) = Conversion(rules(), V3, V3, target, pack("v3")).convert(sent).messages
+    assert use_case_in(made) == vehicle_list()
+
+
+def test_a_whole_vehicle_becomes_text_without_its_patient_id() -> None:
+    def allow_one_vehicle(root: str, schema: Schema) -> None:
+        if root == "resourcesInfo":
+            schema["properties"]["resource"]["maxItems"] = 1
+            schema["properties"]["freetext"] = {"type": "string"}
+
+    target = alter_pack("v3", "site", allow_one_vehicle)
+    sent = vehicle_list()
+    sent["resourcesInfo"]["resource"].append(vehicle(vehicleType="SIS", patientId=PATIENT))
+    (made,) = Conversion(rules(), V3, V3, target, pack("v3")).convert(whole(sent)).messages
+    text = use_case_in(made)["resourcesInfo"]["freetext"]
+    assert VEHICLE in text and PATIENT not in text
 
 
 def test_another_value_that_becomes_text_keeps_its_line_breaks() -> None:

@@ -47,7 +47,7 @@ def test_the_urgency_flag_of_the_fire_service_is_converted_to_a_note_and_not_to_
 ) -> None:
     case, made = convert(FIRE, target, fire_case(initialAlert=alert(reporting=flag)))
     assert "details" not in case["qualification"] and "initialAlert.reporting" in made.lost
-    assert notes_of(case).startswith(f"Signalement des pompiers : {flag}\n")
+    assert notes_of(case).startswith(f"Signalement des pompiers : {flag} [#SIG={flag}]\n")
 
 
 @pytest.mark.parametrize("records", (0, 1, 2))
@@ -199,7 +199,7 @@ def test_a_motorway_address_reaches_the_fire_service_as_free_text() -> None:
 def test_a_location_label_and_a_foreign_country_reach_the_ambulance_service_as_free_text() -> None:
     place = {"locID": "L1", "locLabel": "Chalet du col", "country": "CH"}
     case, _ = convert(FIRE, V3, fire_case(location=place, initialAlert=alert(location=place)))
-    assert case["location"] == {"freetext": "Libellé du lieu : Chalet du col\nPays : CH"}
+    assert case["location"] == {"freetext": "Pays : CH [#PAYS=CH]\nLibellé du lieu : Chalet du col"}
 
 
 def test_later_emergency_calls_reach_the_ambulance_service_as_notes_with_position_and_phone() -> (
@@ -342,7 +342,7 @@ def test_an_error_report_to_the_fire_service_keeps_only_its_code_and_referenced_
 
 
 @pytest.mark.parametrize("samu", (V1, V2), ids=str)
-def test_a_patient_id_in_the_free_text_of_a_vehicle_list_is_removed_for_the_fire_service(
+def test_a_vehicle_that_an_older_samu_passes_on_has_its_words_and_no_patient_id(
     samu: Side,
 ) -> None:
     state = {"datetime": "2026-01-01T10:00:00+01:00", "status": "DEPART"}
@@ -358,7 +358,7 @@ def test_a_patient_id_in_the_free_text_of_a_vehicle_list_is_removed_for_the_fire
         samu,
         {"resourcesInfo": {"caseId": CASE, "resource": [vehicle | {"patientId": "Verdurel"}]}},
     )
-    assert b"Verdurel" in orjson.dumps(listed)
+    assert b"Verdurel" not in orjson.dumps(listed)
     passed, made = convert(samu, FIRE, {"resourcesInfo": listed})
     assert passed["resource"][0]["freetext"] == ["nuit"] and made.filled == ()
 
