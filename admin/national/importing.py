@@ -17,6 +17,7 @@ from admin.national.summary import summary
 from admin.topology.faults import needed_bytes
 from admin.topology.summary import SCREEN_LINES
 from router.core.directory.routes import changed_routes
+from router.core.directory.slips import new_id_slips
 from router.core.directory.version import Content, NotPossible, completed, name_of
 from router.core.directory.vhosts import Vhost
 from router.directory.file import DirectoryFile, read_directory_file, write_directory_file
@@ -97,7 +98,7 @@ def _faults(config: Config, before: Content, after: Content, findings: Findings)
         after = replace(after, clients=tuple(client for client in after.clients if client.vhosts))
     if after.vhosts or not faults:
         faults += map(str, directory_faults(config, completed(after, None), (), before))
-    return faults
+    return [*faults, *map(str, new_id_slips(after, before))]
 
 
 def _note_disk(config: Config, content: Content, findings: Findings) -> None:

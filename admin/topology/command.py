@@ -84,8 +84,8 @@ class Planned(Struct, frozen=True):
     """Remarks for the operator, one on a line.
 
     They say where `wanted` differs from the file or from the edit, that the directory was lost,
-    that a vhost carries models which may not leave the health services, or that a limit is nearly
-    reached.
+    that a vhost carries models which may not leave the health services, that a limit is nearly
+    reached, or that a password's file is old.
     """
     can_delay: bool
     """Whether the broker delays nacked messages."""

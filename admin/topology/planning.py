@@ -1,7 +1,7 @@
 """Computes the directory's next version from an edit, or refuses the edit. Changes nothing."""
 
 import socket
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from typing import Final
 
@@ -28,7 +28,7 @@ from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.forces import crossing_warnings
 from admin.topology.guest_keys import guest_key_faults
 from admin.topology.old_routers import new_format, old_router_faults
-from admin.topology.passwords import password_changes
+from admin.topology.passwords import compare_passwords, creates_own_user
 from admin.topology.reading import lock_and_read, read_broker
 from admin.topology.running import (
     wait_for_delayed_messages,
@@ -40,6 +40,7 @@ from router.broker.management import Management
 from router.broker.monitor import Monitor
 from router.core.directory.routes import changed_routes
 from router.core.directory.sharing import use_case_faults
+from router.core.directory.slips import Slip, new_id_slips, policy_slips
 from router.core.directory.version import (
     Content,
     NotPossible,
@@ -50,6 +51,7 @@ from router.core.directory.version import (
     next_version,
     with_blocked,
 )
+from router.directory.file import read_directory_file
 from router.directory.release import releases_of_routers
 from router.observe.audit import AuditError
 from router.observe.person import command_person
@@ -86,6 +88,7 @@ def plan_change(
     digests, manifests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
     if faults := (
         *directory_faults(config, wanted, before.former if before else (), current),
+        *_slips(config, before, wanted, options),
         *pack_faults,
     ):
         raise TopologyRefused(*faults)
@@ -170,9 +173,12 @@ def plan_change(
 
     routes = changed_routes(current.routes(config.hub.id), content.routes(config.hub.id))
     todo = plan(config, version, before, actual)
-    # Only `topology` changes passwords: another command may run on a machine with an older file.
-    if options.file is not None:
-        todo = replace(todo, make=(*password_changes(config, api), *todo.make))
+    # Only `topology` changes passwords: another command may run on a machine that lacks the files.
+    if options.file is not None or creates_own_user(config, todo.make):
+        passwords = compare_passwords(config, api)
+        changed = passwords.changes if options.file is not None else ()
+        todo = replace(todo, make=(*changed, *map(passwords.without_old_password, todo.make)))
+        notes += passwords.notes
     return Planned(
         before,
         wanted,
@@ -205,6 +211,31 @@ def plan_block(before: Version, client_id: str, hub_id: str) -> Planned:
     return Planned(
         before, wanted, version, Plan(), kept=(), leaving=(), routes=(), notes=(), can_delay=False
     )
+
+
+def _slips(
+    config: Config, before: Version | None, wanted: Content, options: Options
+) -> Iterator[Slip]:
+    """Yield the slips of typing for which the change is refused.
+
+    The whole policy is checked when it comes from the file. A command such as `clients remove`
+    may only not take away a group, or a client of the hub's own force, that a rule names. So a
+    slip that is stored does not stop it.
+    """
+    stored = before.content if before else _last_stored(config, options)
+    yield from new_id_slips(wanted, stored or Content())
+    is_from_file = options.file is not None or stored is None
+    for slip in policy_slips(wanted, config.hub.id, suggest=is_from_file):
+        if is_from_file or slip.names_own_clients(config.hub.id):
+            yield slip
+
+
+def _last_stored(config: Config, options: Options) -> Content | None:
+    """Return what stands for a lost directory: the file's content, if it has ever been applied."""
+    file = options.file
+    if file is None and config.directory.file.exists():
+        file = read_directory_file(config.directory.file, None)
+    return file.content if file and file.version else None
 
 
 def _author() -> str:

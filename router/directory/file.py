@@ -25,7 +25,7 @@ from router.settings.strict import SettingsError, SettingsFault, read_struct
 class DirectoryFileError(SettingsError):
     """The directory's file, or a file to import, cannot be used.
 
-    `faults` holds SettingsFault, DirectoryFault and SharingFault objects.
+    `faults` holds SettingsFault, DirectoryFault, SharingFault and Slip objects.
     """
 
 
@@ -141,9 +141,6 @@ def _read_back(text: str) -> DirectoryFile | None:
 
 
 def _check(content: Content, ids: IdRules, source: str) -> None:
-    faults = (
-        *faults_of(content.clients, ids),
-        *policy_faults(content.sharing, content.clients, ids.hub_id),
-    )
+    faults = (*faults_of(content.clients, ids), *policy_faults(content.sharing))
     if faults:
         raise DirectoryFileError(*faults, source=source)

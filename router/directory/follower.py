@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Callable, Iterable
 
 from router.core.directory.clients import DirectoryError
+from router.core.directory.slips import stored_slips
 from router.core.directory.version import Version, changes, content_of
 from router.core.routing.decisions import Rules
 from router.directory.rules import rules_of
@@ -48,6 +49,8 @@ class DirectoryFollower:
         self._due = asyncio.Event()
         self.version: Version | None = None
         """The version of the directory that the worker routes by; None before the first."""
+        self.slips: tuple[str, ...] = ()
+        """The slips of typing in that version, by which a message may escape a sharing rule."""
 
     def faults(self) -> Iterable[str]:
         """Yield the reasons why the worker does not fully serve the newest directory."""
@@ -146,6 +149,7 @@ class DirectoryFollower:
             return
         before = self.version
         self.version = version
+        self.slips = tuple(map(str, stored_slips(version.content, self._config.hub.id)))
         self._version_error = ""
         self._serving = {name: each.pack for name, each in rules.items()}
         self._replace(rules)

@@ -225,6 +225,7 @@ class Worker:
             f"vhost {name} is not served yet: {self._why[name]}" for name in sorted(self._joining)
         ]
         content = content_of(version)
+        faults += self._directory.slips
         faults += memory_faults(self._config, len(content.vhosts))
         if self._are_streams_silent:
             faults.append(STREAMS_SILENT)

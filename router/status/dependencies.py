@@ -13,7 +13,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from router.directory.file import read_directory_file
+from router.core.directory.slips import policy_slips
+from router.directory.file import DirectoryFileError, read_directory_file
 from router.observe.shipping import ElasticsearchError, newest_shipped
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config, load_config
@@ -172,11 +173,15 @@ def file_parts(
         )
     if config.directory.file.exists():
         refused = "topology apply would not take it"
-        yield _file(
-            config.directory.file, refused, lambda path: read_directory_file(path, config.ids)
-        )
+        yield _file(config.directory.file, refused, lambda path: _check_directory(path, config))
     for name in dict.fromkeys(vhost.pack for vhost in layout.vhosts):
         yield _pack(name, config.packs.folder)
+
+
+def _check_directory(path: Path, config: Config) -> None:
+    content = read_directory_file(path, config.ids).content
+    if slips := tuple(policy_slips(content, config.hub.id, suggest=False)):
+        raise DirectoryFileError(*slips, source=str(path))
 
 
 def _file(path: Path, refused: str, read: Callable[[Path], object]) -> Part:

@@ -77,7 +77,7 @@ class WorkerStatus(Struct, frozen=True):
     restarts: dict[ExitCause, int]
     layout: DirectorySummary = DirectorySummary()
     faults: tuple[str, ...] = ()
-    """Why the worker does not fully serve the newest directory; may include `STREAMS_SILENT`."""
+    """What is wrong with the newest directory or its use; may include `STREAMS_SILENT`."""
     task_faults: dict[str, str] = {}
     """What is wrong with each of the worker's failing background tasks, by the task's name."""
 

@@ -7,6 +7,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
+from uuid import uuid4
 
 import pytest
 from msgspec.structs import replace
@@ -356,10 +357,50 @@ def test_topology_apply_puts_a_new_password_in_force_and_a_second_run_changes_no
     assert site.done("topology", "apply") == ["nothing to change"]
 
 
+@pytest.mark.parametrize("changed_by", ("apply", "rabbitmqctl", "apply, and the user is deleted"))
+def test_a_machine_with_an_old_password_file_applies_the_rest_and_says_that_its_file_is_old(
+    site: Site, monkeypatch: pytest.MonkeyPatch, changed_by: str
+) -> None:
+    user, file = f"{PREFIX}monitor-{uuid4().hex}", Path(secret_file(site.folder, "leaked"))
+    monkeypatch.setenv("HUBEX_MONITOR__USER", user)
+    monkeypatch.setenv("HUBEX_MONITOR__PASSWORD_FILE", str(file))
+
+    def works(password: str) -> bool:
+        try:
+            return bool(Management(site.api.url, user, password).get("whoami"))
+        except Unauthorized:
+            return False
+
+    site.done("topology", "apply")
+    assert works("leaked")
+    if changed_by == "rabbitmqctl":
+        site.api.put("users", user, body={"password": "new", "tags": "monitoring"})
+    else:
+        file.write_text("new")
+        site.done("topology", "apply")
+    is_deleted = changed_by.endswith("deleted")
+    if is_deleted:
+        site.api.delete("users", user)
+
+    file.write_text("leaked")
+    site.write(A, B, NEW)
+    for command in ("plan", "apply"):
+        said = "\n".join(site.done("topology", command))
+        assert f"{file} is old" in said and f"~ password of {user}" not in said
+    assert NEW in {client.id for client in site.version().content.clients}
+    assert not works("leaked") and works("new") is not is_deleted
+    history = json.dumps(site.api.get("global-parameters", f"hubex-passwords-of-{user}"))
+    assert "leaked" not in history
+
+    file.write_text("new")
+    assert "is old" not in "\n".join(site.done("topology", "apply"))
+    assert works("new")
+
+
 def test_topology_plan_names_a_client_of_no_known_force(site: Site) -> None:
-    site.write(A, "fr.fire.sdis50", "samu050", "fr.Health.samu050")
+    site.write(A, "fr.fire.sdis50", "samu050", "fr.heath.samu050")
     warnings = [line for line in site.done("topology", "plan") if "no known force" in line]
-    assert [line.split()[2] for line in warnings] == ["samu050", "fr.Health.samu050"]
+    assert [line.split()[2] for line in warnings] == ["samu050", "fr.heath.samu050"]
 
 
 def test_clients_block_warns_as_soon_as_it_finds_the_lock_taken(
@@ -450,9 +491,7 @@ def test_removing_a_client_is_refused_while_the_rules_on_who_may_send_what_name_
     site.directory.write_text(site.directory.read_text() + f'\n[sharing]\nexercise = ["{A}"]\n')
     site.done("topology", "apply")
     before = site.directory.read_bytes(), site.version()
-    assert f"sharing.exercise[0]: {A!r} is not in the directory" in site.refused(
-        "clients", "remove", A
-    )
+    assert f"sharing.exercise: {A!r} matches no client" in site.refused("clients", "remove", A)
     assert (site.directory.read_bytes(), site.version()) == before
 
 

@@ -2,8 +2,8 @@
 
 Invariant: the first rule that matches a message decides. A message that matches no rule is allowed,
 subject to the protocol's own rule (health actors exchange with each other and with partner forces).
-A policy is accepted whole or not at all: a misspelt group, client or use case makes the policy
-invalid, instead of giving a rule that silently never matches.
+A policy is accepted whole or not at all: a misspelt use case or party (see `slips`) makes the
+policy invalid, instead of giving a rule that silently never matches.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -11,8 +11,8 @@ from typing import Annotated, Final
 
 from msgspec import Meta, Struct, field
 
-from router.core.directory.clients import ID_PATTERN, Client, force_of
-from router.names import DEFAULT_HUB_ID, HEALTH_PREFIX
+from router.core.directory.clients import Client
+from router.names import HEALTH_PREFIX
 
 GROUP: Final = "group:"
 ANYTHING_BELOW: Final = ".*"
@@ -63,18 +63,12 @@ class SharingFault(Struct, frozen=True):
         return f"{self.path}: {self.detail}"
 
 
-def policy_faults(
-    policy: SharingPolicy, clients: Iterable[Client], hub_id: str = DEFAULT_HUB_ID
-) -> tuple[SharingFault, ...]:
-    """Validate a policy against the directory's clients, and return all errors.
+def policy_faults(policy: SharingPolicy) -> tuple[SharingFault, ...]:
+    """Return all errors in the form of a policy.
 
-    The names of use cases are not checked here, but by `use_case_faults`.
+    Its use cases are checked by `use_case_faults`, and its parties by `slips.policy_slips`.
     """
-    all_clients = tuple(clients)
-    ids = {client.id for client in all_clients}
-    groups = {group for client in all_clients for group in client.groups}
-    own = force_of(hub_id)
-    faults = [*_party_faults("sharing.exercise", policy.exercise, ids, groups, own)]
+    faults = []
     seen = {EXERCISE}
     for number, rule in enumerate(policy.rule):
         path = f"sharing.rule[{number}]"
@@ -94,8 +88,6 @@ def policy_faults(
                         f"{path}.{key}", "is empty and fits nothing; without the key it fits all"
                     )
                 )
-        faults += _party_faults(f"{path}.from", rule.senders, ids, groups, own)
-        faults += _party_faults(f"{path}.to", rule.recipients, ids, groups, own)
     return tuple(faults)
 
 
@@ -110,24 +102,15 @@ def use_case_faults(policy: SharingPolicy, known: Collection[str]) -> tuple[Shar
     return tuple(faults)
 
 
-def _party_faults(
-    path: str, parties: Parties, ids: set[str], groups: set[str], own: str
-) -> Iterable[SharingFault]:
-    for number, party in enumerate(parties or ()):
-        place = f"{path}[{number}]"
-        if party.startswith(GROUP):
-            if party.removeprefix(GROUP) not in groups:
-                yield SharingFault(
-                    place, f"no client is in the group {party.removeprefix(GROUP)!r}"
-                )
-        elif not ID_PATTERN.fullmatch(party.removesuffix(ANYTHING_BELOW)) and party not in ids:
-            yield SharingFault(
-                place,
-                f"{party!r} is no client id, no prefix of ids (fr.health.*) and no group:<name>",
-            )
-        elif party.startswith(own) and not party.endswith(ANYTHING_BELOW) and party not in ids:
-            # Others may be behind a partner hub, and then the directory does not list them.
-            yield SharingFault(place, f"{party!r} is not in the directory")
+def prefixed_names(client: Client) -> tuple[str, ...]:
+    """Return the names whose prefixes match a client: its force, and its id.
+
+    A client that is not a health service does not match `fr.health.*`, even if its id begins that
+    way.
+    """
+    force = (f"{client.force}.",) if client.force else ()
+    has_health_id_only = client.id.startswith(HEALTH_PREFIX) and not client.is_health
+    return force if has_health_id_only else (*force, client.id)
 
 
 class SharingRefusal(Struct, frozen=True):
@@ -259,14 +242,11 @@ class _Side:
         return self._by_name(party) | self._by_prefixes(party)
 
     def _of_client(self, client: Client) -> int:
-        """Return the bit mask of the rules that match a client's id, id prefixes or force.
-
-        A client that is not a health service does not match `fr.health.*`, even if its id begins
-        that way.
-        """
-        has_health_id_only = client.id.startswith(HEALTH_PREFIX) and not client.is_health
-        mask = self._by_name(client.id) | self._by_prefixes(f"{client.force}.")
-        return mask if has_health_id_only else mask | self._by_prefixes(client.id)
+        """Return the bit mask of the rules that match a client's id, id prefixes or force."""
+        mask = self._by_name(client.id)
+        for name in prefixed_names(client):
+            mask |= self._by_prefixes(name)
+        return mask
 
     def _by_name(self, party: str) -> int:
         """Return the rules that name a party, or that hold for everybody."""

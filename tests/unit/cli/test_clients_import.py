@@ -654,3 +654,9 @@ def test_the_nexsis_pack_option_fails_on_a_file_without_nexsis_and_quotes_the_li
     line = " ".join(err.split("`")[1].split())
     (shell.folder / "file0").write_text(f"{text}{line}\n")
     assert shell(*command)[0] == 0 and client(shell, NEXSIS).speaks_for
+
+
+def test_an_import_of_a_client_with_a_capital_in_its_force_is_refused(shell: Shell) -> None:
+    code, _, err = run(shell, file_of(entry("fr.Health.samu020", V3)))
+    assert code == 2 and "fr.Health.samu020" in err and "capital" in err
+    assert not shell.directory.exists()

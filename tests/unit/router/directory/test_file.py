@@ -160,19 +160,17 @@ def test_an_invalid_sharing_policy_in_the_directory_file_is_rejected_with_its_pa
         "sharing.rule[0].allow: is text",
         "sharing.rule[0].form: unknown key",
     ]
-    text = "[[client]]\nid='a'\n[[sharing.rule]]\nname='r'\nallow=true\nto=['group:b']\n"
-    assert faults(write(tmp_path, text)) == ["sharing.rule[0].to[0]: no client is in the group 'b'"]
+    text = "[[client]]\nid='a'\n[[sharing.rule]]\nname='r'\nallow=true\nto=[]\n"
+    (fault,) = faults(write(tmp_path, text))
+    assert fault.startswith("sharing.rule[0].to: is empty")
 
 
-def test_a_client_named_by_a_sharing_rule_cannot_be_removed_from_the_directory_file(
-    tmp_path: Path,
-) -> None:
+def test_a_client_named_by_a_sharing_rule_can_be_removed_and_the_rule_stays(tmp_path: Path) -> None:
     rule = "[[sharing.rule]]\nname='r'\nallow=false\nfrom=['fr.health.a']\n"
     path = write(tmp_path, "[[client]]\nid='fr.health.a'\n[[client]]\nid='b'\n" + rule)
-    before = path.read_bytes()
-    with pytest.raises(DirectoryFileError, match="'fr.health.a' is not in the directory"):
-        write_directory(path, (Client("b"),))
-    assert path.read_bytes() == before
+    write_directory(path, (Client("b"),))
+    assert read_directory(path) == (Client("b"),)
+    assert rule in path.read_text()
 
 
 BY_HAND = """# the hub's clients

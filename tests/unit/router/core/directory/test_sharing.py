@@ -151,23 +151,6 @@ def test_the_sharing_policy_matches_an_id_of_half_a_million_segments_by_its_pref
 @pytest.mark.parametrize(
     "policy, path, told",
     [
-        (
-            SharingPolicy(exercise=("group:south",)),
-            "sharing.exercise[0]",
-            "no client is in the group 'south'",
-        ),
-        (
-            SharingPolicy(rule=(rule(senders=(A, "fr.health.c")),)),
-            "sharing.rule[0].from[1]",
-            "not in the directory",
-        ),
-        (SharingPolicy(rule=(rule(recipients=("*",)),)), "sharing.rule[0].to[0]", "no client id"),
-        (
-            SharingPolicy(rule=(rule(recipients=("fr.health*",)),)),
-            "sharing.rule[0].to[0]",
-            "no client id",
-        ),
-        (SharingPolicy(rule=(rule(recipients=("",)),)), "sharing.rule[0].to[0]", "no client id"),
         (SharingPolicy(rule=(rule(senders=()),)), "sharing.rule[0].from", "is empty"),
         (SharingPolicy(rule=(rule(cases=()),)), "sharing.rule[0].use_cases", "is empty"),
         (
@@ -185,20 +168,11 @@ def test_the_sharing_policy_matches_an_id_of_half_a_million_segments_by_its_pref
 def test_an_invalid_sharing_policy_is_reported_with_the_path_of_the_error(
     policy: SharingPolicy, path: str, told: str
 ) -> None:
-    (fault,) = policy_faults(policy, HERE)
+    (fault,) = policy_faults(policy)
     assert (
         fault.path == path
         and told in fault.detail
         and str(fault) == f"{fault.path}: {fault.detail}"
-    )
-
-
-def test_a_sharing_rule_may_name_a_remote_party_that_is_not_in_the_directory() -> None:
-    assert (
-        policy_faults(
-            SharingPolicy((), (rule(senders=("fr.fire.behind", "fr.police.*", FIRE, A)),)), HERE
-        )
-        == ()
     )
 
 
