@@ -55,6 +55,7 @@ ATTACKS = {
     "positions": Step("send_behind_positions", (POSITION, 150, replace(VALID, client=B))),
     # An honest client.
     "read at once": Step("send_in_turn", (replace(VALID, client=B, padding_bytes=64 * KIB), 80)),
+    "purge": Step("purge", (HOSTILE, "v3", (Message(B, "v3", HOSTILE, "RS-DR"),) * 3)),
     "poison": Step("poison", (replace(VALID, poison=True), NEIGHBOURS)),
 }
 

@@ -246,6 +246,11 @@ class Amqp:
         self._open_channel()
         self.call("tx_select")
 
+    def send_methods(self, *methods: Any) -> None:
+        """Write methods of `pika.spec` in one piece, without waiting for an answer."""
+        number = self._channel.channel_number
+        self.send_bytes(b"".join(pika.frame.Method(number, each).marshal() for each in methods))
+
     def send_bytes(self, data: bytes) -> None:
         self._send(self._connection.write, data)
 

@@ -1,11 +1,12 @@
 %% Refuses a `basic.consume` on an inbox if it is exclusive, has large arguments, or is one too many.
-%% An inbox is a queue from which a client of the hub reads. See docs/concepts/broker.md#consumers.
+%% Also refuses a client's `queue.purge` of an inbox. An inbox is a queue from which a client of the
+%% hub reads. See docs/concepts/broker.md#consumers and docs/concepts/broker.md#purges.
 %%
 %% RabbitMQ limits only the consumers of one channel, and limits their arguments only to the size of
 %% a frame. It copies all consumers with their arguments whenever those of a vhost are listed.
 %%
-%% Invariant: the module closes the channel that asks (406), and nothing else. Queues that are not
-%% inboxes of a hub are left alone.
+%% Invariant: the module closes the channel that asks, and nothing else. Queues that are not inboxes
+%% of a hub are left alone.
 -module(hubex_consumers).
 -behaviour(rabbit_channel_interceptor).
 -export([run/0, description/0, init/1, applies_to/0, intercept/3]).
@@ -20,21 +21,39 @@
 
 run() -> hubex_node:intercept_channels(?MODULE, [{consumer_created, 7}]).
 
-description() -> [{description, <<"Limits the consumers of a hub's inboxes">>}].
+description() -> [{description, <<"Limits the consumers and purges of a hub's inboxes">>}].
 
-init(Channel) -> hubex_node:attempt(?MODULE, fun() -> rabbit_channel:get_vhost(Channel) end, <<>>).
+init(Channel) ->
+    hubex_node:attempt(?MODULE, fun() ->
+        {rabbit_channel:get_vhost(Channel), rabbit_channel:get_user(Channel)}
+    end, {<<>>, none}).
 
 %% The list is empty on purpose. The broker passes every method to `intercept`, whatever the list
 %% says. But it refuses all channels if two interceptors list the same method, and the sharding
 %% plugin lists basic.consume.
 applies_to() -> [].
 
-intercept({'basic.consume', _, Queue, _, _, _, IsExclusive, _, Arguments} = Method, Content, Vhost) ->
+intercept({'basic.consume', _, Queue, _, _, _, IsExclusive, _, Arguments} = Method, Content, {Vhost, _}) ->
     Name = {resource, Vhost, queue, Queue},
     hubex_node:attempt(?MODULE, fun() -> is_inbox(Name) andalso check(Name, IsExclusive, Arguments) end, ok),
     {Method, Content};
+%% The right to read a queue includes its purge, which deletes confirmed messages without a report.
+%% The broker has already replaced an empty name by that of the last declared queue.
+intercept({'queue.purge', _, Queue, _} = Method, Content, {Vhost, Login}) ->
+    IsRefused = fun() -> is_hub_queue({resource, Vhost, queue, Queue}) andalso hubex_node:is_client(Login, Vhost) end,
+    hubex_node:attempt(?MODULE, IsRefused, false) andalso hubex_node:close_channel_once(access_refused,
+        "pas de purge : elle supprimerait des messages sans avertir personne, lisez-les et acquittez-les"
+        " / no purge: it would delete messages and tell nobody, read and acknowledge them"),
+    {Method, Content};
 intercept(Method, Content, _) ->
     {Method, Content}.
+
+%% Of a hub's queues, a client can read only its inboxes. Those of the bench have their own policy.
+is_hub_queue(Name) ->
+    case hubex_node:policy(Name) of
+        {_, <<"hub-", _/binary>>} -> true;
+        _ -> false
+    end.
 
 is_inbox(Name) ->
     case hubex_node:policy(Name) of
@@ -44,9 +63,9 @@ is_inbox(Name) ->
 
 check(Name, IsExclusive, Arguments) ->
     % A quorum queue ignores the flag, so a stand-by server would take half of the messages.
-    IsExclusive andalso rabbit_misc:protocol_error(precondition_failed,
+    IsExclusive andalso hubex_node:close_channel_once(precondition_failed,
         "pas de consommateur exclusif : ne lisez que depuis le serveur actif, sans exclusive"
-        " / no exclusive consumer: read only on the active server, without exclusive", []),
+        " / no exclusive consumer: read only on the active server, without exclusive"),
     erlang:external_size(Arguments) > ?ARGUMENTS_MAX_BYTES andalso
         refuse("arguments de plus de ~b octets / arguments of more than ~b bytes", ?ARGUMENTS_MAX_BYTES),
     consumers(Name) >= ?INBOX_MAX_CONSUMERS andalso
@@ -60,4 +79,4 @@ consumers(Name) ->
     length([Channel || [Channel] <- Rows, node(Channel) =:= node(), is_process_alive(Channel)]).
 
 refuse(Text, Limit) ->
-    rabbit_misc:protocol_error(precondition_failed, Text, [Limit, Limit]).
+    hubex_node:close_channel_once(precondition_failed, io_lib:format(Text, [Limit, Limit])).

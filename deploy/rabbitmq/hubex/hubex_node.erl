@@ -7,7 +7,7 @@
 %% RabbitMQ lacks, or crashes. The node still serves clients, provided that hubex_tls works.
 -module(hubex_node).
 -export([start/0, run/0, tell/2, attempt/3, report_broken/2, expect_rows/2, intercept_channels/2]).
--export([members/0, policy/1, queue_members/0, now_ms/0]).
+-export([is_client/2, close_channel_once/2, members/0, policy/1, queue_members/0, now_ms/0]).
 
 %% The modules in the order in which they start, each with the RabbitMQ versions that need it: from
 %% the first version, up to but not including the second. hubex_check makes the balancer send
@@ -162,6 +162,21 @@ intercept_channels(Module, Tables) ->
     end,
     timer:sleep(?ROUND_MS),
     intercept_channels(Module, Tables).
+
+%% A client may publish to the hub, and may declare nothing. That leaves out the hub's workers, its
+%% administrator, and other applications that declare their own exchanges.
+is_client(Login, Vhost) ->
+    May = fun(Permission) ->
+        ok =:= (catch rabbit_access_control:check_resource_access(Login, {resource, Vhost, exchange, <<"hubsante">>}, Permission, #{}))
+    end,
+    May(write) andalso not May(configure).
+
+%% Close the channel that calls an interceptor. A closing channel drops the methods that were under
+%% way, but it still shows them to the interceptors. A second error would send a second
+%% `channel.close`, and the client's answer to it would make the broker close the whole connection.
+close_channel_once(Code, Why) ->
+    IsClosing = put({?MODULE, closing}, true) =:= true,
+    IsClosing orelse rabbit_misc:protocol_error(Code, "~s", [Why]).
 
 %% Return the cluster's nodes; none while the broker is stopped.
 members() -> [Node || rabbit:is_running(), Node <- rabbit_nodes:list_members()].

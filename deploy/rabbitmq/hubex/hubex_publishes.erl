@@ -63,17 +63,9 @@ init(Channel) ->
     hubex_node:attempt(?MODULE, fun() ->
         Login = rabbit_channel:get_user(Channel),
         User = element(2, Login),
-        is_client(Login, rabbit_channel:get_vhost(Channel)) andalso ets:insert(?CHANNELS, {self(), User}),
+        hubex_node:is_client(Login, rabbit_channel:get_vhost(Channel)) andalso ets:insert(?CHANNELS, {self(), User}),
         User
     end, <<>>).
-
-%% A client may publish to the hub, and may declare nothing. That leaves out the hub's workers, its
-%% administrator, and other applications on the same broker.
-is_client(Login, Vhost) ->
-    May = fun(Permission) ->
-        ok =:= (catch rabbit_access_control:check_resource_access(Login, {resource, Vhost, exchange, ?ENTRANCE}, Permission, #{}))
-    end,
-    May(write) andalso not May(configure).
 
 %% The list is empty on purpose; hubex_consumers.erl explains why.
 applies_to() -> [].
@@ -93,7 +85,7 @@ intercept(Method, Content, _) ->
 %% RabbitMQ answers `tx.commit` with success even if the queue was full or had no leader, and so
 %% stored nothing (rabbitmq-server#8966). A transaction that only acknowledges is harmless.
 refuse_in_transaction() ->
-    get({?MODULE, transactional}) =:= true andalso close_channel_once(
+    get({?MODULE, transactional}) =:= true andalso hubex_node:close_channel_once(precondition_failed,
         "pas de publication dans une transaction : utilisez les confirmations (confirm.select)"
         " / no publish inside a transaction: use publisher confirms (confirm.select)").
 
@@ -116,13 +108,6 @@ properties_bytes(Content) ->
         none -> 0;
         Encoded -> byte_size(Encoded)
     end.
-
-%% A closing channel drops the publishes that were under way, but it still shows them to this module.
-%% A second error would send a second `channel.close`, and the client's answer to it would make the
-%% broker close the whole connection.
-close_channel_once(Why) ->
-    IsClosing = put({?MODULE, closing}, true) =:= true,
-    IsClosing orelse rabbit_misc:protocol_error(precondition_failed, Why, []).
 
 %% Make the channel wait while its user has used up the bytes of the current period. All queues of a
 %% node write to one log, so a flood into one queue delays the confirms of all. While a channel

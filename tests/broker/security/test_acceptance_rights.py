@@ -143,9 +143,8 @@ def test_a_client_cannot_access_the_inbox_of_another_client(
     hub.quiet(a, sender, *victims)
 
 
-# To purge one's own inbox is to read it, for the broker.
-@pytest.mark.parametrize("action", [_delete, _declare_again, _bind, _unbind])
-def test_a_client_cannot_reconfigure_its_own_inboxes(
+@pytest.mark.parametrize("action", [_purge, _delete, _declare_again, _bind, _unbind])
+def test_a_client_cannot_purge_or_reconfigure_its_own_inboxes(
     hub: Hub, action: Callable[[Amqp, str], None]
 ) -> None:
     a, a2 = hub.party(A), hub.party(A2)

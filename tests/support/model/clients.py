@@ -122,6 +122,12 @@ class Clients:
                 if amqp.next(GIVEN_SECONDS) is None:
                     return
 
+    def expect_purge_refused(self, inbox: Inbox) -> None:
+        with self._site.log_in(self._directory.login_of(inbox.client), inbox.vhost) as amqp:
+            with contextlib.suppress(Closed):
+                amqp.call("queue_purge", queue=self.queue(inbox))
+                raise Violation("a client cannot purge an inbox", f"{inbox} was purged")
+
     def disconnect(self) -> None:
         for link in self._links.values():
             link.amqp.close()

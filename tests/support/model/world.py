@@ -232,6 +232,15 @@ class World(Stage):
     def _unsettled(self, messages: set[Sent]) -> list[Sent]:
         return [each for each in self.ledger.unsettled() if each in messages]
 
+    def purge(self, client: str, vhost: str, waiting: tuple[Message, ...]) -> None:
+        """Let a client try to purge its inboxes while these messages wait there. All must come."""
+        self.stop_reading(client)
+        self._expect_settled(SERVED, {*self.send(*waiting)})
+        for kind in KINDS:
+            self.clients.expect_purge_refused(Inbox(client, vhost, kind))
+        self.resume_reading(client)
+        self.expect_due()
+
     def poison(self, poison: Message, neighbours: tuple[Message, ...]) -> None:
         """Send a message that kills each worker that decodes it. The neighbours write just before
         and after."""
