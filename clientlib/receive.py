@@ -35,8 +35,11 @@ from router.settings.config import Config
 from router.settings.packs import pack_of
 from validators import Pack
 
-GHOST_HEARTBEATS: Final = 2.0
-"""The broker closes a dead connection, and its consumers, after this many missed heartbeats."""
+GHOST_HEARTBEATS: Final = 4.0
+"""How many heartbeats a reader waits for the broker to drop the consumers of its dead connection.
+
+The broker needs between two and three (docs/protocol.md#when-a-machine-dies).
+"""
 
 
 async def receive(

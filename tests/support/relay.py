@@ -10,6 +10,13 @@ _RESET = struct.pack("ii", 1, 0)
 """SO_LINGER: a close that drops what was not sent yet."""
 
 
+def _reset(end: socket.socket) -> None:
+    with contextlib.suppress(OSError):
+        end.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
+        end.shutdown(socket.SHUT_RDWR)
+    end.close()
+
+
 class Relay:
     """Leave it by `with`. `target` may be set after the first connection was refused."""
 
@@ -27,6 +34,8 @@ class Relay:
         self._listener = socket.create_server((host, port))
         self.port: int = self._listener.getsockname()[1]
         self._open: set[socket.socket] = set()
+        self._near: set[socket.socket] = set()
+        self._abandoned: set[socket.socket] = set()
         self._lock = threading.Lock()
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -50,10 +59,16 @@ class Relay:
             ends, self._open = self._open, set()
         self.cuts += len(ends) // 2
         for end in ends:
-            with contextlib.suppress(OSError):
-                end.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
-                end.shutdown(socket.SHUT_RDWR)
-            end.close()
+            _reset(end)
+
+    def cut_clients(self) -> None:
+        """End all connections on the client's side only, as a firewall may. The target sees them
+        open and silent. New ones are taken."""
+        with self._lock:
+            near = self._open & self._near
+            self._abandoned |= self._open
+        for end in near:
+            _reset(end)
 
     def passes(self, data: bytes, source: socket.socket, sink: socket.socket) -> bool:
         """Return whether to pass these bytes on. A subclass may lose some."""
@@ -72,15 +87,16 @@ class Relay:
                 far.settimeout(None)
                 with self._lock:
                     self._open |= {near, far}
+                    self._near.add(near)
                 for source, sink in ((near, far), (far, near)):
                     threading.Thread(target=self._pump, args=(source, sink), daemon=True).start()
 
     def _pump(self, source: socket.socket, sink: socket.socket) -> None:
         with contextlib.suppress(OSError):
             while data := source.recv(65_536):
-                if self.passes(data, source, sink):
+                if source not in self._abandoned and self.passes(data, source, sink):
                     sink.sendall(data)
-        if self.is_silent:
+        if self.is_silent or source in self._abandoned:
             return
         for end in (source, sink):
             with contextlib.suppress(OSError):

@@ -37,6 +37,7 @@ from tests.support.hub import (
 )
 from tests.support.local_cluster import sigstop
 from tests.support.messages import ODD_TIMES, encoded, forms_of_the_sample, message
+from tests.support.relay import Relay
 from tests.support.shell import in_process
 from tests.support.waiting import PATIENCE_SECONDS
 
@@ -297,6 +298,30 @@ def test_the_recv_command_reports_a_lost_connection_and_reconnects(hub: Hub) -> 
         out, said = process.communicate(timeout=PATIENCE_SECONDS)
     assert "lost; trying again in" in lost and (again, said) == ("hubex: connected again\n", "")
     assert process.returncode == 0 and identifier in out
+
+
+def test_recv_outwaits_its_own_dead_connection_and_keeps_the_order(hub: Hub) -> None:
+    config, shown = load_config(hub.config, {}), list[str]()
+    address = hub.cluster.address
+    with Relay(address, target_host=address) as relay, ThreadPoolExecutor() as pool:
+        relay.target = hub.cluster.amqp_port
+        broker = replace(config.broker, port=relay.port, heartbeat_seconds=4)
+        reading = receive(
+            replace(config, broker=broker), A, shown.append, count=3, timeout_seconds=120
+        )
+        read = pool.submit(asyncio.run, reading)
+        identifiers = [sent_id(send(hub, "--as", S, "--to", A, "--fresh"))]
+        wait_until("it has settled the first", lambda: shown and not unacknowledged(hub, A))
+        relay.cut_clients()
+        identifiers += [sent_id(send(hub, "--as", S, "--to", A, "--fresh")) for _ in range(2)]
+        assert read.result() == 3
+    assert all(each in line for each, line in zip(identifiers, shown, strict=True))
+
+
+def unacknowledged(hub: Hub, client: str) -> int:
+    listed = hub.cluster.ctl("-q", "list_channels", "user", "messages_unacknowledged")
+    rows = (line.split("\t") for line in listed.splitlines())
+    return sum(int(row[1]) for row in rows if row[0] == client)
 
 
 def test_the_recv_command_does_not_reconnect_once_its_client_is_no_longer_a_test_client(
