@@ -140,7 +140,7 @@ ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
 }
 """The level, text and ECS outcome of each action."""
 LEFT_OUT_TEXT: Final = (
-    "message confirmed in its inbox, without the parts that JSON has no place for"
+    "message confirmed in its inbox, without the parts that the models have no place for"
 )
 """The text for a message whose EDXL-DE envelope has elements that the models do not know."""
 UNDELIVERABLE_TEXTS: Final = {
