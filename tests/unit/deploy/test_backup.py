@@ -105,12 +105,11 @@ class Machine:
         """Return the day of each snapshot."""
         return [each["time"][:10] for each in json.loads(self.restic("snapshots", "--json"))]
 
-    def change_books_after(self, command: str) -> None:
-        """Let the authority change just when this command of restic has ended."""
+    def run_after(self, command: str, script: str) -> None:
+        """Let a script run just when this command of restic has ended."""
         wrapper = self.etc.with_name("restic")
         wrapper.write_text(
-            f'#!/bin/sh\n{self._restic} "$@" || exit\n'
-            f'[ "$1" != {command} ] || printf changed >{self.books}\n'
+            f'#!/bin/sh\n{self._restic} "$@" || exit\n[ "$1" != {command} ] || {script}\n'
         )
         wrapper.chmod(0o755)
 
@@ -198,7 +197,7 @@ def test_a_running_backup_saves_a_change_of_the_authority_even_without_the_broke
 ) -> None:
     machine.books.write_text("first")
     machine.etc.with_name("hubex").write_text(f"#!/bin/sh\nexit {export_status}\n")
-    machine.change_books_after(command)
+    machine.run_after(command, f"printf changed >{machine.books}")
     assert machine.run("backup.sh", HUBEX_BACKUP_PRUNES="yes") == export_status
     assert machine.restic("dump", "latest", str(machine.books)) == "changed"
 
@@ -280,20 +279,13 @@ def test_a_restore_takes_the_backup_that_was_made_after_a_rollback(machine: Mach
 def test_a_backup_reads_back_its_own_snapshot_and_not_one_that_is_dated_ahead(
     machine: Machine,
 ) -> None:
-    key = machine.etc / "key.pem"
-    key.write_text("invented")
-    assert machine.back_up("first") == 0
-    packs = list(machine.share.glob("data/*/*"))
-    saved = {
-        file: file.rename(machine.etc.with_name(file.name)) for file in machine.etc.glob("*.*")
-    }
     assert machine.back_up("ahead", days_ahead=9) == 0
-    for file, aside in saved.items():
-        aside.rename(file)
-    for pack in packs:
-        pack.chmod(0o600)
-        pack.write_bytes(bytes(pack.stat().st_size))
-    assert machine.back_up("last") != 0
+    machine.stamp.unlink()
+    # The storage loses what the next backup writes.
+    mark = machine.etc / "hubex.toml"
+    mark.write_text("new")
+    machine.run_after("backup", f"find {machine.share}/data -type f -newer {mark} -delete")
+    assert machine.run("backup.sh") != 0 and not machine.stamp.exists()
 
 
 @pytest.mark.parametrize("unreadable", ["tls/ca/the key.pem", "tls/ca"])
