@@ -288,9 +288,11 @@ def test_a_backup_reads_back_its_own_snapshot_and_not_one_that_is_dated_ahead(
     assert machine.run("backup.sh") != 0 and not machine.stamp.exists()
 
 
-@pytest.mark.parametrize("unreadable", ["tls/ca/the key.pem", "tls/ca"])
+@pytest.mark.parametrize(
+    ("unreadable", "mode"), [("tls/ca/the key.pem", 0), ("tls/ca", 0), ("tls/ca", 0o600)]
+)
 def test_a_restore_takes_only_what_the_last_backup_could_not_read_from_an_earlier_one(
-    machine: Machine, unreadable: str, capfd: pytest.CaptureFixture[str]
+    machine: Machine, unreadable: str, mode: int, capfd: pytest.CaptureFixture[str]
 ) -> None:
     key, retired = machine.etc / "tls/ca/the key.pem", machine.etc / "tls/retired.pem"
     key.parent.mkdir()
@@ -301,7 +303,7 @@ def test_a_restore_takes_only_what_the_last_backup_could_not_read_from_an_earlie
     # The script cannot foresee this failure.
     assert machine.back_up("open", meanwhile=f"chmod 0 '{key}'") != 0
     machine.books.write_text("revoked")
-    (machine.etc / unreadable).chmod(0)
+    (machine.etc / unreadable).chmod(mode)
     assert machine.back_up("blocked") != 0
 
     assert machine.restored_directory() == "blocked"

@@ -14,7 +14,12 @@ fail() {
 # A machine that died may have left its lock.
 read_backup() { restic --no-lock "$@"; }
 # unpack ID FOLDER
-unpack() { rm -rf "$2" && read_backup restore --quiet "$1:/etc/hubex" --target "$2" </dev/null >&2; }
+unpack() {
+    rm -rf "$2"
+    read_backup restore --quiet "$1:/etc/hubex" --target "$2" </dev/null >&2
+    # A folder that the backup could list but not enter comes back with that mode, and could not take its files.
+    find "$2" -type d ! -perm -700 -exec chmod u+rwx {} \;
+}
 exists() { [ -e "$1" ] || [ -L "$1" ]; }
 
 # backups_with TAG: prints "ID TIME" for each backup with this tag, the last one first. backup.sh gives them their numbers.
