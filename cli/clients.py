@@ -33,7 +33,6 @@ from cli.parts.terminal import print_table, progress_bar, say
 from clientlib.connect import ClientError, directory_in_force
 from router.broker.management import ManagementError, management_of
 from router.core.directory.clients import Format, Naming
-from router.core.directory.slips import policy_slips
 from router.core.directory.version import Content, NotPossible, Version, completed
 from router.observe.audit import AuditFact
 from router.settings.packs import pack_of
@@ -284,8 +283,6 @@ def remove(
         options = Options("clients remove", facts, force or bench, progress=bar)
         done = change(settings, api, changed, options, say)
         follow(settings, done, leaving, tell)
-        for slip in policy_slips(done.wanted, settings.hub.id, suggest=False):
-            say(f"{slip}. Health is DEGRADED until you mend that with `hubex topology apply`")
         if done.kept:
             fail(f"{'; '.join(map(str, done.kept))}; `--force` sends them back")
 

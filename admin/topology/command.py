@@ -85,7 +85,7 @@ class Planned(Struct, frozen=True):
 
     They say where `wanted` differs from the file or from the edit, that the directory was lost,
     that a vhost carries models which may not leave the health services, that a limit is nearly
-    reached, or that a password's file is old.
+    reached, that the sharing policy has a slip, or that a password's file is old.
     """
     can_delay: bool
     """Whether the broker delays nacked messages."""

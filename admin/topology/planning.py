@@ -1,7 +1,7 @@
 """Computes the directory's next version from an edit, or refuses the edit. Changes nothing."""
 
 import socket
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Final
 
@@ -86,9 +86,10 @@ def plan_change(
     current = content_of(before)
     wanted = completed(edit(before), before)
     digests, manifests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
+    slips, slip_warnings = _slips(config, before, wanted, options)
     if faults := (
         *directory_faults(config, wanted, before.former if before else (), current),
-        *_slips(config, before, wanted, options),
+        *slips,
         *pack_faults,
     ):
         raise TopologyRefused(*faults)
@@ -104,6 +105,7 @@ def plan_change(
         *(f"into the file: {change}" for change in listed_clients(taken_from_hub)),
         *([BEGINS_ANEW] if is_lost else []),
         *blocks,
+        *slip_warnings,
         *(crossing_warnings(wanted, manifests) if manifests else ()),
     )
     if faults := (
@@ -215,19 +217,23 @@ def plan_block(before: Version, client_id: str, hub_id: str) -> Planned:
 
 def _slips(
     config: Config, before: Version | None, wanted: Content, options: Options
-) -> Iterator[Slip]:
-    """Yield the slips of typing for which the change is refused.
+) -> tuple[list[Slip], list[str]]:
+    """Return the slips of typing for which the change is refused, and a warning for each other.
 
-    The whole policy is checked when it comes from the file. A command such as `clients remove`
-    may only not take away a group, or a client of the hub's own force, that a rule names. So a
-    slip that is stored does not stop it.
+    An edit of the file must leave the policy without a slip. Any other change, such as `clients
+    remove` or the `apply` at a site's start, may only not take away a group, or a client of the
+    hub's own force, that a rule names. So a slip that is stored does not stop it.
     """
     stored = before.content if before else _last_stored(config, options)
-    yield from new_id_slips(wanted, stored or Content())
-    is_from_file = options.file is not None or stored is None
-    for slip in policy_slips(wanted, config.hub.id, suggest=is_from_file):
-        if is_from_file or slip.names_own_clients(config.hub.id):
-            yield slip
+    refused = list(new_id_slips(wanted, stored or Content()))
+    warnings = []
+    is_edit = stored is None or bool(options.file and before and changes(before.content, wanted))
+    for slip in policy_slips(wanted, config.hub.id, suggest=True):
+        if is_edit or slip.names_own_clients(config.hub.id):
+            refused.append(slip)
+        else:
+            warnings.append(f"warning: {slip}. Health is DEGRADED until you mend that in the file")
+    return refused, warnings
 
 
 def _last_stored(config: Config, options: Options) -> Content | None:

@@ -54,6 +54,7 @@ class MarkedLine:
         self._words = re.compile(rf"{_with_gaps(f'{label}:')}{_CODE}\Z")
         self._is_code = re.compile(form).fullmatch
         self._cut_line = compile_line(label, rf"({form}) \[(?:#[A-Z0-9=]{{0,30}})?")
+        self._begun_mark = re.compile(rf"{re.escape(label)} : ({form}) \[#[A-Z0-9=]{{0,30}}+")
 
     def find(self, text: str) -> list[Found]:
         """Return each mark in a text, with the hub's words before it if they are unchanged."""
@@ -69,8 +70,12 @@ class MarkedLine:
         return found
 
     def find_cut(self, text: str) -> list[Found]:
-        """Return each whole line that was cut inside its mark."""
-        return [Found(*line.span(), line[1]) for line in self._cut_line.finditer(text)]
+        """Return each label and value that are followed by the beginning of a mark.
+
+        Unless they are a whole line, that beginning must have its `#`.
+        """
+        lines = list(self._cut_line.finditer(text)) or self._begun_mark.finditer(text)
+        return [Found(*line.span(), line[1]) for line in lines]
 
 
 def _skip_separator(text: str, start: int, end: int) -> int:

@@ -131,6 +131,9 @@ def test_health_names_the_stored_slips_which_stop_neither_a_block_nor_a_removal(
         stored = {each.id: each.blocked for each in read_directory_file(file).content.clients}
         assert stored == {A: True, CAPITAL.id: False}
 
+        code, said = run("topology", "apply", "--take")
+        assert code == 0 and "'fr.police'" in said, "a site's start runs this"
+        edit_file(file, Client(B), sharing=slipped)
         code, said = run("topology", "apply")
         assert code == 2 and "'fr.police'" in said
         edit_file(file, sharing=refusing("fr.police.*"))

@@ -82,8 +82,8 @@ class _KnownParties:
 
     def __init__(self, content: Content, hub_id: str) -> None:
         self._routes = content.routes(hub_id)
-        self._forces = {HEALTH_PREFIX, *OTHER_FORCE_PREFIXES, force_of(hub_id)}
-        self.parties = {prefix for force in self._forces for prefix in _prefixes(force)}
+        forces = (HEALTH_PREFIX, *OTHER_FORCE_PREFIXES, force_of(hub_id))
+        self.parties = {prefix for force in forces for prefix in _prefixes(force)}
         """Every party that is certain to match a client, a known force or a partner's services."""
         self._spoken_for = set[str]()
         for client in content.clients:
@@ -105,7 +105,8 @@ class _KnownParties:
         if not ID_PATTERN.fullmatch(stem) or party.casefold() in self._spellings:
             return None
         if party == stem:
-            return None if f"{party}." in self._forces else self._routes.partner_of(party)
+            is_force = party.count(".") == 1
+            return None if is_force else self._routes.partner_of(party)
         client = self._routes.clients.get(stem)
         if client is not None and not client.speaks_for:
             return None

@@ -377,3 +377,13 @@ def test_pruning_keeps_the_last_backup_and_the_last_whole_one_of_a_clock_that_wa
         f"day {noon - 0.01}",
         f"day {noon - 0.02}",
     )
+
+
+def test_a_file_that_is_deleted_during_a_backup_stays_deleted(machine: Machine) -> None:
+    retired = machine.etc / "tls/retired.pem"
+    retired.write_text("invented")
+    assert machine.back_up("open") == 0
+    assert machine.back_up("blocked", meanwhile=f"rm -f '{retired}'") == 0
+
+    assert machine.restored_directory() == "blocked"
+    assert not retired.exists()

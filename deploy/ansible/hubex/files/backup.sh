@@ -68,16 +68,21 @@ next_number() {
     echo $((${highest:-0} < now ? now : highest + 1))
 }
 
-# take_snapshot TAGS: saves what can be read, and fails if that is not all.
+# restic names what cannot be read, so this need not. A name with a line break would not fit into the list.
+list_contents() { find . -name last-backup -o -name .export -o -path '*[[:cntrl:]]*' -o -type f,d,l -print 2>/dev/null || true; }
+
+HAS_CHANGED=75
+# take_snapshot TAGS: saves what can be read, and fails if that is not all. It ends with $HAS_CHANGED if a listed file has been
+# deleted meanwhile, which a restore would take for one that could not be read.
 take_snapshot() (
     exec 9<tls
-    flock 9
+    flock 9 || exit
     trap 'rm -f .contents' EXIT
     tags=$1
-    # restic names what cannot be read, so these two need not. A name with a line break would not fit into the list.
-    find . -name last-backup -o -name .export -o -path '*[[:cntrl:]]*' -o -type f,d,l -print >.contents 2>/dev/null || true
+    list_contents >.contents || exit
     find . -type f -exec cat {} + >/dev/null 2>&1 || tags=$tags,partial
-    restic backup --quiet --retry-lock 5m --host "$host" --tag "$tags" --exclude last-backup --exclude .export /etc/hubex
+    restic backup --quiet --retry-lock 5m --host "$host" --tag "$tags" --exclude last-backup --exclude .export /etc/hubex || exit
+    [ -z "$(list_contents | grep -vxFf - .contents)" ] || exit $HAS_CHANGED
 )
 
 save() {
@@ -94,7 +99,13 @@ save() {
     ! $is_complete || tag=$tag,directory
     # A prune that was interrupted leaves a lock that stops every backup. restic removes only the locks of processes that have ended.
     restic unlock --quiet
-    take_snapshot "$tag,number=$number"
+    status=0
+    take_snapshot "$tag,number=$number" || status=$?
+    if [ $status = $HAS_CHANGED ]; then
+        save
+        return
+    fi
+    [ $status = 0 ] || exit $status
     # restic checks the hash of all that it reads.
     restic dump --quiet --retry-lock 5m --no-cache --host "$host" --tag "number=$number" latest /etc/hubex >/dev/null
     ! $is_complete || touch last-backup

@@ -49,6 +49,11 @@ STORES: dict[str, Store] = {
     "wrapped and prefixed": lambda text: prefixed(wrapped(20)(text)),
     "cut": lambda text: text[:100],
     "each line cut": each_line(lambda line: [line[:40]]),
+    "prefixed, and each line cut": lambda text: each_line(lambda line: [line[:50]])(prefixed(text)),
+    "each line cut with dots": each_line(lambda line: [f"{line[:44]}..."]),
+    "wrapped inside the mark, and prefixed": lambda text: prefixed(
+        each_line(lambda line: [line[:45], line[45:]])(text)
+    ),
     "in capitals": str.upper,
     "twice": lambda text: f"{text}\n{text}",
 }

@@ -92,6 +92,11 @@ def test_a_client_a_group_or_a_known_force_is_accepted_without_a_word(party):
     assert not list(unchecked_parties(naming(party), DEFAULT_HUB_ID))
 
 
+def test_a_partners_force_needs_its_star_too():
+    (slip,) = slips(naming("ch.rega", (Client("ch.rega.hub", speaks_for=("ch.rega",)),)))
+    assert slip.endswith("the nearest is 'ch.rega.*'")
+
+
 def test_a_force_that_only_a_clients_entry_names_is_known():
     assert not slips(naming("fr.mer.*", (Client("cross-jobourg", force="fr.mer"),)))
 
