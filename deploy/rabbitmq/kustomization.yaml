@@ -15,3 +15,9 @@ configMapGenerator:
       - hubex/hubex_publishes.erl
       - hubex/hubex_storage.erl
       - hubex/hubex_tls.erl
+      - hubex/hubex_tls_files.erl
+      - hubex/hubex_tls_lists.erl
+      - hubex/hubex_tls_revoked.erl
+      - hubex/hubex_tls_trial.erl
+      - hubex/hubex_tls_verdict.erl
+      - hubex/hubex_tls_x509.erl

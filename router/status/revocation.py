@@ -1,7 +1,7 @@
 """Turns each node's report on its certificate revocation lists into health parts. No I/O.
 
-The reports come from deploy/rabbitmq/hubex/hubex_tls.erl. If no valid list covers an authority's
-clients, a node refuses all their new connections. Open connections are not affected.
+The reports come from deploy/rabbitmq/hubex/hubex_tls_lists.erl. If no valid list covers an
+authority's clients, a node refuses all their new connections. Their open connections stay.
 """
 
 from collections.abc import Iterator, Sequence
@@ -20,10 +20,10 @@ BY_ANOTHER_KEY: Final = (
     "the list of another key answers for its certificates: give each key a source"
 )
 NOT_TRIED: Final = (
-    "not tried, because its authority is unknown or not valid: add that to ca.pem, "
-    "or delete the list"
+    "not tried, because its authority is unknown or not valid: add that to ca.pem or to a link's "
+    "ca_file, or delete the list"
 )
-NO_JUDGE: Final = "handshakes use lists that were not tried: install this release's advanced.config"
+NO_JUDGE: Final = "some handshakes lack the hub's checks: install this release's advanced.config"
 
 
 def revocations_of(nodes: Sequence[ListedNode]) -> dict[str, Revocations]:
@@ -87,6 +87,8 @@ def _findings(report: Revocations, own_authority: str) -> Iterator[tuple[str, He
                 Health.DEGRADED,
                 f"the broker does not take this file: {each.refusal}",
             )
+        elif each.is_of_partner:
+            yield _name(each), Health.UP, f"{_extent(each)}; for links only{failed}"
         elif not each.is_tried:
             yield _name(each), Health.DEGRADED, NOT_TRIED
         else:

@@ -4,7 +4,7 @@
 %%
 %% Invariant: no module fails silently. The modules call RabbitMQ's internal functions, which any
 %% release may change. A module is reported as broken if it is missing, calls a function that this
-%% RabbitMQ lacks, or crashes. The node still serves clients, provided that hubex_tls works.
+%% RabbitMQ lacks, or crashes. The node still serves clients, provided that the modules for TLS work.
 -module(hubex_node).
 -export([start/0, run/0, tell/2, attempt/3, report_broken/2, expect_rows/2, intercept_channels/2]).
 -export([is_client/2, close_channel_once/2, members/0, policy/1, queue_members/0, now_ms/0]).
@@ -15,7 +15,9 @@
 -define(ALL, {[0], [infinity]}).
 -define(MODULES, [
     {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_guard, ?ALL},
-    {hubex_check, ?ALL}, {hubex_storage, ?ALL}, {hubex_members, ?ALL}, {hubex_tls, ?ALL}, {?MODULE, ?ALL},
+    {hubex_check, ?ALL}, {hubex_storage, ?ALL}, {hubex_members, ?ALL},
+    {hubex_tls, ?ALL}, {hubex_tls_x509, ?ALL}, {hubex_tls_trial, ?ALL}, {hubex_tls_verdict, ?ALL},
+    {hubex_tls_lists, ?ALL}, {hubex_tls_revoked, ?ALL}, {hubex_tls_files, ?ALL}, {?MODULE, ?ALL},
     {hubex_compaction, {[4, 3], [infinity]}}, {hubex_failover, {[4, 3], [4, 4]}}
 ]).
 %% The facts are published as the description of an empty OTP application with this name. A
@@ -52,11 +54,12 @@ digest_of_sources() ->
 load(Module) ->
     case compile:file(filename:join(os:getenv("HUBEX_MODULES"), Module), [binary, report_errors]) of
         {ok, Module, Code} ->
-            Module =:= ?MODULE orelse code:load_binary(Module, "", Code),
+            % rabbitmq-env.conf has loaded this module, and those that a handshake needs.
+            erlang:module_loaded(Module) orelse code:load_binary(Module, "", Code),
             {ok, {_, [{imports, Called}]}} = beam_lib:chunks(Code, [imports]),
             Lacking = [name(Function) || Function <- Called, not exists(Function)],
             Lacking =:= [] orelse broken(Module, ["this RabbitMQ lacks " | lists:join(", ", Lacking)], never),
-            spawn(fun() -> keep_running(Module) end);
+            erlang:function_exported(Module, run, 0) andalso spawn(fun() -> keep_running(Module) end);
         error ->
             broken(Module, "it is missing, or does not compile", never)
     end.

@@ -14,10 +14,9 @@ from deploy.local.node import BOOT_SECONDS
 from deploy.pki.making import Signer
 from deploy.pki.revocation import Listed
 from router.status.revocation import BY_ANOTHER_KEY, NOT_TRIED, TURNED_AWAY
-from tests.support.modules import evaluate, guard_of, restart_with_edited_module, running
+from tests.support.modules import evaluate, restart_with_edited_module, running
 from tests.support.revocation import made_list, scope, signed
 from tests.support.tls_site import Site
-from tests.support.waiting import wait_until
 
 LONG_ENTRIES = 2000
 UNDETERMINED = "SSLV3_ALERT_BAD_CERTIFICATE"
@@ -44,9 +43,6 @@ class Count:
 @contextmanager
 def traced(site: Site) -> Iterator[Count]:
     (node,) = site.cluster.nodes
-    # When a node already serves, hubex_node loads hubex_tls a second time, which removes the trace
-    # pattern. The node publishes its facts only after it has loaded all modules.
-    wait_until("the node has loaded its modules", lambda: guard_of(node))
     trace = (
         f"erlang:trace_pattern({DECODE}, [{{['CertificateList', '_'], [], []}}], [local]), "
         f"erlang:trace_pattern({VERIFY}, true, [local]), "

@@ -31,7 +31,7 @@ from tests.support.revocation import made_list, signed, signer_of
 from tests.support.tls_site import Site
 from tests.support.waiting import wait_until
 
-MODULE = "hubex_tls"
+MODULE = "hubex_tls_files"
 LONG_AGO = (1e9, 1e9)
 LISTENER_FILE = "proplists:get_value(certfile, application:get_env(rabbit, ssl_options, []))"
 

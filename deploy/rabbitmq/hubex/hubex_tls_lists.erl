@@ -1,0 +1,161 @@
+%% Keeps the verdict on the node's folder of certificate revocation lists (CRLs) up to date, gives it
+%% to handshakes, and reports it to `hubex health`. See docs/how-to/fetch-revocation-lists.md.
+%%
+%% One process, the "judge", has hubex_tls_verdict decide whenever a file has changed. A "source" is a
+%% certificate from which `hubex pki fetch` learned where a list is published.
+%%
+%% Clients connect before hubex_node is loaded, so only `run` may call that module.
+-module(hubex_tls_lists).
+-export([run/0, listener_options/0, listener_cache/0, in_force/1, kept/1, report_turned_away/2]).
+-import(hubex_tls_x509, [certificates/1, common_name/1, hash/1, now_seconds/0, read/1]).
+
+-define(JUDGE, hubex_tls_judge).
+-define(ROUND_MS, 2000).
+%% How long a handshake waits for new files to be judged. The broker allows a handshake five
+%% seconds.
+-define(WAIT_MS, 3000).
+%% How often unchanged files are judged again, because authorities become valid and expire.
+-define(VERDICT_SECONDS, 60).
+-define(TURNED_AWAY_SECONDS, 600).
+%% How long handshakes may use a cached ca.pem: a second above `ssl_pem_cache_clean` in
+%% rabbitmq-env.conf.
+-define(TRUST_CACHE_SECONDS, 6).
+
+%% ---- for health ----------------------------------------------------------------------------------
+
+run() ->
+    case proplists:get_value(crl_cache, listener_options()) of
+        {Cache, {_, [{dir, Folder}]}} ->
+            {ok, #{lists := Lists} = Facts} = ask(Folder, infinity),
+            ChecksPartners = lists:member({verify_fun, {hubex_tls, verify_partner}}, application:get_env(amqp_client, ssl_options, [])),
+            hubex_node:tell(revocations, Facts#{lists := for_health(Lists), is_judge => Cache =:= hubex_tls andalso ChecksPartners});
+        _ ->
+            ok
+    end,
+    timer:sleep(?ROUND_MS),
+    run().
+
+%% A list whose signer has no chain to ca.pem is in order if a link trusts that signer. Otherwise its
+%% root may have been forgotten in ca.pem. The answer is kept, because it verifies signatures.
+for_health(Lists) ->
+    HasForeign = lists:any(fun(#{foreign_signers := Signers}) -> Signers =/= [] end, Lists),
+    Pems = [read(File) || HasForeign, File <- authority_files_of_links()],
+    case get(for_health) of
+        {Lists, Pems, Shown} ->
+            Shown;
+        _ ->
+            OfLinks = [Each || Pem <- Pems, Der <- certificates(Pem), Each <- hubex_tls_x509:certificate(Der)],
+            Shown = [(maps:remove(foreign_signers, List))#{is_of_partner => has_signed_any(OfLinks, Signers)}
+                     || #{foreign_signers := Signers} = List <- Lists],
+            put(for_health, {Lists, Pems, Shown}),
+            Shown
+    end.
+
+has_signed_any(Issuers, Certificates) ->
+    lists:any(fun(Issuer) -> lists:any(fun(Each) -> hubex_tls_x509:has_signed(Issuer, Each) end, Certificates) end, Issuers).
+
+%% Return the `ca_file` of each link, which stands in the URIs of its shovels.
+authority_files_of_links() ->
+    Definitions = [proplists:get_value(value, Each) || rabbit:is_running(), Each <- rabbit_runtime_parameters:list_component(<<"shovel">>)],
+    Uris = [Uri || Definition <- Definitions, {Key, Value} <- rabbit_data_coercion:to_proplist(Definition),
+                   Key =:= <<"src-uri">> orelse Key =:= <<"dest-uri">>, Uri <- lists:flatten([Value])],
+    lists:usort([File || Uri <- Uris, #{query := Query} <- [uri_string:parse(Uri)],
+                         [_ | _] = Options <- [uri_string:dissect_query(Query)], {<<"cacertfile">>, File} <- Options]).
+
+%% ---- for handshakes ------------------------------------------------------------------------------
+
+listener_options() ->
+    [Option || [_ | _] <- [application:get_env(rabbit, ssl_listeners, [])], Option <- application:get_env(rabbit, ssl_options, [])].
+
+listener_cache() -> [Place || {crl_cache, {hubex_tls, {_, Cache}}} <- listener_options(), Place <- Cache].
+
+%% Return the lists in force. Each handshake runs in its own process, and waits for the judge only
+%% once.
+in_force([{dir, Folder}]) -> put(?JUDGE, asked) =:= asked orelse ask(Folder, ?WAIT_MS), kept(in_force);
+in_force([{trial, Lists}]) -> Lists;
+in_force([]) -> [].
+
+%% Return a part of the judge's last verdict (see `hubex_tls_verdict:decide`), or [] before the first.
+%% The part `id` differs for each verdict.
+kept(Which) -> maps:get(Which, persistent_term:get(?MODULE, #{}), []).
+
+%% Tell the judge that no list covers a certificate of this authority.
+report_turned_away(Issuer, Cache) -> [judge(Folder) ! {turned_away, Issuer} || {dir, Folder} <- Cache].
+
+%% ---- the judge's process -------------------------------------------------------------------------
+
+%% Have the files judged as they are now, and return the facts for health.
+ask(Folder, WaitMs) ->
+    Judge = judge(Folder),
+    Alias = monitor(process, Judge, [{alias, reply_demonitor}]),
+    Judge ! {look, Alias},
+    receive
+        {Alias, Facts} -> {ok, Facts};
+        {'DOWN', Alias, _, _, _} -> failed
+    after WaitMs ->
+        demonitor(Alias, [flush]),
+        receive {Alias, Facts} -> {ok, Facts} after 0 -> late end
+    end.
+
+%% Return the judge's pid, and start the judge if needed: clients may connect before `run` is called.
+%% If the judge crashes, the lists in force stay.
+judge(Folder) ->
+    case whereis(?JUDGE) of
+        undefined ->
+            Pid = spawn(fun() -> serve(Folder, #{digest => none, until => 0}, #{}) end),
+            try register(?JUDGE, Pid), Pid catch error:badarg -> exit(Pid, kill), judge(Folder) end;
+        Pid ->
+            Pid
+    end.
+
+%% The judge's loop. `TurnedAway` maps an authority's name to the last time at which one of its
+%% certificates was refused for lack of a list.
+serve(Folder, Before, TurnedAway) ->
+    receive
+        {turned_away, Issuer} ->
+            % On a busy node, a handshake may time out before the lists are first judged. The list
+            % that it lacked may be in force by now.
+            Its = [List || #{issuer := Of} = List <- kept(in_force), Of =:= hash(Issuer)],
+            case hubex_tls:whole(hash(Issuer), Its) =:= [] andalso (Its =/= [] orelse not has_new_trust()) of
+                true -> serve(Folder, Before, TurnedAway#{common_name(Issuer) => now_seconds()});
+                false -> serve(Folder, Before, TurnedAway)
+            end;
+        {look, First} ->
+            Askers = [First | askers()],
+            #{facts := Facts, digest := Digest} = Verdict = look(Folder, Before),
+            Since = now_seconds() - ?TURNED_AWAY_SECONDS,
+            Recent = maps:filter(fun(_, At) -> Digest =:= map_get(digest, Before) andalso At > Since end, TurnedAway),
+            Failed = [Byte || <<Byte>> <= read(filename:join(Folder, "fetch-failed")), Byte >= 32, Byte < 127],
+            Told = Facts#{turned_away => maps:keys(Recent), failed => list_to_binary(lists:sublist(Failed, 400))},
+            [Alias ! {Alias, Told} || Alias <- Askers],
+            garbage_collect(),
+            serve(Folder, Verdict, Recent)
+    end.
+
+%% Return whether ca.pem has just changed. For some seconds, handshakes still trust an authority
+%% that was removed from it, and a missing list of that authority is not an error.
+has_new_trust() ->
+    % Element 7 of a `file_info` record is the ctime.
+    [] =/= [File || {cacertfile, File} <- listener_options(), {ok, Info} <- [file:read_file_info(File, [{time, posix}])],
+                    os:system_time(second) - element(7, Info) =< ?TRUST_CACHE_SECONDS].
+
+askers() -> receive {look, Alias} -> [Alias | askers()] after 0 -> [] end.
+
+look(Folder, #{digest := Judged, until := Until} = Before) ->
+    [Files, Sources] = [[{unicode:characters_to_binary(File), read(filename:join(Folder, File))} || File <- filelib:wildcard(Names, Folder)]
+                        || Names <- ["????????.r{[0-9],[0-9][0-9],[0-9][0-9][0-9]}", "source-*"]],
+    Trusted = read(proplists:get_value(cacertfile, listener_options(), "")),
+    Digest = crypto:hash(sha256, [Trusted | [[File, Content] || {File, Content} <- Files ++ Sources]]),
+    case Digest =:= Judged andalso now_seconds() < Until of
+        true ->
+            Before;
+        false ->
+            % Clear the cache when ca.pem has changed, so that handshakes trust what the verdict does.
+            put(trusted, Trusted) =:= Trusted orelse ssl:clear_pem_cache(),
+            OfSources = [Der || {_, Content} <- Sources, Der <- certificates(Content)],
+            {#{in_force := InForce} = Kept, Facts} = hubex_tls_verdict:decide(Files, certificates(Trusted), OfSources),
+            % In one term, a list that is in several parts keeps its serial numbers only once.
+            persistent_term:put(?MODULE, Kept#{id => make_ref()}),
+            Next = lists:min([now_seconds() + ?VERDICT_SECONDS | [Ends || #{ends := Ends} <- InForce]]),
+            #{digest => Digest, until => Next, facts => Facts}
+    end.
