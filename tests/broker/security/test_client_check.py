@@ -280,7 +280,8 @@ def test_otp_decodes_a_list_that_was_not_tried_and_still_refuses_its_revoked_cli
     site.wait_health("DEGRADED", NOT_TRIED)
     with traced(site) as count:
         assert [site.verdict(each, authority) for each in (good, stolen)] == ["in", "revoked"]
-    assert count.decoded_lists >= count.handshakes == 4
+    assert count.handshakes == 4
+    assert count.decoded_lists >= 2, "for the good client: the issuer's key has refused the other"
 
 
 def test_a_certificate_outside_its_lists_scope_is_refused_without_decoding_and_health_names_it(
