@@ -4,7 +4,7 @@ In production the national PKI issues the certificates. In the folder, `ca.pem` 
 public, and only the owner can read the rest:
 
     ca.pem              the trusted authorities, the newest last, for servers and clients
-    crl/<hash>.r0       each authority's revocation list, named as OpenSSL and Erlang expect
+    crl/<hash>.r0       each authority's revocation list, named as OpenSSL expects
     clients/<CN>.pem    a client's certificate and key, in one file so that both change at once
     servers/<name>.pem  a server's certificate and key
     ca/<CN>.pem         an authority's certificate and key
@@ -152,7 +152,9 @@ class Authority:
                 for file in (self.folder / "ca").glob("*.pem")
             }
             listed: dict[str, list[x509.RevokedCertificate]] = {}
-            parsed = [parse_list(content, names) for content in lists]
+            # A list that was fetched, and that none of our keys has signed, is a link's partner's.
+            of_nodes = (parse_list(content, names) for content in lists)
+            parsed = [each for each in of_nodes if each.signer or not each.urls]
             for each in parsed:
                 if each.signer is None:
                     raise PkiError(
@@ -177,13 +179,10 @@ class Authority:
             ]
             # The nodes would refuse the backup's lists as older than theirs, even with the same
             # entries.
-            own = (
-                x509.load_pem_x509_crl(file.read_bytes())
-                for file in self.crl_folder.glob("*.r[0-9]*")
-            )
-            own_at = {crl.issuer: crl.last_update_utc for crl in own}
+            own = (parse_list(file.read_bytes(), names) for file in self.crl_folder.glob("*.r0"))
+            own_at = {each.signer: each.crl.last_update_utc for each in own}
             is_behind = any(
-                each.crl.last_update_utc > own_at.get(each.crl.issuer, _now()) for each in parsed
+                each.crl.last_update_utc > own_at.get(each.signer, _now()) for each in parsed
             )
             if learned:
                 self._note("pki revoke", serials=learned)

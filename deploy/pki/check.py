@@ -20,7 +20,7 @@ from msgspec import Struct
 from deploy.pki.making import EXTENDED_USAGE, CertificateUse, issuer_hash
 from deploy.pki.revocation import parse_list
 from deploy.pki.verification import refusal
-from router.settings.chains import is_signed
+from router.settings.signatures import is_signed
 from router.settings.tls import PkiError, common_names
 from router.settings.x509_fields import extensions_of, issuer_of, subject_of
 

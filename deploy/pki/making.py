@@ -113,7 +113,7 @@ def new_revocation_list(
 
 
 def issuer_hash(name: x509.Name) -> str:
-    """Return the hash under which OpenSSL and Erlang look up the revocation list of an issuer.
+    """Return the hash under which OpenSSL looks up the revocation list of an issuer.
 
     It is eight hexadecimal digits of the SHA-1 of the canonical name (ASCII in lower case, single
     spaces, UTF-8).

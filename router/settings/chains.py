@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from cryptography import x509
-from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 
+from router.settings.signatures import is_signed
 from router.settings.x509_fields import subject_of
 
 DAY_SECONDS: Final = 86_400
@@ -45,13 +45,12 @@ def authority_ends(trusted: Certificates, now: float) -> dict[str, int]:
     return ends
 
 
-def is_signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
-    """Return whether `issuer` has directly issued and signed the certificate."""
-    try:
-        certificate.verify_directly_issued_by(issuer)
-    except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm):
-        return False
-    return True
+def with_all_below(trusted: Certificates, others: Certificates) -> list[x509.Certificate]:
+    """Return `trusted`, and those of `others` that have a chain to one of them, valid or not."""
+    found = list(trusted)
+    for issuer in found:  # The list grows during the loop.
+        found += [each for each in others if each not in found and is_signed(each, issuer)]
+    return found
 
 
 def _reissues(new: x509.Certificate, old: x509.Certificate) -> bool:

@@ -5,6 +5,7 @@ a name, but `cryptography` takes it for UTF-8 and fails. So the functions here t
 from a copy whose texts are in UTF-8. Each raises ValueError if the field is malformed even there.
 """
 
+import unicodedata
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
@@ -41,6 +42,24 @@ def extensions_of(signed: Signed) -> x509.Extensions:
     with suppress(ValueError):
         return signed.extensions
     return _copy_in_utf8(signed).extensions
+
+
+def folded(name: x509.Name) -> str:
+    """Return a text by which names are compared, as `hash` in hubex_tls_x509.erl does.
+
+    It ignores their string types, their case, extra blanks and how an accent is composed.
+    """
+    return repr(
+        [
+            sorted((each.oid.dotted_string, _words(each.value)) for each in part)
+            for part in name.rdns
+        ]
+    )
+
+
+def _words(value: str | bytes) -> list[str]:
+    text = value if isinstance(value, str) else value.decode("latin-1")
+    return [word for word in unicodedata.normalize("NFKC", text.casefold()).split(" ") if word]
 
 
 def der_element(tag: int, content: bytes) -> bytes:
