@@ -7,6 +7,7 @@ accepts any certificate in which no problem is found.
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -17,12 +18,12 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import ExtensionOID, PublicKeyAlgorithmOID
 from msgspec import Struct
 
-from deploy.pki.making import EXTENDED_USAGE, CertificateUse, issuer_hash
-from deploy.pki.revocation import parse_list
+from deploy.pki.making import EXTENDED_USAGE, CertificateUse
+from deploy.pki.revocation import LIST_FILE, parse_list
 from deploy.pki.verification import refusal
-from router.settings.signatures import is_signed
+from router.settings.signatures import is_root, is_same_authority, is_signed, weak_digest
 from router.settings.tls import PkiError, common_names
-from router.settings.x509_fields import extensions_of, issuer_of, subject_of
+from router.settings.x509_fields import extensions_of, issuer_of, issuers_serial, subject_of
 
 AUTHORITIES_MAX: Final = 10
 """The most authorities that the broker accepts between a certificate and its root."""
@@ -76,27 +77,24 @@ def check(
             "is an authority's certificate: the client's or the server's own comes first in a file"
         )
     else:
-        roots = [each for each in trusted if is_signed(each, each)]
-        path = _path(leaf, [*certificates[1:], *trusted], roots)
-        faults += [*_chain(path, roots, now), *_usage(leaf, use), *_name(names, use, logins)]
+        roots = [each for each in trusted if is_root(each)]
+        path = _best_path(certificates, trusted, roots, now)
+        valid = [each for each in trusted if _is_valid(each, now)]
+        needed = _needed(path, valid, use)
+        faults += [*_chain(path, roots, now), *_digests(needed)]
+        faults += [*_usage(leaf, use), *_name(names, use, logins)]
         if use is CertificateUse.SERVER and not _has(leaf, _E.SUBJECT_ALTERNATIVE_NAME):
             faults.append(
                 "a server's certificate names its hosts as subject alternative names; it has none"
             )
         if use is CertificateUse.CLIENT:
             faults += [*_key_algorithm(leaf), *_size(certificates)]
-        if crl_folder is not None:
-            faults += _revocations(path, crl_folder)
-        if not faults:
-            *shown, root = path
-            # The broker refuses a client that no list covers; clients ask for no list.
-            if why := refusal(
-                shown, root, use, crl_folder if use is CertificateUse.CLIENT else None
-            ):
-                faults.append(
-                    "the other side refuses it: "
-                    f"{why} ({' < '.join(_subject(each) for each in path)})"
-                )
+        lists = None if crl_folder is None else _read_lists(crl_folder)
+        faults += _revocations(path, lists or ())
+        if not faults and (why := _refusal(path, needed, roots, use, lists, now)):
+            faults.append(
+                f"the other side refuses it: {why} ({' < '.join(_subject(each) for each in path)})"
+            )
     days = (leaf.not_valid_after_utc - now).days
     issuer = issuer_of(leaf).rfc4514_string()
     return Checked(", ".join(names), use, issuer, leaf.not_valid_after_utc, days, tuple(faults))
@@ -107,6 +105,10 @@ def _validity(certificate: x509.Certificate, now: datetime) -> Iterable[str]:
         yield f"expired on {certificate.not_valid_after_utc:%Y-%m-%d}"
     if now < certificate.not_valid_before_utc:
         yield f"not valid before {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} UTC"
+
+
+def _is_valid(certificate: x509.Certificate, now: datetime) -> bool:
+    return not any(_validity(certificate, now))
 
 
 def _key_algorithm(certificate: x509.Certificate) -> Iterable[str]:
@@ -127,6 +129,25 @@ def _size(certificates: Sequence[x509.Certificate]) -> Iterable[str]:
             f"its certificates have {size_bytes} bytes in DER, and a client may send "
             f"{CLIENT_CHAIN_MAX_BYTES}: keep only its own and its intermediate authorities"
         )
+
+
+def _best_path(
+    certificates: Sequence[x509.Certificate],
+    trusted: Sequence[x509.Certificate],
+    roots: Sequence[x509.Certificate],
+    now: datetime,
+) -> list[x509.Certificate]:
+    """Return the chain to a valid root if there is one, or else the chain that shows the fault.
+
+    A root that has ended does no harm beside its renewal, in ca.pem or in the file itself.
+    """
+    leaf, *sent = certificates
+    valid_roots = [each for each in roots if _is_valid(each, now)]
+    between = [each for each in (*sent, *trusted) if not is_root(each)]
+    path = _path(leaf, [*between, *valid_roots], valid_roots)
+    return (
+        path if path[-1] in valid_roots and len(path) > 1 else _path(leaf, [*sent, *trusted], roots)
+    )
 
 
 def _path(
@@ -156,7 +177,8 @@ def _chain(
     path: Sequence[x509.Certificate], roots: Sequence[x509.Certificate], now: datetime
 ) -> Iterable[str]:
     for above in path[1:]:
-        if not _may_sign(above):
+        # A root of version 1 has no extension with which to say that it is an authority.
+        if not (_may_sign(above) or (above in roots and above.version is x509.Version.v1)):
             yield f"{_subject(above)} is not allowed to sign certificates"
         yield from (
             f"its authority {_subject(above)} is {fault}" for fault in _validity(above, now)
@@ -168,6 +190,65 @@ def _chain(
         )
     elif len(path) - 2 > AUTHORITIES_MAX:
         yield f"more than {AUTHORITIES_MAX} authorities lead to a root"
+
+
+def _needed(
+    path: Sequence[x509.Certificate], valid: Sequence[x509.Certificate], use: CertificateUse
+) -> Sequence[x509.Certificate]:
+    """Return the lower part of a chain, on whose signatures it rests (`weak` in hubex_tls.erl).
+
+    It ends below the first authority that is trusted by its name and key. For a server, only a root
+    is trusted so. `valid` are the valid certificates of ca.pem.
+    """
+    anchors = [each for each in valid if use is CertificateUse.CLIENT or is_root(each)]
+    for at, above in enumerate(path[1:], start=1):
+        if is_root(above) or any(is_same_authority(above, each) for each in anchors):
+            return path[:at]
+    return path
+
+
+def _digests(needed: Sequence[x509.Certificate]) -> Iterable[str]:
+    for each in needed:
+        if digest := weak_digest(each):
+            yield (
+                f"its chain rests on {digest}, which the broker refuses: "
+                f"have {_subject(each)} issued again with SHA-256"
+            )
+
+
+def _refusal(
+    path: Sequence[x509.Certificate],
+    needed: Sequence[x509.Certificate],
+    roots: Sequence[x509.Certificate],
+    use: CertificateUse,
+    lists: Sequence[x509.CertificateRevocationList] | None,
+    now: datetime,
+) -> str:
+    """Return why OpenSSL refuses a chain, apart from what the broker forgives, or ""."""
+    *shown, root = path
+    # The broker refuses a client that no list covers; clients ask for no list. OpenSSL would
+    # choose a list by its name, and a partner's may have the same.
+    is_client = use is CertificateUse.CLIENT
+    if is_client and lists is not None:
+        lists = [each for each in lists if is_signed(each, path[1])]
+    else:
+        lists = None
+    # OpenSSL takes no renewal for a root that is named by its serial number. The broker does.
+    serial = issuers_serial(shown[-1])
+    named = (
+        each for each in roots if each.serial_number == serial and is_same_authority(each, root)
+    )
+    root = next(named, root) if is_client else root
+    checks_dates = _is_valid(root, now)
+    if lists and not checks_dates:
+        lists = [
+            each for each in lists if each.last_update_utc <= now < (each.next_update_utc or now)
+        ]
+    ask = partial(refusal, use=use, lists=lists, checks_dates=checks_dates)
+    if not any(map(weak_digest, shown)):
+        return ask(shown, root)
+    # Nothing rests on these weak signatures, but the constraints above them still hold.
+    return ask(needed, path[len(needed)]) or ask(shown, root, checks_strength=False)
 
 
 def _subject(certificate: x509.Certificate) -> str:
@@ -186,19 +267,27 @@ def _may_sign(certificate: x509.Certificate) -> bool:
     )
 
 
-def _revocations(path: Sequence[x509.Certificate], crl_folder: Path) -> Iterable[str]:
-    """Yield a fault for each revoked certificate of a chain, including its authorities."""
+def _read_lists(folder: Path) -> list[x509.CertificateRevocationList]:
+    """Read all lists, as the broker does: it ignores the hash in a name, and unreadable files."""
+    lists = []
+    for file in sorted(folder.glob("*")):
+        with suppress(PkiError, OSError):
+            if LIST_FILE.fullmatch(file.name):
+                lists.append(parse_list(file.read_bytes(), ()).crl)
+    return lists
+
+
+def _revocations(
+    path: Sequence[x509.Certificate], lists: Sequence[x509.CertificateRevocationList]
+) -> Iterable[str]:
+    """Yield a fault for each certificate of a chain that its issuer's key has revoked."""
     for certificate, issuer in zip(path, path[1:], strict=False):
-        for file in crl_folder.glob(f"{issuer_hash(issuer_of(certificate))}.r*"):
-            # Like the broker, go by the other lists if one cannot be read.
-            with suppress(PkiError, OSError):
-                listed = parse_list(file.read_bytes(), [issuer])
-                entry = listed.crl.get_revoked_certificate_by_serial_number(
-                    certificate.serial_number
-                )
-                if listed.signer is not None and entry is not None:
-                    yield f"certificate revoked: {_subject(certificate)}"
-                    break
+        if any(
+            is_signed(each, issuer)
+            and each.get_revoked_certificate_by_serial_number(certificate.serial_number) is not None
+            for each in lists
+        ):
+            yield f"certificate revoked: {_subject(certificate)}"
 
 
 def _role(certificate: x509.Certificate, logins: Collection[str] | None) -> CertificateUse:

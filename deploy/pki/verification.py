@@ -6,10 +6,10 @@ check runs a TLS 1.2 handshake, where the chain is not encrypted, up to that poi
 
 import os
 import ssl
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from functools import cache
-from pathlib import Path
 from typing import Final
 
 from cryptography import x509
@@ -22,31 +22,43 @@ _HANDSHAKE: Final = b"\x16\x03\x03"
 """The first bytes of a TLS 1.2 record with handshake messages. The record's length follows."""
 _CERTIFICATE: Final = b"\x0b"
 _RECORD_MAX_BYTES: Final = 16_384
+_NO_CHECK_TIME: Final = 0x200000
+"""OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which Python has no name."""
 
 
 def refusal(
     chain: Sequence[x509.Certificate],
-    root: x509.Certificate,
+    anchor: x509.Certificate,
     use: CertificateUse,
-    crl_folder: Path | None,
+    lists: Sequence[x509.CertificateRevocationList] | None,
+    *,
+    checks_strength: bool = True,
+    checks_dates: bool = True,
 ) -> str:
     """Return OpenSSL's reason for refusing the chain (leaf first), or "" if it is accepted.
 
-    Only `root` is trusted. A client's chain is verified as a server would verify it, and a server's
-    as a client would. `crl_folder` has the revocation lists, named as OpenSSL and Erlang look for
-    them; with None, revocation is not checked.
+    Only `anchor` is trusted, which need not be a root. A client's chain is verified as a server
+    would verify it, and a server's as a client would. One of `lists` must cover the leaf; with
+    None, revocation is not checked. Without `checks_strength`, any digest and size of key passes.
     """
     client = _new(ssl.PROTOCOL_TLS_CLIENT)
     server = _new(ssl.PROTOCOL_TLS_SERVER)
     client.check_hostname = False
     client.verify_mode = ssl.CERT_NONE
-    _show_any(server)
+    with _as_file(_any_certificate()) as file:
+        server.load_cert_chain(file)
     judge = server if use is CertificateUse.CLIENT else client
     judge.verify_mode = ssl.CERT_REQUIRED
-    judge.load_verify_locations(cadata=pem(root).decode())
-    if crl_folder is not None:
-        judge.load_verify_locations(capath=crl_folder)
+    judge.verify_flags |= ssl.VerifyFlags.VERIFY_X509_PARTIAL_CHAIN
+    in_pem = b"".join(each.public_bytes(Encoding.PEM) for each in lists or ())
+    with _as_file(pem(anchor) + in_pem) as file:
+        judge.load_verify_locations(cafile=file)
+    if lists is not None:
         judge.verify_flags |= ssl.VerifyFlags.VERIFY_CRL_CHECK_LEAF
+    if not checks_dates:
+        judge.verify_flags |= _NO_CHECK_TIME
+    if not checks_strength:
+        judge.set_ciphers("DEFAULT:@SECLEVEL=0")
 
     to_client = ssl.MemoryBIO()
     to_server = ssl.MemoryBIO()
@@ -87,14 +99,13 @@ def _go_on(side: ssl.SSLObject) -> str:
     raise AssertionError("no handshake ends without the key")
 
 
-def _show_any(server: ssl.SSLContext) -> None:
-    """Give the server a dummy certificate. OpenSSL reads only files, so use a file in memory."""
-    file = open_memory_file("certificate")
-    try:
-        os.write(file, _any_certificate())
-        server.load_cert_chain(f"/proc/self/fd/{file}")
-    finally:
-        os.close(file)
+@contextmanager
+def _as_file(content: bytes) -> Iterator[str]:
+    """Give the path of a file in memory, because OpenSSL reads keys and lists only from files."""
+    with os.fdopen(open_memory_file("certificate"), "wb") as file:
+        file.write(content)
+        file.flush()
+        yield f"/proc/self/fd/{file.fileno()}"
 
 
 @cache

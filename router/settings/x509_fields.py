@@ -44,6 +44,14 @@ def extensions_of(signed: Signed) -> x509.Extensions:
     return _copy_in_utf8(signed).extensions
 
 
+def issuers_serial(certificate: x509.Certificate) -> int | None:
+    """Return the serial number by which a certificate names its issuer, if it does."""
+    with suppress(x509.ExtensionNotFound):
+        named = extensions_of(certificate).get_extension_for_class(x509.AuthorityKeyIdentifier)
+        return named.value.authority_cert_serial_number
+    return None
+
+
 def folded(name: x509.Name) -> str:
     """Return a text by which names are compared, as `hash` in hubex_tls_x509.erl does.
 

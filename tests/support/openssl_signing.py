@@ -5,6 +5,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from cryptography import x509
+from cryptography.hazmat.primitives import hashes
 
 from deploy.pki.making import Signer, key_pem, pem
 
@@ -13,9 +14,19 @@ PSS = "-sigopt rsa_padding_mode:pss"
 
 def signed_again(made: Signer, by: Signer, options: str) -> Signer:
     """Sign a certificate with these options of `openssl x509`, such as "-sha1"."""
-    serial = made.certificate.serial_number
-    signing = "-key by.pem" if made is by else f"-CA by.pem -set_serial {serial}"
-    output = _openssl(f"x509 {signing} -preserve_dates {options}", by, pem(made.certificate))
+    old = made.certificate
+    # OpenSSL certifies only a certificate that has signed itself.
+    own = x509.CertificateBuilder(
+        old.subject,
+        old.subject,
+        old.public_key(),
+        old.serial_number,
+        old.not_valid_before_utc,
+        old.not_valid_after_utc,
+        [each for each in old.extensions if each.oid != x509.AuthorityKeyIdentifier.oid],
+    ).sign(made.key, hashes.SHA256())
+    signing = "-key by.pem" if made is by else f"-CA by.pem -set_serial {old.serial_number}"
+    output = _openssl(f"x509 {signing} -preserve_dates {options}", by, pem(own))
     return Signer(x509.load_pem_x509_certificate(output), made.key)
 
 
