@@ -5,39 +5,49 @@ from typing import Final
 
 from cryptography import x509
 
-from router.settings.signatures import is_signed
-from router.settings.x509_fields import subject_of
+from router.settings.signatures import is_root, is_same_authority, is_signed
+from router.settings.x509_fields import issuers_serial, subject_of
 
 DAY_SECONDS: Final = 86_400
 Certificates = Sequence[x509.Certificate]
 
 
-def chain_ends(shown: Certificates, trusted: Certificates) -> int:
+def chain_ends(shown: Certificates, trusted: Certificates, *, is_server: bool = False) -> int:
     """Return when the first certificate of `shown`, or an authority in its chain, expires.
 
     A TLS peer builds the chain from the intermediate authorities in `shown` and from its own roots
-    in `trusted`. If several chains are possible, the one that lasts longest counts.
+    in `trusted`. If several chains are possible, the one that lasts longest counts. But a server's
+    clients may use OpenSSL, which takes no renewal for an issuer that is named by serial number.
     """
     first, *others = shown
-    issuers = [each for each in others if is_signed(first, each) and not is_signed(each, each)]
+    issuers = [each for each in others if is_signed(first, each) and not is_root(each)]
     issuers = issuers or [each for each in trusted if is_signed(first, each)]
     issuers = issuers or [each for each in others if is_signed(first, each)]
-    if not issuers or is_signed(first, first):
+    if not issuers or is_root(first):
         return _ends(first)
+    if is_server:
+        issuers = [
+            each for each in issuers if each.serial_number == issuers_serial(first)
+        ] or issuers
     others, trusted = ([each for each in some if each not in issuers] for some in (others, trusted))
-    return min(_ends(first), max(chain_ends([issuer, *others], trusted) for issuer in issuers))
+    return min(
+        _ends(first),
+        max(chain_ends([issuer, *others], trusted, is_server=is_server) for issuer in issuers),
+    )
 
 
 def authority_ends(trusted: Certificates, now: float) -> dict[str, int]:
     """Return the expiry time of each authority by name, leaving out replaced authorities.
 
-    An authority that was issued again with the same name and key never counts as replaced. The
-    broker may still put the old certificate into a client's chain, and refuses that client once the
-    old certificate has expired (docs/how-to/renew-a-certificate.md#change-the-authority).
+    A root that was issued again with the same name and key ends with its renewal. An intermediate
+    does not: the broker may still put the old certificate into a client's chain, and refuses that
+    client once it has expired (docs/how-to/renew-a-certificate.md#change-the-authority).
     """
     ends: dict[str, int] = {}
     for each in trusted:
-        is_reissued = any(_reissues(other, each) for other in trusted)
+        if any(_renews_root(other, each, now) for other in trusted):
+            continue
+        is_reissued = not is_root(each) and any(_reissues(other, each) for other in trusted)
         if is_reissued or not any(_replaces(other, each, now) for other in trusted):
             names = subject_of(each).get_attributes_for_oid(x509.NameOID.COMMON_NAME)
             name = str(names[0].value) if names else subject_of(each).rfc4514_string()
@@ -56,7 +66,13 @@ def with_all_below(trusted: Certificates, others: Certificates) -> list[x509.Cer
 def _reissues(new: x509.Certificate, old: x509.Certificate) -> bool:
     """Return whether `new` is a later certificate with the name and the key of `old`."""
     is_later = (_ends(new), new.not_valid_before_utc) > (_ends(old), old.not_valid_before_utc)
-    return is_later and subject_of(new) == subject_of(old) and new.public_key() == old.public_key()
+    return is_later and is_same_authority(new, old)
+
+
+def _renews_root(new: x509.Certificate, old: x509.Certificate, now: float) -> bool:
+    """Return whether `new` is the root `old` issued again, and is valid in time to take over."""
+    is_in_time = new.not_valid_before_utc.timestamp() <= max(now, _ends(old))
+    return is_in_time and _reissues(new, old) and is_root(new) and is_root(old)
 
 
 def _replaces(new: x509.Certificate, old: x509.Certificate, now: float) -> bool:

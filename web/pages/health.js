@@ -184,10 +184,45 @@ const REASONS = [
     "il vient de démarrer, ou il lui manque les fichiers de deploy/rabbitmq",
   ],
   [/^it is in maintenance: .*$/, "il est en maintenance : redémarrez-le ensuite"],
-  [/^ended on (.*) on (.*): the broker refuses new connections$/, "périmée depuis le $1 sur $2"],
-  [/^cannot be read on (.*): the broker refuses new connections$/, "illisible sur $1"],
-  [/^is missing on (.*): the broker refuses new connections$/, "absente de $1"],
-  [/^this node has none: the broker refuses new connections$/, "ce nœud n'en a aucune"],
+  [/^on ([^\s,]+(?:, [^\s,]+)*): (.*)$/, "sur $1 : $2"],
+  [/^(.*); the last fetch failed: .*$/, "$1 ; le dernier téléchargement a échoué"],
+  [/^until (\S+) (\S+) UTC$/, "jusqu'au $1 à $2 UTC"],
+  [/^for links only$/, "pour les liaisons seulement"],
+  [/^partial: only for certificates that name [^;]*$/, "liste partielle"],
+  [/^partial: its delta lists are not read$/, "ses listes delta ne sont pas lues"],
+  [
+    /^no list is in force for its certificates: [^;]*$/,
+    "aucune liste n'est en vigueur pour ses certificats : le broker refuse les nouvelles " +
+      "connexions",
+  ],
+  [
+    /^a certificate was refused, because no list covers it: .*$/,
+    "un certificat a été refusé, car aucune liste ne le couvre : ajoutez-le aux sources",
+  ],
+  [
+    /^this authority is revoked, .*$/,
+    "cette autorité est révoquée, et ses clients sont refusés : remplacez-la dans ca.pem et dans " +
+      "les sources",
+  ],
+  [
+    /^the list of another key answers for its certificates: .*$/,
+    "la liste d'une autre clé répond pour ses certificats : donnez une source à chaque clé",
+  ],
+  [
+    /^not tried, because its authority is unknown or not valid: .*$/,
+    "non testée, car son autorité est inconnue ou non valide : ajoutez celle-ci à ca.pem ou au " +
+      "ca_file d'une liaison, ou supprimez la liste",
+  ],
+  [
+    /^some handshakes lack the hub's checks: .*$/,
+    "des connexions TLS échappent aux contrôles du hub : installez le fichier advanced.config de " +
+      "cette version",
+  ],
+  [/^the broker does not take this file: it has ended$/, "elle est périmée"],
+  [
+    /^the broker does not take this file: .*$/,
+    "le broker rejette ce fichier : voyez `hubex health`",
+  ],
   [
     /^queues and streams without their member here: (\d+), .*$/,
     "files sans copie ici : $1 ; lancez `hubex topology apply`",

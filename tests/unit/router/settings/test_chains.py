@@ -69,3 +69,26 @@ def test_a_ca_that_was_issued_again_with_its_key_is_reported_until_it_is_removed
 def test_an_expired_ca_that_is_listed_twice_still_counts_as_replaced() -> None:
     trusted = [each.certificate for each in (OLD, OLD, REKEYED)]
     assert authority_ends(trusted, time.time() + 13 * 3600) == {"issuing": ends_of(REKEYED)}
+
+
+@pytest.mark.parametrize("hours_later", [0, 6, 99])
+def test_a_root_that_was_issued_again_with_its_key_ends_with_its_renewal(hours_later: int) -> None:
+    now = time.time() + hours_later * 3600
+    both = [OLD_ROOT.certificate, ROOT.certificate]
+    assert authority_ends(both, now) == authority_ends(both[::-1], now) == {"root": ends_of(ROOT)}
+    assert authority_ends(both[:1], now) == {"root": ends_of(OLD_ROOT)}
+
+
+def test_a_root_is_reported_if_its_renewal_begins_too_late_or_is_no_root() -> None:
+    late = signed(None, "CN=root", hours=365 * 24 + 9, key=ROOT.key)
+    cross = signed(signed(None, "CN=other"), "CN=root", is_authority=True, key=ROOT.key)
+    for beside in (late, cross):
+        ends = authority_ends([OLD_ROOT.certificate, beside.certificate], time.time())
+        assert ends == {"root": ends_of(OLD_ROOT)}
+
+
+def test_only_a_server_ends_with_the_old_root_whose_serial_number_it_names() -> None:
+    shown = [signed(OLD_ROOT, "CN=leaf", names_issuers_serial=True).certificate]
+    trusted = [ROOT.certificate, OLD_ROOT.certificate]
+    assert chain_ends(shown, trusted, is_server=True) == ends_of(OLD_ROOT)
+    assert chain_ends(shown, trusted) == ends_of(ROOT)

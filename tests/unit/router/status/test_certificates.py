@@ -1,5 +1,6 @@
 """Certificate expiry times are collected, kept while their source is silent, and forgotten."""
 
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -9,7 +10,15 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from deploy.pki.making import Signer, pem
 from router.broker.management import Management
-from router.broker.monitor import GUARD, Application, Guard, ListedNode, Monitor, NodeCertificates
+from router.broker.monitor import (
+    GUARD,
+    Application,
+    Guard,
+    ListedNode,
+    Monitor,
+    NodeCertificates,
+    Revocations,
+)
 from router.settings.sections import BrokerConfig, Config
 from router.status.certificates import FORGET_SECONDS, CertificateExpiry
 from tests.support.revocation import ends_of, signed
@@ -30,10 +39,16 @@ def config(tmp_path: Path) -> Config:
     return Config(broker=BrokerConfig(ca_file=str(ca), certificate_file=str(own)))
 
 
-def node(name: str, server: Signer, *trusted: Signer) -> ListedNode:
+def node(name: str, server: Signer, *trusted: Signer, sources: Sequence[Signer] = ()) -> ListedNode:
     shown, *others = (each.certificate.public_bytes(Encoding.DER) for each in (server, *trusted))
+    of_sources = tuple(each.certificate.public_bytes(Encoding.DER) for each in sources)
     guard = Guard(
-        False, frozenset(), True, {}, certificates=NodeCertificates((shown,), (*others, b"damaged"))
+        False,
+        frozenset(),
+        True,
+        {},
+        certificates=NodeCertificates((shown,), (*others, b"damaged")),
+        revocations=Revocations((), "", authorities=of_sources),
     )
     return ListedNode(
         name, True, applications=(Application(GUARD, msgspec.json.encode(guard).decode()),)
@@ -59,6 +74,22 @@ def test_the_expiry_of_a_removed_ca_is_no_longer_shown(config: Config) -> None:
     assert watch.expiries()["authority", "root (a)"] == ends_of(ROOT)
     watch.take_nodes([node("a", NEW)])
     assert watch.expiries() == {("server", "a"): ends_of(NEW)}
+
+
+def test_of_the_sources_only_the_intermediates_of_a_trusted_root_are_shown(config: Config) -> None:
+    partner = signed(None, "CN=root", hours=5)
+    own, partners = (
+        signed(by, f"CN={name}", is_authority=True, hours=7)
+        for by, name in ((ROOT, "own"), (partner, "theirs"))
+    )
+    not_installed = signed(None, "CN=root", hours=8500, key=ROOT.key)
+    watch = CertificateExpiry(config, None)
+    watch.take_nodes([node("a", NEW, ROOT, sources=[partner, partners, own, not_installed])])
+    assert watch.expiries() == {
+        ("server", "a"): ends_of(NEW),
+        ("authority", "root (a)"): ends_of(ROOT),
+        ("authority", "own (a)"): ends_of(own),
+    }
 
 
 def test_a_connected_client_is_reported_with_the_latest_expiry_among_its_certificates(

@@ -5,7 +5,7 @@ The nodes' own checks are tested in tests/broker/security/test_revocation_lists.
 
 from router.broker.monitor import RevocationList, Revocations
 from router.status.health import Health
-from router.status.revocation import LOCKED_OUT, NO_JUDGE, list_ends, revocation_parts
+from router.status.revocation import LOCKED_OUT, NO_JUDGE, NOT_TRIED, list_ends, revocation_parts
 
 VALID = RevocationList("1.r0", "CA", 1200)
 WELL, UNTIL = Revocations((VALID,), ""), "until 1970-01-01 00:20 UTC"
@@ -47,3 +47,13 @@ def test_a_node_whose_listeners_bypass_the_revocation_check_is_degraded() -> Non
     assert said(a=Revocations((), "", is_judge=False)) == [
         ("all", Health.DEGRADED, f"on a: {NO_JUDGE}")
     ]
+
+
+def test_a_list_that_was_not_tried_is_up_only_if_it_is_a_partners_and_is_not_refused() -> None:
+    def said_of(is_of_partner: bool, refusal: str = "") -> tuple[Health, str]:
+        each = RevocationList("1.r1", "CA", 1200, refusal, False, is_of_partner=is_of_partner)
+        return said(a=Revocations((each,), ""))[0][1:]
+
+    assert said_of(True) == (Health.UP, f"{UNTIL}; for links only")
+    assert said_of(False) == (Health.DEGRADED, f"on a: {NOT_TRIED}")
+    assert said_of(True, "it has ended")[0] is Health.DEGRADED
