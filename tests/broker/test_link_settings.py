@@ -3,21 +3,19 @@
 A TLS listener stands in for the partner's broker.
 """
 
-import os
 import socket
 import ssl
 import uuid
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Final
 
 import pytest
 
 from deploy.local import LocalCluster
-from deploy.local.node import Node
 from router.core.directory.clients import Client
 from tests.support.hub import Hub
 from tests.support.modules import wait_for_log_line
+from tests.support.partner import path_for
 from tests.support.waiting import PATIENCE_SECONDS
 
 PARTNER: Final = Client("fr.fire.hub", speaks_for=("fr.fire",))
@@ -26,14 +24,6 @@ BYTES_BEFORE_SESSION_ID: Final = 5 + 4 + 2 + 32
 """A ClientHello begins with its record's header, its own, a version and a random (RFC 8446)."""
 
 Call = Callable[..., socket.socket]
-
-
-def path_for(node: Node, file: Path) -> str:
-    """Return a file's absolute path for this node, by way of the node's working directory.
-
-    A shovel cannot open a path with a blank or an accent, and the checkout's path may have both.
-    """
-    return f"/proc/self/cwd/{os.path.relpath(file, node.folder)}"
 
 
 @pytest.fixture

@@ -1,12 +1,15 @@
 """A hub with a link that only sends. Another vhost of the same cluster is the partner's side."""
 
 import json
+import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 from msgspec.structs import replace
 
 from deploy.local import LocalCluster
+from deploy.local.node import Node
 from router.core.directory.clients import Client, Format
 from tests.support.amqp import Amqp
 from tests.support.hub import Hub
@@ -18,14 +21,24 @@ SAMU = Client("fr.health.samu50", vhosts=(VHOST,))
 FIRE = Client("fr.fire.hub", format=Format.JSON, vhosts=(VHOST,), speaks_for=("fr.fire",))
 
 
+def path_for(node: Node, file: Path) -> str:
+    """Return a file's absolute path for this node, by way of the node's working directory.
+
+    A shovel cannot open a path with a blank or an accent, and the checkout's path may have both.
+    """
+    return f"/proc/self/cwd/{os.path.relpath(file, node.folder)}"
+
+
 def at_the_partner(cluster: LocalCluster) -> Amqp:
     secret = secret_of(cluster, FAR_USER)
     return Amqp(cluster.address, cluster.amqp_port, FAR_VHOST, FAR_USER, secret)
 
 
 @contextmanager
-def linked_hub(cluster: LocalCluster, make_hub: Callable[..., Hub]) -> Iterator[Hub]:
-    """Start the hub on a cluster with TLS, and wait until its link runs."""
+def linked_hub(
+    cluster: LocalCluster, make_hub: Callable[..., Hub], **settings: object
+) -> Iterator[Hub]:
+    """Start the hub on a cluster with TLS, and wait until its link with these settings runs."""
     cluster.up()
     assert cluster.certificates is not None
     link = {
@@ -38,6 +51,7 @@ def linked_hub(cluster: LocalCluster, make_hub: Callable[..., Hub]) -> Iterator[
         "certificate_file": cluster.certificates.client(FAR_USER),
         "way": "send",
         "far_vhost": FAR_VHOST,
+        **settings,
     }
     hub = make_hub([SAMU, FIRE], on=cluster, vhost=VHOST, links=[link], workers={"count": 1})
     api = hub.management

@@ -10,7 +10,7 @@ from typing import Any
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.asymmetric import ec, ed25519
+from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, padding, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 from cryptography.x509.name import _ASN1Type
 
@@ -26,6 +26,13 @@ IN_TELETEX = x509.Name(
     [x509.NameAttribute(x509.NameOID.COMMON_NAME, "Autorit? ancienne", _ASN1Type.T61String)]
 )
 """The name in which `in_latin1` and `list_in_latin1` put an "é" in place of the question mark."""
+ECDSA_WITH_SHA256 = bytes.fromhex("300a06082a8648ce3d040302")
+RSA_WITH_SHA256 = bytes.fromhex("300d06092a864886f70d01010b0500")
+RSA_WITH_WEAK_DIGEST = {
+    "SHA-1": (bytes.fromhex("300d06092a864886f70d0101050500"), hashes.SHA1()),
+    "MD5": (bytes.fromhex("300d06092a864886f70d0101040500"), hashes.MD5()),
+}
+"""The identifiers of signature algorithms, in DER."""
 
 
 def signer_of(authority: Authority) -> Signer:
@@ -33,6 +40,15 @@ def signer_of(authority: Authority) -> Signer:
     key = load_pem_private_key(content, None)
     assert isinstance(key, ec.EllipticCurvePrivateKey)
     return Signer(x509.load_pem_x509_certificate(content), key)
+
+
+def new_rsa_key() -> rsa.RSAPrivateKey:
+    return rsa.generate_private_key(65537, 2048)
+
+
+def _digest_for(key: object) -> hashes.SHA256 | None:
+    is_eddsa = isinstance(key, ed25519.Ed25519PrivateKey | ed448.Ed448PrivateKey)
+    return None if is_eddsa else hashes.SHA256()
 
 
 def signed(
@@ -88,8 +104,12 @@ def signed(
         builder = builder.add_extension(x509.CRLDistributionPoints(points), critical=False)
     for extension in extensions:
         builder = builder.add_extension(extension, critical=False)
-    digest = None if isinstance(issuers_key, ed25519.Ed25519PrivateKey) else hashes.SHA256()
-    return Signer(builder.sign(issuers_key, digest), key)
+    return Signer(builder.sign(issuers_key, _digest_for(issuers_key)), key)
+
+
+def namesake_of(authority: Signer) -> Signer:
+    """Make a root with this authority's name and another key, as another pilot has."""
+    return signed(None, authority.certificate.subject)
 
 
 def ends_of(signer: Signer) -> float:
@@ -103,6 +123,7 @@ def made_list(
     *extensions: x509.ExtensionType,
     revoked: Iterable[Signer] = (),
     other_entries: int = 0,
+    rsa_padding: padding.PSS | None = None,
 ) -> bytes:
     """Make a list in DER, valid between so many hours from now.
 
@@ -122,7 +143,8 @@ def made_list(
         builder = builder.add_extension(
             extension, critical=not isinstance(extension, x509.CRLNumber)
         )
-    return builder.sign(signer.key, hashes.SHA256()).public_bytes(Encoding.DER)
+    made = builder.sign(signer.key, _digest_for(signer.key), rsa_padding=rsa_padding)
+    return made.public_bytes(Encoding.DER)
 
 
 def scope(
@@ -157,14 +179,40 @@ def _signed_in_latin1(to_be_signed: bytes, by: Signer) -> bytes:
 
 
 def _signed_der(to_be_signed: bytes, by: Signer) -> bytes:
-    ecdsa_with_sha256 = bytes.fromhex("300a06082a8648ce3d040302")
     signature = by.key.sign(to_be_signed, ec.ECDSA(hashes.SHA256()))
+    return _with_signature(to_be_signed, ECDSA_WITH_SHA256, signature)
+
+
+def _with_signature(to_be_signed: bytes, algorithm: bytes, signature: bytes) -> bytes:
     bits = der_element(BIT_STRING, b"\0" + signature)
-    return der_element(SEQUENCE, to_be_signed + ecdsa_with_sha256 + bits)
+    return der_element(SEQUENCE, to_be_signed + algorithm + bits)
+
+
+def with_weak_digest(made: Signer, by: Signer, digest: str = "SHA-1") -> Signer:
+    """Sign a certificate again with an RSA key and SHA-1 or MD5, which `cryptography` refuses."""
+    assert isinstance(by.key, rsa.RSAPrivateKey)
+    algorithm, weak_hash = RSA_WITH_WEAK_DIGEST[digest]
+    to_be_signed = made.certificate.tbs_certificate_bytes.replace(RSA_WITH_SHA256, algorithm)
+    signature = by.key.sign(to_be_signed, padding.PKCS1v15(), weak_hash)
+    der = _with_signature(to_be_signed, algorithm, signature)
+    return Signer(x509.load_der_x509_certificate(der), made.key)
 
 
 def with_only(made: Signer, by: Signer, *kept: type[x509.ExtensionType]) -> Signer:
     """Sign a certificate again, with only these of its extensions."""
+    extensions = [each for each in made.certificate.extensions if isinstance(each.value, kept)]
+    return _with_extensions(made, by, extensions)
+
+
+def in_loose_der(made: Signer, by: Signer) -> Signer:
+    """Sign a peer's certificate again, with a default value that strict DER leaves out."""
+    oid = x509.BasicConstraints.oid
+    is_no_authority = x509.UnrecognizedExtension(oid, bytes.fromhex("3003010100"))
+    others = [each for each in made.certificate.extensions if each.oid != oid]
+    return _with_extensions(made, by, [x509.Extension(oid, True, is_no_authority), *others])
+
+
+def _with_extensions(made: Signer, by: Signer, extensions: list[x509.Extension[Any]]) -> Signer:
     old = made.certificate
     builder = x509.CertificateBuilder(
         old.issuer,
@@ -173,7 +221,7 @@ def with_only(made: Signer, by: Signer, *kept: type[x509.ExtensionType]) -> Sign
         old.serial_number,
         old.not_valid_before_utc,
         old.not_valid_after_utc,
-        [each for each in old.extensions if isinstance(each.value, kept)],
+        extensions,
     )
     return Signer(builder.sign(by.key, hashes.SHA256()), made.key)
 
@@ -202,8 +250,8 @@ def chain_of_size(
     padding_bytes = 0
     # The sizes of a signature and of a serial number vary, so this takes a few tries.
     while True:
-        padding = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.2.3"), bytes(padding_bytes))
-        chain = [signed(issuer, subject, extensions=[padding]), *authorities]
+        filler = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.2.3"), bytes(padding_bytes))
+        chain = [signed(issuer, subject, extensions=[filler]), *authorities]
         made_bytes = sum(len(each.certificate.public_bytes(Encoding.DER)) for each in chain)
         if made_bytes == size_bytes:
             return chain

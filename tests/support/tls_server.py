@@ -1,4 +1,4 @@
-"""A TLS server that records what its clients reveal to it, and an HTTP proxy that leads to it."""
+"""A TLS server that records what its clients reveal to it, and two proxies."""
 
 import select
 import socket
@@ -64,6 +64,52 @@ class TlsServer(_LoopbackServer):
             first_bytes = encrypted.recv(_MAX_BYTES)
             encrypted.sendall(_REFUSAL)
         self.received.append(first_bytes)
+
+
+class TlsProxy(_LoopbackServer):
+    """Ends its clients' TLS with `near`, and passes their data to a server over its own TLS."""
+
+    def __init__(self, near: ssl.SSLContext, target: tuple[str, int], far: ssl.SSLContext) -> None:
+        super().__init__(socketserver.BaseRequestHandler)
+        self.near = near
+        """Replace it to show another certificate to the connections from then on."""
+        self._target, self._far = target, far
+        self.open_connections: set[ssl.SSLSocket] = set()
+        self.is_swallowing = False
+        """Whether what clients send goes to `swallowed`, and never to the server."""
+        self.swallowed = b""
+
+    def __exit__(self, *_: object) -> None:
+        self.shutdown()
+        for connection in list(self.open_connections):
+            with suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
+        self.server_close()
+
+    def finish_request(self, request: Any, client_address: Any) -> None:
+        request.settimeout(PATIENCE_SECONDS)
+        with (
+            suppress(OSError),
+            self.near.wrap_socket(request, server_side=True) as near,
+            socket.create_connection(self._target, PATIENCE_SECONDS) as plain,
+            self._far.wrap_socket(plain, server_hostname=self._target[0]) as far,
+        ):
+            self.open_connections.add(near)
+            try:
+                self._pass_on(near, far)
+            finally:
+                self.open_connections.remove(near)
+
+    def _pass_on(self, near: ssl.SSLSocket, far: ssl.SSLSocket) -> None:
+        while readable := select.select([near, far], [], [], PATIENCE_SECONDS)[0]:
+            source = readable[0]
+            data = source.recv(_MAX_BYTES)
+            if not data:
+                return
+            if source is near and self.is_swallowing:
+                self.swallowed += data
+            else:
+                (far if source is near else near).sendall(data)
 
 
 class TunnelProxy(_LoopbackServer):

@@ -21,6 +21,14 @@ from tests.support.revocation import Answer, signed
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 
+def load_chain(context: ssl.SSLContext, folder: Path, own: Signer, *chain: Signer) -> None:
+    """Make one side of TLS show these certificates, however weak their signatures are."""
+    file = folder / "chain.pem"
+    file.write_bytes(pem(*(each.certificate for each in (own, *chain))) + key_pem(own.key))
+    context.set_ciphers("DEFAULT:@SECLEVEL=0")
+    context.load_cert_chain(file)
+
+
 class Site:
     """The shared broker, with further authorities and their distribution point."""
 
@@ -46,8 +54,13 @@ class Site:
         assert not update_folder(self.authority.crl_folder, update).get(FAILED)
 
     def put(self, of: Signer, number: int, content: bytes) -> None:
-        name = f"{issuer_hash(of.certificate.subject)}.r{number}"
-        write_atomically(self.authority.crl_folder / name, content)
+        write_atomically(self._list_file(of, number), content)
+
+    def remove(self, of: Signer, number: int) -> None:
+        self._list_file(of, number).unlink()
+
+    def _list_file(self, of: Signer, number: int) -> Path:
+        return self.authority.crl_folder / f"{issuer_hash(of.certificate.subject)}.r{number}"
 
     def put_source(self, *certificates: Signer) -> None:
         """Make these certificates known to the node, as a fetch would, but fetch no list."""
@@ -55,12 +68,8 @@ class Site:
         write_atomically(self.authority.crl_folder / "source-of-a-test", content)
 
     def context(self, client: Signer, *chain: Signer) -> ssl.SSLContext:
-        file = self.folder / "client.pem"
-        file.write_bytes(
-            pem(*(each.certificate for each in (client, *chain))) + key_pem(client.key)
-        )
         context = ssl.create_default_context(cadata=self._trusted.decode())
-        context.load_cert_chain(file)
+        load_chain(context, self.folder, client, *chain)
         return context
 
     @contextmanager

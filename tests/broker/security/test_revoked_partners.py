@@ -1,0 +1,69 @@
+"""A link does not believe a revoked partner (docs/concepts/broker.md#the-check-of-a-chain)."""
+
+from collections.abc import Callable
+
+from tests.support.hub import Hub
+from tests.support.partner_tls import BELIEVED, REVOKED, server_of, stand_in
+from tests.support.revocation import in_loose_der, made_list, namesake_of, signed
+from tests.support.tls_site import Site
+
+
+def test_a_link_believes_no_partner_or_intermediate_that_a_fetched_list_names(
+    site: Site, make_hub: Callable[..., Hub]
+) -> None:
+    roots_url, sounds_url = f"{site.url}/root", f"{site.url}/sound"
+    root = signed(None, "CN=root of the fire service")
+    sound, broken = (signed(root, f"CN=fire {at}", roots_url, is_authority=True) for at in range(2))
+    good, stolen = (server_of(root, roots_url) for _ in range(2))
+    good_below, stolen_below = (server_of(sound, sounds_url) for _ in range(2))
+    site.answers["/root"] = made_list(root, -1, 99, revoked=[stolen, broken])
+    site.answers["/sound"] = made_list(sound, -1, 99, revoked=[stolen_below])
+    site.fetch(good, good_below, sound, root)
+
+    with stand_in(site, make_hub, root) as partner:
+        partner.wait_revoked(stolen)
+        assert partner.verdict(stolen, root) == REVOKED
+        assert partner.verdict(stolen_below, sound) == REVOKED
+        assert partner.verdict(server_of(broken), broken) == REVOKED
+        assert partner.verdict(good) == BELIEVED
+        assert partner.verdict(good_below, sound) == BELIEVED
+
+
+def test_a_certificate_that_is_not_strict_der_is_revoked_only_by_the_key_that_it_names(
+    site: Site, make_hub: Callable[..., Hub]
+) -> None:
+    """The node gets such a certificate decoded, and cannot verify its signature again."""
+    root = signed(None, "CN=root of loose DER")
+    namesake = namesake_of(root)
+    good, stolen = (server_of(root) for _ in range(2))
+    site.put_source(root, namesake)
+    site.put(namesake, 1, made_list(namesake, -1, 99, revoked=[good]))
+    site.put(root, 0, made_list(root, -1, 99, revoked=[stolen]))
+
+    with stand_in(site, make_hub, root) as partner:
+        partner.wait_revoked(in_loose_der(stolen, root))
+        assert partner.verdict(in_loose_der(good, root)) == BELIEVED
+
+
+def test_a_link_believes_a_partner_unless_the_latest_list_of_its_issuers_key_names_it(
+    site: Site, make_hub: Callable[..., Hub]
+) -> None:
+    faults = ("missing", "ended", "replaced", "a stranger's", "a namesake's", "our own namesake's")
+    roots = {fault: signed(None, f"CN=the partner's list is {fault}") for fault in faults}
+    chains = {fault: [server_of(root)] for fault, root in roots.items()}
+    stranger, namesake, ours = (namesake_of(roots[fault]) for fault in faults[-3:])
+    ended, replaced = roots["ended"], roots["replaced"]
+    stolen = server_of(replaced)
+    site.trust(ours)
+    site.put_source(*roots.values(), namesake)
+    site.put(ended, 0, made_list(ended, -9, -1))
+    site.put(stranger, 0, made_list(stranger, -1, 99, revoked=chains["a stranger's"]))
+    site.put(namesake, 0, made_list(namesake, -1, 99, revoked=chains["a namesake's"]))
+    site.put(ours, 0, made_list(ours, -1, 99, revoked=chains["our own namesake's"]))
+    site.put(replaced, 0, made_list(replaced, -9, 99, revoked=chains["replaced"]))
+    site.put(replaced, 1, made_list(replaced, -1, 99, revoked=[stolen]))
+
+    with stand_in(site, make_hub, *roots.values()) as partner:
+        # Only the last list names it, so the node has judged them all by then.
+        partner.wait_revoked(stolen)
+        assert partner.believed(chains) == list(chains)
