@@ -33,10 +33,13 @@ def revocations_of(nodes: Sequence[ListedNode]) -> dict[str, Revocations]:
 
 
 def list_ends(by_node: dict[str, Revocations]) -> dict[str, int]:
-    """Return each accepted revocation list's earliest expiry on any node, in epoch seconds."""
+    """Return each accepted revocation list's earliest expiry on any node, in epoch seconds.
+
+    A partner's list is left out, because its end locks nobody out.
+    """
     ends: dict[str, int] = {}
     all_lists = [each for report in by_node.values() for each in report.lists]
-    accepted = [each for each in all_lists if not each.refusal]
+    accepted = [each for each in all_lists if not (each.refusal or each.is_of_partner)]
     for each in accepted:
         ends[_name(each)] = min(each.ends, ends.get(_name(each), each.ends))
     return ends

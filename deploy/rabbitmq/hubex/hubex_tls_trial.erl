@@ -36,15 +36,21 @@ can_try(Sample, Trusted) -> holds(fun() -> trial(Sample(), unchecked, Trusted) =
 %%
 %% The node does not have a source's private key. So the client presents a look-alike certificate
 %% with a key of its own. The trial ignores that the authority has not signed it, and that it lacks
-%% the names and policies which the authority may demand. The connection gives access to nothing.
+%% the names and policies which the authority may demand. It leaves weak digests to hubex_tls. The
+%% connection gives access to nothing.
 trial(#{name := Issuer, extensions := Extensions, chain := Chain}, Lists, Trusted) ->
     {Likeness, Key} = likeness(Issuer, Extensions),
     {Judge, Reasons} = {self(), make_ref()},
     Verify = fun
         (_, {bad_cert, Why}, State) when Why =:= invalid_signature; Why =:= name_not_permitted;
-                                         Why =:= distinguished_name_not_permitted -> {valid, State};
+                                         Why =:= distinguished_name_not_permitted; Why =:= unsupported_signature -> {valid, State};
         (_, {bad_cert, {policy_requirement_not_met, _}}, State) -> {valid, State};
-        (_, {bad_cert, Why} = Refusal, _) -> Judge ! {Reasons, Why}, {fail, Refusal};
+        % After `unsupported_signature`, OTP 29 also looks up an authority, which needs no list.
+        (Certificate, {bad_cert, Why} = Refusal, State) ->
+            case is_undetermined(Why) andalso hubex_tls_x509:is_authority(Certificate) of
+                true -> {valid, State};
+                false -> Judge ! {Reasons, Why}, {fail, Refusal}
+            end;
         (_, {extension, _}, State) -> {unknown, State};
         (_, _, State) -> {valid, State}
     end,
@@ -60,6 +66,9 @@ trial(#{name := Issuer, extensions := Extensions, chain := Chain}, Lists, Truste
         {_, []} -> <<"the handshake fails">>;
         {_, [Why | _]} -> iolist_to_binary(io_lib:format("~0P", [Why, 8]))
     end.
+
+is_undetermined({revocation_status_undetermined, _}) -> true;
+is_undetermined(_) -> false.
 
 reasons(Tag) ->
     receive

@@ -24,7 +24,9 @@
 decide(Files, Trusted, Sources) ->
     Known = [Each || Der <- lists:usort(Trusted ++ Sources), Each <- hubex_tls_x509:certificate(Der)],
     InCaFile = [Each || #{der := Der} = Each <- Known, lists:member(Der, Trusted)],
-    {Authorities, Clients} = lists:partition(fun(#{is_authority := Is} = Each) -> Is orelse lists:member(Each, InCaFile) end, Known),
+    % A root may lack basic constraints.
+    IsAuthority = fun(#{is_authority := Is} = Each) -> Is orelse lists:member(Each, InCaFile) orelse has_signed(Each, Each) end,
+    {Authorities, Clients} = lists:partition(IsAuthority, Known),
     % OTP's check of a list would take an ended root as readily as its renewal, so trials trust none.
     Valid = [Each || #{is_valid := true} = Each <- InCaFile],
     Trust = [Der || #{der := Der} <- Valid],

@@ -4,7 +4,7 @@
 %% is `Der`, or `Decoded` as OTP gives it to a `verify_fun`, or a map from `certificate/1`. A list's
 %% "head" is the decoded list without its entries.
 -module(hubex_tls_x509).
--export([read/1, certificates/1, certificate/1, reencoded/1, chains/2, has_signed/2, likeness/2, template_extensions/1]).
+-export([read/1, certificates/1, certificate/1, chains/2, has_signed/2, has_issued/2, likeness/2, template_extensions/1]).
 -export([issuer/1, subject/1, serial/1, key/1, is_authority/1, has_safe_key/1, has_weak_digest/1, names_key_of/2]).
 -export([list/2, has_signed_list/2, urls/1, points/1, issuer_point/1, hash/1, common_name/1]).
 -export([holds/1, now_seconds/0]).
@@ -49,10 +49,6 @@ certificate(Der) ->
     catch
         error:_ -> []
     end.
-
-%% Return what `certificate` returns, for a certificate that OTP has decoded. RabbitMQ gives a
-%% `verify_fun` no DER. If the original was not strict DER, its signature no longer fits.
-reencoded(Decoded) -> try certificate(public_key:pkix_encode('OTPCertificate', Decoded, otp)) catch error:_ -> [] end.
 
 signed(Decoded) -> element(2, Decoded).
 
@@ -101,10 +97,22 @@ chain([Highest | _] = Below, Authorities) ->
     end.
 
 has_signed(#{der := Issuer, subject := Hash}, #{der := Der, decoded := Decoded}) ->
+    holds(fun() -> Hash =:= hash(issuer(Decoded)) andalso verifies(Issuer, Der) end).
+
+verifies(Issuer, Der) ->
     OnlySignature = fun(_, {bad_cert, invalid_signature} = Why, _) -> {fail, Why}; (_, _, State) -> {valid, State} end,
-    holds(fun() ->
-        Hash =:= hash(issuer(Decoded)) andalso element(1, public_key:pkix_path_validation(Issuer, [Der], [{verify_fun, {OnlySignature, []}}])) =:= ok
-    end).
+    element(1, public_key:pkix_path_validation(Issuer, [Der], [{verify_fun, {OnlySignature, []}}])) =:= ok.
+
+%% Return whether the signature that OTP has verified on a decoded certificate is that of this issuer's key.
+%%
+%% RabbitMQ gives a `verify_fun` no DER, and a certificate that was not in strict DER is encoded anew
+%% with other bytes. An RSA signature needs no bytes, because only its own key can unpad it.
+has_issued(Issuer, {_, _, _, Signature} = Decoded) ->
+    Unpads = fun({'RSAPublicKey', Modulus, Exponent}) ->
+        is_binary(crypto:public_decrypt(rsa, Signature, [Exponent, Modulus], [{rsa_padding, rsa_pkcs1_padding}]))
+    end,
+    holds(fun() -> Unpads(element(3, key(Issuer))) end)
+        orelse holds(fun() -> verifies(Issuer, public_key:pkix_encode('OTPCertificate', Decoded, otp)) end).
 
 %% Return the extensions of a certificate that decide which list applies to it.
 template_extensions(Decoded) ->
@@ -157,7 +165,7 @@ list({_, Content} = File, Known) ->
 has_signed_list(Signer, #{head := Head, der := Der}) -> has_signed_list(Signer, Head, Der).
 
 %% OTP's `pkix_crl_verify` cannot check a list that is signed with RSA-PSS, and on OTP 27 none with
-%% EdDSA. It also decodes and encodes all entries.
+%% EdDSA or DSA. It also decodes and encodes all entries.
 has_signed_list(Signer, {_, _, {_, Algorithm, _}, Signature}, Der) ->
     {_, {_, _, Parameters}, Key} = key(Signer),
     Signed = signed_part(Der),
@@ -170,7 +178,7 @@ has_signed_list(Signer, {_, _, {_, Algorithm, _}, Signature}, Der) ->
                 case public_key:pkix_sign_types(Algorithm) of
                     {Digest, rsa} -> public_key:verify(Signed, Digest, Signature, Key);
                     {Digest, ecdsa} -> public_key:verify(Signed, Digest, Signature, {Key, Parameters});
-                    _ -> public_key:pkix_crl_verify(Der, Signer)
+                    {Digest, dsa} -> public_key:verify(Signed, Digest, Signature, {Key, element(2, Parameters)})
                 end
         end
     end).

@@ -85,9 +85,11 @@
 - name: Rotate the log
   ansible.builtin.copy: {src: hubex.logrotate, dest: /etc/logrotate.d/hubex, mode: "0644"}
 
+# What `hubex pki fetch` has written on a pilot is a link's partner's, and stays.
 - name: Remove the modules, sources and lists that are gone
   ansible.builtin.command: >-
     find /etc/rabbitmq/{{ item[0] }} -type f {% for each in item[1] %} ! -name {{ each | basename | quote }} {% endfor %}
+    {% if item[0] == 'tls/crl' %} ! -name 'source-*' ! -name fetch-failed ! -exec grep -q '^Source: ' {} ';' {% endif %}
     -print -delete
   loop:
     - [hubex, "{{ query('fileglob', shipped ~ '/rabbitmq/hubex/*') }}"]

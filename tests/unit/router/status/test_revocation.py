@@ -57,3 +57,9 @@ def test_a_list_that_was_not_tried_is_up_only_if_it_is_a_partners_and_is_not_ref
     assert said_of(True) == (Health.UP, f"{UNTIL}; for links only")
     assert said_of(False) == (Health.DEGRADED, f"on a: {NOT_TRIED}")
     assert said_of(True, "it has ended")[0] is Health.DEGRADED
+
+
+def test_the_end_of_a_partners_list_raises_no_alert() -> None:
+    ours = RevocationList("1.r0", "CA", 1200)
+    partners = RevocationList("1.r1", "CA", 600, is_of_partner=True)
+    assert list_ends({"a": Revocations((ours, partners), "")}) == {"CA (1.r0)": 1200}
