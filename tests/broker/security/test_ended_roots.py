@@ -48,3 +48,21 @@ def test_no_client_of_an_ended_root_gets_in_without_a_renewal(site: Site, beside
 
     client = signed(ended, CLIENT)
     assert all(site.refusals(client) | site.refusals(client, ended))
+
+
+@pytest.mark.parametrize("first", ("the ended root", "the renewal"))
+def test_an_ended_root_refuses_no_client_whose_intermediate_only_its_own_chain_shows(
+    site: Site, first: str
+) -> None:
+    ended = signed(None, f"CN=above an unknown one with {first}", hours=-1)
+    renewal = signed(None, ended.certificate.subject, key=ended.key)
+    unknown = signed(renewal, f"CN=unknown below {first}", is_authority=True)
+    stolen = signed(unknown, CLIENT)
+    site.trust(*([ended, renewal] if first == "the ended root" else [renewal, ended]))
+    site.put(renewal, 0, made_list(renewal, -1, 99))
+    site.put(unknown, 0, made_list(unknown, -1, 99, revoked=[stolen]))
+    site.wait_in(signed(renewal, CLIENT))
+
+    for _ in range(TRIES):
+        assert site.verdict(signed(unknown, CLIENT), unknown) == "in"
+    assert site.verdict(stolen, unknown) == "revoked"

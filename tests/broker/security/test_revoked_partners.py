@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from tests.support.hub import Hub
 from tests.support.partner_tls import BELIEVED, REVOKED, server_of, stand_in
-from tests.support.revocation import in_loose_der, made_list, namesake_of, signed
+from tests.support.revocation import in_loose_der, in_version_1, made_list, namesake_of, signed
 from tests.support.tls_site import Site
 
 
@@ -67,3 +67,17 @@ def test_a_link_believes_a_partner_unless_the_latest_list_of_its_issuers_key_nam
         # Only the last list names it, so the node has judged them all by then.
         partner.wait_revoked(stolen)
         assert partner.believed(chains) == list(chains)
+
+
+def test_the_list_of_a_root_of_version_1_revokes_a_partner(
+    site: Site, make_hub: Callable[..., Hub]
+) -> None:
+    draft = signed(None, "CN=partner's root of version 1")
+    root = in_version_1(draft, draft)
+    good, stolen = (server_of(root) for _ in range(2))
+    site.put_source(root)
+    site.put(root, 0, made_list(root, -1, 99, revoked=[stolen]))
+
+    with stand_in(site, make_hub, root) as partner:
+        partner.wait_revoked(stolen)
+        assert partner.verdict(good) == BELIEVED
