@@ -38,18 +38,6 @@ Such a refusal counts for the client that does not read its answers, because the
 answer has only replied to a message.
 """
 
-SCHEMA: Final = """
-CREATE TABLE slot (at, client, name, label, count, PRIMARY KEY (at, client, name, label)) \
-WITHOUT ROWID;
-CREATE TABLE day (client, name, label, count, PRIMARY KEY (client, name, label)) WITHOUT ROWID;
-CREATE TABLE minute (at PRIMARY KEY, forwarded, refused, last_forwarded_at) WITHOUT ROWID;
-CREATE TABLE latest (client, name, at, other_client, PRIMARY KEY (client, name)) WITHOUT ROWID;
-"""
-"""The tables of the statistics.
-
-`day` is the sum of all rows of `slot`. Counts are integers, so that a sum returns to exactly 0. Any
-change to this text, even of spaces, makes every watch rebuild its file (`store.VERSION`).
-"""
 _ADD: Final = "ON CONFLICT DO UPDATE SET count = count + excluded.count"
 _ADD_MINUTE: Final = """
 INSERT INTO minute VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET

@@ -17,12 +17,6 @@ WHOLE_HUB_PARTIES: Final = 3
 READER_ROWS_MAX: Final = 1000
 """The most rows for one client. A sender can invent recipients behind a partner hub."""
 
-SCHEMA: Final = """
-CREATE TABLE failure (
-    vhost, reader, recipient, use_case, has_expired, messages, first_stamp, failed_at, is_isolated,
-    last_key, last_stamp, UNIQUE (vhost, reader, recipient, use_case, has_expired)
-);
-"""
 _ADD: Final = """
 INSERT INTO failure
 VALUES (:vhost, :reader, :recipient, :use_case, :has_expired, 1, :stamp, :now, 0, :key, :stamp)

@@ -7,12 +7,12 @@ keeps one client's flood from evicting the events of all others.
 
 import json
 import re
-import secrets
 import sqlite3
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
-from typing import Final
+from operator import itemgetter
+from typing import Any, Final
 from zlib import crc32
 
 from msgspec import convert, msgpack
@@ -38,25 +38,10 @@ PARTIES: Final = {
 """For each party filter of a query, the event fields in which it looks for the party."""
 
 _IS_RARE: Final = "stage NOT IN ('received', 'forwarded')"
-SCHEMA: Final = f"""
-CREATE TABLE event (
-    number INTEGER PRIMARY KEY, heard_at, stage, sender, recipient, client, use_case, \
-is_unreported, fields
-);
-CREATE INDEX event_rare ON event (stage, number) WHERE {_IS_RARE};
-CREATE INDEX event_unreported ON event (number) WHERE is_unreported;
-CREATE TABLE term (slice, hash, number, PRIMARY KEY (slice, hash, number)) WITHOUT ROWID;
-CREATE TABLE newest (number);
-"""
-"""The tables of the index.
-
-`fields` holds the event's fields in order, as MessagePack. The two indexes find a day's few
-refusals without reading all events. `term` finds events by the CRC-32 of their ids. Its key begins
-with a slice of 2^14 events: an index over a whole day would be written in a thousand places for a
-thousand events, whereas a slice stays small and takes a third of the time (measured).
-
-Any change to this text, even of spaces, makes every watch rebuild its file (`store.VERSION`).
-"""
+"""The condition of the index `event_rare`, which SQLite uses only if a query repeats it."""
+_FIELD_NAMES: Final = MessageEvent.__struct_fields__
+_Layouts = list[tuple[int, tuple[str, ...]]]
+"""The rows of `event_layout`, in order: an event's number, and the fields' names from there on."""
 _WITH_IDS: Final = (
     "SELECT number FROM term WHERE slice = ? AND hash IN (SELECT value FROM json_each(?))"
 )
@@ -71,26 +56,22 @@ class Index:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
-    def begin(self, now: float) -> None:
-        """Set the first event number of a new file.
+    def note_layout(self) -> None:
+        """Record the names of an event's fields for the events to come, if they have changed."""
+        if [names for _, names in self._layouts()[-1:]] != [_FIELD_NAMES]:
+            self._database.execute(
+                "INSERT OR REPLACE INTO event_layout VALUES (?, ?)",
+                (self.last + 1, " ".join(_FIELD_NAMES)),
+            )
 
-        Numbers start at the epoch time in microseconds, so they exceed any number that an API
-        client remembers from an earlier file.
-        """
-        self._database.execute("INSERT INTO newest VALUES (?)", (int(now * 1e6),))
-
-    def name_numbering(self) -> None:
-        """Give the file a random `numbering`, unless it has one."""
-        if not self.numbering:
-            self._database.execute(f"PRAGMA application_id = {1 + secrets.randbelow(2**31 - 1)}")
+    def _layouts(self) -> _Layouts:
+        rows = self._database.execute("SELECT first_number, names FROM event_layout ORDER BY 1")
+        return [(first_number, tuple(str(names).split())) for first_number, names in rows]
 
     @property
     def numbering(self) -> int:
-        """What tells this file's event numbers from those of any other file, which may overlap.
-
-        It is kept in the file's header, because a change of `SCHEMA` would rebuild every file.
-        """
-        return int(self._database.execute("PRAGMA application_id").fetchone()[0])
+        """What tells this file's event numbers from those of any other file, which may overlap."""
+        return self._database.execute("SELECT max(numbering) FROM newest").fetchone()[0] or 0
 
     @property
     def last(self) -> int:
@@ -158,12 +139,14 @@ class Index:
             for each in slices
             for (number,) in self._database.execute(_WITH_IDS, (each, hashes))
         }
+        layouts = self._layouts()
         found: list[IndexedEvent] = []
         for number in sorted(filter(last.__ge__, numbers), reverse=True):
             rows = self._database.execute(
                 "SELECT number, fields FROM event WHERE number = ?", (number,)
             )
-            found += [each for each in _decode_rows(rows) if not ids.isdisjoint(each.event.ids)]
+            decoded = _decode_rows(rows, layouts)
+            found += [each for each in decoded if not ids.isdisjoint(each.event.ids)]
             if len(found) == MOST_EVENTS:
                 break
         return Events(oldest, last, found[::-1], self.numbering)
@@ -196,7 +179,7 @@ class Index:
             ORDER BY number DESC LIMIT :most""",  # noqa: S608
             asdict(query) | patterns | listed | bounds,
         )
-        return Events(oldest, last, _decode_rows(rows), self.numbering)
+        return Events(oldest, last, _decode_rows(rows, self._layouts()), self.numbering)
 
     def following(self, after: int, most: int) -> Events:
         """Return up to `most` events after the number `after`, oldest first.
@@ -209,7 +192,7 @@ class Index:
         if after > last:
             after = oldest - 1
         query = "SELECT number, fields FROM event WHERE number > ? ORDER BY number LIMIT ?"
-        found = _decode_rows(self._database.execute(query, (after, most)))
+        found = _decode_rows(self._database.execute(query, (after, most)), self._layouts())
         # If there are no events, let the caller continue from `last`. With its old number, its next
         # request would return at once too, instead of waiting.
         return Events(oldest, found[-1].number if found else last, found, self.numbering)
@@ -281,12 +264,21 @@ def _words(name: str) -> list[str]:
     return re.findall(r"[^\W\d_]+|\d+", name.lower())
 
 
-def _decode_rows(rows: Iterable[tuple[int, bytes]]) -> list[IndexedEvent]:
-    return [IndexedEvent(number, _decode_event(fields)) for number, fields in rows]
+def _decode_rows(rows: Iterable[tuple[int, bytes]], layouts: _Layouts) -> list[IndexedEvent]:
+    events = []
+    for number, fields in rows:
+        _, names = layouts[bisect_right(layouts, number, key=itemgetter(0)) - 1]
+        events.append(IndexedEvent(number, _decode_event(names, msgpack.decode(fields))))
+    return events
 
 
-def _decode_event(fields: bytes) -> MessageEvent:
-    event = MessageEvent(*msgpack.decode(fields))
+def _decode_event(names: tuple[str, ...], values: list[Any]) -> MessageEvent:
+    """Build an event from stored values. A field that they lack gets its default."""
+    if names == _FIELD_NAMES:
+        event = MessageEvent(*values)
+    else:
+        stored = zip(names, values, strict=False)
+        event = MessageEvent(**{name: value for name, value in stored if name in _FIELD_NAMES})
     event.more_references = (
         convert(event.more_references, tuple[Reference, ...]) if event.more_references else ()
     )

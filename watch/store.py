@@ -1,37 +1,29 @@
-"""The watch's SQLite file, which is a cache of the stream `hub.events`.
+"""The watch's SQLite file, which holds what the watch has read from the stream `hub.events`.
 
-The file survives kill -9. If it is damaged or missing, the watch rebuilds it from the stream.
+The file may know more than the stream, so it survives kill -9 and upgrades. Only if it is damaged,
+missing or of a later release does the watch rebuild it from the stream.
 """
 
 import sqlite3
 import time
 from collections.abc import Callable, Iterable
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
-from zlib import crc32
 
 import msgspec
 from msgspec import Struct
 
 from router.core.directory.clients import ClientOf
 from router.observe.events import MessageEvent, decode_events
-from watch import daily, failures, index, waiting
-from watch.database import connect, transaction
+from watch import daily, index, waiting
+from watch.database import BUSY_SECONDS, connect, transaction
 from watch.event_time import EventTime, Stamp
 from watch.listening import BARRIER_PREFIX, StreamEntry
+from watch.migrations import LaterFile
 from watch.rate_limit import RateLimiter
+from watch.tables import MIGRATIONS, has_tables_of_its_version
 
-_SCHEMA_4_0: Final = f"{index.SCHEMA}{daily.SCHEMA}{waiting.SCHEMA}CREATE TABLE position (json);"
-_VERSION_4_0: Final = 360274533
-ADDITIONS: Final = f"ALTER TABLE waiting ADD COLUMN is_exercise DEFAULT 0;{failures.SCHEMA}"
-"""What a file of release 4.0 lacks. It is upgraded, because it may know more than the stream."""
-_SCHEMA: Final = _SCHEMA_4_0 + ADDITIONS
-VERSION: Final = crc32(f"2{_SCHEMA}{MessageEvent.__struct_fields__}".encode()) >> 1
-"""The version of the file format: a checksum of the schema and of an event's field names.
-
-If only the meaning of a column changes, increase the leading 2.
-"""
 ASIDE: Final = ".old"
 ASIDE_SECONDS: Final = 3600.0
 _DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_IOERR_READ", "SQLITE_IOERR_SHORT_READ")
@@ -39,7 +31,7 @@ FILE_ERRORS: Final = (OSError, sqlite3.Error, msgspec.MsgspecError, UnicodeDecod
 
 
 class Unusable(sqlite3.DatabaseError):
-    """The file is missing, of another version, or damaged in a way that SQLite does not notice."""
+    """The file is missing, not the watch's, or damaged in a way that SQLite does not notice."""
 
 
 def is_damage(error: Exception) -> bool:
@@ -48,7 +40,8 @@ def is_damage(error: Exception) -> bool:
         return name.startswith(_DAMAGE)
     # Python itself raises the last two, for a value or a schema that is not valid UTF-8.
     return isinstance(
-        error, Unusable | msgspec.MsgspecError | sqlite3.OperationalError | UnicodeDecodeError
+        error,
+        Unusable | LaterFile | msgspec.MsgspecError | sqlite3.OperationalError | UnicodeDecodeError,
     )
 
 
@@ -87,37 +80,23 @@ class Store:
     """One connection to the watch's file, for one thread. The methods raise `FILE_ERRORS`."""
 
     def __init__(self, file: Path, *, may_create: bool = False) -> None:
+        """Open the file. Only the writer `may_create` it, and migrates it."""
         if not (may_create or file.exists()):
             raise Unusable("it is missing")
         self._file = file
-        self.database = connect(file)
+        self.database = _open_migrated(file) if may_create else connect(file)
         self.index = index.Index(self.database)
         self.daily = daily.Daily(self.database)
         self.waiting = waiting.WaitingTable(self.database)
         self._limiter = RateLimiter()
         try:
-            if may_create and not self.database.execute("SELECT 1 FROM sqlite_schema").fetchone():
-                self._create()
-            (version,) = self.database.execute("PRAGMA user_version").fetchone()
-            if may_create and version == _VERSION_4_0:
-                self.database.executescript(
-                    f"BEGIN IMMEDIATE; {ADDITIONS} PRAGMA user_version = {VERSION}; COMMIT;"
-                )
-            elif version != VERSION:
+            if MIGRATIONS.applied_to(self.database) != len(MIGRATIONS.steps):
                 raise Unusable("it is of another version")
             if may_create:
-                self.index.name_numbering()
+                self.index.note_layout()
         except FILE_ERRORS:
             self.close()
             raise
-
-    def _create(self) -> None:
-        self.database.executescript(f"BEGIN IMMEDIATE; {_SCHEMA} PRAGMA user_version = {VERSION};")
-        self.index.begin(time.time())
-        self.database.execute(
-            "INSERT INTO position VALUES (?)", (msgspec.json.encode(StreamPosition()),)
-        )
-        self.database.execute("COMMIT")
 
     def close(self) -> None:
         self.database.close()
@@ -221,8 +200,17 @@ class Store:
         return forgotten
 
 
+def _open_migrated(file: Path) -> sqlite3.Connection:
+    """Look at the tables first, so that the error of a step never has to count as damage."""
+    if file.exists():
+        with closing(sqlite3.connect(file, timeout=BUSY_SECONDS)) as database:
+            if not has_tables_of_its_version(database):
+                raise Unusable("it lacks the tables of its version")
+    return MIGRATIONS.open(file)
+
+
 def open_store(file: Path, report: Callable[[str], None], damage: str = "") -> Store:
-    """Open or create the watch's file, and replace it if it is damaged or of another version.
+    """Open, migrate or create the watch's file; replace it if it is damaged or of a later release.
 
     `damage` is the text of an error that has already shown the file to be damaged. The old file is
     kept for an hour under another name, in case the setting named some other program's file. Raises

@@ -42,28 +42,6 @@ CLIENT_ROWS_MAX: Final = 50_000
 Each round reads all waiting messages, so more would delay the notices of other clients.
 """
 
-SCHEMA: Final = """
-CREATE TABLE waiting (
-    key, id, recipient, sender, client, vhost, inbox_vhost, reader, use_case, case_id, \
-at, stamp, life_seconds,
-    is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, ack_refusal_code DEFAULT 0, \
-resent_at DEFAULT 0,
-    rowid INTEGER PRIMARY KEY AUTOINCREMENT,
-    UNIQUE (key, recipient, sender)
-);
-CREATE INDEX waiting_client ON waiting (key, client, recipient, reader);
-CREATE INDEX waiting_behind ON waiting (key, reader, sender) WHERE reader != recipient;
-CREATE TABLE ended (key, recipient, sender, state, at, stamp, id, client, use_case, \
-UNIQUE (key, recipient, sender));
-CREATE TABLE acknowledged (vhost, reader, stamp, PRIMARY KEY (vhost, reader)) WITHOUT ROWID;
-"""
-"""The tables of waiting and ended messages, and of each client's last acknowledgement.
-
-`key` is the id by which answers refer to a message. `resent_at` is when a later copy of the message
-reached the inbox, or 0. In `ended`, `id` is NULL as long as only the answer is known.
-
-Any change to this text, even of spaces, makes every watch rebuild its file (`store.VERSION`).
-"""
 _KEY: Final = "key = ? AND recipient = ? AND sender = ?"
 _WAITS: Final = (
     "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, 0, 0, "

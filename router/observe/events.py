@@ -170,7 +170,7 @@ class MessageEvent(Event):
     last confirm. So an event always has a later time than the event that caused it.
 
     The recorder passes the fields up to `life_ms` by position, for speed: keep their order. The
-    watch stores all fields by position: add new ones at the end.
+    watch's file knows the fields by their names here: give a new one a default, and rename none.
     """
 
     distribution_id: str = ""

@@ -1,19 +1,15 @@
 """The tables of the web server's two SQLite files, and their migrations.
 
-These files are not caches, so an upgrade must keep their data. A file's version (`PRAGMA
-user_version`) is the number of migration steps applied to it. To change a table, add a step; never
-edit a step.
+These files are not caches, so an upgrade must keep their data (see `watch.migrations`).
 """
 
 import sqlite3
-import time
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, closing
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
 from router.settings.strict import SettingsError, SettingsFault
-from watch.database import BUSY_SECONDS, connect, transaction
+from watch.migrations import LaterFile, Migrations
 
 IHM_STEPS: Final = (
     """
@@ -125,7 +121,7 @@ UPDATE arrival SET is_exercise = 1
   id, or the id that it answers.
 - `robot_copy` has a body as a robot, in its own vhost, read it from a client or wrote it to one.
 - `sent_copy` has a body as the router received it from a client. A client may send several bodies
-  under one id. `sha256` tells them apart, and is "" in rows from release 3.0.0.
+  under one id. `sha256` tells them apart, and is "" in rows that are older than that column.
 - `is_exercise` is NULL until a body or an event has told it.
 - `revocations_known` has one row: the time since which this file stores revoked names.
 """
@@ -165,67 +161,15 @@ def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:
     written, or comes from a newer release.
     """
     try:
-        if file.exists():  # look first: `connect` may write to it
-            with closing(sqlite3.connect(file, timeout=BUSY_SECONDS)) as database:
-                _missing_steps(database, file, steps)
-        with ExitStack() as on_error:
-            database = on_error.enter_context(closing(_connect_patiently(file)))
-            if _missing_steps(database, file, steps):
-                _upgrade(database, file, steps)
-            # Enable foreign keys only after the migration: a step that rebuilds a table would
-            # otherwise cascade its deletions.
-            database.execute("PRAGMA foreign_keys = ON")
-            on_error.pop_all()
+        database = Migrations(steps).open(file)
+    except LaterFile as error:
+        allowed = "that release, or a copy of the file from before it"
+        raise SettingsError(SettingsFault("ihm.file", f"{file.name} {error}", allowed)) from None
     except (OSError, sqlite3.Error) as error:
         problem = f"cannot be used ({file.name}: {getattr(error, 'strerror', None) or error})"
         allowed = "a file of this command that can be written, or none yet"
         raise SettingsError(SettingsFault("ihm.file", problem, allowed)) from None
+    # Enable foreign keys only after the migration: a step that rebuilds a table would otherwise
+    # cascade its deletions.
+    database.execute("PRAGMA foreign_keys = ON")
     return database
-
-
-def _connect_patiently(file: Path) -> sqlite3.Connection:
-    """Connect to the database, and retry while it is locked.
-
-    SQLite does not wait by itself when two processes turn on a new file's write-ahead log at once.
-    """
-    ends_at = time.monotonic() + BUSY_SECONDS
-    while True:
-        try:
-            return connect(file)
-        except sqlite3.OperationalError as error:
-            if error.sqlite_errorcode != sqlite3.SQLITE_BUSY or time.monotonic() > ends_at:
-                raise
-        time.sleep(0.01)
-
-
-def _upgrade(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> None:
-    with transaction(database):
-        # Read the version again under the lock: another process may have migrated the file.
-        for step in _missing_steps(database, file, steps):
-            for statement in _statements(step):
-                database.execute(statement)
-        database.execute(f"PRAGMA user_version = {len(steps)}")
-
-
-def _missing_steps(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> Sequence[str]:
-    """Return the migration steps still to apply. Raises SettingsError for a newer file."""
-    (version,) = database.execute("PRAGMA user_version").fetchone()
-    if not 0 <= version <= len(steps):
-        problem = (
-            f"{file.name} is of a newer release (its version is {version}, "
-            f"this one knows {len(steps)})"
-        )
-        raise SettingsError(
-            SettingsFault("ihm.file", problem, "that release, or a copy of the file from before it")
-        )
-    return steps[version:]
-
-
-def _statements(script: str) -> Iterator[str]:
-    """Split an SQL script into statements, because `executescript` would end the transaction."""
-    statement = ""
-    for piece in script.split(";"):
-        statement += f"{piece};"
-        if sqlite3.complete_statement(statement):
-            yield statement
-            statement = ""

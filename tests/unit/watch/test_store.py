@@ -11,7 +11,7 @@ from router.settings.sections import WatchConfig
 from tests.unit.watch.making import NOW, answer, entry, event, take, waiting_ids
 from watch.listening import BARRIER_PREFIX, StreamEntry
 from watch.run import Watch
-from watch.store import ASIDE, ASIDE_SECONDS, FILE_ERRORS, Store, is_damage, open_store
+from watch.store import ASIDE, ASIDE_SECONDS, FILE_ERRORS, Store, is_damage
 
 
 def test_the_event_database_ignores_repeated_stream_entries_and_batches(store: Store) -> None:
@@ -170,16 +170,3 @@ def test_a_corrupt_message_state_in_the_database_does_not_crash_the_delivery_wat
 def test_the_event_database_is_readable_only_by_its_owner(store: Store, file: Path) -> None:
     take(store, event("1"))
     assert {path.stat().st_mode & 0o777 for path in file.parent.iterdir()} == {0o600}
-
-
-def test_a_file_of_release_4_0_is_upgraded_and_keeps_its_waiting_messages(tmp_path: Path) -> None:
-    file = tmp_path / "old.sqlite"
-    with closing(open_store(file, pytest.fail)) as old:
-        take(old, event("1"))
-        old.database.executescript(
-            "DROP TABLE failure; ALTER TABLE waiting DROP COLUMN is_exercise;"
-            "PRAGMA user_version = 360274533;"
-        )
-    with closing(open_store(file, pytest.fail)) as new:
-        take(new, event("2", exercise=True))
-        assert {each.id: each.is_real for each in new.waiting.all()} == {"1": True, "2": False}

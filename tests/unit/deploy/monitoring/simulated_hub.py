@@ -37,7 +37,7 @@ from watch.client_status import ClientObservation, judge
 from watch.metrics import Findings
 from watch.outages import OutageFinder
 from watch.rate_limit import RateLimiter
-from watch.store import ADDITIONS
+from watch.tables import MIGRATIONS
 
 VHOST: Final = "test"
 STEP_SECONDS: Final = 15
@@ -140,7 +140,7 @@ class SimulatedHub:
         """What each party behind a partner hub will acknowledge when it is back."""
 
         self._database = sqlite3.connect(":memory:")
-        self._database.executescript(waiting.SCHEMA + ADDITIONS)
+        MIGRATIONS.apply(self._database)
         self._waiting = waiting.WaitingTable(self._database)
         self._limiter = RateLimiter()
         self._seen: dict[tuple[str, str], ClientObservation] = {}

@@ -1,0 +1,174 @@
+"""The watch migrates its file whole, whatever interrupts it, and sets only a bad one aside."""
+
+import multiprocessing
+import os
+import resource
+import shutil
+import signal
+import sqlite3
+from contextlib import closing
+from itertools import count
+from pathlib import Path
+
+import pytest
+from msgspec import msgpack
+
+from router.settings.config import Config
+from router.settings.sections import WatchConfig
+from tests.support.seeds import chance
+from tests.unit.watch.making import NOW, answer, event, take, waiting_ids
+from watch.migrations import Migrations
+from watch.run import Watch
+from watch.store import ASIDE, Store, open_store
+from watch.tables import MIGRATIONS
+
+UNDO = {
+    2: "ALTER TABLE newest DROP COLUMN numbering; DROP TABLE event_layout;",
+    1: "DROP TABLE failure; ALTER TABLE waiting DROP COLUMN is_exercise;",
+}
+"""What takes a file back to so many steps. tests/stored has the files that releases wrote."""
+VERSIONS = {steps: version for version, steps in MIGRATIONS.other_versions.items()}
+
+
+def write_old_file(file, steps):
+    with closing(open_store(file, pytest.fail)) as store:
+        take(store, *map(event, "123"), answer("2"))
+        undo = "".join(script for left, script in UNDO.items() if left >= steps)
+        store.database.executescript(f"{undo} PRAGMA user_version = {VERSIONS[steps]};")
+
+
+def columns_of(file):
+    query = """SELECT tables.name, group_concat(columns.name)
+        FROM sqlite_schema AS tables, pragma_table_info(tables.name) AS columns GROUP BY 1"""
+    with closing(sqlite3.connect(file)) as database:
+        return dict(database.execute(query))
+
+
+def rows_of(file, columns):
+    with closing(sqlite3.connect(file)) as database:
+        return {
+            table: database.execute(f"SELECT {names} FROM {table}").fetchall()
+            for table, names in columns.items()
+        }
+
+
+def start_watch(file):
+    Watch(Config(watch=WatchConfig(file=file))).close()
+
+
+def in_a_process(work, *arguments):
+    process = multiprocessing.get_context("spawn").Process(target=work, args=arguments)
+    process.start()
+    process.join()
+    return process.exitcode
+
+
+@pytest.mark.parametrize("steps", VERSIONS)
+def test_a_file_with_a_checksum_as_its_version_is_migrated_whole(file, steps):
+    write_old_file(file, steps)
+    columns = columns_of(file)
+    before = rows_of(file, columns)
+    with closing(open_store(file, pytest.fail)) as store:
+        assert rows_of(file, columns) == before
+        assert waiting_ids(store) == ["1", "3"] and store.index.numbering
+        assert len(store.index.following(0, 9).events) == 4
+
+
+def die_at(moment):
+    """Make this process kill itself at an instruction of SQLite, counted from the first step."""
+    instructions = count()
+    apply = Migrations.apply
+
+    def count_down():
+        if next(instructions) == moment:
+            os.kill(os.getpid(), signal.SIGKILL)
+
+    def apply_and_die(migrations, database):
+        if migrations is MIGRATIONS:
+            # With so small a cache, the unfinished transaction reaches the disk.
+            database.execute("PRAGMA cache_size = 1")
+            database.set_progress_handler(count_down, 1)
+        apply(migrations, database)
+
+    Migrations.apply = apply_and_die
+
+
+def start_and_die_at(file, moments):
+    """Start a watch on a copy of the file for each moment, and kill it there."""
+    for moment in moments:
+        copy = Path(shutil.copy(file, f"{file}-{moment}"))
+        if pid := os.fork():
+            assert os.waitpid(pid, 0)[1] == signal.SIGKILL
+        else:
+            die_at(moment)
+            start_watch(copy)
+            os._exit(0)
+
+
+def instructions_of_migration(file, folder):
+    instructions = count()
+    with closing(sqlite3.connect(shutil.copy(file, folder / "counted"))) as database:
+        database.execute("SELECT * FROM position").fetchall()  # this reads the schema
+        database.set_progress_handler(lambda: next(instructions) < 0, 1)
+        MIGRATIONS.apply(database)
+    return next(instructions)
+
+
+def test_a_watch_that_is_killed_during_a_migration_starts_again_with_all_its_rows(file, tmp_path):
+    write_old_file(file, 1)
+    columns = columns_of(file)
+    before = rows_of(file, columns)
+    moments = chance("kills").sample(range(instructions_of_migration(file, tmp_path)), 20)
+    assert in_a_process(start_and_die_at, file, moments) == 0
+    for moment in moments:
+        copy = Path(f"{file}-{moment}")
+        start_watch(copy)
+        assert rows_of(copy, columns) == before
+    assert not list(tmp_path.glob(f"*{ASIDE}"))
+
+
+def start_without_space(file):
+    signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+    with closing(sqlite3.connect(file)) as reader:
+        reader.execute("SELECT * FROM position").fetchall()  # this makes the log's index
+        resource.setrlimit(resource.RLIMIT_FSIZE, (4096, 4096))
+        with pytest.raises(sqlite3.OperationalError):
+            start_watch(file)
+
+
+def test_a_migration_that_finds_no_space_leaves_the_old_file_for_the_next_start(file):
+    write_old_file(file, 1)
+    columns = columns_of(file)
+    before = rows_of(file, columns)
+    assert in_a_process(start_without_space, file) == 0
+    assert columns_of(file) == columns and not Path(f"{file}{ASIDE}").exists()
+    start_watch(file)
+    assert rows_of(file, columns) == before and columns_of(file) != columns
+
+
+@pytest.mark.parametrize(
+    "fault",
+    ("DROP TABLE ended", "ALTER TABLE waiting DROP COLUMN case_id", "PRAGMA user_version = 1000"),
+)
+def test_an_old_file_that_is_damaged_or_a_later_one_is_set_aside(file, fault):
+    write_old_file(file, 2)
+    with closing(sqlite3.connect(file, isolation_level=None)) as database:
+        database.execute(fault)
+    reports = []
+    with closing(open_store(file, reports.append)) as store:
+        assert waiting_ids(store) == []
+    assert len(reports) == 1 and Path(f"{file}{ASIDE}").exists()
+
+
+def test_events_that_were_stored_with_other_fields_are_read_by_their_names(file):
+    with closing(Store(file, may_create=True)) as store:
+        take(store, event("1"))
+        old = store.index.following(0, 1).events[0].event
+        values = msgpack.encode(["a value", old.sender, old.at, old.distribution_id])
+        store.database.execute("UPDATE event SET fields = ?", (values,))
+        store.database.execute("UPDATE event_layout SET names = 'gone sender at distribution_id'")
+    with closing(open_store(file, pytest.fail)) as store:
+        take(store, event("2", NOW + 1))
+        first, second = (each.event for each in store.index.following(0, 9).events)
+    assert (first.distribution_id, first.sender, first.at) == ("1", old.sender, old.at)
+    assert (first.recipient, second.recipient) == ("", old.recipient)
