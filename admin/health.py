@@ -4,7 +4,7 @@ from typing import Final
 
 import msgspec
 
-from router.settings import http_client
+from router import http_client
 from router.settings.sections import HttpConfig, host_and_port
 from router.status.health import Health, HealthReport, Part, PartKind, report
 

@@ -36,7 +36,7 @@ from router.core.directory.clients import Format, Naming
 from router.core.directory.version import Content, NotPossible, Version, completed
 from router.observe.audit import AuditFact
 from router.settings.packs import pack_of
-from router.settings.tls import PkiError
+from router.tls.contexts import PkiError
 
 NationalFiles = Annotated[
     list[Path],

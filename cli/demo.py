@@ -30,7 +30,7 @@ from router.broker.management import ManagementError
 from router.settings.config import Config
 from router.settings.packs import Packs
 from router.settings.sections import host_and_port
-from router.settings.tls import PkiError
+from router.tls.contexts import PkiError
 
 
 def register(app: typer.Typer) -> None:

@@ -17,7 +17,7 @@ from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
 from clientlib.messages import printable
 from router.settings.config import Config
-from router.settings.tls import PkiError
+from router.tls.contexts import PkiError
 
 if TYPE_CHECKING:
     from admin.downloads import Download

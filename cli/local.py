@@ -17,7 +17,7 @@ from deploy.local import (
     Shape,
     state_root,
 )
-from router.settings.tls import PkiError
+from router.tls.contexts import PkiError
 
 Name = Annotated[str, typer.Option(help="Which local cluster; each has its own folder and ports.")]
 

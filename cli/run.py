@@ -18,11 +18,11 @@ from router.process.supervisor_metrics import SupervisorMetrics, registry_of
 from router.settings.config import Config, find_config
 from router.settings.sections import host_and_port
 from router.settings.strict import SettingsError
-from router.settings.tls import broker_tls
 from router.status.broker_reader import PERIOD_SECONDS, TIMEOUT_SECONDS, BrokerReader
 from router.status.http import HttpServer
 from router.status.pages import router_routes
 from router.status.probe import BACKGROUND_SECONDS, Probe
+from router.tls.contexts import broker_tls
 
 
 def register(app: typer.Typer) -> None:

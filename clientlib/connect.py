@@ -37,7 +37,8 @@ from router.directory.reader import version_in_force
 from router.errors import BrokerError
 from router.settings.config import Config
 from router.settings.sections import host_and_port
-from router.settings.tls import (
+from router.tasks import TaskScope, is_cancelled
+from router.tls.contexts import (
     Tell,
     TlsFiles,
     broker_tls,
@@ -47,7 +48,6 @@ from router.settings.tls import (
     nobody,
     watch_tls,
 )
-from router.tasks import TaskScope, is_cancelled
 
 CONNECT_TIMEOUT_SECONDS: Final = 10.0
 RPC_TIMEOUT_SECONDS: Final = 10.0

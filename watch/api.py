@@ -11,9 +11,9 @@ from urllib.parse import urlencode
 import msgspec
 from msgspec import Meta, Struct
 
+from router import http_client
 from router.core.protocol.overdue import Reason
 from router.observe.events import MessageEvent
-from router.settings import http_client
 from router.settings.sections import ConfigError, WatchConfig, host_and_port
 
 TIMEOUT_SECONDS: Final = 5.0

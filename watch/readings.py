@@ -6,7 +6,7 @@ from typing import Final
 from router import names
 from router.broker.monitor import Monitor, QueueFlow
 from router.core.directory.version import Content
-from router.settings.http_client import reused_connections
+from router.http_client import reused_connections
 from router.status.links import link_states
 from watch.client_status import ClientKey, ClientObservation
 

@@ -31,10 +31,10 @@ from router.observe.crash_output import report_unawaited, traceback_of
 from router.settings.config import Config
 from router.settings.sections import OtlpConfig
 from router.settings.strict import SettingsError, SettingsFault
-from router.settings.tls import file_ends, next_context
 from router.status.http import HttpServer
 from router.status.watches import WatchState
 from router.tasks import RestartedParts, until_one_ends
+from router.tls.contexts import file_ends, next_context
 from watch.client_status import ClientKey, ClientObservation, Judgement, judge
 from watch.database import transaction
 from watch.listening import Listener, StreamEntry, announce

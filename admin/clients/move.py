@@ -13,9 +13,9 @@ from router.core.directory.clients import Client
 from router.core.directory.routes import served_perimeters
 from router.core.directory.version import Content, NotPossible, Version, completed
 from router.core.directory.vhosts import CROSSINGS
+from router.http_client import reused_connections
 from router.observe.audit import AuditFact
 from router.settings.config import Config
-from router.settings.http_client import reused_connections
 
 
 def with_receiving_vhost(content: Content, client_id: str, to: str, away_from: str = "") -> Client:

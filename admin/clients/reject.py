@@ -10,9 +10,9 @@ from admin.topology.command import Say
 from clientlib.messages import summary
 from router.broker.management import Management
 from router.core.directory.version import NotPossible, content_of
+from router.http_client import reused_connections
 from router.observe.audit import Audit
 from router.settings.config import Config
-from router.settings.http_client import reused_connections
 
 
 @reused_connections()

@@ -16,7 +16,7 @@ from router.broker.management import Management, UnusableAnswer
 from router.broker.monitor import BY_THE_BROKER, Monitor, client_properties
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
-from router.settings.http_client import reused_connections
+from router.http_client import reused_connections
 from router.settings.sections import host_and_port
 from router.status.links import LinkState, link_states
 

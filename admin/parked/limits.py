@@ -14,8 +14,8 @@ from router.broker.foreign_policies import find_strongest
 from router.broker.management import Management
 from router.broker.objects import Policy, policies_in
 from router.broker.queues import NO_DELIVERY_LIMIT, POLICY_PREFIX, PRIORITY
+from router.http_client import reused_connections
 from router.names import PARKED
-from router.settings.http_client import reused_connections
 
 
 @reused_connections()

@@ -21,7 +21,7 @@ from router.core.directory.vhost_view import Directory
 from router.core.publishing.outcomes import Outcome
 from router.core.publishing.outputs import Output
 from router.settings.config import Config
-from router.settings.tls import Tell, next_context, nobody
+from router.tls.contexts import Tell, next_context, nobody
 
 _WHY: dict[Outcome, str] = {
     Outcome.RETURNED: "its dispatch queue is not on the broker: run `hubex topology apply`",

@@ -33,7 +33,7 @@ from router.broker.management import ManagementError, management_of, monitor_api
 from router.broker.transport import raw_properties
 from router.core.routing.delivery import Delivery
 from router.settings.config import Config
-from router.settings.tls import Tell, nobody
+from router.tls.contexts import Tell, nobody
 
 ASK_AGAIN_SECONDS: Final = 1.0
 """How often to check whether a dangerous delivery limit has been lifted."""

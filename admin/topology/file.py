@@ -24,9 +24,9 @@ from router.directory.file import (
     read_directory_file,
     write_directory_file,
 )
+from router.http_client import reused_connections
 from router.settings.config import Config
 from router.settings.files import locked
-from router.settings.http_client import reused_connections
 from router.settings.strict import SettingsError, SettingsFault
 
 

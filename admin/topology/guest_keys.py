@@ -17,7 +17,7 @@ from router.core.directory.version import Content, Version
 from router.observe.audit import Audit, AuditError
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
-from router.settings.tls import certificate_file, read_certificates
+from router.tls.contexts import certificate_file, read_certificates
 
 
 def guest_key_faults(

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from router import names
 from router.broker.management import Management, ManagementError, NotFound, Unreachable
 from router.broker.objects import Rights, TopicRights
-from router.settings.http_client import reused_connections
+from router.http_client import reused_connections
 
 CLOSED_WITHIN_SECONDS: Final = 10.0
 """How long to wait for a user's connections to close.

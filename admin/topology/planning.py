@@ -58,7 +58,7 @@ from router.observe.person import command_person
 from router.settings.config import Config
 from router.settings.packs import Packs, PacksError
 from router.settings.sections import MIB
-from router.settings.tls import PkiError
+from router.tls.contexts import PkiError
 from validators.manifest import Manifest
 
 BEGINS_ANEW: Final = (

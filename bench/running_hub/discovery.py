@@ -16,7 +16,7 @@ from bench.running_hub.clients import CLIENTS_MAX, bench_client, reads_second_vh
 from clientlib.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, Login, connected, refusals
 from router.core.directory.clients import Client
 from router.names import INFO
-from router.settings.tls import PkiError, TlsFiles, read_certificates
+from router.tls.contexts import PkiError, TlsFiles, read_certificates
 
 
 async def find_clients(address: Address, vhosts: Sequence[str]) -> list[Client]:

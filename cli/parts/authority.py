@@ -6,7 +6,7 @@ from typing import Final
 from deploy.pki.authority import MACHINE_FILE, Authority
 from router.observe.audit import Audit
 from router.settings.config import Config
-from router.settings.tls import PkiError
+from router.tls.contexts import PkiError
 
 PKI: Final = Path("pki")
 """The default folder of an authority that the configuration does not name."""

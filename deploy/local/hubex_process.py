@@ -12,7 +12,7 @@ from typing import Final, Self
 import msgspec
 
 from deploy.local.processes import LocalClusterError
-from router.settings import http_client
+from router import http_client
 from router.status.health import HealthReport
 
 STOP_SECONDS: Final = 40.0

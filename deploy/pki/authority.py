@@ -30,8 +30,8 @@ from deploy.pki.books import PRIVATE, Books, Issued, Revocation, read_books, wri
 from deploy.pki.making import CertificateUse, Signer
 from deploy.pki.revocation import parse_list
 from router.settings.files import locked, write_atomically
-from router.settings.tls import PkiError, certificate_file
-from router.settings.x509_fields import issuer_of
+from router.tls.contexts import PkiError, certificate_file
+from router.tls.x509_fields import issuer_of
 
 AUTHORITY_LIFETIME: Final = timedelta(days=3650)
 """How long an authority is valid: longer than any pilot, as replacing it involves all partners."""

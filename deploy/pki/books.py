@@ -12,7 +12,7 @@ from msgspec import Struct, structs
 
 from deploy.pki.making import CertificateUse
 from router.settings.files import write_atomically
-from router.settings.tls import PkiError
+from router.tls.contexts import PkiError
 
 PRIVATE: int = 0o600
 

@@ -21,9 +21,9 @@ from msgspec import Struct
 from deploy.pki.making import EXTENDED_USAGE, CertificateUse
 from deploy.pki.revocation import LIST_FILE, parse_list
 from deploy.pki.verification import refusal
-from router.settings.signatures import is_root, is_same_authority, is_signed, weak_digest
-from router.settings.tls import PkiError, common_names
-from router.settings.x509_fields import extensions_of, issuer_of, issuers_serial, subject_of
+from router.tls.contexts import PkiError, common_names
+from router.tls.signatures import is_root, is_same_authority, is_signed, weak_digest
+from router.tls.x509_fields import extensions_of, issuer_of, issuers_serial, subject_of
 
 AUTHORITIES_MAX: Final = 10
 """The most authorities that the broker accepts between a certificate and its root."""

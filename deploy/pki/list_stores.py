@@ -9,10 +9,10 @@ from typing import Any, Final
 
 from deploy.pki.authority import PUBLIC
 from deploy.pki.fetching import Changes
-from router.settings import http_client
+from router import http_client
 from router.settings.files import locked, write_atomically
 from router.settings.sections import host_and_port
-from router.settings.tls import PkiError
+from router.tls.contexts import PkiError
 
 SERVICE_ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 API_SECONDS: Final = 30.0

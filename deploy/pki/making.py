@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from router.settings.x509_fields import der_element
+from router.tls.x509_fields import der_element
 
 Key = ec.EllipticCurvePrivateKey
 CLOCKS_APART: Final = timedelta(minutes=5)

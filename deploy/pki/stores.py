@@ -7,7 +7,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import pkcs12
 
-from router.settings.tls import PkiError
+from router.tls.contexts import PkiError
 
 PASSWORD: Final = "changeit"  # noqa: S105
 """The password of every store. It is Java's default; the file's mode is what protects the key."""

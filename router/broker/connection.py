@@ -32,8 +32,8 @@ from router.broker.objects import series_of
 from router.broker.transport import FrameTransport, cut
 from router.errors import BrokerError
 from router.settings.sections import BrokerConfig, host_and_port
-from router.settings.tls import handshake_failure
 from router.tasks import is_cancelled, until_one_ends
+from router.tls.contexts import handshake_failure
 
 CONNECT_TIMEOUT_SECONDS: Final = 10.0
 """The time allowed for connecting and logging in.

@@ -4,7 +4,7 @@ import json
 from datetime import datetime
 from typing import Final
 
-from router.settings import http_client
+from router import http_client
 from router.settings.sections import ElasticsearchConfig
 
 TIMEOUT_SECONDS: Final = 5.0

@@ -12,9 +12,9 @@ from typing import Final
 
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
+from router.http_client import reused_connections
 from router.observe.crash_output import traceback_of
 from router.observe.events import Fact, Notice
-from router.settings.http_client import reused_connections
 from router.status.health import DirectorySummary
 
 SLOW_PERIOD_SECONDS: Final = 60.0

@@ -61,9 +61,9 @@ from router.session.other_vhosts import OtherVhosts
 from router.session.vhost import VhostSession
 from router.settings.config import Config, from_bytes, load_config
 from router.settings.strict import SettingsError
-from router.settings.tls import broker_tls, next_context
 from router.status.health import STREAM_SILENT_SECONDS, STREAMS_SILENT, DirectorySummary
 from router.tasks import RestartedParts, TaskScope, until_one_ends
+from router.tls.contexts import broker_tls, next_context
 
 WAITS: Final = "waits for the directory (`hubex topology apply` writes its first version)"
 """The reason for not being ready that a worker reports until it has a directory."""

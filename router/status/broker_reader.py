@@ -28,9 +28,9 @@ from router.broker.queues import (
     hub_queues,
 )
 from router.directory.release import releases_of_routers
+from router.http_client import reused_connections
 from router.names import PROBE, UNREADABLE, client_of_dispatch_queue
 from router.settings.config import Config
-from router.settings.http_client import reused_connections
 from router.settings.sections import host_and_port
 from router.status.certificates import CertificateExpiry, own_authority
 from router.status.health import DirectorySummary, Health, Part, PartKind

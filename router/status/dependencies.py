@@ -21,8 +21,8 @@ from router.settings.config import Config, load_config
 from router.settings.pack_folders import pack_folder
 from router.settings.sections import host_and_port
 from router.settings.strict import SettingsError
-from router.settings.tls import HUNG_UP, TlsFiles, handshake_failure
 from router.status.health import PATIENCE_SECONDS, DirectorySummary, Health, Part, PartKind
+from router.tls.contexts import HUNG_UP, TlsFiles, handshake_failure
 from validators.manifest import MANIFEST, ManifestError, read_manifest
 
 LATE_SECONDS: Final = 60.0

@@ -14,8 +14,8 @@ from typing import Final
 from prometheus_client import CollectorRegistry
 
 from router.settings.config import Config
-from router.settings.tls import broker_tls
 from router.status.health import Health, HealthReport, HubStatus, Part, PartKind, hub_parts, report
+from router.tls.contexts import broker_tls
 
 KEPT_SECONDS: Final = 3.0
 BACKGROUND_SECONDS: Final = 15.0

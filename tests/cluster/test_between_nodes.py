@@ -19,8 +19,8 @@ from router.broker import monitor
 from router.core.directory.clients import Client
 from router.names import dispatch_queue
 from router.settings.sections import Config
-from router.settings.tls import read_certificates
 from router.status.certificates import CertificateExpiry
+from router.tls.contexts import read_certificates
 from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.hub import A, Hub, wait_until
 from tests.support.needs import RABBITMQ_4_3

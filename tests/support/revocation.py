@@ -16,7 +16,7 @@ from cryptography.x509.name import _ASN1Type
 
 from deploy.pki.authority import Authority
 from deploy.pki.making import Signer, new_key
-from router.settings.x509_fields import der_element
+from router.tls.x509_fields import der_element
 
 Answer = bytes | Callable[[BaseHTTPRequestHandler], None]
 

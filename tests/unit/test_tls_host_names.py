@@ -29,12 +29,12 @@ from deploy.pki import list_stores
 from deploy.pki.authority import Authority
 from deploy.pki.fetching import download
 from deploy.pki.stores import key_store, split, trust_store
+from router import http_client
 from router.broker.connection import Link, ignore, own_url
 from router.broker.management import Management, ManagementError
 from router.core.directory.clients import Client
 from router.errors import BrokerError
 from router.observe.shipping import ElasticsearchError, newest_shipped
-from router.settings import http_client
 from router.settings.sections import (
     BrokerConfig,
     Config,
@@ -45,7 +45,7 @@ from router.settings.sections import (
     OtlpConfig,
     WatchConfig,
 )
-from router.settings.tls import (
+from router.tls.contexts import (
     PkiError,
     broker_tls,
     client_tls,

@@ -18,9 +18,9 @@ from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth
 from router.core.directory.version import Content
 from router.core.protocol.overdue import Reason
+from router.http_client import reused_connections
 from router.names import CASES, CASES_COPY, DIRECTORY, DIRECTORY_COPY, PARKED, PROBE, SANDBOX
 from router.settings.config import Config
-from router.settings.http_client import reused_connections
 from router.status.health import HealthReport
 from watch.api import ClientDay, ClientStatus, EventsError, Minute, WatchClient
 from web.shared.causes import (

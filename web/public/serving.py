@@ -25,7 +25,7 @@ from admin.health import fetch_health
 from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth, monitor_of
 from router.core.directory.version import Content
-from router.settings.http_client import reused_connections
+from router.http_client import reused_connections
 from router.tasks import TaskScope
 from web.public.annuaire import (
     CLIENTS_PATH,

@@ -22,8 +22,8 @@ from joserfc.jwk import KeySet
 from joserfc.jws import JWSRegistry
 from msgspec import Struct
 
+from router import http_client
 from router.observe.logs import complain_on_stderr
-from router.settings import http_client
 from router.settings.config import is_private_way
 from router.settings.sections import MIB, ConfigError, LoginConfig
 

@@ -21,7 +21,7 @@ from router.core.directory.clients import Client, Format
 from router.core.protocol.overdue import Deadline
 from router.core.publishing.outcomes import Outcome, OutputKind
 from router.core.publishing.outputs import Output
-from router.settings.tls import broker_tls, next_context
+from router.tls.contexts import broker_tls, next_context
 from tests.support.amqp import Amqp
 from tests.support.conversions import SAMPLES, holding
 from tests.support.cut_openings import OpeningCutter

@@ -18,7 +18,7 @@ from router import names
 from router.broker.management import ManagementError
 from router.core.directory.clients import Client, Naming
 from router.settings.config import load_config
-from router.settings.tls import common_names
+from router.tls.contexts import common_names
 from tests.support.amqp import ACCESS_REFUSED, Amqp, Closed, Lost, Properties
 from tests.support.hub import Hub, started, wait_until
 from tests.support.pages import Guest, page

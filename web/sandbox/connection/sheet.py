@@ -12,8 +12,8 @@ from router.broker.management import ManagementError
 from router.broker.monitor import monitor_of
 from router.core.directory.clients import Format
 from router.core.message.formats import JSON_TYPE, XML_TYPE
+from router.http_client import reused_connections
 from router.settings.config import Config
-from router.settings.http_client import reused_connections
 from router.settings.sections import host_and_port
 from web.sandbox.connection.software import software_connections
 from web.sandbox.messages.rows import Software

@@ -9,7 +9,7 @@ import msgspec
 import orjson
 
 from clientlib.language import locale_language
-from router.settings import http_client
+from router import http_client
 from web.sandbox.recette.view import View
 
 ANSWER_SECONDS: Final = 40.0

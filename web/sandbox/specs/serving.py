@@ -15,7 +15,7 @@ from admin.downloads import note_download
 from router.core.directory.clients import Client, clients_of_login
 from router.observe.audit import Audit
 from router.settings.config import Config
-from router.settings.tls import PkiError, certificate_file
+from router.tls.contexts import PkiError, certificate_file
 from web.sandbox.connection.players import Player
 from web.sandbox.specs.kit import kit, zipped
 from web.sandbox.specs.site import Site

@@ -15,7 +15,7 @@ from cryptography import x509
 from deploy.pki import making
 from deploy.pki.authority import Authority
 from deploy.pki.making import CertificateUse
-from router.settings.tls import PkiError, common_names, read_certificates
+from router.tls.contexts import PkiError, common_names, read_certificates
 
 A, B = "fr.health.hub.samu050", "fr.health.hub.samu51"
 

@@ -7,7 +7,7 @@ import pytest
 
 from deploy.pki import list_stores
 from deploy.pki.authority import Authority
-from router.settings.tls import PkiError
+from router.tls.contexts import PkiError
 from tests.support.keep_alive_server import KeepAliveServer
 
 

@@ -11,11 +11,11 @@ import uvloop
 from yarl import URL
 
 from deploy.pki.fetching import download
+from router import http_client
 from router.amqp.reader import OFFERED_FRAME_BYTES, Inbound
 from router.broker.connection import CONNECT_TIMEOUT_SECONDS, Link, ignore
 from router.broker.management import Management
 from router.broker.transport import NEXT_ADDRESS_SECONDS, FrameTransport
-from router.settings import http_client
 from tests.support.keep_alive_server import KeepAliveServer
 from tests.support.waiting import PATIENCE_SECONDS
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from deploy.pki.authority import Authority
-from router.settings.tls import TlsFiles
 from router.status.dependencies import balancer_part
 from router.status.health import Health
+from router.tls.contexts import TlsFiles
 from tests.support.listening import has_ipv6_loopback
 from tests.support.needs import optional
 

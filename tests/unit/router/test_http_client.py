@@ -8,16 +8,16 @@ from functools import partial
 
 import pytest
 
-from router.observe.shipping import ElasticsearchError, newest_shipped
-from router.settings import http_client
-from router.settings.config import load_config
-from router.settings.http_client import (
+from router import http_client
+from router.http_client import (
     HttpError,
     InvalidRequest,
     ResponseTooLarge,
     request,
     reused_connections,
 )
+from router.observe.shipping import ElasticsearchError, newest_shipped
+from router.settings.config import load_config
 from router.settings.sections import ConfigError
 from tests.support.collector import Collector
 from tests.support.keep_alive_server import KeepAliveServer

@@ -216,7 +216,7 @@ def file_ends(file: str, ca_file: str) -> int:
     """
     if not file:
         return 0
-    from router.settings.chains import chain_ends
+    from router.tls.chains import chain_ends
 
     try:
         return chain_ends(read_certificates(Path(file)), read_certificates(Path(ca_file)))
@@ -228,7 +228,7 @@ def common_names(certificate: "x509.Certificate") -> Sequence[str]:
     """Return every CN of the certificate's subject, usually one."""
     from cryptography.x509.oid import NameOID
 
-    from router.settings.x509_fields import subject_of
+    from router.tls.x509_fields import subject_of
 
     names = subject_of(certificate).get_attributes_for_oid(NameOID.COMMON_NAME)
     return [str(each.value) for each in names]

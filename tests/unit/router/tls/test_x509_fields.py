@@ -10,8 +10,8 @@ from cryptography import x509
 from deploy.pki.check import check
 from deploy.pki.making import issuer_hash
 from deploy.pki.revocation import parse_list
-from router.settings.chains import authority_ends
-from router.settings.x509_fields import der_element, extensions_of, issuer_of, subject_of
+from router.tls.chains import authority_ends
+from router.tls.x509_fields import der_element, extensions_of, issuer_of, subject_of
 from tests.support.revocation import (
     IN_TELETEX,
     ends_of,

@@ -5,8 +5,8 @@ from typing import Final
 
 from cryptography import x509
 
-from router.settings.signatures import is_root, is_same_authority, is_signed
-from router.settings.x509_fields import issuers_serial, subject_of
+from router.tls.signatures import is_root, is_same_authority, is_signed
+from router.tls.x509_fields import issuers_serial, subject_of
 
 DAY_SECONDS: Final = 86_400
 Certificates = Sequence[x509.Certificate]

@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.serialization import (
 from deploy.pki.authority import Authority
 from router.settings.config import ConfigError
 from router.settings.sections import BrokerConfig
-from router.settings.tls import TlsFiles, broker_tls
+from router.tls.contexts import TlsFiles, broker_tls
 
 
 class Files:

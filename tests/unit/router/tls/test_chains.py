@@ -5,7 +5,7 @@ import time
 import pytest
 
 from deploy.pki.making import Signer
-from router.settings.chains import authority_ends, chain_ends
+from router.tls.chains import authority_ends, chain_ends
 from tests.support.revocation import ends_of, signed
 
 ROOT = signed(None, "CN=root", hours=500)

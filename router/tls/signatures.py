@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import dsa, ec, ed448, ed25519, padding, rsa
 from cryptography.x509.oid import SignatureAlgorithmOID
 
-from router.settings.x509_fields import Signed, folded, issuer_of, subject_of
+from router.tls.x509_fields import Signed, folded, issuer_of, subject_of
 
 _UNUSABLE: Final = (ValueError, TypeError, UnsupportedAlgorithm)
 _MASK_DIGESTS: Final = (hashes.SHA256, hashes.SHA384, hashes.SHA512, hashes.SHA224, hashes.SHA1)
