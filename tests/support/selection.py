@@ -12,8 +12,9 @@ from xdist.scheduler import LoadFileScheduling
 
 ROOT = Path(__file__).parents[2]
 UNIT = ROOT / "tests" / "unit"
+STORED = ROOT / "tests" / "stored"
 DEPLOYED = ROOT / "tests" / "deployed"
-SLOWEST_FIRST = ("deployed", "cluster", "browser", "broker", "unit")
+SLOWEST_FIRST = ("deployed", "cluster", "browser", "broker", "unit", "stored")
 
 
 class Tier(StrEnum):
@@ -34,7 +35,7 @@ def tier_of(item: pytest.Item) -> Tier:
         return Tier.LONG
     if Tier.CI in markers or "needs" in markers:
         return Tier.CI
-    if Tier.QUICK in markers or UNIT in item.path.parents:
+    if Tier.QUICK in markers or not {UNIT, STORED}.isdisjoint(item.path.parents):
         return Tier.QUICK
     return Tier.CI
 

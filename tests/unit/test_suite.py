@@ -11,9 +11,9 @@ import pytest
 TESTS = Path(__file__).parents[1]
 
 
-def test_every_test_file_is_in_one_of_the_five_test_folders() -> None:
+def test_every_test_file_is_in_one_of_the_six_test_folders() -> None:
     folders = {file.relative_to(TESTS).parts[0] for file in TESTS.rglob("test_*.py")}
-    assert folders == {"unit", "broker", "cluster", "browser", "deployed"}
+    assert folders == {"unit", "stored", "broker", "cluster", "browser", "deployed"}
 
 
 def test_no_file_imports_a_test_file_or_a_conftest() -> None:
