@@ -13,7 +13,8 @@ from clientlib.send import publish_key
 from router import names
 from router.amqp.properties import encode_halves, own, pack_number
 from router.core.directory.clients import Client
-from router.core.routing.decide import decide, refused_sandbox
+from router.core.routing.checks import refused_sandbox
+from router.core.routing.decide import decide
 from router.core.routing.decisions import Convert, Discard, Forward, Refuse, Relay, Retry, Rules
 from router.core.routing.delivery import Delivery, Role
 from router.core.routing.relay import convert_for_reader

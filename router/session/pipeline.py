@@ -30,7 +30,7 @@ from router.core.publishing.outputs import Output
 from router.core.publishing.waiting import HeldMessages
 from router.core.routing import parking
 from router.core.routing.crash_markers import seed_of
-from router.core.routing.decide import decide, over_quota, unroutable
+from router.core.routing.decide import decide
 from router.core.routing.decisions import (
     Convert,
     Decision,
@@ -51,6 +51,7 @@ from router.core.routing.delivery import (
     UndeliverableReport,
 )
 from router.core.routing.poison import Suspects
+from router.core.routing.refusals import over_quota, unroutable
 from router.session.outbox import Broken, CatchUp, Measure, ProbeRequest, Resubscribe
 from router.session.relaying import Relayer
 from router.session.shared import PipelineState, SessionState, SourceQueue

@@ -7,7 +7,7 @@ result is final. The `scan_…` functions find single fields in bodies that are 
 parsed.
 
 The checks of the envelope's values (sender, recipient, `distributionID`, expiry) are in
-`decide.py`.
+`routing/checks.py`.
 """
 
 import re

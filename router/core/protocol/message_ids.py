@@ -1,6 +1,6 @@
 """Extracts the ids by which people search for a message in logs, events and spans.
 
-The checks on these ids are in `decide.py`. The message id and the case id are found in the
+The checks on these ids are in `routing/checks.py`. The message id and the case id are found in the
 content's JSON text without parsing it.
 
 Invariant: only a value that looks like an id is logged. Anything else in an id field might describe

@@ -3,7 +3,7 @@
 See docs/concepts/conversions.md.
 
 Invariant: a recipient gets nothing that is invalid in its own models, and no more patient data than
-its perimeter allows. The sharing policy is applied twice: to the message as sent (in `decide`), and
+its perimeter allows. The sharing policy is applied twice: to the message as sent (in `checks`), and
 here to the message as delivered.
 """
 
@@ -23,9 +23,7 @@ from router.core.message.formats import convert_format
 from router.core.message.perimeter import kept_inside, leaves_health, must_reduce
 from router.core.protocol.error_codes import Code, cause_of_converted
 from router.core.protocol.field_names import mask_unknown_names
-from router.core.routing.decide import (
-    Refusal,
-    refuse_routed,
+from router.core.routing.checks import (
     refused_by_reader,
     refused_sharing,
     refused_size,
@@ -33,6 +31,7 @@ from router.core.routing.decide import (
 )
 from router.core.routing.decisions import Convert, Refuse, Relay, Rules
 from router.core.routing.fleets import fits
+from router.core.routing.refusals import Refusal, refuse_routed
 
 _FROM_HEALTH: Final = {"RS-RI": "resourcesInfo", "RS-SR": "resourcesStatus"}
 """The models whose conversion needs earlier messages, and their root elements."""

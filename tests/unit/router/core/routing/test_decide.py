@@ -13,9 +13,10 @@ from router.core.directory.clients import Client, Format, Naming
 from router.core.directory.sharing import Sharing, SharingPolicy, SharingRule
 from router.core.directory.vhost_view import Directory
 from router.core.protocol.error_codes import Code, cause
-from router.core.routing.decide import decide, unroutable
+from router.core.routing.decide import decide
 from router.core.routing.decisions import Decision, Forward, Park, Refuse, Rules, Wait
 from router.core.routing.parking import park
+from router.core.routing.refusals import unroutable
 from tests.support.decisions import KEY, REFERENCE, RULES, decided, forwarded, refused
 from tests.unit.router.core.making import (
     CLIENTS,

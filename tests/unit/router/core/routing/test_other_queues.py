@@ -19,10 +19,11 @@ from router.core.protocol.error_codes import Code
 from router.core.protocol.overdue import Overdue, Reason
 from router.core.publishing import outputs
 from router.core.routing import dead_letters
-from router.core.routing.decide import decide, over_quota
+from router.core.routing.decide import decide
 from router.core.routing.decisions import Discard, Forward, Park, Refuse, Wait
 from router.core.routing.delivery import Delivery, Role
 from router.core.routing.parking import not_stored, park, park_refused_report, report_due
+from router.core.routing.refusals import over_quota
 from tests.support.decisions import FORGED, KEY, QUEUES, REFERENCE, RULES, at_its_end, given_from
 from tests.unit.router.core.making import (
     FLAT,

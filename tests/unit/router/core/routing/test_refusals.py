@@ -10,9 +10,10 @@ from router import names
 from router.core.directory.clients import Client, Format, Ordering
 from router.core.protocol.error_codes import Code, cause
 from router.core.protocol.message_ids import redact
-from router.core.routing.decide import decide, unroutable
+from router.core.routing.decide import decide
 from router.core.routing.decisions import Decision, Forward, Refuse
 from router.core.routing.parking import park
+from router.core.routing.refusals import unroutable
 from tests.support.decisions import KEY, REFERENCE, RULES, decided, forwarded, refused
 from tests.support.repeated import Place, doubled
 from tests.unit.router.core.making import (
