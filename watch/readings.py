@@ -4,7 +4,8 @@ import time
 from typing import Final
 
 from router import names
-from router.broker.monitor import Monitor, QueueFlow
+from router.broker.listings import QueueFlow
+from router.broker.monitor import Monitor
 from router.core.directory.version import Content
 from router.http_client import reused_connections
 from router.status.links import link_states

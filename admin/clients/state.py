@@ -12,8 +12,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from clientlib.messages import printable
+from router.broker.listings import BY_THE_BROKER, client_properties
 from router.broker.management import Management, UnusableAnswer
-from router.broker.monitor import BY_THE_BROKER, Monitor, client_properties
+from router.broker.monitor import Monitor
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.http_client import reused_connections

@@ -5,8 +5,9 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Final
 
+from router.broker.listings import Consumer
 from router.broker.management import ManagementError
-from router.broker.monitor import Consumer, Monitor
+from router.broker.monitor import Monitor
 from router.core.assignment import AWAY_SECONDS, QueueConsumers, worker_of
 from router.names import HUB_PREFIXES
 

@@ -6,8 +6,9 @@ No method raises an exception or blocks the event loop.
 import asyncio
 from collections.abc import Callable
 
+from router.broker.listings import ReadyMessages
 from router.broker.management import ManagementError
-from router.broker.monitor import Monitor, ReadyMessages
+from router.broker.monitor import Monitor
 from router.broker.queue_consumers import Consumers
 from router.core.assignment import QueueConsumers
 

@@ -10,7 +10,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from router.broker.monitor import Consumer
+from router.broker.listings import Consumer
 from router.names import DIRECTORY
 
 MAY_LEAVE_HEALTH_FORMAT: Final = 4

@@ -16,7 +16,7 @@ from prometheus_client import CollectorRegistry, Metric
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 from prometheus_client.registry import Collector
 
-from router.broker.monitor import Revocations
+from router.broker.node_report import Revocations
 from router.observe.catalogue import BY_NAME, LATENCY_BOUNDS_SECONDS, METRICS, Home, MetricType
 from router.observe.catalogue import Metric as Described
 from router.observe.metrics import MetricUpdate, Series, Values

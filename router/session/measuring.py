@@ -12,7 +12,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from router import names
-from router.broker.monitor import ReadyMessages
+from router.broker.listings import ReadyMessages
 from router.core.limits import backpressure
 from router.core.limits.quota import (
     CROWDED_SHARE,

@@ -17,7 +17,8 @@ from msgspec import Struct
 
 from router.broker.foreign_policies import find_overruling_policies
 from router.broker.management import ManagementError
-from router.broker.monitor import Monitor, Revocations
+from router.broker.monitor import Monitor
+from router.broker.node_report import Revocations
 from router.broker.objects import Queue, policies_in
 from router.broker.queue_consumers import group_by_queue
 from router.broker.queues import (

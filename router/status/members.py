@@ -7,7 +7,7 @@ gets no part here, because it is already reported as DOWN.
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
-from router.broker.monitor import ListedNode
+from router.broker.node_report import ListedNode
 from router.status.health import Health, Part, PartKind
 
 TWO_NODES: Final = (

@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from router.broker.monitor import Consumer, QueueFlow
+from router.broker.listings import Consumer, QueueFlow
 from router.broker.queue_consumers import worker_behind
 from router.names import DEAD_QUEUES, DISPATCH_PREFIX, OVERDUE
 

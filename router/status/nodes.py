@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from itertools import combinations
 from typing import Final
 
-from router.broker.monitor import ListedNode
+from router.broker.node_report import ListedNode
 from router.status.health import Health, Part, PartKind
 
 CUT_SECONDS: Final = 12.0

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
-from router.broker.monitor import ListedNode, RevocationList, Revocations
+from router.broker.node_report import ListedNode, RevocationList, Revocations
 from router.status.health import Health, Part, PartKind
 
 LOCKED_OUT: Final = "no list is in force for its certificates: the broker refuses new connections"

@@ -12,7 +12,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from router.broker.monitor import Consumer
+from router.broker.listings import Consumer
 from router.names import EVENTS
 from router.status.health import Health, Part, PartKind
 

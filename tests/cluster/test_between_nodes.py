@@ -15,7 +15,7 @@ import pytest
 from deploy.local import LocalCluster
 from deploy.local.credentials import CLUSTER_SCRIPT
 from deploy.local.node import Node
-from router.broker import monitor
+from router.broker.node_report import ListedNode
 from router.core.directory.clients import Client
 from router.names import dispatch_queue
 from router.settings.sections import Config
@@ -83,7 +83,7 @@ def test_any_node_reports_the_certificate_expiry_dates_of_all_nodes(
 
     def is_shown(answer: object) -> bool:
         watch = CertificateExpiry(Config(), None)
-        watch.take_nodes(msgspec.convert(answer, list[monitor.ListedNode]))
+        watch.take_nodes(msgspec.convert(answer, list[ListedNode]))
         return wanted.items() <= watch.expiries().items()
 
     wait_until(

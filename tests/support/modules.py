@@ -6,7 +6,7 @@ from contextlib import contextmanager
 import msgspec
 
 from deploy.local.node import Node
-from router.broker.monitor import Guard, ListedNode
+from router.broker.node_report import Guard, ListedNode
 from tests.support.waiting import wait_until
 
 

@@ -13,7 +13,7 @@ from deploy.local import LocalCluster
 from deploy.pki.fetching import FAILED, fetch_lists
 from deploy.pki.list_stores import update_folder
 from deploy.pki.making import Signer, issuer_hash, key_pem, pem
-from router.broker.monitor import ListedNode
+from router.broker.node_report import ListedNode
 from router.settings.files import write_atomically
 from router.status.dependencies import METHOD_FRAME, PROTOCOL_HEADER
 from router.status.revocation import revocation_parts, revocations_of

@@ -14,8 +14,9 @@ from msgspec import Struct
 
 from admin.health import fetch_health
 from admin.trace.search import NOT_HEARING
+from router.broker.listings import QueueDepth
 from router.broker.management import ManagementError, Unreachable
-from router.broker.monitor import Monitor, QueueDepth
+from router.broker.monitor import Monitor
 from router.core.directory.version import Content
 from router.core.protocol.overdue import Reason
 from router.http_client import reused_connections

@@ -22,8 +22,9 @@ from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
 from admin.health import fetch_health
+from router.broker.listings import QueueDepth
 from router.broker.management import ManagementError, Unreachable
-from router.broker.monitor import Monitor, QueueDepth, monitor_of
+from router.broker.monitor import Monitor, monitor_of
 from router.core.directory.version import Content
 from router.http_client import reused_connections
 from router.tasks import TaskScope

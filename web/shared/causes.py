@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from router.broker.monitor import QueueDepth
+from router.broker.listings import QueueDepth
 from router.core.directory.version import Content
 from router.names import DISPATCH_PREFIX, INFO
 from router.status.health import STREAMS, Health, HealthReport, Part, PartKind

@@ -101,7 +101,7 @@ name({Module, Function, Arity}) -> io_lib:format("~s:~s/~b", [Module, Function, 
 %% ---- the facts -----------------------------------------------------------------------------------
 
 %% Publish a fact until the calling process ends. The value must be encodable as JSON; `Guard` in
-%% router/broker/monitor.py reads it.
+%% router/broker/node_report.py reads it.
 tell(Key, Value) -> ets:insert(?MODULE, {{fact, Key}, Value, self()}).
 
 show(Shown) ->

@@ -12,7 +12,7 @@
 -import(hubex_tls_trial, [can_try/2, sample/2, stand_in/2, trial/3]).
 -import(hubex_tls_x509, [has_signed/2, now_seconds/0, urls/1]).
 
-%% Return what handshakes need, and the facts for health (`Revocations` in router/broker/monitor.py).
+%% Return what handshakes need, and the facts for health (`Revocations` in router/broker/node_report.py).
 %% `Trusted` and `Sources` are certificates in DER. Handshakes get:
 %%
 %%   in_force      the lists that may let a client in

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from router.broker.monitor import Channel, Connection, Consumer, Named
+from router.broker.listings import Channel, Connection, Consumer, Named
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.core.directory.vhosts import PartnerLink, Vhost

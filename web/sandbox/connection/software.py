@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from msgspec import Struct
 
+from router.broker.listings import client_properties
 from router.broker.management import (
     Management,
     ManagementError,
@@ -15,7 +16,6 @@ from router.broker.management import (
     UnusableAnswer,
     monitor_api,
 )
-from router.broker.monitor import client_properties
 from router.core.directory.clients import Client
 from router.settings.config import Config
 

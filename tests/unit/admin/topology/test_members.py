@@ -9,7 +9,7 @@ import pytest
 from admin.topology import members
 from admin.topology.members import REQUEST, repair_members
 from router.broker.management import Management, ManagementError
-from router.broker.monitor import GUARD
+from router.broker.node_report import GUARD
 from router.settings.config import Config, load_config
 
 

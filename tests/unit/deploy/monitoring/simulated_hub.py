@@ -18,7 +18,7 @@ import msgspec
 import orjson
 
 from router import names
-from router.broker.monitor import ReadyMessages
+from router.broker.listings import ReadyMessages
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.core.directory.vhosts import Vhost

@@ -65,7 +65,8 @@ def test_clock_skew_with_the_broker_is_reported_only_beyond_tolerance_and_reques
 TWO_THREADS = """
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from router.broker.monitor import Monitor, Named
+from router.broker.listings import Named
+from router.broker.monitor import Monitor
 
 class Api:
     def get(self, *path, **query):

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 from prometheus_client import CollectorRegistry, generate_latest
 
-from router.broker.monitor import RevocationList, Revocations
+from router.broker.node_report import RevocationList, Revocations
 from router.observe.catalogue import METRICS, Home
 from router.observe.metrics import Counts, MetricUpdate
 from router.process.machine import cpu_seconds, resident_bytes

@@ -8,7 +8,7 @@ from itertools import count
 from types import SimpleNamespace
 from typing import Any
 
-from router.broker.monitor import ReadyMessages
+from router.broker.listings import ReadyMessages
 from router.core.limits.quota import QueueMeasurement
 from router.session import connections, measuring
 

@@ -10,12 +10,12 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from deploy.pki.making import Signer, pem
 from router.broker.management import Management
-from router.broker.monitor import (
+from router.broker.monitor import Monitor
+from router.broker.node_report import (
     GUARD,
     Application,
     Guard,
     ListedNode,
-    Monitor,
     NodeCertificates,
     Revocations,
 )

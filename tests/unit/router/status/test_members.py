@@ -3,7 +3,7 @@
 import json
 from typing import Any
 
-from router.broker.monitor import GUARD, Application, ListedNode
+from router.broker.node_report import GUARD, Application, ListedNode
 from router.status.health import Health
 from router.status.members import DRAINED, NOT_REPORTED, TWO_NODES, member_parts
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from router.broker.monitor import Channel, Consumer, Counters, Named, QueueFlow
+from router.broker.listings import Channel, Consumer, Counters, Named, QueueFlow
 from router.status.movement import Movement, holder
 
 

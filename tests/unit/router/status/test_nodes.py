@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from router.broker.monitor import GUARD, Application, ListedNode
+from router.broker.node_report import GUARD, Application, ListedNode
 from router.status.health import Health
 from router.status.nodes import (
     APPROVED_TAG,

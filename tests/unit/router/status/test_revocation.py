@@ -3,7 +3,7 @@
 The nodes' own checks are tested in tests/broker/security/test_revocation_lists.py.
 """
 
-from router.broker.monitor import RevocationList, Revocations
+from router.broker.node_report import RevocationList, Revocations
 from router.status.health import Health
 from router.status.revocation import LOCKED_OUT, NO_JUDGE, NOT_TRIED, list_ends, revocation_parts
 

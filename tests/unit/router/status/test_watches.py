@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
+from router.broker.listings import Channel, Consumer, Named
 from router.broker.management import Management, Unreachable
-from router.broker.monitor import Channel, Consumer, Monitor, Named
+from router.broker.monitor import Monitor
 from router.names import DIRECTORY, EVENTS
 from router.status.broker_reader import BrokerReader
 from router.status.health import DirectorySummary, Health, Part, PartKind

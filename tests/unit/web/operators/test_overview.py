@@ -5,8 +5,9 @@ from typing import Any
 
 import pytest
 
+from router.broker.listings import QueueDepth
 from router.broker.management import Management, Unreachable
-from router.broker.monitor import Monitor, QueueDepth
+from router.broker.monitor import Monitor
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.core.directory.vhosts import HEALTH, Vhost

@@ -6,7 +6,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from router.broker.monitor import ListedNode, QueueDepth
+from router.broker.listings import QueueDepth
+from router.broker.node_report import ListedNode
 from router.core.directory.clients import Client, Naming
 from router.core.directory.version import Content
 from router.core.directory.vhosts import PartnerLink, Vhost

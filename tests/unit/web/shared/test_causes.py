@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from router.broker.monitor import ListedNode, QueueDepth
+from router.broker.listings import QueueDepth
+from router.broker.node_report import ListedNode
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.core.protocol.error_codes import Code
