@@ -39,7 +39,7 @@ from web.operators import operations
 from web.operators.counters import Counters
 from web.operators.overview import Overview
 from web.public.serving import Public, is_public
-from web.sandbox.api import client as client_api
+from web.sandbox.api import routes as client_api
 from web.sandbox.connection.mailboxes import Mailboxes
 from web.sandbox.connection.players import Players
 from web.sandbox.messages.following import Following

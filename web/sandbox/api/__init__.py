@@ -1,1 +1,1 @@
-"""The HTTP handlers behind a client's pages. `client` lists their routes."""
+"""The HTTP handlers behind a client's pages. `routes` lists their URLs."""

@@ -1,0 +1,64 @@
+"""The API that streams the changes of a client's messages and state to an open page."""
+
+import asyncio
+from collections.abc import AsyncGenerator
+from typing import Final
+
+import msgspec
+from starlette.requests import Request
+from starlette.responses import Response
+
+from web.sandbox.api.event_stream import ServerSentEvents
+from web.sandbox.state import Sandbox, sandbox_of
+from web.shared.fairness import turn
+from web.shared.parties import Party
+from web.shared.requests import party_of
+
+PING_SECONDS: Final = 15.0
+TOGETHER_SECONDS: Final = 0.25
+"""The pause after an update of the event stream.
+
+Changes during the pause are sent together, so that even in a flood a page is redrawn only once.
+"""
+
+
+async def stream(request: Request) -> Response:
+    """Stream a client's changes as server-sent events.
+
+    `messages` events have their change number as id. `state` events say whether the page or the
+    vendor's software acts as the client, whether the page reads the client's inboxes, and whether
+    the hub's events are arriving.
+    """
+    party = await party_of(request)
+    shown = request.headers.get("last-event-id") or request.query_params.get("after", "")
+    number = int(shown) if shown.isdecimal() else sandbox_of(request).history.last_change
+    return ServerSentEvents(request, _changes(sandbox_of(request), party, number))
+
+
+async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerator[bytes, None]:
+    """Yield the server-sent events for a party's changes after change `number`, for ever."""
+    last_state: object = None
+    with sandbox.mailboxes.looked_at(party):
+        while True:
+            more = sandbox.history.more
+            player = sandbox.mailboxes.player(party)
+            reading = sandbox.mailboxes.reading(party)
+            state = {"player": player, "reading": reading, "hub": sandbox.following.why}
+            if state != last_state:
+                last_state = state
+                yield b"event: state\ndata: %b\n\n" % msgspec.json.encode(state)
+            async with turn((_changes, party.client.id)):
+                changed = sandbox.history.lists.changed_since(number, party.vhost, party.client.id)
+            # Skip past other clients' changes too, so that they are not scanned again.
+            number = changed[-1].changed if changed else sandbox.history.last_change
+            if changed:
+                yield b"event: messages\nid: %d\ndata: %b\n\n" % (
+                    number,
+                    msgspec.json.encode(changed),
+                )
+                await asyncio.sleep(TOGETHER_SECONDS)
+                continue
+            try:
+                await asyncio.wait_for(more.wait(), PING_SECONDS)
+            except TimeoutError:
+                yield b": still here\n\n"
