@@ -13,9 +13,9 @@ from typing import Annotated
 import typer
 
 from cli.parts.fail import fail, failing, interrupt_when_terminated, tell
+from clientlib.compose import sample_case
 from clientlib.connect import ClientError
 from clientlib.language import translate
-from clientlib.messages import sample_case
 from demo.advice import advice_for, advice_for_mesh
 from demo.files import CAST, EDITOR, VHOSTS
 from demo.hub import DemoHub

@@ -9,7 +9,7 @@ from admin.health import fetch_health, is_unanswered
 from cli.parts.fail import fail, failing
 from cli.parts.settings import NO_CONFIGURATION, ConfigFile, is_configured, settings_of
 from cli.parts.terminal import print_table, say
-from clientlib.messages import printable
+from clientlib.display import printable
 from router.settings.config import Config
 from router.settings.strict import SettingsError
 from router.status.health import Health

@@ -15,7 +15,7 @@ import typer
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
-from clientlib.messages import printable
+from clientlib.display import printable
 from router.settings.config import Config
 from router.tls.contexts import PkiError
 

@@ -16,7 +16,7 @@ from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from clientlib.connect import ClientError, directory_in_force
-from clientlib.messages import printable, printable_body
+from clientlib.display import printable, printable_body
 from router.core.directory.version import Version
 from router.core.protocol.message_ids import redact
 from router.observe.audit import Audit

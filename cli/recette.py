@@ -20,8 +20,8 @@ from cli.parts.fail import fail, failing, interrupt_when_terminated, tell
 from cli.parts.models import models_of
 from cli.parts.settings import NO_CONFIGURATION, ConfigFile, is_configured, settings_of
 from cli.parts.terminal import say
+from clientlib.display import printable
 from clientlib.language import locale_language
-from clientlib.messages import printable
 
 if TYPE_CHECKING:
     from web.sandbox.recette.remote import Remote

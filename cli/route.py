@@ -12,8 +12,8 @@ from cli.parts.files import ModelName, content_of
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from clientlib.connect import ClientError, directory_in_force
+from clientlib.display import printable
 from clientlib.message_file import MessageFile
-from clientlib.messages import printable
 from router.directory.rules import rules_of
 from router.settings.packs import Packs
 

@@ -11,8 +11,9 @@ from cli.parts.files import ModelName, content_of
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
 from clientlib.connect import ClientError, client_in
+from clientlib.display import printable
 from clientlib.message_file import MessageFile
-from clientlib.messages import printable, strip_bom
+from clientlib.messages import strip_bom
 from clientlib.reconnect import Retries
 from clientlib.send import send
 from router.names import KINDS

@@ -23,7 +23,7 @@ from admin.trace.story import (
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
-from clientlib.messages import printable
+from clientlib.display import printable
 from router.core.protocol.overdue import Reason
 from router.settings.config import Config
 from watch.api import EventsError, Query, WatchClient

@@ -13,4 +13,6 @@ Read `connect`, `send`, `inboxes` and `acknowledge`, in this order. None of them
 
 The modules `send` and `receive` do the same, and also reconnect after a failure. They implement
 `hubex send` and `hubex recv`.
+
+`messages` reads a body, `compose` builds one, and `display` makes text fit to show to a person.
 """

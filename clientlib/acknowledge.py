@@ -8,7 +8,8 @@ from datetime import datetime
 from typing import Final
 from uuid import uuid4
 
-from clientlib.messages import MessageIdentity, Summary, new_id, new_message
+from clientlib.compose import MessageIdentity, new_id, new_message
+from clientlib.messages import Summary
 from router.core.protocol.message_ids import ERROR_STEP
 from validators import Pack
 

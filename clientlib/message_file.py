@@ -7,15 +7,10 @@ from uuid import uuid4
 import orjson
 from msgspec import Struct
 
+from clientlib.compose import KIND_OF_ROOT, MessageIdentity, new_id, new_message
 from clientlib.connect import ClientError
+from clientlib.display import printable
 from clientlib.language import locale_language
-from clientlib.messages import (
-    KIND_OF_ROOT,
-    MessageIdentity,
-    new_id,
-    new_message,
-    printable,
-)
 from clientlib.send import fresh_body, with_recipient
 from validators import Fault, Pack, Unwritable, sentence
 from validators.documents import Document, UnknownModel, judge, use_case_named

@@ -25,8 +25,8 @@ from clientlib.connect import (
     connected,
     refusals,
 )
+from clientlib.display import printable, printable_body
 from clientlib.inboxes import Inboxes, Received
-from clientlib.messages import printable, printable_body
 from clientlib.reconnect import Retries
 from clientlib.send import publish
 from router import names

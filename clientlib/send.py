@@ -15,6 +15,7 @@ from aiormq.abc import AbstractChannel, AbstractConnection
 from msgspec import Struct
 from pamqp.commands import Basic
 
+from clientlib.compose import MessageIdentity, new_id, readdress
 from clientlib.connect import (
     BrokerRefusal,
     ClientError,
@@ -24,7 +25,7 @@ from clientlib.connect import (
     connected,
     refusals,
 )
-from clientlib.messages import MessageIdentity, Summary, new_id, readdress, summary
+from clientlib.messages import Summary, summary
 from clientlib.reconnect import Retries
 from router import names
 from router.core.directory.clients import Client, Naming

@@ -6,7 +6,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from clientlib.messages import sample_case
+from clientlib.compose import sample_case
 from clientlib.send import with_recipient
 from demo.play import SAMU, SDIS
 from demo.script import ControlRoom

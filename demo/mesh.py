@@ -14,9 +14,11 @@ from textwrap import wrap
 from typing import Final
 
 from clientlib.acknowledge import answer_to
+from clientlib.compose import sample_case
 from clientlib.connect import ClientError, client_in
+from clientlib.display import printable
 from clientlib.inboxes import Received
-from clientlib.messages import printable, sample_case, summary
+from clientlib.messages import summary
 from clientlib.send import fresh_body, publish
 from demo.files import VHOSTS
 from demo.hub import DemoHub, Site

@@ -26,9 +26,10 @@ from clientlib.connect import (
     connected,
     refusals,
 )
+from clientlib.display import printable
 from clientlib.inboxes import Inboxes, Received
 from clientlib.language import translate
-from clientlib.messages import printable, summary
+from clientlib.messages import summary
 from clientlib.send import Sent, fresh_body, publish
 from demo.log_tail import LogTail
 from router import names

@@ -12,8 +12,8 @@ from typing import Any, Final
 
 from msgspec import Struct
 
+from clientlib.compose import date_time
 from clientlib.language import translate
-from clientlib.messages import date_time
 
 Body = dict[str, Any]
 PATIENT_NAME: Final = "Dupont-Exemple"

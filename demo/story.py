@@ -18,17 +18,11 @@ from uuid import uuid4
 from msgspec import Struct
 
 from clientlib.acknowledge import answer_to
+from clientlib.compose import MessageIdentity, new_id, new_message
 from clientlib.connect import ClientError, directory_in_force
+from clientlib.display import printable, short_name
 from clientlib.language import translate
-from clientlib.messages import (
-    MessageIdentity,
-    Summary,
-    new_id,
-    new_message,
-    printable,
-    short_name,
-    summary,
-)
+from clientlib.messages import Summary, summary
 from clientlib.send import kind_of, publish
 from demo.files import CAST
 from demo.play import ConnectedClient, joined

@@ -18,7 +18,7 @@ from zlib import crc32
 from msgspec import convert, msgpack
 from msgspec.structs import asdict, astuple
 
-from clientlib.messages import short_name
+from clientlib.display import short_name
 from router.core.directory.listing import Listing
 from router.core.protocol.reference import Reference
 from router.observe.events import Action, MessageEvent

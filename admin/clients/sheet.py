@@ -5,7 +5,8 @@ from datetime import datetime
 from msgspec import Struct
 
 from clientlib.acknowledge import acknowledgement
-from clientlib.messages import MessageIdentity, new_id, readdress, sample_case, summary
+from clientlib.compose import MessageIdentity, new_id, readdress, sample_case
+from clientlib.messages import summary
 from clientlib.send import CONFIRM_TIMEOUT_SECONDS, publish_key
 from router import names
 from router.core.directory.clients import Client, Format

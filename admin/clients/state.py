@@ -11,7 +11,7 @@ from typing import Any, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from clientlib.messages import printable
+from clientlib.display import printable
 from router.broker.listings import BY_THE_BROKER, client_properties
 from router.broker.management import Management, UnusableAnswer
 from router.broker.monitor import Monitor

@@ -11,7 +11,7 @@ from typing import Any, Final
 import orjson
 
 from admin.models.fields import Field, Models
-from clientlib.messages import KIND_OF_ROOT, MessageIdentity, new_id, new_message
+from clientlib.compose import KIND_OF_ROOT, MessageIdentity, new_id, new_message
 from examples import MESSAGES
 from validators.limits import admit
 from validators.manifest import UseCase

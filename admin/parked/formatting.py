@@ -3,7 +3,7 @@
 from datetime import UTC, datetime
 
 from admin.parked.message import Parked
-from clientlib.messages import printable
+from clientlib.display import printable
 
 HEADING = ("ID", "PARKED (UTC)", "REASON", "CLIENT", "BYTES", "DISTRIBUTION ID")
 

@@ -10,8 +10,8 @@ from typing import Final
 
 from msgspec import Struct
 
+from clientlib.display import printable
 from clientlib.language import translate_cause
-from clientlib.messages import printable
 from router import names
 from router.conversions.context import own_id
 from router.core.protocol.message_ids import ERROR_STEP, redact

@@ -13,7 +13,7 @@ import psutil
 import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
-from clientlib.messages import date_time
+from clientlib.compose import date_time
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
 from router.core.directory.listing import Listing

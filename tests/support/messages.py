@@ -11,7 +11,8 @@ from typing import Any
 
 import orjson
 
-from clientlib.messages import sample_case, use_case_of
+from clientlib.compose import sample_case
+from clientlib.messages import use_case_of
 from router.conversions.crossing import NO_CAUSE
 from validators import Pack
 

@@ -9,7 +9,8 @@ from typing import Any, Final
 
 import orjson
 
-from clientlib.messages import KIND_OF_ROOT, MessageIdentity, new_message, summary
+from clientlib.compose import KIND_OF_ROOT, MessageIdentity, new_message
+from clientlib.messages import summary
 from router.settings.pack_folders import shipped_packs
 from validators import Lang, load_pack
 from web.sandbox import stories

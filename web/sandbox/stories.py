@@ -19,14 +19,8 @@ from uuid import uuid4
 
 import orjson
 
-from clientlib.messages import (
-    KIND_OF_ROOT,
-    USE_CASES,
-    MessageIdentity,
-    date_time,
-    new_id,
-    new_message,
-)
+from clientlib.compose import KIND_OF_ROOT, MessageIdentity, date_time, new_id, new_message
+from clientlib.messages import USE_CASES
 from examples import MESSAGES
 from router.core.message.perimeter import MAY_LEAVE
 from validators import Pack

@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 
 from clientlib.connect import ClientError, directory_in_force
-from clientlib.messages import short_name
+from clientlib.display import short_name
 from router.core.directory.clients import Client
 from router.core.directory.version import Content, Version, completed
 from router.core.directory.vhost_view import Directory

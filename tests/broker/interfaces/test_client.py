@@ -16,7 +16,8 @@ from msgspec.structs import replace
 
 from admin.directory.writer import DirectoryWriter
 from clientlib import send as sending
-from clientlib.messages import sample_case, summary
+from clientlib.compose import sample_case
+from clientlib.messages import summary
 from clientlib.receive import receive
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format, Naming

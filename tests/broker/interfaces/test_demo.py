@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from clientlib.messages import sample_case
+from clientlib.compose import sample_case
 from demo import play as playing
 from demo.files import CAST, EDITOR
 from demo.log_tail import LogTail

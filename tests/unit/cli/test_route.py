@@ -6,7 +6,7 @@ import io
 import orjson
 import pytest
 
-from clientlib.messages import sample_case
+from clientlib.compose import sample_case
 from router.core.directory.clients import Client
 from router.core.directory.sharing import SharingPolicy, SharingRule
 from router.core.directory.version import Content, Version

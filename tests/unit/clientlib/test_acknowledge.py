@@ -4,7 +4,8 @@ import orjson
 import pytest
 
 from clientlib.acknowledge import acknowledgement, answer_to
-from clientlib.messages import Summary, sample_case, summary
+from clientlib.compose import sample_case
+from clientlib.messages import Summary, summary
 from clientlib.send import fresh_body
 from router.settings.pack_folders import shipped_packs
 from validators import load_pack

@@ -4,9 +4,11 @@ from datetime import UTC, datetime
 import pytest
 
 from clientlib import inboxes as module
+from clientlib.compose import sample_case
 from clientlib.connect import BrokerRefusal
+from clientlib.display import printable, printable_body
 from clientlib.inboxes import Inboxes, Received
-from clientlib.messages import printable, printable_body, sample_case, summary
+from clientlib.messages import summary
 from clientlib.receive import format_received
 from router.core.directory.clients import Client
 

@@ -9,8 +9,9 @@ import pytest
 
 from clientlib import connect, reconnect
 from clientlib import send as module
+from clientlib.compose import sample_case
 from clientlib.connect import BrokerRefusal, ClientError
-from clientlib.messages import Summary, sample_case, summary
+from clientlib.messages import Summary, summary
 from clientlib.send import Sent, fresh_body, kind_of, publish_key, send, with_recipient
 from router.broker import backoff
 from router.core.directory.clients import Client, Naming

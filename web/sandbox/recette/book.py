@@ -14,7 +14,8 @@ import orjson
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from clientlib.messages import KIND_OF_ROOT, USE_CASES, strip_bom
+from clientlib.compose import KIND_OF_ROOT
+from clientlib.messages import USE_CASES, strip_bom
 from examples import MESSAGES
 from validators import Pack
 from validators.documents import Document, judge, validation_result

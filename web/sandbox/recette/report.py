@@ -11,7 +11,7 @@ from typing import Any, Final
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from junitparser import Error, Failure, JUnitXml, TestCase, TestSuite
 
-from clientlib.messages import printable, short_name
+from clientlib.display import printable, short_name
 from validators import Lang
 from web.sandbox.recette.confirmation import Confirmation
 from web.sandbox.recette.verdicts import Verdict

@@ -20,7 +20,7 @@ import jsonpath
 import msgspec
 from msgspec import Struct
 
-from clientlib.messages import date_time
+from clientlib.compose import date_time
 
 FieldPath = tuple[str | int, ...]
 Ids = MutableMapping[str, str]

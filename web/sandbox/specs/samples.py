@@ -13,7 +13,7 @@ import orjson
 
 from admin.models.examples import value_for
 from admin.models.fields import Field, Models
-from clientlib.messages import KIND_OF_ROOT, date_time, new_id
+from clientlib.compose import KIND_OF_ROOT, date_time, new_id
 from validators import Pack
 from validators.limits import admit
 from validators.manifest import UseCase

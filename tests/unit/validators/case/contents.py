@@ -3,7 +3,7 @@
 from datetime import UTC, datetime
 from typing import Any
 
-from clientlib.messages import date_time
+from clientlib.compose import date_time
 from tests.support.recette import NOW
 
 Content = dict[str, Any]

@@ -22,7 +22,7 @@ from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from clientlib.messages import date_time
+from clientlib.compose import date_time
 from tests.support.needs import optional
 from tests.support.recette import (
     EDITOR,

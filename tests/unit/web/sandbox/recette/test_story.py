@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from clientlib.messages import USE_CASES, date_time
+from clientlib.compose import date_time
+from clientlib.messages import USE_CASES
 from tests.support.recette import (
     EDITOR,
     NOW,

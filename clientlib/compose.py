@@ -1,0 +1,154 @@
+"""Builds the body of a message that a client will send: a new one, or a readdressed copy.
+
+Only `sample_case` does I/O.
+"""
+
+from datetime import datetime, timedelta
+from typing import Any, Final
+
+import orjson
+from lxml import etree
+from msgspec import Struct
+
+from clientlib.messages import RECIPIENT_PATH, find_field, json_message, parse_xml, strip_bom
+from examples import MESSAGES
+
+ADDRESS_SCHEME: Final = "hubex"
+VALID_FOR: Final = timedelta(days=1)
+KIND_OF_ROOT: Final = {"reference": "Ack", "error": "Error"}
+"""The distributionKind of each use case that is no Report, by its root element."""
+
+
+class MessageIdentity(Struct, frozen=True):
+    """The id, sender and time of sending to write into a new message."""
+
+    distribution_id: str
+    sender: str
+    sent_at: datetime
+    """When the message is sent. The value must have a UTC offset."""
+
+
+def new_id(client_id: str, unique: str) -> str:
+    """Build a distributionID. The hub requires the client's id as its prefix."""
+    return f"{client_id}_{unique}"
+
+
+def date_time(moment: datetime) -> str:
+    """Format a date as the models require: whole seconds, offset `+hh:mm`."""
+    return moment.isoformat(timespec="seconds")
+
+
+def party(client_id: str) -> dict[str, str]:
+    """Build the `sender` or `recipient` object for the header (RC-DE) inside a message."""
+    return {"name": client_id.rpartition(".")[2], "URI": f"{ADDRESS_SCHEME}:{client_id}"}
+
+
+def new_message(
+    fresh: MessageIdentity,
+    recipient: str,
+    kind: str,
+    status: str,
+    content: dict[str, Any],
+    *,
+    has_header: bool = True,
+) -> bytes:
+    """Wrap a message's content (`{"createCase": …}`) in a JSON envelope, and return the body.
+
+    `has_header` is false for the models that do not include the header RC-DE.
+    """
+    sent = date_time(fresh.sent_at)
+    header = {
+        "messageId": fresh.distribution_id,
+        "sender": party(fresh.sender),
+        "sentAt": sent,
+        "kind": kind,
+        "status": status,
+        "recipient": [party(recipient)],
+    }
+    message = {**(header if has_header else {}), **content}
+    envelope = {
+        **_fresh_fields(fresh),
+        "distributionStatus": status,
+        "distributionKind": kind,
+        "descriptor": {
+            "language": "fr-FR",
+            "explicitAddress": {
+                "explicitAddressScheme": ADDRESS_SCHEME,
+                "explicitAddressValue": recipient,
+            },
+        },
+        "content": [{"jsonContent": {"embeddedJsonContent": {"message": message}}}],
+    }
+    return orjson.dumps(envelope)
+
+
+def readdress(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
+    """Return the body with a new identity (id, sender, dates) and a new recipient.
+
+    `fresh=None` keeps the identity, and `recipient=""` keeps the recipient. In JSON the header
+    inside the message changes too; in XML only the envelope does. Raises ValueError if the body is
+    neither a JSON object nor XML, or if it has no place for the recipient or, in XML, for a field
+    of the identity.
+    """
+    body = strip_bom(body)
+    if body.lstrip()[:1] == b"<":
+        return _readdressed_xml(body, fresh, recipient)
+    envelope = orjson.loads(body)
+    if not isinstance(envelope, dict):
+        raise ValueError("not a JSON object")
+    header = json_message(envelope)
+    if fresh is not None:
+        envelope.update(_fresh_fields(fresh))
+        _replace_known(
+            header,
+            messageId=fresh.distribution_id,
+            sender=party(fresh.sender),
+            sentAt=date_time(fresh.sent_at),
+        )
+    if recipient:
+        _set_recipient(envelope, recipient)
+        _replace_known(header, recipient=[party(recipient)])
+    return orjson.dumps(envelope)
+
+
+def _fresh_fields(fresh: MessageIdentity) -> dict[str, str]:
+    return {
+        "distributionID": fresh.distribution_id,
+        "senderID": fresh.sender,
+        "dateTimeSent": date_time(fresh.sent_at),
+        "dateTimeExpires": date_time(fresh.sent_at + VALID_FOR),
+    }
+
+
+def _replace_known(table: dict[str, Any], **values: Any) -> None:
+    for name in table.keys() & values.keys():
+        table[name] = values[name]
+
+
+def _set_recipient(envelope: dict[str, Any], recipient: str) -> None:
+    address = find_field(envelope, "descriptor/explicitAddress")
+    if not isinstance(address, dict):
+        raise ValueError("no descriptor.explicitAddress to put the recipient in")
+    address["explicitAddressValue"] = recipient
+
+
+def _readdressed_xml(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
+    fields = {} if fresh is None else _fresh_fields(fresh)
+    if recipient:
+        fields[RECIPIENT_PATH] = recipient
+    envelope = parse_xml(body)
+    for path, text in fields.items():
+        if (element := find_field(envelope, path)) is None:
+            raise ValueError(f"no {path} in the envelope")
+        element.text = text
+    return etree.tostring(envelope.getroottree(), encoding="UTF-8", xml_declaration=True)
+
+
+def sample_case() -> bytes:
+    """Return a valid message that describes an emergency case (the model RC-EDA).
+
+    Its people and places are invented, and its id and dates are old.
+
+    It is a fire-service case from `fr.fire.nexsis.sdis-50` to `fr.health.hub.samu050`.
+    """
+    return (MESSAGES / "case.json").read_bytes()
