@@ -27,7 +27,6 @@ from admin.topology.departures import (
 from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.forces import crossing_warnings
 from admin.topology.guest_keys import guest_key_faults
-from admin.topology.old_routers import new_format, old_router_faults
 from admin.topology.passwords import compare_passwords, creates_own_user
 from admin.topology.reading import lock_and_read, read_broker
 from admin.topology.running import (
@@ -37,7 +36,6 @@ from admin.topology.sides import side_faults
 from admin.topology.summary import listed_clients
 from router import names
 from router.broker.management import Management
-from router.broker.monitor import Monitor
 from router.core.directory.routes import changed_routes
 from router.core.directory.sharing import use_case_faults
 from router.core.directory.slips import Slip, new_id_slips, policy_slips
@@ -52,7 +50,6 @@ from router.core.directory.version import (
     with_blocked,
 )
 from router.directory.file import read_directory_file
-from router.directory.release import releases_of_routers
 from router.observe.audit import AuditError
 from router.observe.person import command_person
 from router.settings.config import Config
@@ -162,11 +159,6 @@ def plan_change(
     version = replace(version, pack_digests=digests)
     if before is not None and _says_the_same(version, before):
         version = before
-    if needed_format := new_format(before, version, manifests):
-        consumers = Monitor(api).consumers(config.hub.vhost)
-        routers = releases_of_routers(consumers, config.broker.user)
-        if faults := tuple(old_router_faults(needed_format, routers)):
-            raise TopologyRefused(*faults)
     # A site that accepts larger messages than the default has raised the broker's limit too.
     max_message_bytes = max(config.delivery.max_message_bytes, MIB)
     if faults := tuple(capacity_faults(version, before, max_message_bytes)):

@@ -40,7 +40,6 @@
   <<: *usual
   tasks:
     - ansible.builtin.include_role: {name: hubex, tasks_from: topology}
-      vars: {are_all_upgraded: true}
       when: inventory_hostname == keeper and is_whole_run
     - name: Require UP, now that all routers want the same policies
       ansible.builtin.script: hubex/files/await-up.sh {{ hubex_patience_seconds }} 1

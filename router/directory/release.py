@@ -1,4 +1,4 @@
-"""Identifies each router's release, so that health checks and commands see an unfinished upgrade.
+"""Identifies each router's release, so that health checks see an unfinished upgrade.
 
 A router writes its `RouterRelease` into the tag of its consumer of `hub.directory`, where the
 management API shows it. See docs/how-to/upgrade.md#the-order-of-an-upgrade.
@@ -13,14 +13,11 @@ from typing import Final, NamedTuple
 from router.broker.listings import Consumer
 from router.names import DIRECTORY
 
-MAY_LEAVE_HEALTH_FORMAT: Final = 4
-"""From this format on, a pack's manifest may have `may_leave_health`."""
-OTHER_HOSTS_FORMAT: Final = 5
-"""From this format on, a link may have `other_hosts`."""
-NEWEST_FORMAT: Final = OTHER_HOSTS_FORMAT
+NEWEST_FORMAT: Final = 5
 """The newest format of the directory and its packs that this release reads.
 
-Raise it with any change of their schemas: tests/unit/admin/topology/test_old_routers.py says how.
+Raise it with any change of their schemas, which `tests/stored/` detects. It is in the consumer tag,
+so that a command which writes a later format can tell whether every running router reads that.
 """
 
 _TAG_PREFIX: Final = "hubex-release"
@@ -28,13 +25,10 @@ _MODULES: Final = Path(__file__).parents[2] / "deploy" / "rabbitmq" / "hubex"
 
 
 class RouterRelease(NamedTuple):
-    """The digest of a release's Erlang modules, and the newest directory format that it reads.
+    """The digest of a release's Erlang modules, and the newest directory format that it reads."""
 
-    The defaults stand for a router of 3.0.0 or older, which says neither.
-    """
-
-    modules: str = ""
-    format: int = 0
+    modules: str
+    format: int
 
     def tag(self) -> str:
         return f"{_TAG_PREFIX} {self.modules} {self.format}"
@@ -49,15 +43,16 @@ def own_release() -> RouterRelease:
 
 def releases_of_routers(consumers: Iterable[Consumer], router_user: str) -> set[RouterRelease]:
     """Return the releases of the running routers, given the consumers of the hub's own vhost."""
-    return {
+    releases = (
         _release_in(each.consumer_tag)
         for each in consumers
         if (each.queue.name, each.channel_details.user) == (DIRECTORY, router_user)
-    }
+    )
+    return {release for release in releases if release is not None}
 
 
-def _release_in(tag: str) -> RouterRelease:
+def _release_in(tag: str) -> RouterRelease | None:
     match tag.split():
         case [prefix, modules, number, *_] if prefix == _TAG_PREFIX and number.isdecimal():
             return RouterRelease(modules, int(number))
-    return RouterRelease()
+    return None

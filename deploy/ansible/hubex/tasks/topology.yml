@@ -1,6 +1,4 @@
 # The directory in force is applied from an export, because clients.toml may hold edits that nobody wants applied yet.
-#
-# The command refuses to write what a running router cannot read. That is a failure only when all machines are upgraded.
 - name: Make queues, users and rights fit the release
   become_user: hubex-admin
   environment: {HUBEX_OPERATOR: "{{ lookup('env', 'USER') or 'playbook' }}"}
@@ -10,13 +8,7 @@
       umask 027
       hubex topology export >playbook.toml
       export HUBEX_DIRECTORY__FILE=$PWD/playbook.toml
-      status=0
-      said=$(hubex topology apply 2>&1) || status=$?
-      {% if not are_all_upgraded | default(false) %}
-      case $said in *"a router of an older release"*) exit 0 ;; esac
-      {% endif %}
-      echo "$said"
-      [ $status = 0 ]
+      hubex topology apply 2>&1
       if [ -e clients.toml ]; then rm playbook.toml; else mv playbook.toml clients.toml; fi
     chdir: /etc/hubex
   throttle: 1
