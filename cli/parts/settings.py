@@ -1,13 +1,12 @@
 """Defines the option `--config`, and loads the configuration that it names."""
 
 import os
-from functools import cache
 from pathlib import Path
 from typing import Annotated, Final
 
 import typer
 
-from cli.parts.fail import fail, tell
+from cli.parts.fail import fail
 from router.settings.config import Config, find_config, has_overrides, load_config
 
 ConfigFile = Annotated[
@@ -33,10 +32,4 @@ def settings_of(config: Path | None, *, required: bool = True) -> Config:
     """
     if required and not is_configured(config):
         fail(NO_CONFIGURATION)
-    return load_config(find_config(config, os.environ), os.environ, _warn_once)
-
-
-@cache
-def _warn_once(text: str) -> None:
-    """Print a warning only the first time, because a command may load its configuration twice."""
-    tell(f"warning: {text}")
+    return load_config(find_config(config, os.environ), os.environ)

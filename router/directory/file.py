@@ -16,7 +16,7 @@ from msgspec.structs import astuple, replace
 from router.core.directory.clients import USUAL_IDS, Client, IdRules, faults_of
 from router.core.directory.sharing import policy_faults
 from router.core.directory.version import Content
-from router.directory.text import REMOVED_CLIENT_KEY, REMOVED_KEY, edit_text
+from router.directory.text import edit_text
 from router.settings.config import Config
 from router.settings.files import read_toml, write_atomically
 from router.settings.strict import SettingsError, SettingsFault, read_struct
@@ -58,21 +58,8 @@ def read_directory_file(path: Path, ids: IdRules | None = USUAL_IDS) -> Director
 
 
 def _parse(table: dict[str, Any], faults: list[SettingsFault]) -> DirectoryFile | None:
-    read = read_struct(_Table, _without_removed_keys(table), "", faults)
+    read = read_struct(_Table, table, "", faults)
     return None if read is None else DirectoryFile(read.version, Content(*astuple(read)[:-1]))
-
-
-def _without_removed_keys(table: dict[str, Any]) -> dict[str, Any]:
-    kept = {key: value for key, value in table.items() if key != REMOVED_KEY}
-    if isinstance(kept.get("client"), list):
-        kept["client"] = [_without_removed_client_key(client) for client in kept["client"]]
-    return kept
-
-
-def _without_removed_client_key(client: Any) -> Any:
-    if not isinstance(client, dict):
-        return client
-    return {key: value for key, value in client.items() if key != REMOVED_CLIENT_KEY}
 
 
 def listed_content(config: Config) -> Content:

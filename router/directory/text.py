@@ -18,12 +18,8 @@ from msgspec.structs import FieldInfo, fields
 from router.core.directory.sharing import SharingPolicy
 from router.core.directory.version import Content
 
-REMOVED_KEY: Final = "shards"
-REMOVED_CLIENT_KEY: Final = "budget_bytes"
-"""These two keys have no effect. Release 3.0.0 accepted them, so a site's file may have them."""
 _HEADER: Final = re.compile(r"\s*\[")
 _NUMBER: Final = re.compile(r"[ \t]*version[ \t]*=")
-_REMOVED_KEYS: Final = re.compile(rf"(?m)^[ \t]*({REMOVED_KEY}|{REMOVED_CLIENT_KEY})[ \t]*=.*\n?")
 _KEYS: Final = {
     "vhost": ("name",),
     "perimeter": ("name",),
@@ -36,11 +32,8 @@ _KEYS: Final = {
 
 
 def edit_text(text: str, before: Content, after: Content, version: int) -> str:
-    """Return `text`, whose content is `before`, edited to hold `after` and this version number.
-
-    Lines with the obsolete keys `shards` and `budget_bytes` are removed.
-    """
-    text = _with_version(_REMOVED_KEYS.sub("", text), version)
+    """Return `text`, whose content is `before`, edited to hold `after` and this version number."""
+    text = _with_version(text, version)
     if before == after:
         return text
     head, old, others = _parts(text)

@@ -7,7 +7,7 @@ service is named hubex.
 """
 
 import ipaddress
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final, TypeVar
 from urllib.parse import urlsplit
@@ -17,7 +17,7 @@ from msgspec import Struct, inspect
 from msgspec.structs import FieldInfo, fields, replace
 
 from router.settings.files import read_toml
-from router.settings.sections import REMOVED_SETTINGS, BrokerConfig, ManagementConfig
+from router.settings.sections import BrokerConfig, ManagementConfig
 from router.settings.sections import Config as Config
 from router.settings.sections import ConfigError as ConfigError
 from router.settings.strict import SettingsFault, describe, description, read_struct, takes_text
@@ -55,20 +55,15 @@ def _is_override(variable: str, text: str) -> bool:
     return variable.startswith(ENV_PREFIX) and ("__" in variable or text.startswith("{"))
 
 
-def load_config(
-    path: Path | None, environ: Mapping[str, str], warn: Callable[[str], None] = lambda _: None
-) -> Config:
+def load_config(path: Path | None, environ: Mapping[str, str]) -> Config:
     """Load a configuration file (None: the defaults) and apply the environment's overrides.
 
     Relative paths are resolved against the file's folder, or the working directory if there is no
-    file. A setting that has been removed is ignored, and `warn` gets a line about it. Raises
-    ConfigError, which lists every error.
+    file. Raises ConfigError, which lists every error.
     """
     table = {} if path is None else read_toml(path, ConfigError)
     faults: list[SettingsFault] = []
-    variables = dict(environ)
-    _drop_removed_settings(table, variables, warn)
-    _override(table, variables, faults)
+    _override(table, environ, faults)
     config = read_struct(Config, table, "", faults)
     if config is not None:
         faults.extend(_contradictions(config))
@@ -85,22 +80,6 @@ def as_bytes(config: Config) -> bytes:
 def from_bytes(text: bytes) -> Config:
     """Decode a configuration that `as_bytes` encoded."""
     return msgspec.json.decode(text, type=Config, dec_hook=lambda _, value: Path(value))
-
-
-def _drop_removed_settings(
-    table: dict[str, Any], variables: dict[str, str], warn: Callable[[str], None]
-) -> None:
-    """Delete the removed settings from `table` and `variables`, so that an upgraded site starts."""
-    for (section, key), instead in REMOVED_SETTINGS.items():
-        advice = f"is not a setting any more and is ignored: {instead}. Remove it"
-        keys = table.get(section)
-        if isinstance(keys, dict) and key in keys:
-            del keys[key]
-            warn(f"{section}.{key} {advice} from the configuration file.")
-        variable = f"{ENV_PREFIX}{section}__{key}".upper()
-        if variable in variables:
-            del variables[variable]
-            warn(f"{variable} {advice} from the environment.")
 
 
 def _override(

@@ -617,14 +617,6 @@ class OtlpConfig(_Section, frozen=True):
     ] = ""
 
 
-REMOVED_SETTINGS: Final = {
-    ("delivery", "inbox_ttl_seconds"): "an inbox keeps a message for a day",
-    ("login", "session_seconds"): "a login lasts eight hours",
-    ("otlp", "proxy"): "the watch connects to the collector directly",
-}
-"""The keys that release 3.0.0 still had, by section and name, each with what holds in its place."""
-
-
 class Config(_Section, frozen=True):
     """The whole file. Each section is a table of its own."""
 

@@ -343,16 +343,11 @@ def test_an_invalid_table_in_the_directory_file_is_rejected_with_its_path(
     assert found.startswith(fault)
 
 
-def test_a_release_2_0_directory_file_is_read_and_loses_only_obsolete_keys_when_rewritten(
-    tmp_path: Path,
-) -> None:
-    expected = read_directory_file(write(tmp_path, TABLES))
-    old_text = (
-        TABLES.replace("# ours\n", "# ours\nshards = 4 # one for each core\n")
-        + "budget_bytes = 1_000\n"
-    )
-    path = write(tmp_path, old_text)
-    assert read_directory_file(path) == expected
-
-    write_directory(path, read_directory(path), links=(replace(LINK, port=1),))
-    assert path.read_text() == TABLES.replace('"/link.pem"\n', '"/link.pem"\nport = 1\n')
+@pytest.mark.parametrize(
+    ("text", "key"),
+    [("shards = 4\n" + TABLES, "shards"), (TABLES + "budget_bytes = 1_000\n", "budget_bytes")],
+    ids=["of the file", "of a client"],
+)
+def test_a_key_without_meaning_is_refused_by_name(tmp_path: Path, text: str, key: str) -> None:
+    (found,) = faults(write(tmp_path, text))
+    assert key in found

@@ -25,16 +25,16 @@ def refused(tmp_path: Path, text: str = "", **environ: str) -> ConfigError:
     return caught.value
 
 
-def test_a_removed_setting_is_ignored_with_one_warning(tmp_path: Path) -> None:
-    file = tmp_path / "hubex.toml"
-    file.write_text("[delivery]\ninbox_ttl_seconds = 60\nmax_message_bytes = 2048\n")
-    warnings: list[str] = []
-    config = load_config(file, {"HUBEX_OTLP__PROXY": "http://proxy:3128"}, warnings.append)
-    assert config.delivery.max_message_bytes == 2048
-    assert [line.split()[0] for line in warnings] == [
-        "delivery.inbox_ttl_seconds",
-        "HUBEX_OTLP__PROXY",
-    ]
+@pytest.mark.parametrize(
+    ("section", "key"),
+    [("delivery", "inbox_ttl_seconds"), ("login", "session_seconds"), ("otlp", "proxy")],
+)
+def test_a_key_that_is_no_setting_is_refused_in_the_file_and_in_the_environment(
+    tmp_path: Path, section: str, key: str
+) -> None:
+    assert f"{section}.{key}" in str(refused(tmp_path, f"[{section}]\n{key} = 60"))
+    variable = f"HUBEX_{section}__{key}".upper()
+    assert variable in str(refused(tmp_path, **{variable: "60"}))
 
 
 def test_loading_without_a_configuration_file_gives_the_defaults() -> None:
