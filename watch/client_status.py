@@ -513,7 +513,7 @@ class _Inbox:
         if reason in (Reason.SERVED, Reason.REJECTING):
             reason = Reason.NOT_ACKNOWLEDGING
         elif reason is Reason.BUSY:
-            reason = Reason.UNKNOWN  # that notice blames nobody, and workers of 4.0 can read it
+            reason = Reason.UNKNOWN  # that notice blames nobody
         age_seconds = self._now - message.stamp
         return replace(
             _request(message, reason),

@@ -97,7 +97,8 @@ class Findings:
                     str(status.is_test).lower(),
                 )
                 yield "hubex_client_waiting", labels, status.waiting
-        # This tells the alert rules that the watch finds outages, which one of 4.0 does not.
+        # An empty series tells "no outage" from "not measured". Alert rules that are still loaded
+        # during an upgrade may page for every waiting client of a watch that lacks this metric.
         yield _STUCK.name, ("",) * len(_STUCK.labels), 0
         for outage in self.outages if self.hears else ():
             identity = outage.client.id, outage.blame.party, outage.vhost, outage.blame.fault

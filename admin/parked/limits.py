@@ -42,7 +42,7 @@ def explain_danger(
 ) -> str:
     """Return which delivery limit could lose a parked message and how to lift it; "" if none."""
     limit = queue["arguments"].get("x-delivery-limit", NO_DELIVERY_LIMIT)
-    if limit < NO_DELIVERY_LIMIT:  # RabbitMQ 3 treats -1 as 0 here
+    if _is_low(limit):
         return (
             f"the queue was declared with x-delivery-limit={limit}. "
             "Move its messages to another queue with a shovel,"
@@ -60,7 +60,7 @@ def explain_danger(
         limit = policy.definition.get("delivery-limit")
         if limit is None or _is_low(limit):
             sets = (
-                "no delivery-limit, which is 20 on RabbitMQ 4"
+                "no delivery-limit, which means 20"
                 if limit is None
                 else f"delivery-limit={limit}"
             )
@@ -83,7 +83,7 @@ def _find_ruling(queue: Mapping[str, Any], field: str, policies: Sequence[Policy
 
     `field` is the key under which the API's answer `queue` names that policy.
 
-    An older broker does not name that policy without statistics. Then return the matching policies
+    Not every RabbitMQ 4 names that policy without statistics. Then return the matching policies
     with the highest priority.
     """
     if field in queue:
@@ -92,8 +92,8 @@ def _find_ruling(queue: Mapping[str, Any], field: str, policies: Sequence[Policy
 
 
 def _is_low(limit: str | int) -> bool:
-    """Return whether a policy's delivery limit is low enough to be reached by repeated reads.
+    """Return whether a delivery limit is low enough to be reached by repeated reads.
 
-    A negative value means no limit; only RabbitMQ 4 accepts it.
+    A negative value means no limit.
     """
     return 0 <= int(limit) < NO_DELIVERY_LIMIT

@@ -4,15 +4,13 @@ groups:
     rules:
       # The watch has already waited, so there is no `for` (docs/delivery.md#outages). Each outage is one alert, whichever
       # watch reports it and however the client's status changes. It holds while no watch has been up to date for 45 s.
-      # A watch of 4.0 finds no outages, so its client statuses page. A broken link that has paged does not page again.
+      # A broken link that has paged does not page again.
       - alert: HubClientWaiting
         expr: |
           max by (client, party, vhost, fault) (
             hubex_watch_stuck_messages
             or last_over_time(hubex_watch_stuck_messages[2m])
-              and on () absent(count_over_time((hubex_watch_behind_seconds < 10)[45s:15s]) >= 3)
-            or (hubex_client_waiting{test="false",reason!="blocked"} unless on (instance) hubex_watch_stuck_messages)
-              and on (client) max_over_time(hubex_client_waiting[30s] offset 105s) > 0) > 0
+              and on () absent(count_over_time((hubex_watch_behind_seconds < 10)[45s:15s]) >= 3)) > 0
           unless on (client, party, vhost) label_replace(
             ALERTS{alertname="HubUnhealthy",kind="link",alertstate="firing"}, "vhost", "$1", "name", ".+? [(](.+)[)]")
         keep_firing_for: 90s
@@ -21,8 +19,7 @@ groups:
           summary: >-
             {{ $its := printf "hubex_watch_stuck_messages{client=%q,party=%q,vhost=%q,fault=%q}"
             $labels.client $labels.party $labels.vhost $labels.fault }}
-            {{- $status := printf "last_over_time(hubex_client_waiting{client=%q}[5m])" $labels.client }}
-            {{- $details := (printf "%s or on () last_over_time(%[1]s[5m]) or on () %[2]s" $its $status | query | first).Labels }}
+            {{- $details := (printf "%s or on () last_over_time(%[1]s[5m])" $its | query | first).Labels }}
             {{- with $labels.party }}{{ . }} behind {{ end }}{{ $labels.client }}
             {{ if eq $labels.fault "rejected" }}rejects its cases
             {{- else if eq $labels.fault "skipped" }}has left messages unacknowledged

@@ -98,11 +98,6 @@ class Reason(StrEnum):
     ACK_REFUSED = "ack_refused"
     """Not a client status: the recipient sent an acknowledgement, but the hub refused it."""
 
-    @classmethod
-    def _missing_(cls, value: object) -> "Reason | None":
-        """Read the obsolete value "taken", which an older watch may send, as UNKNOWN."""
-        return cls.UNKNOWN if value == "taken" else None
-
 
 class Overdue(Struct, frozen=True):
     """A request from `hubex watch` that a worker notify the sender of a late or lost message.

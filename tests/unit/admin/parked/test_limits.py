@@ -43,7 +43,14 @@ def test_the_delivery_limit_check_trusts_the_policy_that_the_broker_says_it_appl
     assert "'theirs'" in explain_danger(queue, OURS, (theirs(0, pattern="^[[:alpha:]]+"),))
 
 
-def test_a_negative_x_delivery_limit_argument_on_the_parking_queue_counts_as_dangerous() -> None:
-    assert "x-delivery-limit=-1" in explain_danger(
-        {"arguments": {"x-delivery-limit": -1}}, OURS, ()
-    )
+@pytest.mark.parametrize(("limit", "is_dangerous"), ((-1, False), (0, True), (20, True)))
+def test_the_parking_queues_own_delivery_limit_is_dangerous_unless_it_means_no_limit(
+    limit: int, is_dangerous: bool
+) -> None:
+    danger = explain_danger({"arguments": {"x-delivery-limit": limit}}, OURS, ())
+    assert f"x-delivery-limit={limit}" in danger if is_dangerous else danger == ""
+
+
+def test_a_queue_without_a_limit_of_its_own_is_still_endangered_by_a_policy() -> None:
+    queue = {"arguments": {"x-delivery-limit": -1}}
+    assert "'theirs'" in explain_danger(queue, OURS, (theirs(0),))

@@ -14,18 +14,6 @@ from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, B, config_in
 ODD = Client("Fr_ÉTÉ.x+y", naming=Naming.FLAT)
 ELSEWHERE = Client("fr.health.elsewhere", vhosts=("w",))
 
-POLICY_KEYS_OF_3_10 = {
-    "alternate-exchange",
-    "dead-letter-exchange",
-    "dead-letter-strategy",
-    "delivery-limit",
-    "max-length",
-    "max-length-bytes",
-    "message-ttl",
-    "overflow",
-    "queue-leader-locator",
-}
-
 
 @pytest.fixture
 def desired() -> DesiredVhost:
@@ -146,11 +134,6 @@ def test_inbox_parking_and_retry_queues_have_a_ttl_and_dispatch_queues_have_none
     assert [ttl(delay.name) for delay in names.RETRY_QUEUES] == [1_000, 10_000, 60_000]
     assert ttl(names.PROBE) == 1_000
     assert ttl("dispatch.00") is ttl(names.UNKNOWN_QUEUE) is ttl(names.DEAD_INBOX) is None
-
-
-def test_hub_policies_use_only_keys_known_to_rabbitmq_3_10(desired: DesiredVhost) -> None:
-    assert {key for policy in desired.policies for key in policy.definition} <= POLICY_KEYS_OF_3_10
-    assert {policy.apply_to for policy in desired.policies} == {"queues", "exchanges"}
 
 
 def test_the_entry_exchange_has_an_alternate_exchange_for_unknown_routing_keys(

@@ -103,15 +103,8 @@ def test_the_waiting_client_alert_names_the_party_its_fault_and_a_missing_phone_
     run(tmp_path, series, alert_rule_test=[pages(0, text, fault=fault, party="fr.x")])
 
 
-def test_a_client_status_pages_only_if_its_watch_is_too_old_to_find_outages(tmp_path: Path) -> None:
-    series = {
-        verdict("not_connected"): "3x200",
-        verdict("not_connected", "fr.health.drill", instance="hub-2:9439"): "3x200",
-        'hubex_watch_stuck_messages{instance="hub-2:9439"}': "0x200",
-    }
-    page = pages(120, f"{CLIENT} is not connected: 3 did not get through{END}")
-    del page["exp_alerts"][0]["exp_labels"]["fault"]
-    run(tmp_path, series, alert_rule_test=[page | {"eval_time": "90s", "exp_alerts": []}, page])
+def test_a_client_status_without_an_outage_pages_nobody(tmp_path: Path) -> None:
+    run(tmp_path, {verdict("not_connected"): "3x200"}, promql_expr_test=[ever_paged()])
 
 
 ABSENT: Final = stuck("not_connected")

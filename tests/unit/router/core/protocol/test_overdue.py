@@ -190,17 +190,6 @@ def test_a_data_loss_report_has_a_stable_id_that_differs_from_that_of_the_overdu
     )
 
 
-def test_an_overdue_notice_requested_by_an_older_release_omits_the_obsolete_reason() -> None:
-    request = {
-        "distributionID": "its-id",
-        "senderID": SENDER,
-        "recipient": RECIPIENT,
-        "reason": "taken",
-    }
-    text = error_of(orjson.loads(asked(orjson.dumps(request)).body))["errorCause"]
-    assert "no record of an acknowledgement" in text and "taken" not in text
-
-
 def test_the_ids_in_a_request_for_an_overdue_notice_are_logged_unchanged() -> None:
     ids = redact("its id"), "fr.fire.sdis é", "fr.health.samu é"
     facts = asked(msgspec.json.encode(Overdue(*ids, Reason.UNKNOWN))).delivery.decision.facts
