@@ -32,8 +32,8 @@ def vhost_faults(
     if any(names.is_shared_dispatch_queue(queue.name) for queue in actual.queues):
         yield SettingsFault(
             f"vhost {desired.name}",
-            "has the numbered dispatch queues of a release before 3.0.0",
-            "an upgrade to 3.0.0 first, until its `hubex topology apply` has deleted them",
+            "has numbered dispatch queues, which clients share",
+            "a dispatch queue for each client (docs/how-to/upgrade.md#stored-data)",
         )
     if is_first:
         yield from _unknown_entries(desired, actual)

@@ -70,7 +70,7 @@ def without_client(
 def named_in(pattern: str) -> tuple[str, ...]:
     """Return the names from which `names.exactly` built a pattern; () for any other pattern."""
     found = tuple(map(_unescaped, alternatives_of(pattern)))
-    # Release 3.0.0 spelled out a pattern of any length.
+    # A stored pattern may be spelled out although `names.exactly` would shorten it.
     forms = (names.exactly(*found), spelled_out([names.escape(name) for name in found]))
     return found if pattern in forms else ()
 

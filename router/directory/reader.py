@@ -42,8 +42,8 @@ UNREADABLE: Final = (
     "none, see docs/how-to/back-up.md"
 )
 TOO_OLD: Final = (
-    "its last version is of a release before 3.0.0: upgrade to 3.0.0 first, and run its "
-    "`hubex topology apply` until there is nothing to change"
+    "its last version is in the format with shared dispatch queues: "
+    "see docs/how-to/upgrade.md#stored-data"
 )
 ANSWER_SECONDS: Final = 30.0
 """How long to wait for the stream, which is silent without a majority of its replicas.
@@ -56,7 +56,7 @@ COPY_POLLS: Final = 60
 
 
 class VersionTooOld(msgspec.DecodeError):
-    """The version was written before release 3.0.0, or during an unfinished upgrade to it."""
+    """The version's clients share numbered dispatch queues, or those are not yet drained."""
 
 
 def decode(body: bytes) -> Version:

@@ -152,7 +152,7 @@ class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     at: datetime
     content: Content
     first_number: int = 0
-    """The number of the directory's first version, or 0 if release 2.0 wrote that version.
+    """The number of the directory's first version, or 0 if that was stored without this key.
 
     It changes only if the directory was lost and created again.
     """
@@ -161,9 +161,9 @@ class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     former: tuple[Former, ...] = ()
     changes: tuple[Change, ...] = ()
     has_client_queues: bool = True
-    """Always true. Release 3.0.0 takes a version without this key for one of release 2.0."""
+    """Always true. It marks the format: without it, clients share numbered dispatch queues."""
     shared_queues: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Always empty. Release 3.0.0 writes this key, for its own upgrade from release 2.0."""
+    """Always empty. A stored version that lists shared queues to be drained is refused."""
 
     @property
     def removed_at(self) -> dict[str, float]:

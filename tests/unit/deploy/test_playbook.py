@@ -169,7 +169,7 @@ def test_the_last_alertmanager_notifies_within_the_group_interval_of_a_rooms_pag
 OTHER_POLICY = (
     "policy hub-inbox is not as this hub's configuration wants it: `hubex topology apply`"
 )
-"""The words of release 4.0.0."""
+"""The words of the last release, whose routers answer during an upgrade."""
 
 
 def policies(why: str) -> Part:

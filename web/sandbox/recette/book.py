@@ -149,7 +149,7 @@ class Edition(Struct, frozen=True):
     supplier: Literal["", "hubex", "operator", "guest"] = ""
     """Who supplied the book, derived from where it is stored and never from its content.
 
-    The value is "" in runs that release 1.0.0 stored.
+    The value is "" in a run that was stored without this field.
     """
     guest: str = ""
     """The name of the guest who uploaded the book."""

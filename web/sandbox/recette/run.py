@@ -42,7 +42,7 @@ class Attempt(Struct):
     supplier: Supplier = ""
     """Whether the software or the page sent the vendor's message or answer in this step.
 
-    The value is "" in runs that release 1.0.0 stored.
+    The value is "" in a run that was stored without this field.
     """
     unconfirmed: str = ""
     """The body of the robot's message, kept until the broker has confirmed its publish."""

@@ -26,7 +26,7 @@ config=$(restic --no-lock cat config) || status=$?
 # Exit code 10 means that there is no repository.
 if [ $status = 10 ]; then
     [ "${1-}" != --scheduled ] || fail "There is no repository. Is its storage mounted? Only the first set-up makes one."
-    # Release 3.0.0 left only the stamp.
+    # A stamp without the file `repository` also proves an earlier backup.
     if [ -n "$known_id" ] || { [ -e last-backup ] && [ ! -e repository ]; }; then
         fail "The repository of the earlier backups is gone. Is its storage mounted? See docs/how-to/back-up.md."
     fi

@@ -40,7 +40,7 @@ spec:
                     put() { curl -fsS -X PUT "127.0.0.1:9200/$1" -H 'Content-Type: application/json' -d "@/hubex/$2"; }
                     put _ilm/policy/hubex-logs lifecycle.json
                     put _index_template/hubex-logs index-template.json
-                    # Indices of release 4.0.0 wait for a replica, and are never deleted: docs/how-to/ship-logs.md.
+                    # An index that waits for a replica is never deleted: docs/how-to/ship-logs.md.
                     put 'hubex-logs-*/_settings?allow_no_indices=true' replicas.json
           readinessProbe:
             httpGet: {path: "/_cluster/health?local=true", port: http}

@@ -696,4 +696,4 @@ def test_a_vhost_with_the_numbered_queues_of_an_old_release_is_refused(config: C
     actual = applied(config, version(A))
     queues = (ActualQueue("dispatch.00"), *actual.vhosts[VHOST].queues)
     result = repaired(config, changed(actual, queues=queues), A)
-    assert "an upgrade to 3.0.0 first" in str(*result.faults)
+    assert "upgrade.md#stored-data" in str(*result.faults)

@@ -40,11 +40,12 @@ def test_an_unreadable_directory_version_is_reported_and_the_previous_one_stays_
     "fields",
     [
         {},
+        {"content": {"shards": 4, "client": [{"id": "a", "budget_bytes": 1}]}},
         {"has_client_queues": False},
         {"has_client_queues": True, "shared_queues": {"v": ["dispatch.00"]}},
     ],
 )
-def test_a_directory_from_before_release_3_0_0_is_refused_with_the_way_to_upgrade(
+def test_a_directory_with_shared_dispatch_queues_is_refused_with_the_way_to_upgrade(
     fields: dict[str, Any],
 ) -> None:
     failures: list[str] = []
@@ -55,8 +56,6 @@ def test_a_directory_from_before_release_3_0_0_is_refused_with_the_way_to_upgrad
     assert failures == [TOO_OLD]
 
 
-def test_an_encoded_directory_sets_has_client_queues_for_release_3_0_0_and_decodes_unchanged() -> (
-    None
-):
+def test_an_encoded_directory_sets_has_client_queues_and_decodes_unchanged() -> None:
     body = msgspec.json.encode(VERSION)
     assert b'"has_client_queues":true' in body and decode(body) == VERSION
