@@ -46,10 +46,6 @@ class StructField(NamedTuple):
     required: bool
 
 
-Fields = Mapping[int, list[StructField]]
-"""The fields of each class that has a Struct, by the node's id."""
-
-
 def are_date_times(texts: list[str]) -> bool:
     """Return whether all texts are date-times in the national models' format.
 

@@ -23,7 +23,6 @@ from router.errors import FrameError
 METHOD = 1
 HEADER = 2
 BODY = 3
-HEARTBEAT = 8
 FRAME_END: Final = 0xCE
 FRAME_OVERHEAD_BYTES: Final = 8  # type, channel, size, end octet
 SLACK_BYTES: Final = 64 * 1024
