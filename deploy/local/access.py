@@ -1,9 +1,11 @@
 """Describes how to reach a local cluster, and writes a hub configuration for that cluster."""
 
-import json
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
+
+import msgspec
+import tomlkit
 
 from deploy.local.credentials import (
     ADMIN,
@@ -127,13 +129,5 @@ class Access:
 
 
 def settings_toml(table: Mapping[str, Any]) -> str:
-    """Format `section -> {key: value}` as TOML."""
-    return "\n".join(
-        f"[{name}]\n" + "".join(f"{key} = {_literal(value)}\n" for key, value in keys.items())
-        for name, keys in table.items()
-    )
-
-
-def _literal(value: Any) -> str:
-    # JSON's text is also TOML's, for strings without DEL, numbers, booleans and lists of them.
-    return json.dumps(str(value) if isinstance(value, Path) else value, ensure_ascii=False)
+    """Format `section -> {key: value}` as TOML. A value may be a path."""
+    return tomlkit.dumps(msgspec.to_builtins(table, enc_hook=str))

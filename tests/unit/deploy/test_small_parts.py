@@ -74,7 +74,7 @@ def test_a_range_of_ports_does_not_count_as_free_when_one_of_them_is_taken() -> 
 
 def test_generated_toml_settings_are_parsed_back_unchanged() -> None:
     table = {
-        "hub": {"vhost": 'é"\\\n'},
+        "hub": {"vhost": 'é"\\\n\x7f'},
         "log": {"target": "-", "number": 1.5, "yes": True, "list": ["a", "b"]},
     }
     assert tomllib.loads(settings_toml(table)) == table
