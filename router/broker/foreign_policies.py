@@ -134,6 +134,8 @@ def _changes(where: str, policy: Policy, ruled: Iterable[_Object]) -> Iterable[S
                 if key == "delivery-limit":
                     # Only a message that is itself requeued in a loop gets that far.
                     wanted = min(wanted, NO_DELIVERY_LIMIT)
+                    if value < 0:  # no limit
+                        continue
                 value = min(value, wanted)
             if value != wanted:
                 changed.setdefault(f"{key}={policy.definition[key]}", []).append(target.name)

@@ -85,6 +85,7 @@ def test_a_policy_that_sets_an_alternate_exchange_is_reported_as_harmful() -> No
         {"message-ttl": 1 << 40, "max-length-bytes": 1 << 50},
         {"max-in-memory-length": 1},
         {"delivery-limit": 1_000_000},
+        {"delivery-limit": -1},
     ],
 )
 def test_an_operator_policy_with_harmless_limits_is_not_reported(
