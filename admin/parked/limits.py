@@ -60,9 +60,7 @@ def explain_danger(
         limit = policy.definition.get("delivery-limit")
         if limit is None or _is_low(limit):
             sets = (
-                "no delivery-limit, which means 20"
-                if limit is None
-                else f"delivery-limit={limit}"
+                "no delivery-limit, which means 20" if limit is None else f"delivery-limit={limit}"
             )
             overrules = policy.priority >= PRIORITY and not policy.name.startswith(POLICY_PREFIX)
             advice = (
