@@ -1,4 +1,4 @@
-"""Tests the migrations of the web server's SQLite files."""
+"""Tests the migrations of the web server's SQLite files. tests/stored has what releases wrote."""
 
 import multiprocessing
 import sqlite3
@@ -11,31 +11,27 @@ from typing import Any
 import pytest
 
 from router.settings.strict import SettingsError
+from tests.stored import STORED, sql
+from tests.stored.events import SAMU, VHOST
+from tests.stored.pages import writer as pages
 from tests.support.recette import PACK, report_of
-from watch.state import State
-from web.sandbox.connection.players import Player, Players
 from web.sandbox.messages.history import History
 from web.sandbox.recette import report
 from web.sandbox.recette.store import RunStore
-from web.shared.access import Access
-from web.shared.database import IHM_STEPS, RECETTE_STEPS, open_database
+from web.shared.database import open_database
 
-DUMPS = Path(__file__).with_name("files_of_3_0_0")
-FILES = {"ihm": IHM_STEPS, "ihm-recette": RECETTE_STEPS}
 STEPS = (
     "CREATE TABLE word (text TEXT); INSERT INTO word VALUES ('a;b');",
     "ALTER TABLE word ADD count DEFAULT 7",
 )
-A, B = "fr.health.a", "fr.fire.b"
 EDITOR = "fr.health.samu094"
-"""The client of the acceptance run in the dumps."""
 
 
-def old_file(folder: Path, name: str) -> Path:
-    file = folder / f"{name}.sqlite"
-    with closing(sqlite3.connect(file)) as database:
-        database.executescript((DUMPS / f"{name}.sql").read_text())
-    return file
+def store_with_an_early_run(folder: Path) -> RunStore:
+    """Return a store whose one run lacks the fields that the fixtures of tests/stored all have."""
+    dump = Path(__file__).with_name("run_without_later_fields.sql")
+    sql.restore(dump.read_text(), folder / "ihm-recette.sqlite")
+    return RunStore(folder / "ihm.sqlite")
 
 
 def rows(file: Path, query: str) -> list[Any]:
@@ -43,30 +39,8 @@ def rows(file: Path, query: str) -> list[Any]:
         return database.execute(query).fetchall()
 
 
-def test_web_ui_databases_of_release_3_0_0_are_migrated_without_data_loss(
-    tmp_path: Path,
-) -> None:
-    file, _ = (old_file(tmp_path, name) for name in FILES)
-    with (
-        closing(Access(file)) as access,
-        closing(Players(file)) as players,
-        closing(History(file)) as history,
-    ):
-        guest = access.guest("cookie")
-        assert (
-            guest
-            and (guest.name, guest.clients) == ("Ada", (A,))
-            and access.bearer("token") == guest
-        )
-        assert players.get(A) is Player.SOFTWARE
-        (message,) = history.lists.messages("v", B)
-        status = history.status(message, A)
-        assert (
-            status and status.state is State.DELIVERED and history.copies.body(message, A) == b"{}"
-        )
-        access.revoke("Ada")
-    assert rows(file, "SELECT * FROM session") == [], "a session goes with its invitation"
-    with closing(RunStore(file)) as store:
+def test_a_run_without_its_books_origin_and_validity_is_read(tmp_path: Path) -> None:
+    with closing(store_with_an_early_run(tmp_path)) as store:
         (run,) = store.latest(EDITOR, 9)
     assert "Book of unrecorded origin" in report.as_html(report_of(run, lang="en"), "en")
     assert run.case.steps[0].is_valid_in(PACK)
@@ -77,29 +51,12 @@ def test_web_ui_databases_of_release_3_0_0_are_migrated_without_data_loss(
 def test_the_migration_finds_the_exercises_among_the_stored_bodies(
     tmp_path: Path, body: str, status: str
 ) -> None:
-    file = old_file(tmp_path, "ihm")
+    file = pages.DATABASE.restore(STORED / "pages" / "fd7d7514", tmp_path)
     with closing(sqlite3.connect(file)) as database, database:
         database.execute("UPDATE body SET content = ?", [(body % status).encode()])
     with closing(History(file)) as history:
-        (message,) = history.lists.messages("v", B)
-    assert message.is_exercise is (status == "Exercise")
-
-
-@pytest.mark.parametrize("name", FILES)
-def test_a_migrated_database_has_the_same_schema_and_version_as_a_new_one(
-    tmp_path: Path, name: str
-) -> None:
-    """Fails when somebody edits a step instead of adding one."""
-    files = old_file(tmp_path, name), tmp_path / "new.sqlite"
-    for file in files:
-        open_database(file, FILES[name]).close()
-        assert rows(file, "PRAGMA user_version") == [(len(FILES[name]),)]
-    old, new = (rows(file, "SELECT name, sql FROM sqlite_master ORDER BY name") for file in files)
-    # SQLite keeps the text of each statement, whose line breaks may change between releases.
-    old, new = (
-        [(table, "".join((sql or "").split())) for table, sql in each] for each in (old, new)
-    )
-    assert old == new
+        message = history.lists.message(VHOST, SAMU, "exercise")
+    assert message and message.is_exercise is (status == "Exercise")
 
 
 def test_opening_a_database_runs_only_its_missing_migrations(tmp_path: Path) -> None:
@@ -182,8 +139,7 @@ def test_opening_a_new_database_waits_for_another_process_that_holds_its_lock(
 def test_purging_acceptance_runs_deletes_only_the_older_runs_of_the_given_client(
     tmp_path: Path,
 ) -> None:
-    file, _ = (old_file(tmp_path, name) for name in FILES)
-    with closing(RunStore(file)) as store:
+    with closing(store_with_an_early_run(tmp_path)) as store:
         for before, left in (
             ({EDITOR: 0.0, "fr.health.other": float("inf")}, 1),
             ({EDITOR: float("inf")}, 0),

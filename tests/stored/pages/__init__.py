@@ -1,0 +1,1 @@
+"""The SQLite file that `ihm.file` names: invitations, sessions and messages."""

@@ -1,0 +1,1 @@
+"""The SQLite file of acceptance runs, books and reports."""
