@@ -12,7 +12,11 @@ VERSION: Final[str] = tomllib.loads((ROOT / "pyproject.toml").read_text())["proj
 NEWER: Final = re.sub(r"\d+$", lambda last: str(int(last[0]) + 1), VERSION)
 BROKEN: Final = f"{NEWER}.dev0"
 """A version whose router does not start."""
-LAST_RELEASE, LAST_RELEASE_COMMIT = "4.1.0", "3f884dc5"
+LAST_RELEASE, LAST_RELEASE_COMMIT = "4.6.0", "672d9cf2"
+"""Where the upgrades start (docs/how-to/contributors/make-a-release.md).
+
+They end at `NEWER`, because `VERSION` equals the last release's until the next one is made.
+"""
 SECRET: Final = "9d1c1fe0a7f04c1fb0b7"
 """It lies beside the sources of the image."""
 VHOST: Final = "15-nexsis_v1.9"

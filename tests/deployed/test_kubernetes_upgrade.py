@@ -13,9 +13,9 @@ from tests.deployed.box import RIG, ROOT, fresh_box
 from tests.deployed.documents import (
     BROKEN,
     LAST_RELEASE,
+    NEWER,
     RECIPIENT,
     SENDER,
-    VERSION,
     VHOST,
     commands,
     unpack_last_release,
@@ -27,9 +27,9 @@ STOLEN = "fr.health.hub.samu440"
 
 
 @pytest.fixture(scope="module")
-def site(image: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+def site(newer_image: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     old = unpack_last_release(tmp_path_factory.mktemp("old"))
-    tags = {LAST_RELEASE: images.build("last", old), VERSION: image}
+    tags = {LAST_RELEASE: images.build("last", old), NEWER: newer_image}
     hubs = images.archive("hubs", {f"{REGISTRY}:{tag}": built for tag, built in tags.items()})
     others = images.stand_ins()
     with fresh_box() as box:
@@ -47,11 +47,11 @@ def test_the_upgrade_updates_pods_broker_and_alert_rules_and_keeps_unread_messag
     """Only the link `release` changes in the site's folder."""
     assert LAST_RELEASE in site.run("on router hubex --version")
     with unread_messages(site.start_clients("--unread"), site.run), site.traffic():
-        said = site.run(f"CHECKOUT={site.box.checkout}\n{commands('ln -sfn')}")
+        said = site.run(f"CHECKOUT={site.checkout_of(NEWER)}\n{commands('ln -sfn')}")
         assert "nothing to change" in said
         site.wait_whole()
     for part in ("administration", "router", "watch", "ihm"):
-        assert VERSION in site.run(f"on {part} hubex --version")
+        assert NEWER in site.run(f"on {part} hubex --version")
     for number in range(3):
         facts = site.run(
             f"BROKER=broker-{number} rabbitmqctl eval 'ets:lookup(hubex_node, {{fact, modules}}).'"

@@ -632,9 +632,9 @@ class TestLifeOfASiteOfTheLastRelease:
             hub.set(hubex_wheel=wheels[BROKEN])
             assert NOT_UP in hub.play("-e hubex_patience_seconds=60", fails=True).output
             assert processes(hub, "hubex")[1:] == others
-            hub.set(hubex_wheel=wheels[VERSION])
+            hub.set(hubex_wheel=wheels[NEWER])
             hub.play()
-        assert versions(hub) == [VERSION] * 3
+        assert versions(hub) == [NEWER] * 3
         assert hub.on_each("cat /etc/hubex/hubex.toml") == settings
         for facts in hub.on_each("rabbitmqctl eval 'ets:lookup(hubex_node, {fact, modules}).'"):
             assert own_release().modules in facts
@@ -655,7 +655,7 @@ class TestLifeOfASiteOfTheLastRelease:
             hub.power_off(name)
         for name in NAMES:
             hub.boot_empty(name)
-        hub.set(hubex_wheel=wheels[VERSION])
+        hub.set(hubex_wheel=wheels[NEWER])
         last_lines = hub.play().output.rpartition("PLAY RECAP")[2]
         assert "NEW hub" not in last_lines
         assert re.search(r"mq1 has restored .* \d{4}-\d\d-\d\d [\d:]+ UTC", last_lines)
