@@ -93,7 +93,7 @@ class Guard(Struct, frozen=True):
     broken: dict[str, str]
     """The reason for each module that does not work, by the name of the module."""
     modules: str = ""
-    """The digest of the modules' sources at the node's start; "" for those of 3.0.0 or older."""
+    """The digest of the modules' sources at the node's start; "" if the node gives none."""
     closed: dict[str, int] = {}
     administrators: dict[str, frozenset[str]] = {}
     """The tags of each user who administers the whole broker, by user name."""
