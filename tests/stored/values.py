@@ -4,8 +4,10 @@ This also runs inside old commits, so it imports nothing of the product.
 """
 
 import json
+import re
 from collections.abc import Iterator
 from datetime import datetime
+from pathlib import Path
 from typing import Any, TypeVar
 
 import msgspec
@@ -40,6 +42,16 @@ def as_json(readings: dict[str, list[Any]]) -> str:
 
     lists = (f'  "{name}": [\n{lines(items)}\n  ]' for name, items in readings.items())
     return "{\n" + ",\n".join(lists) + "\n}\n"
+
+
+def save(file: Path, value: Any) -> None:
+    """Record a value for `differences`."""
+    text = json.dumps(value, default=_plain, indent=1, ensure_ascii=False)
+    file.write_text(f"{text}\n", "utf-8")
+
+
+def load(file: Path) -> Any:
+    return json.loads(file.read_bytes())
 
 
 def differences(recorded: Any, found: Any, place: str = "") -> Iterator[str]:
@@ -113,3 +125,19 @@ def _shape(info: inspect.Type, place: str) -> Iterator[str]:
             yield f"{place}: {sorted(info.values)}"
         case _:
             yield f"{place}: {type(info).__name__.removesuffix('Type').lower()}"
+
+
+def keys_of_type(kind: type) -> set[str]:
+    """Return the path of each key that the JSON of a type can have, such as `content.client.id`."""
+    places = (re.sub(r"\[[^]]*]|\.\*", "", line.partition(":")[0]) for line in shape_of(kind))
+    paths = [place.split(".")[1:] for place in places]
+    return {".".join(path[: end + 1]) for path in paths for end in range(len(path))}
+
+
+def keys_in(stored: Any) -> set[str]:
+    """Return the path of each key that parsed JSON has, in the form of `keys_of_type`."""
+    if isinstance(stored, list):
+        return set().union(*map(keys_in, stored))
+    if isinstance(stored, dict):
+        return {*stored, *(f"{key}.{below}" for key in stored for below in keys_in(stored[key]))}
+    return set()

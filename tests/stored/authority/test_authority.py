@@ -13,7 +13,7 @@ from deploy.pki.books import Books, read_books
 from deploy.pki.revocation import parse_list
 from tests.stored import fixtures
 from tests.stored.authority.writer import NOW, SERVER, VALID, fill
-from tests.stored.recorded import keys_in, keys_of_type, load, plain
+from tests.stored.values import differences, keys_in, keys_of_type, load
 
 LATER = NOW + timedelta(days=1)
 
@@ -62,7 +62,7 @@ def revoked(written: Any) -> set[tuple[str, str, datetime]]:
 
 def test_the_books_have_every_value_that_was_written(authority: Authority, written: Any) -> None:
     assert authority.exists() and not authority.init()
-    assert plain(read_books(authority.folder / "books.json"), written) == written
+    assert list(differences(written, read_books(authority.folder / "books.json"))) == []
 
 
 def test_the_newest_certificate_of_each_name_is_found(authority: Authority) -> None:
@@ -87,7 +87,7 @@ def test_new_lists_replace_the_old_ones_and_keep_every_revocation(
     assert not {file.read_bytes() for file in authority.crl_folder.iterdir()} & {*old_lists}
     assert listed(authority) == revoked(written)
     assert authority.bundle.read_bytes() == bundle
-    assert plain(read_books(authority.folder / "books.json"), written) == written
+    assert list(differences(written, read_books(authority.folder / "books.json"))) == []
 
 
 def test_a_certificate_of_the_older_authority_is_revoked_by_its_name(
@@ -106,7 +106,7 @@ def test_the_newer_authority_renews_a_server_for_the_same_hosts(
     certificate.verify_directly_issued_by(trusted(authority)[written["authorities"][-1]])
     hosts = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     assert [str(each.value) for each in hosts] == before["hosts"]
-    assert plain(authority.issued()[:-1], written["issued"]) == written["issued"]
+    assert list(differences(written["issued"], authority.issued()[:-1])) == []
 
 
 def format_of(folder: Path) -> set[str]:

@@ -13,7 +13,7 @@ from unittest.mock import patch
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from deploy.pki import authority, making
-from tests.stored.recorded import save
+from tests.stored.values import save
 
 NOW = datetime(2025, 6, 15, 15, 6, 40, tzinfo=UTC)
 VALID, RENEWED, REVOKED, FORGOTTEN = (

@@ -13,7 +13,7 @@ from router.directory.reader import decode
 from router.names import DEFAULT_HUB_ID
 from tests.stored import fixtures
 from tests.stored.directory.writer import SAMU, own_format
-from tests.stored.recorded import keys_in, keys_of_type, load, plain
+from tests.stored.values import differences, keys_in, keys_of_type, load
 
 each_fixture = pytest.mark.parametrize("fixture", fixtures("directory"), ids=lambda each: each.name)
 NEW_FORMAT = (
@@ -31,7 +31,7 @@ def stored_version(fixture: Path) -> Version:
 @each_fixture
 def test_a_stored_version_has_every_value_that_was_written(fixture: Path) -> None:
     written = load(fixture / "values.json")
-    assert plain(stored_version(fixture), written) == written
+    assert list(differences(written, stored_version(fixture))) == []
 
 
 @each_fixture
@@ -41,7 +41,7 @@ def test_a_stored_version_gives_each_vhost_its_clients(fixture: Path) -> None:
     assert list(directories) == [vhost["name"] for vhost in content["vhosts"]]
     for client in content["clients"]:
         for vhost in client["vhosts"]:
-            assert plain(directories[vhost].owners[client["id"]].client, client) == client
+            assert list(differences(client, directories[vhost].owners[client["id"]].client)) == []
 
 
 @each_fixture
@@ -50,14 +50,15 @@ def test_the_next_version_keeps_every_value_of_a_stored_one(fixture: Path) -> No
     before = stored_version(fixture)
     after = next_version(before, before.content, by=before.by, at=before.at)
     stored = decode(msgspec.json.encode(after))
-    assert plain(stored, written) == written | {"number": written["number"] + 1}
+    written["number"] += 1
+    assert list(differences(written, stored)) == []
 
 
 @each_fixture
 def test_a_file_of_clients_has_every_value_that_was_written(fixture: Path) -> None:
     version = load(fixture / "values.json")
     written = {"version": version["number"], "content": version["content"]}
-    assert plain(read_directory_file(fixture / "clients.toml"), written) == written
+    assert list(differences(written, read_directory_file(fixture / "clients.toml"))) == []
 
 
 @each_fixture
@@ -72,7 +73,7 @@ def test_a_command_changes_one_client_in_a_file_and_keeps_the_rest(
     written = load(fixture / "values.json")["content"]
     (changed,) = (client for client in written["clients"] if client["id"] == SAMU)
     changed["blocked"] = True
-    assert plain(read_directory_file(file).content, written) == written
+    assert list(differences(written, read_directory_file(file).content)) == []
 
 
 def test_the_format_that_is_written_today_has_a_fixture_with_every_key() -> None:

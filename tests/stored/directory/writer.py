@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from router.core.directory.version import Content, Version, next_version
 from router.core.directory.vhosts import PartnerLink
 from router.directory.file import DirectoryFile, write_directory_file
-from tests.stored.recorded import save
+from tests.stored.values import save
 from validators.manifest import Manifest
 
 BEGUN = datetime(2025, 6, 15, 15, 6, 40, 123456, UTC)

@@ -11,7 +11,7 @@ from router import names
 from tests.stored import fixtures
 from tests.stored.messages.copies import Copy, expiry, listing, replay
 from tests.stored.messages.writer import copies
-from tests.stored.recorded import load, plain
+from tests.stored.values import differences, load
 
 NEW_FORMAT = (
     "parked or delayed messages have a new format: let tests/stored/messages/writer.py make a "
@@ -38,23 +38,23 @@ def each_message(kind: str) -> pytest.MarkDecorator:
 @each_message("parked")
 def test_a_parked_message_is_listed_with_every_value(copy: Copy, written: Any) -> None:
     assert copy.exchange == names.PARKED
-    assert plain(listing(copy), written["listing"]) == written["listing"]
+    assert list(differences(written["listing"], listing(copy))) == []
 
 
 @each_message("parked")
 def test_a_parked_message_is_replayed_whole_and_then_routed(copy: Copy, written: Any) -> None:
-    assert plain(replay(copy)) == written["replay"]
+    assert list(differences(written["replay"], replay(copy))) == []
 
 
 @each_message("parked")
 def test_the_sender_is_told_when_a_parked_message_expires(copy: Copy, written: Any) -> None:
-    assert plain(expiry(copy)) == written["expiry"]
+    assert list(differences(written["expiry"], expiry(copy))) == []
 
 
 @each_message("delayed")
 def test_a_delayed_message_is_routed_after_its_delay(copy: Copy, written: Any) -> None:
     assert copy.exchange in [queue.name for queue in names.RETRY_QUEUES]
-    assert plain(expiry(copy)) == written["expiry"]
+    assert list(differences(written["expiry"], expiry(copy))) == []
 
 
 def format_of(messages: Iterable[Copy]) -> set[tuple[str, str, type]]:

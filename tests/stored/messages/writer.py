@@ -4,10 +4,12 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
+import msgspec
+
 from router import names
 from router.core.routing.delivery import Delivery, Role
 from tests.stored.messages.copies import PARTNER, Copy, delayed, expiry, listing, parked, replay
-from tests.stored.recorded import save
+from tests.stored.values import save
 from tests.unit.router.core.making import FLAT, NOW, SAMU, SAMU2, SDIS, body, delivery, error
 
 
@@ -86,5 +88,5 @@ def write(folder: Path) -> None:
         values[name] = {"properties": copy.decoded(), "expiry": expiry(copy)}
         if copy.exchange == names.PARKED:
             values[name] |= {"listing": listing(copy), "replay": replay(copy)}
-    save(folder / "messages.json", made)
+    save(folder / "messages.json", msgspec.to_builtins(made))
     save(folder / "values.json", values)

@@ -6,12 +6,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import fields
 
 from router.observe.events import MessageEvent
 from router.observe.stream import ENDED
 from tests.stored import fixtures
-from tests.stored.recorded import keys_of_type, load, plain
 from tests.stored.stream.writer import HOST, entries
+from tests.stored.values import differences, load
 from watch.event_time import Stamp
 from watch.listening import StreamEntry
 from watch.store import Store
@@ -35,7 +36,7 @@ def test_the_watch_stores_every_value_of_every_event(fixture: Path, tmp_path: Pa
         found = [each.event for each in store.index.following(0, 100).events]
         position = store.position()
     assert (taken.unreadable, taken.untracked, taken.has_gap) == (0, 0, False)
-    assert plain(found, written) == written
+    assert list(differences(written, found)) == []
     assert (position.offset, position.key) == (stream[-1].offset, stream[-1].key)
     assert [worker.is_running for worker in position.time.workers.values()] == [False]
 
@@ -62,7 +63,7 @@ def format_of(published: list[dict[str, Any]]) -> set[str]:
 
 
 def test_the_format_that_is_written_today_has_a_fixture_with_every_key(tmp_path: Path) -> None:
-    today = format_of(entries(tmp_path)) | keys_of_type(MessageEvent)
+    today = format_of(entries(tmp_path)) | {field.encode_name for field in fields(MessageEvent)}
     assert today in [format_of(load(each / "entries.json")) for each in fixtures("stream")], (
         "the event stream has a new format: give each new field a value in "
         "tests/stored/stream/writer.py, commit, and run `python -m tests.stored.write stream HEAD`"
