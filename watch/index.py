@@ -19,6 +19,7 @@ from msgspec import convert, msgpack
 from msgspec.structs import asdict, astuple
 
 from clientlib.display import short_name
+from clientlib.folding import fold
 from router.core.directory.listing import Listing
 from router.core.protocol.reference import Reference
 from router.observe.events import Action, MessageEvent
@@ -261,7 +262,7 @@ def _words(name: str) -> list[str]:
 
     Zeros stay, because "SAMU 01" and "SAMU 10" are different ambulance services.
     """
-    return re.findall(r"[^\W\d_]+|\d+", name.lower())
+    return re.findall(r"[^\W\d_]+|\d+", fold(name))
 
 
 def _decode_rows(rows: Iterable[tuple[int, bytes]], layouts: _Layouts) -> list[IndexedEvent]:

@@ -55,6 +55,7 @@ from web.sandbox.specs.site import Site
 from web.sandbox.state import Sandbox
 from web.shared.access import Access
 from web.shared.body_limit import BodyLimit
+from web.shared.client_paths import ClientPaths
 from web.shared.failures import divert_exception, log_failure, public_faults
 from web.shared.fairness import SWITCH_SECONDS
 from web.shared.hub import Hub
@@ -218,6 +219,7 @@ def application(config: Config) -> Starlette:
             *(Route(path, _page) for path in ("/exploitation/messages", "/recette/{rest:path}")),
         ],
         middleware=[
+            Middleware(ClientPaths),
             Middleware(SecurityMiddleware, config.ihm.address),
             Middleware(BodyLimit, config.delivery.max_message_bytes),
             Middleware(GZipMiddleware, minimum_size=1000),

@@ -19,6 +19,8 @@ from router.core.directory.sharing import SharingPolicy
 from router.core.directory.version import Content
 
 _HEADER: Final = re.compile(r"\s*\[")
+_LINE: Final = re.compile(r".*\n|.+")
+"""One line of TOML. `str.splitlines` would also split at signs that a string may hold."""
 _NUMBER: Final = re.compile(r"[ \t]*version[ \t]*=")
 _KEYS: Final = {
     "vhost": ("name",),
@@ -72,7 +74,7 @@ def _with_version(text: str, version: int) -> str:
 
 def _parts(text: str) -> tuple[str, dict[tuple[str, ...], str], list[str]]:
     """Split the text into its head, the tables of `_KEYS` by identity, and all other tables."""
-    lines = text.splitlines(keepends=True)
+    lines = _LINE.findall(text)
     starts = [_with_comments(lines, at) for at, line in enumerate(lines) if _HEADER.match(line)]
     listed: dict[tuple[str, ...], str] = {}
     others: list[str] = []
@@ -108,7 +110,7 @@ def _identity(piece: str) -> tuple[str, ...] | None:
 def _updated_table(piece: str, kind: str, entry: Struct) -> str:
     """Return a table's text, with only the lines of changed keys replaced."""
     written = tomllib.loads(piece)[kind][0]
-    lines = piece.rstrip("\n").splitlines()
+    lines = piece.rstrip("\n").split("\n")
     for field in fields(entry):
         value = getattr(entry, field.name)
         if _plain(value) == written.get(field.name, _plain(field.default)):

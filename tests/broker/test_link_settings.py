@@ -3,10 +3,13 @@
 A TLS listener stands in for the partner's broker.
 """
 
+import shutil
 import socket
 import ssl
+import tempfile
 import uuid
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Final
 
 import pytest
@@ -108,3 +111,27 @@ def test_a_shovel_sends_an_empty_legacy_session_id_and_greets_a_partner_with_tls
         session_id_bytes = hello[BYTES_BEFORE_SESSION_ID]
         assert session_id_bytes == 0
         assert greets(connection, partners_tls)
+
+
+@pytest.mark.parametrize("folder", ("hub pompiers", "a+b&c=d", "100%25 #1?"))
+def test_a_link_opens_its_files_whatever_signs_their_path_has(
+    call_of_a_shovel: Call,
+    partners_tls: ssl.SSLContext,
+    tls_cluster: LocalCluster,
+    folder: str,
+) -> None:
+    assert tls_cluster.certificates is not None
+    with tempfile.TemporaryDirectory() as plain:
+        (odd := Path(plain, folder)).mkdir()
+        files = {
+            "ca_file": tls_cluster.certificates.authority.bundle,
+            "certificate_file": tls_cluster.certificates.client("fr.health.hub"),
+        }
+        settings = {key: str(shutil.copy(file, odd)) for key, file in files.items()}
+        partners_tls.verify_mode = ssl.CERT_REQUIRED
+        partners_tls.load_verify_locations(files["ca_file"])
+        with (
+            call_of_a_shovel(**settings) as connection,
+            partners_tls.wrap_socket(connection, server_side=True) as secured,
+        ):
+            assert secured.recv(4) == b"AMQP"

@@ -24,7 +24,7 @@ FIRE = Client("fr.fire.hub", format=Format.JSON, vhosts=(VHOST,), speaks_for=("f
 def path_for(node: Node, file: Path) -> str:
     """Return a file's absolute path for this node, by way of the node's working directory.
 
-    A shovel cannot open a path with a blank or an accent, and the checkout's path may have both.
+    A link refuses a path with an accent, and the checkout's path may have one.
     """
     return f"/proc/self/cwd/{os.path.relpath(file, node.folder)}"
 

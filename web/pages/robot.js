@@ -166,7 +166,7 @@ const storyCard = (group, story) =>
   </button>`;
 
 function scriptHelp(robot) {
-  const address = `${location.origin}/api/c/${state.client.name}/robot`;
+  const address = `${location.origin}/api/c/${encodeURIComponent(state.client.name).replace("%40", "@")}/robot`;
   const curl = (body, url) => command(`curl -H "Authorization: Bearer $TOKEN" -d '${body}' ${url}`);
   return html`<details class="box stack">
     <summary>${say("Depuis un script", "From a script")}</summary>

@@ -15,6 +15,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from web.shared.access import Guest, in_force
+from web.shared.client_paths import client_name
 from web.shared.fairness import turn
 from web.shared.hub import Hub
 from web.shared.parties import Party
@@ -140,7 +141,7 @@ async def party_of(request: Request) -> Party:
     """
     # Start one guest's requests one at a time, so that other guests' requests get in between.
     async with turn((party_of, guest_of(request))):
-        party = await hub_of(request).parties.named(request.path_params["client"])
+        party = await hub_of(request).parties.named(client_name(request))
     # Look the guest up again: a new version of the directory may have ended the invitation.
     if party is None or party.client.id not in guest_of(request).clients:
         raise ApiError(

@@ -9,13 +9,14 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from router.core.directory.listing import Listing
 from router.observe.events import MessageEvent
 from router.settings.sections import WatchConfig
 from tests.support.pages import WATCH_TOKEN, page, served
 from tests.support.secret_files import secret_file
 from watch import index as index_module
 from watch.api import Events, IndexedEvent, Query, WatchClient
-from watch.index import KEPT_SECONDS, Index
+from watch.index import KEPT_SECONDS, Index, listed_ids
 from watch.metrics import Findings
 from watch.pages import WatchPages
 from watch.store import Store
@@ -179,3 +180,9 @@ def test_event_search_finds_undeliverable_reports_and_is_not_fooled_by_an_id_tha
 def test_polling_an_empty_event_index_returns_the_number_to_poll_from_next(index: Index) -> None:
     found = index.following(0, 10)
     assert found.events == [] and found.last == index.last > 0
+
+
+@pytest.mark.parametrize("name", ("samu évreux", "SAMU EVREUX", "Samu Évreux"))
+def test_a_listed_name_is_found_whatever_its_letter_case_and_accents(name: str) -> None:
+    listings = [Listing(A, name="SAMU Évreux"), Listing("fr.health.b", name="SAMU Vernon")]
+    assert listed_ids(name, listings) == [A]

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from clientlib.folding import fold
 from router.conversions.context import PART_SUFFIX, own_id
 from router.core.protocol.message_ids import redact
 from watch.state import State
@@ -76,6 +77,7 @@ class MessageLists:
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
+        database.create_function("fold", 1, fold, deterministic=True)
 
     def messages(
         self, vhost: str, client: str, words: str = "", before: float = float("inf")
@@ -83,9 +85,10 @@ class MessageLists:
         """Return one page of a client's messages from before a time, newest first.
 
         Acknowledgements and error reports about known messages are left out. `words` must occur in
-        the message's id, case id, sender, recipient, message type or title.
+        the message's id, case id, sender, recipient, message type or title, whatever their letter
+        case and accents.
         """
-        asked = {"vhost": vhost, "client": client, "before": before, "words": words.lower()}
+        asked = {"vhost": vhost, "client": client, "before": before, "words": fold(words)}
 
         def rows(since: float, most: int) -> list[MessageRow]:
             found = self._database.execute(
@@ -94,7 +97,7 @@ class MessageLists:
                 " AND (kind NOT IN ('Ack', 'Error') OR NOT EXISTS (SELECT 1 FROM message AS one"
                 " WHERE one.vhost = message.vhost AND one.id = message.about"
                 " AND :client IN (one.publisher, one.recipient)))"
-                f" AND (:words = '' OR instr(lower({_SEARCHED}), "
+                f" AND (:words = '' OR instr(fold(coalesce({_SEARCHED}, '')), "
                 ":words)) ORDER BY at DESC LIMIT :most",
                 {**asked, "since": since, "most": most},
             )

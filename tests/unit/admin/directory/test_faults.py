@@ -178,3 +178,14 @@ def test_a_client_whose_removal_is_pending_must_keep_the_sharing_rules_that_rest
 def test_a_partner_hub_awaiting_removal_cannot_share_id_prefixes_with_its_successor() -> None:
     (fault,) = kept_faults(Content((FIRE,)), Content((replace(FIRE, id="fr.fire.other"),)), [FIRE])
     assert "with the parties of fr.fire.other" in str(fault)
+
+
+@pytest.mark.parametrize(
+    "odd", ({"certificate_file": "/sécurité/a.pem"}, {"tls_name": "é.fr"}, {"tls_name": "disable"})
+)
+def test_a_links_value_that_the_broker_may_misread_is_refused_unless_it_is_in_force(odd) -> None:
+    partner = replace(FIRE, vhosts=("v",))
+    content = Content((partner,), vhosts=VHOSTS, links=(replace(LINK, vhost="v", **odd),))
+    (fault,) = directory_faults(config_in(), content, ())
+    assert repr(*odd.values()) in str(fault)
+    assert not list(directory_faults(config_in(), content, (), content))

@@ -404,3 +404,12 @@ def test_the_history_shows_the_sent_body_of_a_reused_id_only_if_its_digest_match
     history.take([first, replace(second, recipient=recipient)])
     history.keep_sent_copy(message, copied)
     assert history.copies.copy(message, SENDER) == shown
+
+
+@pytest.mark.parametrize("words", ("évreux", "Évreux", "EVREUX", "e\u0301vreux", "coeur d'e"))
+def test_a_search_of_the_history_ignores_letter_case_and_accents(
+    history: History, words: str
+) -> None:
+    for identifier, title in (("1", "Arrêt du cœur d’Évreux"), ("2", "Chute à Vernon")):
+        history.keep_body(replace(written(identifier, 1.0), title=title), SENDER, b"{}")
+    assert [each.id for each in history.lists.messages("v", SENDER, words)] == ["1"]
