@@ -83,20 +83,29 @@ INSERT INTO event_layout VALUES (0, '
 MIGRATIONS: Final = Migrations(STEPS, other_versions={360274533: 1, 970197837: 2})
 """The first two formats have a checksum of their schema as their version."""
 
-_COLUMNS: Final = """
-SELECT tables.name, columns.name
-FROM sqlite_schema AS tables, pragma_table_info(tables.name) AS columns
-WHERE tables.type = 'table' AND tables.name NOT LIKE 'sqlite_%'
-"""
+_TABLES: Final = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite_%'"
 
 
 def has_tables_of_its_version(database: sqlite3.Connection) -> bool:
-    """Return whether a file has the tables and columns that its steps make. Raises LaterFile.
+    """Return whether a file has the columns of its steps, and none of later ones. Raises LaterFile.
 
     A file without any step must be empty, or it is another program's.
     """
     count = MIGRATIONS.applied_to(database)
-    found = set(database.execute(_COLUMNS))
+    if not count:
+        return not database.execute("SELECT 1 FROM sqlite_schema").fetchone()
+    wanted, newest = _columns_after(count), _columns_after(len(STEPS))
+    found = _columns(database, {table for table, _ in wanted | newest})
+    return found & (wanted | newest) == wanted
+
+
+def _columns_after(count: int) -> set[tuple[str, str]]:
     with closing(sqlite3.connect(":memory:", isolation_level=None)) as model:
         Migrations(STEPS[:count]).apply(model)
-        return found >= set(model.execute(_COLUMNS)) if count else not found
+        return _columns(model, {table for (table,) in model.execute(_TABLES)})
+
+
+def _columns(database: sqlite3.Connection, tables: set[str]) -> set[tuple[str, str]]:
+    """Read only these tables, because another program's may need an extension of SQLite."""
+    query = "SELECT name FROM pragma_table_info(?)"
+    return {(table, name) for table in tables for (name,) in database.execute(query, (table,))}

@@ -160,6 +160,34 @@ def test_an_old_file_that_is_damaged_or_a_later_one_is_set_aside(file, fault):
     assert len(reports) == 1 and Path(f"{file}{ASIDE}").exists()
 
 
+def assert_is_set_aside(file):
+    reports = []
+    open_store(file, reports.append).close()
+    assert len(reports) == 1 and Path(f"{file}{ASIDE}").exists()
+
+
+@pytest.mark.parametrize(
+    "script",
+    (
+        "CREATE VIEW event AS SELECT 1",
+        "CREATE VIEW other AS SELECT 1",
+        """PRAGMA writable_schema = ON; INSERT INTO sqlite_schema
+        VALUES ('table', 'other', 'other', 0, 'CREATE VIRTUAL TABLE other USING extension(a)')""",
+    ),
+)
+def test_the_file_of_another_program_is_set_aside(file, script):
+    with closing(sqlite3.connect(file, isolation_level=None)) as database:
+        database.executescript(script)
+    assert_is_set_aside(file)
+
+
+@pytest.mark.parametrize("version", (1, 2))
+def test_a_file_whose_version_is_lower_than_its_tables_is_set_aside(file, version):
+    with closing(open_store(file, pytest.fail)) as store:
+        store.database.execute(f"PRAGMA user_version = {version}")
+    assert_is_set_aside(file)
+
+
 def test_events_that_were_stored_with_other_fields_are_read_by_their_names(file):
     with closing(Store(file, may_create=True)) as store:
         take(store, event("1"))
