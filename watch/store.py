@@ -37,7 +37,8 @@ class Unusable(sqlite3.DatabaseError):
 def is_damage(error: Exception) -> bool:
     """Return whether an error means that the file must be rebuilt."""
     if name := getattr(error, "sqlite_errorname", ""):
-        return name.startswith(_DAMAGE)
+        # SQLite has no error code of its own for a damaged format number in the file's header.
+        return name.startswith(_DAMAGE) or str(error) == "unsupported file format"
     # Python itself raises the last two, for a value or a schema that is not valid UTF-8.
     return isinstance(
         error,

@@ -188,6 +188,14 @@ def test_a_file_whose_version_is_lower_than_its_tables_is_set_aside(file, versio
     assert_is_set_aside(file)
 
 
+def test_a_file_with_a_damaged_format_number_in_its_header_is_set_aside(file):
+    open_store(file, pytest.fail).close()
+    content = bytearray(file.read_bytes())
+    content[47] = 6
+    file.write_bytes(content)
+    assert_is_set_aside(file)
+
+
 def test_events_that_were_stored_with_other_fields_are_read_by_their_names(file):
     with closing(Store(file, may_create=True)) as store:
         take(store, event("1"))
