@@ -23,8 +23,9 @@ from router.core.message.report import report_faults
 from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder, pack_folders, shipped_packs
+from router.settings.saved_text import Unreadable, decode
 from validators import Pack, PackError, load_pack, sentence
-from validators.code_maps import CODE_MAPS, CodeMaps, find_unlisted_targets, read_csv
+from validators.code_maps import CODE_MAPS, CodeMaps, ParsedCodeMap, find_unlisted_targets, read_csv
 from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
 from validators.manifest import MANIFEST, Manifest, read_manifest
 from validators.release import XSD_SUFFIX, Options
@@ -278,7 +279,10 @@ def _read_maps(path: Path) -> tuple[CodeMaps, list[str]]:
     remarks = []
     faults = []
     for table in tables:
-        read = read_csv(table.stem, table.read_bytes())
+        try:
+            read = read_csv(table.stem, decode(table.read_bytes()))
+        except Unreadable as error:
+            read = ParsedCodeMap(faults=[str(error)])
         where = "" if table == path else f"{table.name}: "
         twice = [
             f"another file has the map {name} too: keep one" for name in read.maps if name in maps

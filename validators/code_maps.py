@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from validators.explain import is_valid_text
 from validators.model import Object, Text, find_node
-from validators.spreadsheets import Unreadable, decode, parse_csv
+from validators.spreadsheets import NotCsv, parse_csv
 
 CODE_MAPS: Final = "code_maps.json"
 COLUMNS: Final = ("from", "to", "to_label")
@@ -46,14 +46,14 @@ class ParsedCodeMap(Struct):
     faults: list[str] = []
 
 
-def read_csv(name: str, content: bytes) -> ParsedCodeMap:
+def read_csv(name: str, text: str) -> ParsedCodeMap:
     """Parse a CSV file that holds either the single map `name` or all national maps.
 
     An unreadable file or a wrong line raises nothing, and is listed in the result's `faults`.
     """
     try:
-        (_, header), *rest = parse_csv(decode(content)) or [(1, [])]
-    except Unreadable as error:
+        (_, header), *rest = parse_csv(text) or [(1, [])]
+    except NotCsv as error:
         return ParsedCodeMap(faults=[str(error)])
     lines = dict(rest)
     if ",".join(header).rstrip(",").lower() == ",".join(COLUMNS):

@@ -25,7 +25,8 @@ from admin.national.entries import (
 from admin.national.findings import Findings
 from admin.national.published import GENERATION_NAMES, PERIMETERS
 from admin.national.syntax import parse_yaml
-from validators.spreadsheets import SEPARATORS, Row, Unreadable, parse_csv
+from router.settings.saved_text import Unreadable
+from validators.spreadsheets import SEPARATORS, NotCsv, Row, parse_csv
 
 COMMON: Final = "common"
 """The name of the line in `supported.messages.csv` that applies to all vhosts."""
@@ -69,7 +70,7 @@ class NationalFiles:
                 self._read_csv(file, parse_csv(content))
             else:
                 self._read_yaml(file, parse_yaml(content))
-        except Unreadable as error:
+        except (Unreadable, NotCsv) as error:
             self._fault(file, str(error))
 
     def _fault(self, file: str, problem: str, *places: str) -> None:

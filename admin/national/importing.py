@@ -25,8 +25,8 @@ from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.files import locked
 from router.settings.pack_folders import pack_folders
+from router.settings.saved_text import Unreadable, decode
 from validators.manifest import MANIFEST, ManifestError, read_manifest
-from validators.spreadsheets import Unreadable, decode
 
 _GIB: Final = 1024**3
 

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 import yaml  # type: ignore[import-untyped]
 
-from validators.spreadsheets import Unreadable
+from router.settings.saved_text import Unreadable
 
 _MERGE: Final = "tag:yaml.org,2002:merge"
 _KEPT_TAGS: Final = (_MERGE, "tag:yaml.org,2002:null")

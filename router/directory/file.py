@@ -19,6 +19,7 @@ from router.core.directory.version import Content
 from router.directory.text import edit_text
 from router.settings.config import Config
 from router.settings.files import read_toml, write_atomically
+from router.settings.saved_text import Unreadable, decode
 from router.settings.strict import SettingsError, SettingsFault, read_struct
 
 
@@ -91,16 +92,18 @@ def write_directory(
 def write_directory_file(path: Path, file: DirectoryFile, ids: IdRules = USUAL_IDS) -> None:
     """Change the file to this content. Comments and unchanged lines stay as they are.
 
+    The file is written in UTF-8, whatever its encoding was.
+
     Raises OSError, or DirectoryFileError if the content is invalid or the file has a layout that a
     command cannot edit. The file is then unchanged.
     """
     try:
-        text = path.read_text(encoding="utf-8-sig")
+        text = decode(path.read_bytes()).replace("\r\n", "\n")
     except FileNotFoundError:
         text = ""
-    except UnicodeDecodeError:
+    except Unreadable as error:
         raise DirectoryFileError(
-            SettingsFault(str(path), "is not UTF-8", "a readable TOML file in UTF-8")
+            SettingsFault(str(path), str(error), "a readable TOML file in UTF-8")
         ) from None
     before = _read_back(text)
     if before == file and text:

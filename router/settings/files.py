@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
+from router.settings.saved_text import Unreadable, decode
 from router.settings.strict import SettingsError, SettingsFault
 
 _MFD_CLOEXEC: Final = 1
@@ -69,13 +70,13 @@ def open_memory_file(name: str) -> int:
 
 
 def read_toml(path: Path, error_class: type[SettingsError]) -> dict[str, Any]:
-    """Parse a TOML file, allowing a byte-order mark. Raises `error_class` if it is unreadable."""
+    """Parse a TOML file as an editor has saved it. Raises `error_class` if it is unreadable."""
     try:
-        return tomllib.loads(path.read_bytes().decode("utf-8-sig"))
+        return tomllib.loads(decode(path.read_bytes()))
     except OSError as error:
         problem = f"cannot be read ({error.strerror})"
-    except UnicodeDecodeError:
-        problem = "is not UTF-8"
+    except Unreadable as error:
+        problem = str(error)
     except tomllib.TOMLDecodeError as error:
         problem = f"is not TOML ({error})"
     raise error_class(SettingsFault(str(path), problem, "a readable TOML file in UTF-8"))

@@ -5,7 +5,8 @@ import io
 
 import pytest
 
-from validators.spreadsheets import decode, parse_csv
+from router.settings.saved_text import decode
+from validators.spreadsheets import parse_csv
 
 ROWS = [["client_id", "a, b; c", "éditeur"], ["fr.health.samu010", 'un "cœur"', ""]]
 

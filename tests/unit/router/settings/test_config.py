@@ -157,13 +157,13 @@ def test_all_configuration_errors_are_listed_at_once(tmp_path: Path) -> None:
     ]
 
 
-def test_a_missing_non_toml_or_non_utf8_configuration_file_is_rejected(tmp_path: Path) -> None:
+def test_a_missing_non_toml_or_garbled_configuration_file_is_rejected(tmp_path: Path) -> None:
     assert "is not TOML" in str(refused(tmp_path, "[broker"))
     with pytest.raises(ConfigError, match="cannot be read"):
         load_config(tmp_path / "absent.toml", {})
-    (tmp_path / "latin.toml").write_bytes(b"[broker]\nuser = '\xe9'")
-    with pytest.raises(ConfigError, match="is not UTF-8"):
-        load_config(tmp_path / "latin.toml", {})
+    (tmp_path / "dos.toml").write_bytes("[broker]\nuser = 'santé'".encode("cp850"))
+    with pytest.raises(ConfigError, match="may be cp850"):
+        load_config(tmp_path / "dos.toml", {})
 
 
 def test_a_configuration_file_with_a_byte_order_mark_is_accepted(tmp_path: Path) -> None:
