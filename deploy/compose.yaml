@@ -60,7 +60,12 @@ services:
         sh /pki/pilot.sh . broker localhost
         chmod a+r tls/crl/*
         mkdir -p /srv/broker/crl
-        cp tls/ca.pem cluster.pem admin.password /srv/broker
+        cp tls/ca.pem cluster.pem /srv/broker
+        # Only a new broker uses its copy, so an old copy is better than one with which no node starts.
+        if python -P -m deploy.pki.secret_check admin.password; then
+          tr -d '\r\n' <admin.password >/srv/broker/admin.password
+        fi
+        [ -s /srv/broker/admin.password ]
         cp tls/servers/broker.pem /srv/broker/server.pem
         [ -s clients.toml ] || cat /first-directory.toml >clients.toml
         cp --parents tls/ca.pem tls/hubex-router.pem monitor.password /srv/router

@@ -8,7 +8,8 @@ command logs in with its password. See docs/how-to/change-a-secret.md.
 import hashlib
 import hmac
 from base64 import b64decode
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Final
 
 import msgspec
@@ -16,9 +17,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from admin.topology.operations import CreateUser, Operation, SetPassword
-from router.broker.management import Management, NotFound
-from router.settings.config import Config
+from router.broker.management import Management, NotFound, Unauthorized
+from router.settings.config import Config, ConfigError
+from router.settings.secret_files import flaw_of_file
 from router.settings.sections import BrokerConfig, MonitorConfig, WatchConfig
+from router.settings.strict import SettingsFault
 
 _SALT_BYTES: Final = 4
 _PARAMETER_PREFIX: Final = "hubex-passwords-of-"
@@ -49,6 +52,8 @@ class Passwords(Struct, frozen=True):
     changes: tuple[SetPassword, ...]
     old_files: dict[str, str]
     """The files whose password has been replaced on the broker, by the user's name."""
+    faults: tuple[SettingsFault, ...] = ()
+    """The flaws of the files whose password is not in force, and must not come into force."""
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -75,6 +80,7 @@ def compare_passwords(config: Config, api: Management) -> Passwords:
     """Compare the files with the broker. Raises ManagementError and ConfigError."""
     changes = []
     old_files = {}
+    faults = []
     for name, section in _own_users(config).items():
         password = section.secret()
         user = _read_user(api, name)
@@ -86,9 +92,37 @@ def compare_passwords(config: Config, api: Management) -> Passwords:
         is_the_last = not has_password and history and history[-1].is_of(password)
         if not is_the_last and any(each.is_of(password) for each in history):
             old_files[name] = section.password_file
+        elif flaw := flaw_of_file(config, section.password_file):
+            faults.append(flaw.fault(section.password_file))
         elif user is not None:
             changes.append(SetPassword(name, password=True, tags=",".join(user.tags)))
-    return Passwords(tuple(changes), old_files)
+    return Passwords(tuple(changes), old_files, tuple(faults))
+
+
+def require_startable_nodes(config: Config) -> None:
+    """Raise ConfigError if no node would start with the administrator's file.
+
+    Only `hubex topology` calls this, because the password may work, and a block must not wait.
+    """
+    file = config.management.password_file
+    flaw = flaw_of_file(config, file)
+    if flaw is not None and flaw.stops_node:
+        raise ConfigError(flaw.fault(f"management.password_file ({file})"))
+
+
+@contextmanager
+def explaining_refused_login(config: Config) -> Iterator[None]:
+    """Add the likely cause to an Unauthorized error: a flaw of the file, or a new password."""
+    try:
+        yield
+    except Unauthorized as error:
+        file = config.management.password_file
+        if flaw := flaw_of_file(config, file):
+            fault = flaw.fault(f"management.password_file ({file})")
+            text = f"{config.management.user} cannot log in: {fault}"
+        else:
+            text = f"{error}; if its password is new, see docs/how-to/change-a-secret.md"
+        raise Unauthorized(text) from None
 
 
 def remember_passwords(config: Config, api: Management) -> None:

@@ -38,7 +38,13 @@ from router import names
 from router.broker.management import Management
 from router.core.directory.routes import changed_routes
 from router.core.directory.sharing import use_case_faults
-from router.core.directory.slips import Slip, new_id_slips, policy_slips
+from router.core.directory.slips import (
+    Slip,
+    model_slips,
+    new_id_slips,
+    new_unknown_models,
+    policy_slips,
+)
 from router.core.directory.version import (
     Content,
     NotPossible,
@@ -83,7 +89,7 @@ def plan_change(
     current = content_of(before)
     wanted = completed(edit(before), before)
     digests, manifests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
-    slips, slip_warnings = _slips(config, before, wanted, options)
+    slips, slip_warnings = _slips(config, before, wanted, options, manifests)
     if faults := (
         *directory_faults(config, wanted, before.former if before else (), current),
         *slips,
@@ -170,6 +176,8 @@ def plan_change(
     # Only `topology` changes passwords: another command may run on a machine that lacks the files.
     if options.file is not None or creates_own_user(config, todo.make):
         passwords = compare_passwords(config, api)
+        if options.file is not None and passwords.faults:
+            raise TopologyRefused(*passwords.faults)
         changed = passwords.changes if options.file is not None else ()
         todo = replace(todo, make=(*changed, *map(passwords.without_old_password, todo.make)))
         notes += passwords.notes
@@ -208,19 +216,26 @@ def plan_block(before: Version, client_id: str, hub_id: str) -> Planned:
 
 
 def _slips(
-    config: Config, before: Version | None, wanted: Content, options: Options
+    config: Config,
+    before: Version | None,
+    wanted: Content,
+    options: Options,
+    manifests: Mapping[str, Manifest],
 ) -> tuple[list[Slip], list[str]]:
     """Return the slips of typing for which the change is refused, and a warning for each other.
 
-    An edit of the file must leave the policy without a slip. Any other change, such as `clients
-    remove` or the `apply` at a site's start, may only not take away a group, or a client of the
-    hub's own force, that a rule names. So a slip that is stored does not stop it.
+    An edit of the file must leave the policy and the names of models without a slip. Any other
+    change, such as `clients remove` or the `apply` at a site's start, may only not take away a
+    group, or a client of the hub's own force, that a rule names. So a slip that is stored does not
+    stop it.
     """
     stored = before.content if before else _last_stored(config, options)
     refused = list(new_id_slips(wanted, stored or Content()))
+    if manifests:
+        refused += new_unknown_models(wanted, stored or Content(), _models_of(manifests))
     warnings = []
     is_edit = stored is None or bool(options.file and before and changes(before.content, wanted))
-    for slip in policy_slips(wanted, config.hub.id, suggest=True):
+    for slip in (*policy_slips(wanted, config.hub.id, suggest=True), *model_slips(wanted)):
         if is_edit or slip.names_own_clients(config.hub.id):
             refused.append(slip)
         else:
@@ -270,9 +285,13 @@ def _read_packs(
             faults += error.faults
         else:
             manifests[name] = pack.manifest
-    models = {case.model for manifest in manifests.values() for case in manifest.use_cases}
+    models = _models_of(manifests)
     declined = declined_faults(wanted.clients, models)
     return digests, manifests, faults or [*use_case_faults(wanted.sharing, models), *declined]
+
+
+def _models_of(manifests: Mapping[str, Manifest]) -> set[str]:
+    return {case.model for manifest in manifests.values() for case in manifest.use_cases}
 
 
 def _with_blocks_kept(

@@ -7,6 +7,7 @@ from typing import Final
 from admin.directory.writer import DirectoryWriter
 from admin.topology.broker_state import Actual, read_actual, read_vhost
 from admin.topology.diff import has_directory
+from admin.topology.passwords import explaining_refused_login
 from router.broker.management import Management, ManagementError
 from router.core.directory.version import (
     Version,
@@ -25,7 +26,9 @@ def lock_and_read(config: Config, api: Management, writer: DirectoryWriter) -> V
     """
     own = config.hub.vhost
     user = config.management.user
-    if own not in {vhost["name"] for vhost in api.get("vhosts", columns="name")}:
+    with explaining_refused_login(config):
+        vhosts = api.get("vhosts", columns="name")
+    if own not in {vhost["name"] for vhost in vhosts}:
         return None
     if (
         own in {right["vhost"] for right in api.get("users", user, "permissions")}

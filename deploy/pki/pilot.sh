@@ -7,7 +7,7 @@ umask 077
 folder=$1
 shift
 mkdir -p "$folder"
-# No line's end: the broker would take it for a part of the password.
+# Hexadecimal digits are the same secret for every reader (docs/how-to/change-a-secret.md#what-a-secret-may-hold).
 secret() { [ -s "$folder/$1" ] || od -An -N24 -tx1 /dev/urandom | tr -d ' \n' >"$folder/$1"; }
 secret watch.token
 [ -s "$folder/cluster.pem" ] || sh "$(dirname "$0")/cluster.sh" >"$folder/cluster.pem"

@@ -33,11 +33,14 @@ def newest_shipped(
             headers=headers,
             body=json.dumps(query).encode(),
             proxy=settings.proxy,
+            ca_file=settings.ca_file,
             timeout_seconds=timeout_seconds,
         )
         if not answer.is_success:
             raise ElasticsearchError(f"elasticsearch answers {answer.status}")
         hits = json.loads(answer.body)["hits"]["hits"]
         return datetime.fromisoformat(hits[0]["_source"]["@timestamp"]) if hits else None
+    except http_client.UnusableCaFile as error:
+        raise ElasticsearchError(f"elasticsearch.ca_file {error}") from None
     except (http_client.HttpError, ValueError, KeyError, TypeError) as error:
         raise ElasticsearchError(f"elasticsearch: no answer ({error})") from None

@@ -68,6 +68,18 @@ def read_secret(path: str, file: str) -> str:
     return secret
 
 
+def _read_token(path: str, file: str) -> str:
+    """Like `read_secret`, but without a byte-order mark and blanks around the secret.
+
+    A broker's password keeps these, because it may be in force with them (see `secret_files`).
+    """
+    token = read_secret(path, file).removeprefix("\ufeff").strip()
+    if file and not (token and token.isprintable()):
+        problem = "has more than one line, or a control character" if token else "is empty"
+        raise ConfigError(SettingsFault(path, problem, "the secret alone, on one line"))
+    return token
+
+
 class HubConfig(_Section, frozen=True):
     """`[hub]`: the identity of this hub."""
 
@@ -453,9 +465,10 @@ class WatchConfig(_Section, frozen=True):
 
     def pages_secret(self) -> str:
         """Read the token of the watch's API. Raises ConfigError if it is missing or unusable."""
-        token = read_secret("watch.token_file", self.token_file)
+        token = _read_token("watch.token_file", self.token_file)
         if not re.fullmatch(r"[!-~]{16,}", token):
-            problem = "holds no usable token" if token else "is not set"
+            unusable = "holds no usable token, which is 16 or more signs of ASCII without a blank"
+            problem = unusable if token else "is not set"
             raise ConfigError(
                 SettingsFault("watch.token_file", problem, "a file made by `openssl rand -hex 24`")
             )
@@ -570,7 +583,7 @@ class LoginConfig(_Section, frozen=True):
 
     def secret(self) -> str:
         """Read the client's secret, or "". Raises ConfigError."""
-        return read_secret("login.client_secret_file", self.client_secret_file)
+        return _read_token("login.client_secret_file", self.client_secret_file)
 
 
 class ElasticsearchConfig(_Section, frozen=True):
@@ -593,12 +606,25 @@ class ElasticsearchConfig(_Section, frozen=True):
     api_key_file: Annotated[
         str, Meta(description="A file that holds an API key that may read.", extra=_IS_FILE)
     ] = ""
+    # Elasticsearch installs itself with an authority of its own, `http_ca.crt`.
+    ca_file: Annotated[
+        str,
+        Meta(
+            description="TLS: the authorities of its server, PEM; without, the system's.",
+            extra=_IS_FILE,
+        ),
+    ] = ""
     # No proxy by default, because requests carry an API key.
     proxy: Annotated[str, _PROXY] = ""
 
     def secret(self) -> str:
         """Read the API key, or "". Raises ConfigError."""
-        return read_secret("elasticsearch.api_key_file", self.api_key_file)
+        path = "elasticsearch.api_key_file"
+        key = _read_token(path, self.api_key_file)
+        if not key.isascii():
+            allowed = "the key's `encoded` form, as Elasticsearch gives it"
+            raise ConfigError(SettingsFault(path, "has a sign that is not ASCII", allowed))
+        return key
 
 
 class OtlpConfig(_Section, frozen=True):

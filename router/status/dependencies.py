@@ -13,12 +13,13 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from router.core.directory.slips import policy_slips
+from router.core.directory.slips import model_slips, policy_slips
 from router.directory.file import DirectoryFileError, read_directory_file
 from router.observe.shipping import ElasticsearchError, newest_shipped
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config, load_config
 from router.settings.pack_folders import pack_folder
+from router.settings.secret_files import flawed_files
 from router.settings.sections import host_and_port
 from router.settings.strict import SettingsError
 from router.status.health import PATIENCE_SECONDS, DirectorySummary, Health, Part, PartKind
@@ -176,11 +177,19 @@ def file_parts(
         yield _file(config.directory.file, refused, lambda path: _check_directory(path, config))
     for name in dict.fromkeys(vhost.pack for vhost in layout.vhosts):
         yield _pack(name, config.packs.folder)
+    yield from secret_parts(config)
+
+
+def secret_parts(config: Config) -> Iterable[Part]:
+    """Yield a part for each flawed file of a password, among those that this process can read."""
+    for file, flaw in flawed_files(config):
+        advice = "docs/how-to/change-a-secret.md"
+        yield Part(PartKind.FILE, Path(file).name, Health.DEGRADED, f"it {flaw}: {advice}")
 
 
 def _check_directory(path: Path, config: Config) -> None:
     content = read_directory_file(path, config.ids).content
-    if slips := tuple(policy_slips(content, config.hub.id, suggest=False)):
+    if slips := (*policy_slips(content, config.hub.id, suggest=False), *model_slips(content)):
         raise DirectoryFileError(*slips, source=str(path))
 
 

@@ -202,6 +202,30 @@ def test_the_check_of_the_log_asks_only_an_elasticsearch_with_the_right_name(
     assert_checks_name(certificates, connect, b"/_search")
 
 
+def test_the_check_of_the_log_trusts_the_authority_in_elasticsearchs_ca_file(
+    certificates: Certificates, proxy: str
+) -> None:
+    def connect(port: int, ca_file: str = str(certificates.authority)) -> None:
+        settings = ElasticsearchConfig(
+            url=f"https://localhost:{port}", ca_file=ca_file, proxy=proxy
+        )
+        with suppress(ElasticsearchError):
+            newest_shipped(settings, "hub")
+
+    assert_checks_name(certificates, connect, b"/_search")
+    with TlsServer(certificates.right_name) as server:
+        connect(server.port, ca_file="")
+        assert server.all_received() == b""
+
+
+def test_the_check_of_the_log_names_a_ca_file_that_cannot_be_used(tmp_path: Path) -> None:
+    settings = ElasticsearchConfig(url="https://localhost:1", ca_file=str(tmp_path / "absent"))
+    with pytest.raises(
+        ElasticsearchError, match=r"^elasticsearch\.ca_file .*absent cannot be used"
+    ):
+        newest_shipped(settings, "hub")
+
+
 @pytest.mark.usefixtures("trusted_by_system")
 def test_the_token_of_an_invitation_is_sent_only_to_a_server_with_the_right_name(
     certificates: Certificates,

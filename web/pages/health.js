@@ -316,6 +316,11 @@ const REASONS = [
   [/^shipping is (\d+) s behind$/, "l'envoi du journal a $1 s de retard"],
   [/^a restart would not take it: (.*)$/, "un redémarrage le refuserait : $1"],
   [/^topology apply would not take it: (.*)$/, "topology apply le refuserait : $1"],
+  [
+    /^it .*, so no broker node starts with it: (.*)$/,
+    "aucun nœud du broker ne démarre avec ce mot de passe : $1",
+  ],
+  [/^it .*, so its readers differ: (.*)$/, "ses lecteurs n'y lisent pas le même mot de passe : $1"],
   [/^a restart would not find it \((.*)\)$/, "un redémarrage ne le trouverait pas ($1)"],
   [
     /^none of its workers has read anything for (\d+) s$/,

@@ -12,6 +12,7 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct, field
 
 from router.core.directory.clients import Client
+from router.core.directory.model_names import spelling_advice
 from router.names import HEALTH_PREFIX
 
 GROUP: Final = "group:"
@@ -98,6 +99,7 @@ def use_case_faults(policy: SharingPolicy, known: Collection[str]) -> tuple[Shar
         for use_case in rule.use_cases or ():
             if use_case not in known:
                 text = f"{use_case!r} is in no model pack that a vhost names"
+                text += spelling_advice(use_case, known)
                 faults.append(SharingFault(f"sharing.rule[{number}].use_cases", text))
     return tuple(faults)
 

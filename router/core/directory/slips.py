@@ -1,4 +1,4 @@
-"""Finds the slips of typing by which a message would escape a sharing rule.
+"""Finds the slips of typing by which a message would escape a sharing rule, or be refused.
 
 A directory with a slip can still route, so a stored one opens. Commands refuse new slips, and
 health names the stored ones (docs/reference/configuration.md#sharing-policy).
@@ -6,13 +6,16 @@ health names the stored ones (docs/reference/configuration.md#sharing-policy).
 
 from collections.abc import Collection, Iterable, Iterator
 from difflib import get_close_matches
+from fnmatch import fnmatchcase
 from itertools import combinations
 
 from msgspec import Struct
 
 from router.core.directory.clients import ID_PATTERN, Client, force_of
+from router.core.directory.model_names import NATIONAL_MODELS, respelt, spelling_advice
 from router.core.directory.sharing import ANYTHING_BELOW, GROUP, SharingPolicy, prefixed_names
-from router.core.directory.version import Content
+from router.core.directory.version import Content, name_of
+from router.core.directory.vhosts import SHIPPED_PERIMETERS
 from router.names import HEALTH_PREFIX, OTHER_FORCE_PREFIXES
 
 
@@ -39,6 +42,7 @@ def stored_slips(content: Content, hub_id: str) -> Iterator[Slip]:
     A capital in a client's id does no harm once its entry sets `force`.
     """
     yield from policy_slips(content, hub_id, suggest=False)
+    yield from model_slips(content)
     for client in content.clients:
         if not client.force:
             yield from _capital_in_id(client)
@@ -64,6 +68,35 @@ def policy_slips(content: Content, hub_id: str, *, suggest: bool) -> Iterator[Sl
         if party not in known.parties and known.partner_of(party) is None:
             advice = f"; the nearest is {known.nearest(party)!r}" if suggest else ""
             yield Slip(place, f"{party!r} {_problem(party)}{advice}", party)
+
+
+def model_slips(content: Content) -> Iterator[Slip]:
+    """Yield each national model, and each built-in perimeter, that is spelt in another way."""
+    for place, use_case in _unmatched_use_cases(content, NATIONAL_MODELS):
+        if spelling := respelt(use_case, NATIONAL_MODELS):
+            yield Slip(place, f"the use case {use_case!r} is spelt {spelling!r}")
+    # A perimeter that a vhost names does its work, however it is spelt.
+    shipped = [perimeter.name for perimeter in SHIPPED_PERIMETERS]
+    right = {*shipped, *(vhost.perimeter for vhost in content.vhosts)}
+    for perimeter in content.perimeters:
+        if perimeter.name not in right and (spelling := respelt(perimeter.name, shipped)):
+            detail = f"no vhost names it, and the built-in perimeter is spelt {spelling!r}"
+            yield Slip(name_of(perimeter), detail)
+
+
+def new_unknown_models(
+    wanted: Content, stored: Content, in_packs: Collection[str]
+) -> Iterator[Slip]:
+    """Yield each use case that `stored` lacks, that no model has, and that `model_slips` omits.
+
+    A stored one may be the model of a pack that is no longer in use.
+    """
+    models = NATIONAL_MODELS.union(in_packs)
+    known = set(_unmatched_use_cases(stored, models))
+    for place, use_case in _unmatched_use_cases(wanted, models):
+        if (place, use_case) not in known and not respelt(use_case, NATIONAL_MODELS):
+            advice = spelling_advice(use_case, models)
+            yield Slip(place, f"the use case {use_case!r} matches no model{advice}")
 
 
 def unchecked_parties(content: Content, hub_id: str) -> Iterator[str]:
@@ -120,6 +153,19 @@ class _KnownParties:
         if typed + ANYTHING_BELOW in names:
             typed += ANYTHING_BELOW
         return names[get_close_matches(typed, names, n=1, cutoff=0)[0]]
+
+
+def _unmatched_use_cases(content: Content, models: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Yield the place and the text of each use case, or pattern, that matches none of `models`."""
+    typed = [
+        *((name_of(each), each.use_cases) for each in content.vhosts),
+        *((name_of(each), each.use_cases) for each in content.perimeters),
+        *((name_of(each), (each.use_case,)) for each in content.deadlines),
+    ]
+    for place, use_cases in typed:
+        for use_case in use_cases:
+            if not any(fnmatchcase(model, use_case) for model in models):
+                yield place, use_case
 
 
 def _problem(party: str) -> str:

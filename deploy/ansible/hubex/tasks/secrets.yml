@@ -49,6 +49,12 @@
       register: made
       changed_when: made.stdout != ''
 
+    - name: Refuse a secret that its readers would not agree on, or with which no node starts
+      ansible.builtin.command:
+        cmd: "{{ release }}/bin/python -I -m deploy.pki.secret_check erlang.cookie admin.password monitor.password watch.token"
+        chdir: /etc/hubex
+      changed_when: false
+
     # A restored authority may be older than the nodes, and its lists would let revoked certificates in again.
     - name: Let the authority learn every revocation that a node knows
       ansible.builtin.shell:
