@@ -27,6 +27,7 @@ from router.settings.saved_text import Unreadable, decode
 from validators import Pack, PackError, load_pack, sentence
 from validators.code_maps import CODE_MAPS, CodeMaps, ParsedCodeMap, find_unlisted_targets, read_csv
 from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
+from validators.input_files import input_files
 from validators.manifest import MANIFEST, Manifest, read_manifest
 from validators.release import XSD_SUFFIX, Options
 
@@ -174,7 +175,9 @@ def import_(
     settings = _load(config)
     target = _new_folder(called, settings)
     try:
-        files = {path.name: path.read_bytes() for path in (*schemas, *xsds)}
+        # An XSD declares its own encoding.
+        files = {path.name: path.read_bytes() for path in xsds}
+        files |= {path.name: _read_schema(path) for path in schemas}
         made, sources = import_models(files, called, _shipped_manifests(), options)
         pack = _write(made, target, Audit.of(settings))
     except (ImportFaults, PackError) as error:
@@ -234,7 +237,7 @@ def codes(
         maps, remarks = _read_maps(path)
         files = {
             str(file.relative_to(source)): orjson.loads(file.read_bytes())
-            for file in source.rglob("*.json")
+            for file in input_files(source, "**/*.json")
         }
         files |= {MANIFEST: files[MANIFEST] | {"pack": name}, CODE_MAPS: maps}
         made = _write(files, target, Audit.of(settings))
@@ -268,11 +271,7 @@ def _read_maps(path: Path) -> tuple[CodeMaps, list[str]]:
     """
     if not path.exists():
         fail(f"{path}: is neither a file nor a folder")
-    tables = (
-        sorted(file for file in path.iterdir() if file.suffix.lower() == ".csv")
-        if path.is_dir()
-        else [path]
-    )
+    tables = input_files(path, "*.[cC][sS][vV]") if path.is_dir() else [path]
     if not tables:
         fail(f"{path}: has no CSV file")
     maps: CodeMaps = {}
@@ -355,9 +354,17 @@ def _find_files(directory: Path) -> tuple[list[Path], list[Path]]:
     )
 
 
+def _read_schema(path: Path) -> bytes:
+    """Return a JSON Schema in UTF-8. End the command if it is no text. Raises OSError."""
+    try:
+        return decode(path.read_bytes()).encode()
+    except Unreadable as error:
+        fail(f"{path}: {error}")
+
+
 def _first_found(suffix: str, *folders: Path) -> list[Path]:
     """Return the files with this suffix in the first folder that has any."""
-    return next(filter(None, (sorted(folder.glob(f"*{suffix}")) for folder in folders)), [])
+    return next(filter(None, (input_files(folder, f"*{suffix}") for folder in folders)), [])
 
 
 def _release_name(directory: Path) -> str:

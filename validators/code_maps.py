@@ -6,14 +6,14 @@ An operator writes the maps as CSV, or uses the national file. A model pack stor
 
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from msgspec import Struct
 
 from validators.explain import is_valid_text
 from validators.model import Object, Text, find_node
-from validators.spreadsheets import NotCsv, parse_csv
+from validators.spreadsheets import NotCsv, Row, from_header, parse_csv, plain_title
 
 CODE_MAPS: Final = "code_maps.json"
 COLUMNS: Final = ("from", "to", "to_label")
@@ -27,12 +27,20 @@ LEAVING: Final = {field: f"from_cisu_to_rs_{name}" for field, name in FIELDS.ite
 ENTERING: Final = {field: f"from_rs_to_cisu_{name}" for field, name in FIELDS.items()}
 """The name of each field's code map. The names are those of the national converter."""
 _FIELD_OF: Final = {name: field for names in (LEAVING, ENTERING) for field, name in names.items()}
-_NATIONAL_COLUMNS: Final = 8
+_Columns = Sequence[tuple[str, ...]]
+"""The columns that are read. Each has one of several titles, in order of preference."""
+_ONE_MAP: Final[_Columns] = [(title,) for title in COLUMNS]
+_NATIONAL: Final[_Columns] = (
+    ("Balise",),
+    ("Version code reçu",),
+    ("Code reçu",),
+    ("Version code transmis", "Version code à transmettre"),
+    ("Code à transmettre", "Code transmis", "Code"),
+    ("Libellé à transmettre", "Libellé transmis", "Libellé"),
+)
 Rows = dict[str, tuple[str, str]]
 """One code map: the new code and label for each code. An empty new code drops the code."""
 CodeMaps = dict[str, Rows]
-_Lines = dict[int, list[str]]
-"""The cells of each non-empty CSV line, by line number."""
 
 
 class ParsedCodeMap(Struct):
@@ -52,54 +60,83 @@ def read_csv(name: str, text: str) -> ParsedCodeMap:
     An unreadable file or a wrong line raises nothing, and is listed in the result's `faults`.
     """
     try:
-        (_, header), *rest = parse_csv(text) or [(1, [])]
+        rows = from_header(parse_csv(text, _is_header), _is_header)
+        if not rows:
+            raise NotCsv(
+                f"has no header: it needs the columns {','.join(COLUMNS)}, or those of the "
+                f"national file: {', '.join(titles[0] for titles in _NATIONAL)}"
+            )
+        if _has_most(_ONE_MAP, rows[0][1]):
+            return _read_one_map(name, rows)
+        return _read_national(rows)
     except NotCsv as error:
         return ParsedCodeMap(faults=[str(error)])
-    lines = dict(rest)
-    if ",".join(header).rstrip(",").lower() == ",".join(COLUMNS):
-        return _read_one_map(name, lines)
-    if len(header) >= _NATIONAL_COLUMNS:
-        return _read_national(lines)
-    return ParsedCodeMap(
-        faults=[f"line 1 must be {','.join(COLUMNS)}, or the header of the national file"]
-    )
 
 
-def _read_one_map(name: str, lines: _Lines) -> ParsedCodeMap:
+def _is_header(cells: list[str]) -> bool:
+    return _has_most(_ONE_MAP, cells) or _has_most(_NATIONAL, cells)
+
+
+def _has_most(columns: _Columns, cells: list[str]) -> bool:
+    written = set(map(plain_title, cells))
+    found = [titles for titles in columns if not written.isdisjoint(map(plain_title, titles))]
+    return 2 * len(found) > len(columns)
+
+
+def _positions(columns: _Columns, header: Row) -> list[int]:
+    """Return where each column is. Raises NotCsv if one is missing, or is there twice."""
+    number, cells = header
+    written = [*map(plain_title, cells)]
+    positions = []
+    for titles in columns:
+        title = next((each for each in titles if plain_title(each) in written), None)
+        if title is None:
+            raise NotCsv(f"the header in line {number} lacks the column {titles[0]}")
+        if written.count(plain_title(title)) > 1:
+            raise NotCsv(f"the header in line {number} has the column {title} twice: keep one")
+        positions.append(written.index(plain_title(title)))
+    return positions
+
+
+def _read_one_map(name: str, table: Sequence[Row]) -> ParsedCodeMap:
+    positions = _positions(_ONE_MAP, table[0])
+    titled = {at for at, title in enumerate(table[0][1]) if title}
     rows: Rows = {}
     faults = []
-    for number, cells in lines.items():
-        if len(cells) < len(COLUMNS) or any(cells[len(COLUMNS) :]) or not cells[0]:
+    for number, cells in table[1:]:
+        has_stray_cell = any(cell for at, cell in enumerate(cells) if at not in titled)
+        if len(cells) <= max(positions) or has_stray_cell or not cells[positions[0]]:
             faults.append(f"line {number} must have a code, a new code and its label")
-        elif rows.setdefault(cells[0], (cells[1], cells[2]))[0] != cells[1]:
-            faults.append(f"line {number} gives {cells[0]} a second new code: keep one")
+            continue
+        code, new, label = (cells[at] for at in positions)
+        if rows.setdefault(code, (new, label))[0] != new:
+            faults.append(f"line {number} gives {code} a second new code: keep one")
     return ParsedCodeMap({name: rows}, faults=faults)
 
 
-def _read_national(lines: _Lines) -> ParsedCodeMap:
+def _read_national(written: Sequence[Row]) -> ParsedCodeMap:
     """Read the national CSV file of code translations as the national hub's converter does.
 
-    Columns 2 to 8 hold the field's path, then the version, code and label as received, then the
-    same three as forwarded. The older of the file's two versions is the vhost's own.
+    A line has the field's path, the version and code as received, then the version, code and label
+    as forwarded. The older of the file's two versions is the vhost's own.
     """
+    positions = _positions(_NATIONAL, written[0])
     table = {
-        number: (cells + [""] * _NATIONAL_COLUMNS)[1:_NATIONAL_COLUMNS]
-        for number, cells in lines.items()
+        number: [cells[at] if at < len(cells) else "" for at in positions]
+        for number, cells in written[1:]
     }
-    pairs = Counter(frozenset((cells[1], cells[4])) - {""} for cells in table.values())
+    pairs = Counter(frozenset((cells[1], cells[3])) - {""} for cells in table.values())
     versions = next((pair for pair, _ in pairs.most_common() if len(pair) == 2), None)
     if versions is None:
         return ParsedCodeMap(
-            faults=[
-                "no line has two versions in columns 3 and 6, as those of the national file have"
-            ]
+            faults=["no line has two versions, one as received and one as forwarded"]
         )
     own, other = sorted(
         versions, key=lambda version: ([*map(int, re.findall(r"\d{1,9}", version))], version)
     )
     directions = {(own, other): LEAVING, (other, own): ENTERING}
     parsed = ParsedCodeMap(remarks=[f"the vhost has the code lists {own}, the others have {other}"])
-    for number, (path, version, code, _, new_version, new, label) in table.items():
+    for number, (path, version, code, new_version, new, label) in table.items():
         name = directions.get((version, new_version), {}).get(path.rpartition(".")[2])
         if name is None or not code:
             if not code:
@@ -120,7 +157,7 @@ def _read_national(lines: _Lines) -> ParsedCodeMap:
             )
         rows[code] = row
     if not parsed.maps:
-        parsed.faults.append(f"no line has a code and, in column 2, one of {', '.join(FIELDS)}")
+        parsed.faults.append(f"no line has a code and, under Balise, one of {', '.join(FIELDS)}")
     return parsed
 
 

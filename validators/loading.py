@@ -7,6 +7,7 @@ import msgspec
 import orjson
 
 from validators.code_maps import CODE_MAPS, CodeMaps, find_faults
+from validators.input_files import input_files
 from validators.manifest import (
     MANIFEST,
     Manifest,
@@ -89,7 +90,7 @@ class _Loader:
         return maps
 
     def _files(self, folder: str) -> list[Path]:
-        return sorted((self._folder / folder).glob("*.json"))
+        return input_files(self._folder / folder, "*.json")
 
     def _manifest(self) -> Manifest:
         try:

@@ -1,11 +1,14 @@
-"""Reads CSV as spreadsheets write it, whatever their language and their export dialog say.
+"""Reads CSV as spreadsheets save it, and writes CSV that a spreadsheet opens safely.
 
-The cells may be separated by semicolons, tabs or commas.
+The cells may be separated by semicolons, tabs or commas, and a title may stand above the header
+(docs/reference/national.md#saved-files).
 """
 
 import csv
 import io
 import re
+import unicodedata
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
 SEPARATORS: Final = ";\t,"
@@ -13,26 +16,107 @@ SEPARATORS: Final = ";\t,"
 _DECLARATION: Final = re.compile(r'"?sep=([;\t,])"?[;\t,]*(?=[\r\n])', re.IGNORECASE)
 """The optional first line by which a file tells Excel its separator."""
 _QUOTED: Final = re.compile(r'"[^"]*"')
+_FORMULA: Final = re.compile(r"'*(?:[\t\r\n]|\s*[=+\-@＝＋－＠])")
+"""The start of a cell that a spreadsheet would compute, after any apostrophes.
+
+An apostrophe before such a cell makes it text. A cell that has some already gets one more, so that
+the reader can always take one away.
+"""
+_KEY: Final = re.compile(r"[A-Za-z][\w-]*[\d.][\w.-]*")
+"""A code, a vhost or a client's id, as opposed to the words of a title."""
 
 Row = tuple[int, list[str]]
-"""The number of a line, and its cells without the blanks around them."""
+"""The number of a line, and its cells."""
+HeaderTest = Callable[[list[str]], bool]
 
 
 class NotCsv(ValueError):
     """A text is not the table that was expected. The error's message is one line."""
 
 
-def parse_csv(text: str) -> list[Row]:
-    """Return the number and the cells of each line that is not empty. Raises NotCsv."""
+def write_csv(rows: Iterable[Sequence[str]]) -> bytes:
+    """Encode rows with the byte-order mark and the semicolons that a French spreadsheet expects."""
+    text = io.StringIO()
+    csv.writer(text, delimiter=";", lineterminator="\r\n").writerows(
+        [f"'{cell}" if _FORMULA.match(cell) else cell for cell in row] for row in rows
+    )
+    return text.getvalue().encode("utf-8-sig")
+
+
+def parse_csv(
+    text: str, is_header: HeaderTest = lambda _: False, keep_blanks: bool = False
+) -> list[Row]:
+    """Return the number and the cells of each line. Raises NotCsv.
+
+    The separator is the one that makes a line pass `is_header`, or else the one that most lines
+    have. Blanks around cells, empty rows and empty first columns are left out, unless
+    `keep_blanks` is set.
+    """
     if declaration := _DECLARATION.match(text):
         separator = declaration[1]
         text = text[declaration.end() :]
     else:
-        first_line = re.split(r"[\r\n]", _QUOTED.sub("x", text).lstrip("\r\n "), maxsplit=1)[0]
-        separator = next((each for each in SEPARATORS if each in first_line), SEPARATORS[0])
-    reader = csv.reader(io.StringIO(text, newline=""), delimiter=separator, strict=True)
+        separator = _find_separator(text, is_header)
+    reader = csv.reader(
+        io.StringIO(text, newline=""),
+        delimiter=separator,
+        skipinitialspace=not keep_blanks,
+        strict=True,
+    )
     try:
-        rows = [(reader.line_num, [cell.strip() for cell in row]) for row in reader]
+        rows = [(reader.line_num, [*map(_without_guard, row)]) for row in reader]
     except csv.Error as error:
         raise NotCsv(f"line {reader.line_num}: is not CSV ({error})") from None
-    return [(number, cells) for number, cells in rows if any(cells)]
+    return rows if keep_blanks else _without_blanks(rows)
+
+
+def from_header(rows: Sequence[Row], is_header: HeaderTest) -> Sequence[Row]:
+    """Return the header and the rows below it, or no row if there is no header.
+
+    What stands above the header is a title. Raises NotCsv if it looks like data, as it does when a
+    spreadsheet has sorted the header among the other rows.
+    """
+    at = next((at for at, (_, cells) in enumerate(rows) if is_header(cells)), None)
+    if at is None:
+        return []
+    header_line, header = rows[at]
+    for number, cells in rows[:at]:
+        filled = [*filter(None, cells)]
+        is_as_wide = len(cells) > 1 and len(cells) >= len([*filter(None, header)])
+        if is_as_wide and any(map(_KEY.fullmatch, filled)):
+            raise NotCsv(
+                f"line {number} looks like data, but is above the header in line {header_line}: "
+                "move it below, or delete it if it is a title"
+            )
+    return rows[at:]
+
+
+def plain_title(title: str) -> str:
+    """Return a column's title in lower case, without accents, blanks and punctuation."""
+    return re.sub(r"[^a-z0-9]", "", unicodedata.normalize("NFKD", title).lower())
+
+
+def _find_separator(text: str, is_header: HeaderTest) -> str:
+    for separator in SEPARATORS:
+        lines = (line.split(separator) for line in text.splitlines() if separator in line)
+        if any(is_header([cell.strip().strip('"') for cell in cells]) for cells in lines):
+            return separator
+    unquoted = _QUOTED.sub("x", text).rstrip("\r\n ").splitlines() or [""]
+    counts = {each: sum(each in line for line in unquoted) for each in SEPARATORS}
+    commonest = max(counts, key=counts.__getitem__)
+    # A title may lack the separator, and the last line is no title.
+    in_last_line = (each for each in SEPARATORS if each in unquoted[-1])
+    return next((each for each in in_last_line if 2 * counts[each] >= counts[commonest]), commonest)
+
+
+def _without_guard(cell: str) -> str:
+    return cell.removeprefix("'") if _FORMULA.match(cell) else cell
+
+
+def _without_blanks(rows: list[Row]) -> list[Row]:
+    stripped = [(number, [cell.strip() for cell in cells]) for number, cells in rows]
+    filled = [(number, cells) for number, cells in stripped if any(cells)]
+    margin = min(
+        (next(at for at, cell in enumerate(cells) if cell) for _, cells in filled), default=0
+    )
+    return [(number, cells[margin:]) for number, cells in filled]

@@ -40,8 +40,8 @@ def versions_key(perimeter: str) -> str:
 
 
 def plain(key: object) -> str:
-    """Normalise a key as the national hub does: lower case, without `_` and `-`."""
-    return re.sub(r"[_-]", "", str(key)).lower()
+    """Normalise a key as the national hub does (lower case, no `_` or `-`), and drop blanks."""
+    return re.sub(r"[\s_-]", "", str(key)).lower()
 
 
 def text(value: object) -> str:

@@ -26,7 +26,7 @@ from admin.national.findings import Findings
 from admin.national.published import GENERATION_NAMES, PERIMETERS
 from admin.national.syntax import parse_yaml
 from router.settings.saved_text import Unreadable
-from validators.spreadsheets import SEPARATORS, NotCsv, Row, parse_csv
+from validators.spreadsheets import SEPARATORS, NotCsv, Row, from_header, parse_csv
 
 COMMON: Final = "common"
 """The name of the line in `supported.messages.csv` that applies to all vhosts."""
@@ -36,7 +36,9 @@ _TOP_KEYS: Final = {plain(key): key for key in ("clients", GENERATIONS_KEY, PART
 _CHARTS: Final = ("annuaire", "hubsantetopology")
 """The top-level keys under which a file of Helm values lists the clients."""
 _NARROW_COLUMNS: Final = ("client_id", "useXML", "directCISU", "editor")
-_CSV_START: Final = re.compile(rf"\s*(?!---)[^\s#{{][^\n:]*[{SEPARATORS}]")
+_YAML_START: Final = re.compile(r"(?:\s*#.*)*+\s*(?:---|\{)")
+_CSV_LINE: Final = re.compile(rf"(?:\A\s*|[\r\n])[^\s#{{}}\[\]-][^\r\n:]*[{SEPARATORS}]")
+"""A separator before any colon, in a line that is not indented. In YAML such a line is a key."""
 _WHOLE_ENTRY: Final = ("useXML", "directCISU", "inhibitedUseCases", *map(versions_key, PERIMETERS))
 _HELM_ENTRY: Final = tuple(map(versions_key, ("15-15", "15-nexsis", "15-smur", "15-gps")))
 
@@ -66,8 +68,8 @@ class NationalFiles:
     def read(self, file: str, content: str) -> None:
         """Parse one file and add its data. Errors are added to the findings, not raised."""
         try:
-            if _CSV_START.match(content):
-                self._read_csv(file, parse_csv(content))
+            if _is_csv(content):
+                self._read_csv(file, parse_csv(content, _is_header))
             else:
                 self._read_yaml(file, parse_yaml(content))
         except (Unreadable, NotCsv) as error:
@@ -139,13 +141,19 @@ class NationalFiles:
     # ---- CSV -------------------------------------------------------------------------------------
 
     def _read_csv(self, file: str, rows: Sequence[Row]) -> None:
+        if table := from_header(rows, _is_header):
+            header = [*map(plain, table[0][1])]
+            if "clientid" in header:
+                self._read_rows(file, table[0][1], table[1:])
+            else:
+                self._read_use_cases(file, table[1:], header.index("vhost"))
+            return
+        while _begins_with_title(rows):
+            self._findings.unapplied.add(f"{file}: line {rows[0][0]} is taken for a title")
+            rows = rows[1:]
         first = rows[0][1] if rows else [""]
-        if "clientid" in map(plain, first):
-            self._read_rows(file, first, rows[1:])
-        elif first[0].lower() in (COMMON, "vhost") or (
-            len(first) < len(_NARROW_COLUMNS) and "_v" in first[0]
-        ):
-            self._read_use_cases(file, rows[first[0].lower() == "vhost" :])
+        if first[0].lower() == COMMON or (len(first) < len(_NARROW_COLUMNS) and "_v" in first[0]):
+            self._read_use_cases(file, rows)
         else:
             self._read_rows(file, _NARROW_COLUMNS, rows)
 
@@ -165,8 +173,10 @@ class NationalFiles:
                 entries[f"line {number}"] = {name: cells[at] for at, name in columns.items()}
         self._read_entries(file, entries, ())
 
-    def _read_use_cases(self, file: str, rows: Iterable[Row]) -> None:
-        for number, (vhost, *cells) in rows:
+    def _read_use_cases(self, file: str, rows: Iterable[Row], vhost_at: int = 0) -> None:
+        for number, row in rows:
+            vhost = row[vhost_at] if vhost_at < len(row) else ""
+            cells = row[:vhost_at] + row[vhost_at + 1 :]
             try:
                 if not vhost or not cells or any(cells[1:]):
                     raise WrongValue("is not a vhost, and one cell of classes with commas")
@@ -214,6 +224,32 @@ class NationalFiles:
             for key, value in facts.items():
                 if value != "":
                     self._put(explicit, key, value, file, client_id)
+
+
+def _is_csv(content: str) -> bool:
+    if _YAML_START.match(content):
+        return False
+    # An empty first column, or blanks before each line, leave no line that `_CSV_LINE` finds.
+    has_header = re.search(rf"(?im)^[ \t]+\"?client_id\"? *[{SEPARATORS}]", content)
+    return bool(has_header or _CSV_LINE.search(content))
+
+
+def _is_header(cells: list[str]) -> bool:
+    return any(plain(cell) in ("clientid", "vhost") for cell in cells)
+
+
+def _begins_with_title(rows: Sequence[Row]) -> bool:
+    """Return whether the first row of a table without a header is a title.
+
+    A title fills one cell, with several words, or with one that is unlike the last row's name.
+    """
+    if len(rows) < 2:
+        return False
+    first, *others = rows[0][1]
+    last = rows[-1][1][0]
+    if any(others) or first.lower() == COMMON:
+        return False
+    return " " in first or ("." not in first and "_v" not in first and "." in last)
 
 
 def _keys_of(top: object) -> Iterable[tuple[str, object]]:

@@ -1,5 +1,6 @@
 """Loads the model packs that the vhosts name, and compiles their validators."""
 
+from collections.abc import Iterable
 from hashlib import sha256
 from pathlib import Path
 
@@ -9,6 +10,7 @@ from router.settings.config import Config
 from router.settings.pack_folders import pack_folder
 from router.settings.strict import SettingsError
 from validators import Pack, PackError, load_pack, sentence
+from validators.input_files import input_files
 
 
 class PacksError(SettingsError):
@@ -28,12 +30,20 @@ class Packs:
         self._imported = imported
         self._loaded: dict[str, tuple[str, Pack]] = {}
 
-    def load(self, name: str) -> tuple[str, Pack]:
-        """Return a pack's digest and the pack, reloaded if it has changed. Raises PacksError."""
-        digest = pack_digest(pack_folder(name, self._imported))
+    def load(self, name: str, applied_digest: str = "") -> tuple[str, Pack]:
+        """Return a pack's digest and the pack, reloaded if it has changed. Raises PacksError.
+
+        A directory in force may hold a digest that counts files such as `._manifest.json` too. If
+        `applied_digest` is that digest of the same pack, it is returned.
+        """
+        folder = pack_folder(name, self._imported)
+        digest = pack_digest(folder)
         if self._loaded.get(name, ("", None))[0] != digest:
             self._loaded[name] = digest, _load(name, self._imported)
-        return self._loaded[name]
+        if applied_digest not in ("", digest):
+            if applied_digest == _digest(folder, sorted(folder.rglob("*.json"))):
+                digest = applied_digest
+        return digest, self._loaded[name][1]
 
 
 def pack_of(config: Config, directory: Directory) -> Pack:
@@ -46,8 +56,12 @@ def pack_digest(folder: Path) -> str:
 
     Unreadable files are skipped; `load` reports them.
     """
+    return _digest(folder, input_files(folder, "**/*.json"))
+
+
+def _digest(folder: Path, files: Iterable[Path]) -> str:
     digest = sha256()
-    for file in sorted(folder.rglob("*.json")):
+    for file in files:
         try:
             content = file.read_bytes()
         except OSError:

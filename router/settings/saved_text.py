@@ -28,7 +28,8 @@ _MISPLACED: Final = rf"""(?x)(?=[^\0-~])(?:
     | (?<![{_LETTER}])[ëïåøìòËÏÛÑ] | [êøÈÊÑ](?![{_LETTER}]) | (?<![{_LETTER}])É(?![{_LETTER}.-])
     | Ç(?![aouAOU]) | Î(?=[deiuDEIU]) | Œ(?![deinsuDEINSU]) | (?<=[EIU])Ô | Ô(?=[RS])
     | (?<=ST)Ô | (?<=BL)Ô | (?<![AEOU])Ë | (?<![Oo])Ù | (?<=[0-9])Ê | (?<![aou])ÿ
-    | (?<=[{_LETTER}])[‘“•½¼¾] | [”™®×€](?=[{_LETTER}])
+    | (?<=[{_LETTER}])[“•½¼¾] | (?<=[aeo])‘ | (?<=gu)‘
+    | [”™®×€](?=[{_LETTER}])
 )"""
 """A character that French and its neighbours do not have, or not in that place: `SociŽtŽ`."""
 _DOUBTFUL: Final = rf"""(?x)
@@ -109,4 +110,4 @@ def _find_problem(content: bytes, encoding: str | None, readings: dict[str, str]
     rivals = [_oddities(readings[each]) for each in _REFUSED if each in readings]
     if encoding == "cp1252" and rivals and _oddities(text) < min(rivals):
         return None
-    return f"is not clearly UTF-8 or Windows-1252, and may be {' or '.join(_REFUSED.values())}"
+    return f"is not text in UTF-8 or Windows-1252, and may be {' or '.join(_REFUSED.values())}"

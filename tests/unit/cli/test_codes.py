@@ -122,7 +122,11 @@ def test_hubex_convert_applies_the_code_translation_tables_of_the_source_schemas
 @pytest.mark.parametrize(
     ("files", "pack", "fault"),
     [
-        ({"from_cisu_to_rs_risk_threat": "code,new\n"}, "v3", "line 1 must be from,to,to_label"),
+        (
+            {"from_cisu_to_rs_risk_threat": "code,new\n"},
+            "v3",
+            "the columns from,to,to_label",
+        ),
         (
             {"from_cisu_to_rs_risk_threat": f"{ONE_MAP}R01,R02,a\nR01,R03,b"},
             "v3",

@@ -2,11 +2,12 @@
 
 import csv
 import io
+import random
 
 import pytest
 
 from router.settings.saved_text import decode
-from validators.spreadsheets import parse_csv
+from validators.spreadsheets import parse_csv, write_csv
 
 ROWS = [["client_id", "a, b; c", "éditeur"], ["fr.health.samu010", 'un "cœur"', ""]]
 
@@ -29,3 +30,22 @@ def test_unquoted_commas_stay_in_their_cell_if_semicolons_separate_the_cells() -
     assert parse_csv("common;ReferenceWrapper,ErrorWrapper") == [
         (1, ["common", "ReferenceWrapper,ErrorWrapper"])
     ]
+
+
+def test_any_written_text_is_no_formula_and_is_read_back_unchanged() -> None:
+    chance = random.Random(136)
+    pieces = [*"=+-@'\";,\t\r\n \xa0\0\ufeff\u2028aé1＝🚑", "sep=;", "Ã©", "SUM(A1)"]
+    for _ in range(300):
+        rows = [["code", "label"]] + [
+            ["".join(chance.choices(pieces, k=chance.randint(0, 5))) for _ in range(2)]
+            for _ in range(4)
+        ]
+        text = decode(write_csv(rows))
+        read = parse_csv(text, lambda cells: "code" in cells, keep_blanks=True)
+        assert [cells for _, cells in read] == rows
+        for row in csv.reader(io.StringIO(text, newline=""), delimiter=";"):
+            assert not any(cell.lstrip().startswith((*"=+-@",)) for cell in row)
+
+
+def test_a_cell_that_is_no_formula_is_written_as_it_is() -> None:
+    assert write_csv([["'tis", "a=b", " M31"]]) == "\ufeff'tis;a=b; M31\r\n".encode()

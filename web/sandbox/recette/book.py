@@ -6,7 +6,7 @@ The format is described in docs/reference/acceptance-book.md#books.
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache
 from hashlib import sha256
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Annotated, Any, Final, Literal
 
 import msgspec
@@ -15,10 +15,12 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from clientlib.compose import KIND_OF_ROOT
-from clientlib.messages import USE_CASES, strip_bom
+from clientlib.messages import USE_CASES
 from examples import MESSAGES
+from router.settings.saved_text import Unreadable, decode
 from validators import Pack
 from validators.documents import Document, judge, validation_result
+from validators.input_files import input_files
 from web.sandbox.recette.values import (
     MOST_DEPTH,
     is_searchable,
@@ -212,7 +214,9 @@ def read_book(
     `files` has the steps' files by name. Each file must be valid in at least one of `packs`.
     """
     try:
-        categories = msgspec.json.decode(strip_bom(text), type=_Raw)
+        categories = msgspec.json.decode(decode(text), type=_Raw)
+    except Unreadable as error:
+        return None, [Finding(name, f"it {error}")]
     except (msgspec.MsgspecError, RecursionError) as error:
         return None, [Finding(name, f"this is no book in the public format: {error}")]
     raws = [
@@ -228,9 +232,10 @@ def read_book(
 
     @cache
     def judged(file: str) -> dict[str, Document]:
-        return {
-            _name_of(pack): judge(pack, strip_bom(files[file])) for pack in packs if file in files
-        }
+        if file not in files:
+            return {}
+        body = decode(files[file]).encode()
+        return {_name_of(pack): judge(pack, body) for pack in packs}
 
     findings: list[Finding] = []
     cases = []
@@ -273,8 +278,12 @@ def _read_step(
         step = msgspec.convert(fields, Step)
     except msgspec.ValidationError as error:
         return None, [str(error)]
-    if not (by_pack := judge_file(step.file)):
-        return None, [f"{step.file} is missing"]
+    try:
+        by_pack = judge_file(step.file)
+    except Unreadable as error:
+        return None, [f"{step.file} {error}"]
+    if not by_pack:
+        return None, [f"{step.file} is missing, or several files have that name"]
     judged = min(by_pack.values(), key=lambda each: len(each.faults))
     if judged.faults:
         errors = validation_result(judged, "en")["errors"]
@@ -331,28 +340,53 @@ def _unused_paths(step: Step) -> Iterator[str]:
 def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
     """Read the files that a book's steps name. Raises OSError.
 
-    A file is looked up by its path in `folder`, and then by its name anywhere below `folder`. Files
-    that are missing or lie outside the folder are left out. The result is empty if `text` is not a
-    book.
+    Files that are missing or lie outside the folder are left out. The result is empty if `text` is
+    not a book (docs/reference/acceptance-book.md#books).
     """
     try:
-        categories = msgspec.json.decode(strip_bom(text), type=_Raw)
-    except (msgspec.MsgspecError, RecursionError):
+        categories = msgspec.json.decode(decode(text), type=_Raw)
+    except (Unreadable, msgspec.MsgspecError, RecursionError):
         return {}
     cases = [case for category in categories for case in category.test_cases]
     named = {str(step.get("file")) for case in cases for step in case.steps}
-    paths = {name: folder / name for name in named if "\0" not in name}
-    if not all(path.is_file() for path in paths.values()):
-        below = {path.name: path for path in sorted(folder.rglob("*.json"))}
-        paths = {
-            name: path if path.is_file() else below.get(path.name, path)
-            for name, path in paths.items()
-        }
+    wanted = {name: PurePosixPath(name.replace("\\", "/")) for name in named if "\0" not in name}
+    paths = {name: folder / path for name, path in wanted.items() if (folder / path).is_file()}
+    if len(paths) < len(wanted):
+        below = input_files(folder, "**/*.json")
+        for name in wanted.keys() - paths.keys():
+            others = {*wanted.values()} - {wanted[name]}
+            if found := _find_elsewhere(wanted[name], others, folder, below):
+                paths[name] = found
     return {
         name: path.read_bytes()
         for name, path in paths.items()
-        if path.is_file() and path.resolve().is_relative_to(folder.resolve())
+        if path.resolve().is_relative_to(folder.resolve())
     }
+
+
+def _find_elsewhere(
+    wanted: PurePosixPath, others: set[PurePosixPath], folder: Path, below: list[Path]
+) -> Path | None:
+    """Return the one file of `below` that a step can mean by a path which is not in `folder`.
+
+    Its path ends with the step's, or the step's with its. It is none that the book's `others` paths
+    could mean, because test cases often use the same names for different messages.
+    """
+    namesakes = [other for other in others if other.name == wanted.name]
+    found = []
+    for path in below:
+        if path.name != wanted.name or not path.is_file():
+            continue
+        relative = PurePosixPath(path.relative_to(folder))
+        if _end_alike(relative, wanted) and not any(
+            _end_alike(relative, other) for other in namesakes
+        ):
+            found.append(path)
+    return found[0] if len({path.read_bytes() for path in found}) == 1 else None
+
+
+def _end_alike(one: PurePosixPath, other: PurePosixPath) -> bool:
+    return all(a == b for a, b in zip(reversed(one.parts), reversed(other.parts), strict=False))
 
 
 @cache

@@ -4,7 +4,6 @@
 on first use. All URLs are relative, so that the site works in any folder.
 """
 
-import csv
 import io
 import re
 import zipfile
@@ -30,6 +29,7 @@ from router.settings.pack_folders import pack_folders
 from validators import Pack, load_pack
 from validators.manifest import ModelEntry, UseCase
 from validators.pattern_words import rule_of
+from validators.spreadsheets import write_csv
 from web.sandbox.specs import clients, schema, xsd
 from web.sandbox.specs.asyncapi import document
 from web.sandbox.specs.documents import read_protocol
@@ -49,7 +49,6 @@ SHARED: Final = (
     *("pages/style.css", "pages/texts.js", "pages/places.js", "vendor/lit-html.js"),
 )
 """The files in `web/` that the specification pages share with the other pages."""
-_BYTE_ORDER_MARK: Final = "\ufeff"
 _EPOCH: Final = (1980, 1, 1, 0, 0, 0)
 
 File = Callable[[], bytes]
@@ -290,10 +289,7 @@ def _text(make: Callable[[], str]) -> bytes:
 
 
 def _csv(make: Callable[[], Iterable[tuple[str, ...]]]) -> bytes:
-    """Encode CSV with the byte-order mark and the semicolons that a French spreadsheet expects."""
-    text = io.StringIO()
-    csv.writer(text, delimiter=";", lineterminator="\r\n").writerows(make())
-    return (_BYTE_ORDER_MARK + text.getvalue()).encode()
+    return write_csv(make())
 
 
 def _zip(texts: dict[str, str]) -> bytes:

@@ -15,7 +15,7 @@ détresse fièvre à où déjà voilà août coût brûlure sûr hôpital côte 
 Noël aiguë maïs naïf François garçon Ça forêt arrêt être âge Âge château Besançon Évreux école été
 créée Saint-Étienne Pont-à-Mousson L'Haÿ-les-Roses cœur sœur œdème Œuvre l’hôpital d’urgence santé
 société Générale Müller Muñoz «oui» «\xa0non\xa0» suite… santé… 12\xa0€ 5€ n°5 38°C m² mère très
-système problème
+système problème l‘enfant
 """.replace("\n", " ").split(" ")
 PLAIN = ["feu", "chute", "SAMU", "domicile"]
 IN_CAPITALS_TOO = [each for each in WORDS if each and not each.endswith("…")]
