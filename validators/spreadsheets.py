@@ -101,12 +101,11 @@ def _find_separator(text: str, is_header: HeaderTest) -> str:
         lines = (line.split(separator) for line in text.splitlines() if separator in line)
         if any(is_header([cell.strip().strip('"') for cell in cells]) for cells in lines):
             return separator
-    unquoted = _QUOTED.sub("x", text).rstrip("\r\n ").splitlines() or [""]
-    counts = {each: sum(each in line for line in unquoted) for each in SEPARATORS}
-    commonest = max(counts, key=counts.__getitem__)
-    # A title may lack the separator, and the last line is no title.
-    in_last_line = (each for each in SEPARATORS if each in unquoted[-1])
-    return next((each for each in in_last_line if 2 * counts[each] >= counts[commonest]), commonest)
+    unquoted = _QUOTED.sub("x", text).strip("\r\n ").splitlines()
+    untitled = unquoted[1:] or unquoted  # the first line may be a title
+    counts = {each: sum(each in line for line in untitled) for each in SEPARATORS}
+    most = max(counts.values())
+    return next((each for each in SEPARATORS if 2 * counts[each] > most), SEPARATORS[0])
 
 
 def _without_guard(cell: str) -> str:

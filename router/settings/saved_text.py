@@ -26,7 +26,7 @@ _MISPLACED: Final = rf"""(?x)(?=[^\0-~])(?:
     | (?<=[{_CAPITAL}]{{2}})[{_SMALL}] | (?<![{_SMALL}])[{_SMALL}](?=[{_CAPITAL}])
     | (?<=[{_SMALL}])[{_CAPITAL}] | (?<=[{_LETTER}])[{_CAPITAL}](?=[{_SMALL}]{{2}})
     | (?<![{_LETTER}])[ëïåøìòËÏÛÑ] | [êøÈÊÑ](?![{_LETTER}]) | (?<![{_LETTER}])É(?![{_LETTER}.-])
-    | Ç(?![aouAOU]) | Î(?=[deiuDEIU]) | Œ(?![deinsuDEINSU]) | (?<=[EIU])Ô | Ô(?=[RS])
+    | Ç(?![aouAOU]) | Î(?=[deiuDEIU]) | Œ(?![deinsuDEINSU]) | (?<=[EIU])Ô | Ô(?=[AEIRS])
     | (?<=ST)Ô | (?<=BL)Ô | (?<![AEOU])Ë | (?<![Oo])Ù | (?<=[0-9])Ê | (?<![aou])ÿ
     | (?<=[{_LETTER}])[“•½¼¾] | (?<=[aeo])‘ | (?<=gu)‘
     | [”™®×€](?=[{_LETTER}])
