@@ -5,6 +5,7 @@ import json
 import signal
 import socket
 import subprocess
+import sys
 from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
@@ -17,7 +18,7 @@ from router.observe.logs import EventLog
 from router.observe.person import NameOrigin, Person
 from router.observe.shipping import newest_shipped
 from router.settings.sections import ElasticsearchConfig
-from tests.deployed.box import CACHE, IN_RIG, outside
+from tests.deployed.box import CACHE, IN_RIG, ROOT, outside
 from tests.deployed.documents import commands
 from tests.deployed.elasticsearch import ELK, Elasticsearch, running
 from tests.support.relay import Relay
@@ -39,7 +40,8 @@ class Rsyslog:
             ("/var/log/hubex/hub.log", str(log)),
             ("/var/log/hubex-audit.log", str(log.with_name("hubex-audit.log"))),
             ("/var/spool/rsyslog", str(folder)),
-            ('serverport="9200"', f'serverport="{port}"'),
+            ("127.0.0.1:9200", f"127.0.0.1:{port}"),
+            ("PATH=/opt/hubex/bin", f"PYTHONPATH={ROOT} PATH={sys.prefix}/bin"),
             ('action.resumeInterval="5"', 'action.resumeInterval="1"'),
             ('action.resumeIntervalMax="5"', 'action.resumeIntervalMax="1"'),
         ):
@@ -115,7 +117,7 @@ def rsyslog(tmp_path: Path, line: Relay) -> Iterator[Rsyslog]:
     yield made
     made.stop()
     refused = tmp_path / "spool" / "hubex-elk-refused.json"
-    assert not refused.exists() or refused.read_text() == ""
+    assert not refused.exists() or '"line":' not in refused.read_text()
 
 
 def write(log: Path, first: int, count: int) -> None:

@@ -6,7 +6,7 @@ cd "$CACHE"
 
 unpack() {
     local named=(buildah conntrack containerd containernetworking-plugins debootstrap docker.io iptables runc tini
-                 rsyslog rsyslog-elasticsearch)
+                 rsyslog)
     local libraries=$(apt-get install --simulate --no-install-recommends "${named[@]}" | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }')
     rm -rf debs tools links
     mkdir debs tools links
