@@ -7,10 +7,33 @@ jobs with each release.
 """
 
 import sys
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import yaml  # type: ignore[import-untyped]
+
+
+@dataclass(frozen=True)
+class AsTyped:
+    """A value that looks like a number, a date or a boolean, with its spelling.
+
+    Alertmanager reads the password `0123` as that text. PyYAML alone would write it back as `83`.
+    """
+
+    tag: str
+    text: str
+
+
+def keep_spellings() -> None:
+    """Make PyYAML's safe functions read such values as `AsTyped`, and write them back unchanged."""
+    for kind in ("int", "float", "bool", "timestamp", "value"):
+        yaml.SafeLoader.add_constructor(
+            f"tag:yaml.org,2002:{kind}", lambda _, node: AsTyped(node.tag, node.value)
+        )
+    yaml.SafeDumper.add_representer(
+        AsTyped, lambda dumper, value: dumper.represent_scalar(value.tag, value.text)
+    )
 
 
 def merged(release: Any, site: Any) -> Any:
@@ -37,8 +60,9 @@ def refuse_redirects(settings: Any) -> None:
 
 if __name__ == "__main__":
     release_file, site_file, result_file = map(Path, sys.argv[1:])
+    keep_spellings()
     settings = merged(
-        yaml.safe_load(release_file.read_text()), yaml.safe_load(site_file.read_text())
+        yaml.safe_load(release_file.read_bytes()), yaml.safe_load(site_file.read_bytes())
     )
     refuse_redirects(settings.get("receivers"))
     result_file.write_text(yaml.safe_dump(settings))
