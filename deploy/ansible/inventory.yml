@@ -17,4 +17,4 @@ hubex:
     hubex_mail_address: ""
     # Without these, no backup is made (docs/how-to/back-up.md). Keep the password outside the hub's machines too.
     hubex_backup_repository: ""
-    hubex_backup_password: ""
+    hubex_backup_password: '' # between these quotes

@@ -72,9 +72,9 @@
   when: not is_pilot
 
 - name: Copy the sources of the site's revocation lists
-  ansible.builtin.copy: {src: "{{ hubex_certificates }}/sources/", dest: /etc/rabbitmq/tls/sources/, mode: "0644"}
+  ansible.builtin.copy: {src: "{{ item }}", dest: /etc/rabbitmq/tls/sources/, mode: "0644"}
+  loop: "{{ [] if is_pilot else sources }}"
   diff: false
-  when: not is_pilot
 
 - name: Copy the shipped files
   ansible.builtin.copy: {src: "{{ item.value }}", dest: "{{ item.key | dirname }}/", mode: "0644", directory_mode: "0755"}
@@ -87,13 +87,18 @@
 
 # What `hubex pki fetch` has written on a pilot is a link's partner's, and stays.
 - name: Remove the modules, sources and lists that are gone
-  ansible.builtin.command: >-
-    find /etc/rabbitmq/{{ item[0] }} -type f {% for each in item[1] %} ! -name {{ each | basename | quote }} {% endfor %}
-    {% if item[0] == 'tls/crl' %} ! -name 'source-*' ! -name fetch-failed ! -exec grep -q '^Source: ' {} ';' {% endif %}
-    -print -delete
+  ansible.builtin.command:
+    cmd: >-
+      find /etc/rabbitmq/{{ item[0] }} -type f
+      {% for each in item[1] %} ! -name {{ each | basename | regex_replace(special, escaped) | quote }} {% endfor %}
+      {% if item[0] == 'tls/crl' %} ! -name 'source-*' ! -name fetch-failed ! -exec grep -q '^Source: ' {} ';' {% endif %}
+      -print -delete
+    expand_argument_vars: false
+  # find takes a name such as `igc[1].cer` for a pattern.
+  vars: {special: '([*?[\\])', escaped: '\\\1'}
   loop:
-    - [hubex, "{{ query('fileglob', shipped ~ '/rabbitmq/hubex/*') }}"]
-    - "{{ ['tls/crl', secrets | list] if is_pilot else ['tls/sources', query('fileglob', hubex_certificates ~ '/sources/*')] }}"
+    - [hubex, "{{ (shipped_pattern ~ '/rabbitmq/hubex/*') | fileglob }}"]
+    - "{{ ['tls/crl', secrets | list] if is_pilot else ['tls/sources', sources] }}"
   loop_control: {label: "{{ item[0] }}"}
   register: removed
   changed_when: removed.stdout != ''

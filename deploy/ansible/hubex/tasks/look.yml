@@ -1,16 +1,42 @@
 - name: Check the inventory
-  ansible.builtin.assert:
-    that:
-      - machines | length == 3
-      - hubex_address is defined
-      - hubex_name not in machines and hubex_name is search('[a-z]')
-      - hubex_wheel is file
-      - is_pilot or ([hubex_certificates] | product(certificates) | map('path_join') | reject('file')) == []
-      - is_pilot or query('fileglob', hubex_certificates ~ '/sources/*') != []
-      - hubex_repair.split(',') is subset(machines + ['all', ''])
-      - hubex_backup_password != '' or not has_backup
-      - hubex_sandbox_url != '' or hubex_settings.ihm.vhosts is not defined
-    quiet: true
+  block:
+    # The message has no value, because that may be a password.
+    - name: Refuse a value that YAML has not read as text
+      ansible.builtin.assert:
+        that: not_text == []
+        fail_msg: >-
+          YAML reads no text in {{ not_text | join(', ') }}. Put the value between single quotes, or write '' for none
+          (docs/how-to/install-on-machines.md#text-in-the-inventory). A backup that exists has the password that is in
+          /etc/default/hubex-backup on the machines.
+        quiet: true
+
+    - name: Require settings that fit together
+      ansible.builtin.assert:
+        that:
+          - machines | length == 3
+          - hubex_address is defined and hubex_address is match('\S+$')
+          - hubex_name not in machines and hubex_name is search('[a-z]') and hubex_name is match('[\w.-]+$')
+          - hubex_wheel is file
+          - is_pilot or ([hubex_certificates] | product(certificates) | map('path_join') | reject('file')) == []
+          - hubex_repair.split(',') is subset(machines + ['all', ''])
+          - hubex_backup_password != '' or not has_backup
+          - hubex_backup_environment | reject('match', '[A-Za-z_]\w*$') == []
+          - hubex_sandbox_url != '' or hubex_settings.ihm.vhosts is not defined
+        quiet: true
+
+    # `hubex pki fetch` reads no subfolder, and the clients of an authority without a list are refused. Ansible's `copy` takes
+    # a `$` in a file's name for a variable.
+    - name: Require sources of revocation lists that can be copied and read
+      ansible.builtin.assert:
+        that: sources != [] and unfit_sources == []
+        fail_msg: >-
+          {{ hubex_certificates }}/sources must hold files, none in a subfolder, and none with a $ in its name
+          (docs/how-to/fetch-revocation-lists.md).
+          {{ 'Move or rename ' ~ unfit_sources | join(', ') if unfit_sources else '' }}
+        quiet: true
+      vars:
+        unfit_sources: "{{ (sources_pattern ~ '/*') | fileglob + sources | select('search', '[$][^/]*$') | list }}"
+      when: not is_pilot
 
 - name: Look at the machine
   ansible.builtin.shell: |

@@ -17,7 +17,7 @@
     - name: Remove the rules that are gone
       ansible.builtin.command: >-
         find /etc/prometheus/hubex/alerts -type f
-        {% for each in query('fileglob', shipped ~ '/prometheus/alerts/*') %} ! -name {{ each | basename | quote }} {% endfor %}
+        {% for each in (shipped_pattern ~ '/prometheus/alerts/*') | fileglob %} ! -name {{ each | basename | quote }} {% endfor %}
         -print -delete
       register: removed
       changed_when: removed.stdout != ''

@@ -7,7 +7,7 @@
     content: |
       {{ heading }}
       {% for name, value in backup_environment.items() %}
-      {{ name }}={{ value | string | quote }}
+      {{ name }}={{ value | quote }}
       {% endfor %}
     dest: /etc/default/hubex-backup
     mode: "0600"

@@ -1,6 +1,13 @@
 # What lies where. Nothing here is a setting.
 
 shipped: "{{ playbook_dir }}/.."
+# In a pattern, a folder such as `hubex[1]` must stand for itself. `*` finds no hidden file, such as the `._x` of a Mac.
+wildcard: '([*?[])'
+as_itself: '[\1]'
+shipped_pattern: "{{ shipped | regex_replace(wildcard, as_itself) }}"
+sources_pattern: "{{ hubex_certificates | regex_replace(wildcard, as_itself) }}/sources/*"
+# `~$x` is the lock file of Word or Excel.
+sources: "{{ sources_pattern | fileglob | reject('search', '/~[$][^/]*$') | sort }}"
 machines: "{{ groups.hubex }}"
 node: rabbit@{{ inventory_hostname }}
 # The balancer has the clients' port, 5671, on the same machines.
@@ -37,6 +44,48 @@ has_authority: "{{ is_pilot and (with_authority != [] or with_secrets == []) }}"
 # The machine that takes from the backup what no machine has, or "". An empty machine is preferred.
 needs_restore: "{{ is_whole_run and (with_secrets == [] or (is_pilot and with_authority == [])) }}"
 restored_machine: "{{ (machines | reject('in', with_secrets) | list + machines) | first if needs_restore else '' }}"
+
+# The settings that must be text. YAML reads `0123` as 83, `1.10` as 1.1, and `null` or nothing as None.
+text_settings:
+  - hubex_address
+  - hubex_name
+  - hubex_wheel
+  - hubex_certificates
+  - hubex_sandbox_url
+  - hubex_first_directory
+  - hubex_pager_url
+  - hubex_mail_address
+  - hubex_watchdog_url
+  - hubex_runbooks_url
+  - hubex_prometheus_folder
+  - hubex_backup_repository
+  - hubex_backup_password
+  - hubex_rabbitmq
+  - hubex_rabbitmq_key_url
+  - hubex_metrics_address
+  - hubex_repair
+nested_settings:
+  hubex_backup_environment: "{{ hubex_backup_environment }}"
+  hubex_mail_settings: "{{ hubex_mail_settings }}"
+  hubex_settings: "{{ hubex_settings }}"
+# Alertmanager's settings that take a boolean or a list.
+typed_mail_settings: >-
+  hubex_mail_settings.*[._](tls|follow_redirects|enable_http2|insecure_skip_verify|proxy_from_environment|scopes|(headers|header)[.].*)$
+# The names of the values that should be text and are not. hubex.toml has numbers too, and hubex checks their types. TOML has no null.
+not_text: >-
+  {%- set faulty = namespace(names=[]) -%}
+  {%- for name in text_settings if lookup('vars', name, default='') is not string -%}
+    {%- set faulty.names = faulty.names + [name] -%}
+  {%- endfor -%}
+  {%- for name, value in nested_settings.items() recursive -%}
+    {%- set is_typed = name is match('hubex_settings') or name is match(typed_mail_settings) -%}
+    {%- if value is mapping -%}
+      {%- set _ = loop([name] | product(value) | map('join', '.') | zip(value.values())) -%}
+    {%- elif value is none or not (value is string or is_typed) -%}
+      {%- set faulty.names = faulty.names + [name] -%}
+    {%- endif -%}
+  {%- endfor -%}
+  {{- faulty.names -}}
 
 backup_environment: >-
   {{ {'RESTIC_REPOSITORY': hubex_backup_repository, 'RESTIC_PASSWORD': hubex_backup_password}
@@ -109,8 +158,8 @@ shipped_folders:
   commands.sh: /usr/local/share/hubex
 shipped_files: |
   {% for pattern, folder in shipped_folders.items() %}
-  {% for file in query('fileglob', shipped ~ '/' ~ pattern) %}
-  {{ folder }}/{{ file | basename }}: {{ file | to_json }}
+  {% for file in (shipped_pattern ~ '/' ~ pattern) | fileglob %}
+  {{ folder }}/{{ file | basename }}: {{ file | to_json(ensure_ascii=false) }}
   {% endfor %}
   {% endfor %}
 site_files:
