@@ -27,6 +27,7 @@ from clientlib.display import printable
 from router.core.protocol.overdue import Reason
 from router.settings.config import Config
 from watch.api import EventsError, Query, WatchClient
+from watch.index import KEPT_SECONDS
 
 _UNIT_SECONDS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
 
@@ -85,8 +86,10 @@ def trace(
     The command asks `hubex watch`, and reads this machine's log if the watch has nothing. The exit
     code is 1 if nothing is found.
     """
+    if log and (late or not id):
+        fail("--log needs an ID and no --late: only `hubex watch` can list messages and clients")
     with failing(EventsError):
-        reads_only_log = bool(id and log) and not (late or follow)
+        reads_only_log = log is not None and not follow
         settings = settings_of(config, required=not reads_only_log)
         if late:
             _list_late(settings, json)
@@ -126,6 +129,11 @@ def _list(settings: Config, sender: str, recipient: str, since: str, json: bool)
         say(msgspec.json.encode(message).decode() if json else list_text(message))
     if cut:
         tell(cut)
+    if seconds > KEPT_SECONDS:
+        tell(
+            f"the search went back {KEPT_SECONDS / 3600:.0f} hours at most, because `hubex watch` "
+            "keeps no more: for an older message, give its id and --log FILE"
+        )
     if not messages:
         tell("no message was found")
         raise typer.Exit(1)

@@ -2,6 +2,7 @@
 
 import gzip
 import os
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -110,12 +111,64 @@ def test_log_search_warns_about_a_damaged_file_and_reads_the_others(
     assert len(told) == 1 and "hub.log.2.gz is damaged" in told[0]
 
 
-def test_log_search_ignores_an_incomplete_last_line(tmp_path: Path) -> None:
+Change = Callable[[bytes], bytes]
+
+
+def searched(log: Path, content: bytes) -> tuple[int, list[str]]:
+    """Search this content twice, as a trace does. Return the number of events and the warnings."""
+    log.write_bytes(content)
+    told: list[str] = []
+    logs = LocalLogs(log, told.append)
+    assert ids(logs, "a_1") == ids(logs, "a_1")
+    return len(ids(logs, "a_1")), told
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda line: b"Jan 05 07:00:00 mq1 hubex[812]: " + line,
+        lambda line: b"\x1b[36mrouter-1  | \x1b[0m" + line,
+        lambda line: b"[pod/hubex-0/router] 2026-01-05T07:00:00.1Z " + line,
+        lambda line: line.replace(b"\n", b"\r\n\r\n"),
+        lambda line: line.rstrip(),
+        lambda line: line.decode().encode("utf-8-sig"),
+        lambda line: line.decode().encode("utf-16"),
+    ],
+    ids=["journalctl", "Compose", "kubectl", "CRLF", "no line end", "marked", "UTF-16"],
+)
+def test_log_search_reads_lines_as_other_programs_save_them(tmp_path: Path, change: Change) -> None:
+    log = tmp_path / "hub[1].log"
+    write(log, passed("a_1"))
+    assert searched(log, b"".join(map(change, log.read_bytes().splitlines(True)))) == (2, [])
+
+
+@pytest.mark.parametrize(
+    ("change", "found"),
+    [
+        (lambda line: line[:-20] + b"\n", 1),
+        (lambda line: line[:40] + b"\n", 1),
+        (lambda line: line[:40], 1),
+        (lambda line: line[40:], 1),
+        (lambda line: line.replace(b"message received", b"\xe9"), 1),
+        (lambda line: b"\0" * 300 + line, 2),
+    ],
+    ids=["cut", "cut before the id", "joined to the next", "no start", "not UTF-8", "NULs"],
+)
+def test_log_search_counts_an_unreadable_line_aloud_and_reads_the_next(
+    tmp_path: Path, change: Change, found: int
+) -> None:
     log = tmp_path / "hub.log"
     write(log, passed("a_1"))
-    whole = log.read_bytes()
-    log.write_bytes(whole[:-1])
-    assert ids(LocalLogs(log), "a_1") == [("a_1", "received")]
+    first, second = log.read_bytes().splitlines(True)
+    count, (warning,) = searched(log, change(first) + second)
+    assert count == found and "hub.log: 1 line could not be read" in warning
+
+
+def test_log_search_counts_a_cut_last_line(tmp_path: Path) -> None:
+    log = tmp_path / "hub.log"
+    write(log, passed("a_1"))
+    count, (warning,) = searched(log, log.read_bytes()[:-9])
+    assert count == 1 and "1 line could not be read" in warning
 
 
 def test_log_search_skips_lines_of_other_programs(tmp_path: Path) -> None:
