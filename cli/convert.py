@@ -17,8 +17,10 @@ from cli.parts.files import (
     PackName,
     chosen,
     contents,
+    inode_of,
     printed,
     put,
+    size_limit,
 )
 from cli.parts.settings import ConfigFile
 from cli.parts.terminal import say
@@ -31,9 +33,10 @@ from router.conversions.to_xml import write_xml
 from router.conversions.vehicles import Fleet
 from router.core.routing.relay import hash_case
 from router.settings.pack_folders import shipped_packs
-from validators import Fault, Pack, Unwritable, sentence
+from validators import ContentFaults, Fault, Pack, Unwritable, sentence
 from validators.documents import Document, convert_document, judge
 from validators.manifest import UseCase
+from validators.reading import parse, too_large
 
 To = Annotated[
     list[str],
@@ -79,31 +82,31 @@ def convert(
     pack is like v3 and has no code maps, and otherwise in v3.
 
     Give files about vehicles in their order: a status needs the vehicle list that came before it.
-    When one message becomes several, `-2`, `-3` … are added to the file's name.
+    When one message becomes several, `-2`, `-3` … are added to the file's name. A result never
+    replaces an input or another result.
 
-    A message that is invalid, or that has no equivalent in the target, is reported on standard
-    error. The exit code is 0 if all files are converted, and 1 if one is not. It is 2 for a usage
-    error or a file that cannot be read or written; the other files are still converted.
+    A message that is invalid, too large for the hub, or without an equivalent in the target, is
+    reported on standard error. The exit code is 0 if all files are converted, and 1 if one is not.
+    It is 2 for a usage error or a file that cannot be read or written; the other files are still
+    converted.
     """
     judging, rootless = chosen(pack, config, model)
     wanted = _wanted(to, judging, rootless, config)
     if out is None and len(files) > 1:
         fail("convert: give a folder for the results with --out")
-    if out is not None:
-        _make_folder(files, out)
+    limit_bytes = size_limit(config)
+    folder = None if out is None else _Folder(out, files)
     code = 0
-    for file, body in contents(files):
-        results = None if body is None else _results(file, body, judging, wanted)
+    for file, body in contents(files, limit_bytes):
+        results = None if body is None else _results(file, body, judging, wanted, limit_bytes)
         if body is None:
             code = 2
         elif results is None:
             code = max(code, 1)
-        for number, (form, result) in enumerate(results or (), 1):
-            name = f"{_stem(file)}{f'-{number}' if number > 1 else ''}.{form}"
-            if out is None and number > 1:
-                put(b"\n")
-            if not _written(result, None if out is None else out / name):
-                code = 2
+        elif folder is None:
+            put(b"\n".join(result for _, result in results))
+        elif not folder.write(file, results):
+            code = 2
     raise typer.Exit(code)
 
 
@@ -145,22 +148,56 @@ def _stem(file: str) -> str:
     return "stdin" if file == STANDARD_INPUT else Path(file).stem
 
 
-def _make_folder(files: list[str], out: Path) -> None:
-    if len({_stem(file) for file in files}) < len(files):
-        fail("convert: two results would have the same name: convert them into different folders")
-    try:
-        out.mkdir(parents=True, exist_ok=True)
-    except OSError as error:
-        fail(f"{out}: the folder cannot be made ({error.strerror})")
+class _Folder:
+    """The folder of `--out`. No result replaces an input or another result, even through a link."""
+
+    def __init__(self, path: Path, inputs: list[str]) -> None:
+        """Make the folder, or end the command."""
+        if len({_stem(file) for file in inputs}) < len(inputs):
+            fail(
+                "convert: two results would have the same name: convert them into different folders"
+            )
+        try:
+            path.mkdir(parents=True, exist_ok=True)
+        except OSError as error:
+            fail(f"{path}: the folder cannot be made ({error.strerror})")
+        self._path = path
+        self._protected = {inode_of(file): f"the input {printed(file)}" for file in inputs}
+
+    def write(self, file: str, results: list[tuple[Format, bytes]]) -> bool:
+        """Write the results of one file. If that fails, print the reason and return False."""
+        targets = {
+            self._path / f"{_stem(file)}{f'-{number}' if number > 1 else ''}.{form}": result
+            for number, (form, result) in enumerate(results, 1)
+        }
+        for target in targets:
+            inode = inode_of(target)
+            if inode is not None and inode in self._protected:
+                tell(
+                    f"{printed(str(target))} would replace {self._protected[inode]}: "
+                    "give another folder with --out"
+                )
+                return False
+        for target, result in targets.items():
+            try:
+                target.write_bytes(result)
+            except OSError as error:
+                tell(f"{printed(str(target))}: {error.strerror}")
+                return False
+            self._protected[inode_of(target)] = f"a result of {printed(file)}"
+        return True
 
 
 def _results(
-    file: str, body: bytes, pack: Pack, wanted: _Wanted
+    file: str, body: bytes | Fault, pack: Pack, wanted: _Wanted, limit_bytes: int
 ) -> list[tuple[Format, bytes]] | None:
     """Convert one file, and return each result with its format.
 
     If the conversion fails, print the reasons and return None.
     """
+    if isinstance(body, Fault):
+        _refuse(file, [body])
+        return None
     document = judge(pack, body, wanted.rootless)
     form = wanted.format or document.format
     if document.faults:
@@ -184,10 +221,14 @@ def _results(
             _refuse(file, result.faults)
             return None
         try:
-            results.append((form, _write_format(file, result, form, wanted)))
+            written = _write_format(file, result, form, wanted)
         except Unwritable as error:
             _refuse(file, error.faults)
             return None
+        if len(written) > limit_bytes:
+            _refuse(f"{file} ({form})", [too_large(len(written), limit_bytes)])
+            return None
+        results.append((form, written))
     return results or None
 
 
@@ -209,6 +250,11 @@ def _convert_models(
     """
     assert document.json is not None  # it is valid
     text = document.json if document.whole else _add_envelope(document.json, conversion)
+    try:
+        parse(text)  # the envelope has added its own levels
+    except ContentFaults as too_deep:
+        _refuse(file, too_deep.faults)
+        return ()
     key = hash_case(text)
     try:
         made = conversion.convert(text, fleets.get(key), now=time.time())
@@ -266,15 +312,3 @@ def _refuse(file: str, faults: Sequence[Fault]) -> None:
 
 def _say(file: str, text: str) -> None:
     say(f"{printed(file)}: {text}", err=True)
-
-
-def _written(result: bytes, target: Path | None) -> bool:
-    if target is None:
-        put(result)
-        return True
-    try:
-        target.write_bytes(result)
-    except OSError as error:
-        tell(f"{target}: {error.strerror}")
-        return False
-    return True

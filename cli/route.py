@@ -13,9 +13,11 @@ from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from clientlib.connect import ClientError, directory_in_force
 from clientlib.display import printable
+from clientlib.language import locale_language
 from clientlib.message_file import MessageFile
 from router.directory.rules import rules_of
 from router.settings.packs import Packs
+from validators import Fault, sentence
 
 
 def register(app: typer.Typer) -> None:
@@ -55,7 +57,11 @@ def route(
     """
     with failing(ClientError):
         settings = settings_of(config)
-        message = None if file is None else MessageFile(content_of(file), model)
+        body = None if file is None else content_of(file, settings.delivery.max_message_bytes)
+        if isinstance(body, Fault):
+            say(f"refused: {sentence(body, locale_language())}")
+            raise typer.Exit(1)
+        message = None if body is None else MessageFile(body, model)
         version = asyncio.run(directory_in_force(settings))
         files = Packs(settings.packs.folder)
         all_rules = rules_of(

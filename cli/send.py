@@ -13,13 +13,12 @@ from cli.parts.terminal import say
 from clientlib.connect import ClientError, client_in
 from clientlib.display import printable
 from clientlib.message_file import MessageFile
-from clientlib.messages import strip_bom
 from clientlib.reconnect import Retries
-from clientlib.send import send
+from clientlib.send import Unsendable, send
 from router.names import KINDS
 from router.settings.config import Config
 from router.settings.packs import pack_of
-from validators import Pack
+from validators import Fault, Pack
 
 
 def register(app: typer.Typer) -> None:
@@ -69,11 +68,13 @@ def run(
         fail(f"--kind is one of {', '.join(KINDS)}")
     with failing(ClientError):
         settings = settings_of(config)
-        body = content_of(file)
+        body = content_of(file, settings.delivery.max_message_bytes)
+        if isinstance(body, Fault):
+            raise Unsendable(body)
         if fresh or to or model:
             pack = asyncio.run(_pack_of_sender(settings, client, vhost))
             now = datetime.now().astimezone()
-            message = MessageFile(strip_bom(body), model)
+            message = MessageFile(body, model)
             body = message.addressed(pack, client, to, now, fresh=fresh)
         sent = asyncio.run(send(settings, client, body, kind=kind, vhost=vhost, say=tell))
     name = printable(sent.distribution_id) or "a message without distributionID"

@@ -7,12 +7,23 @@ from typing import Annotated, Any, Final, Literal
 import orjson
 import typer
 
-from cli.parts.files import Files, Language, ModelName, PackName, chosen, contents, printed, put
+from cli.parts.files import (
+    Files,
+    Language,
+    ModelName,
+    PackName,
+    chosen,
+    contents,
+    printed,
+    put,
+    size_limit,
+)
 from cli.parts.settings import ConfigFile
 from cli.parts.terminal import fit
 from clientlib.language import locale_language
+from validators import Fault
 from validators.case.warnings import contradictions_in
-from validators.documents import Document, judge, validation_result
+from validators.documents import Document, judge, refused_unread, validation_result
 from validators.sentences import Lang, sentence
 
 Output = Annotated[
@@ -47,7 +58,7 @@ def validate(
 
     A file holds a whole message, or only the body of a use case ({"createCase": …}, or a bare XML
     root). Every error is listed. Codes that are not in their code list, and fields that contradict
-    each other, are only warnings.
+    each other, are only warnings. A file above the hub's size limit is refused unread.
 
     The exit code is 0 if all files are valid, and 1 if one is not. It is 2 for a usage error or an
     unreadable file; the other files are still checked.
@@ -55,8 +66,12 @@ def validate(
     lang = lang or locale_language()
     judging, rootless = chosen(pack, config, model)
     code = 0
-    for file, body in contents(files):
-        document = None if body is None else judge(judging, body, rootless)
+    for file, body in contents(files, size_limit(config)):
+        document: Document | None = None
+        if isinstance(body, Fault):
+            document = refused_unread(body)
+        elif body is not None:
+            document = judge(judging, body, rootless)
         valid = document is not None and not document.faults
         if document is None:
             code = 2

@@ -6,12 +6,14 @@ Only `sample_case` does I/O.
 from datetime import datetime, timedelta
 from typing import Any, Final
 
-import orjson
 from lxml import etree
 from msgspec import Struct
 
-from clientlib.messages import RECIPIENT_PATH, find_field, json_message, parse_xml, strip_bom
+from clientlib.messages import RECIPIENT_PATH, find_field, json_message, parse_xml
 from examples import MESSAGES
+from validators.documents import format_of
+from validators.reading import json_of, parse
+from validators.xml.parsing import parse as parse_as_hub
 
 ADDRESS_SCHEME: Final = "hubex"
 VALID_FOR: Final = timedelta(days=1)
@@ -79,21 +81,20 @@ def new_message(
         },
         "content": [{"jsonContent": {"embeddedJsonContent": {"message": message}}}],
     }
-    return orjson.dumps(envelope)
+    return json_of(envelope)
 
 
 def readdress(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
     """Return the body with a new identity (id, sender, dates) and a new recipient.
 
     `fresh=None` keeps the identity, and `recipient=""` keeps the recipient. In JSON the header
-    inside the message changes too; in XML only the envelope does. Raises ValueError if the body is
-    neither a JSON object nor XML, or if it has no place for the recipient or, in XML, for a field
-    of the identity.
+    inside the message changes too; in XML only the envelope does. Raises ContentFaults if the hub
+    could not parse the body, because writing it anew might hide that. Raises ValueError if it has
+    no place for the recipient or, in XML, for a field of the identity.
     """
-    body = strip_bom(body)
-    if body.lstrip()[:1] == b"<":
+    if format_of(body) == "xml":
         return _readdressed_xml(body, fresh, recipient)
-    envelope = orjson.loads(body)
+    envelope = parse(body)
     if not isinstance(envelope, dict):
         raise ValueError("not a JSON object")
     header = json_message(envelope)
@@ -108,7 +109,7 @@ def readdress(body: bytes, fresh: MessageIdentity | None, recipient: str) -> byt
     if recipient:
         _set_recipient(envelope, recipient)
         _replace_known(header, recipient=[party(recipient)])
-    return orjson.dumps(envelope)
+    return json_of(envelope)
 
 
 def _fresh_fields(fresh: MessageIdentity) -> dict[str, str]:
@@ -136,6 +137,7 @@ def _readdressed_xml(body: bytes, fresh: MessageIdentity | None, recipient: str)
     fields = {} if fresh is None else _fresh_fields(fresh)
     if recipient:
         fields[RECIPIENT_PATH] = recipient
+    parse_as_hub(body)  # only for its verdict: its tree lacks comments and CDATA
     envelope = parse_xml(body)
     for path, text in fields.items():
         if (element := find_field(envelope, path)) is None:

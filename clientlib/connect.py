@@ -56,6 +56,8 @@ _NOT_ALLOWED: Final = 530
 _REFUSED: Final = 403
 _MISSING: Final = 404
 _RETURNED: Final = 312
+TOO_LARGE: Final = 311
+"""AMQP's code for a body that is too large. RabbitMQ sends 406, which has other causes too."""
 
 # aiormq logs a lost connection with a traceback. A BrokerRefusal says the same in one line.
 logging.getLogger("aiormq").setLevel(logging.CRITICAL)
@@ -78,7 +80,7 @@ class BrokerRefusal(ClientError):
     @property
     def is_final(self) -> bool:
         """Whether a retry would be refused too."""
-        return self.code in (_NOT_ALLOWED, _REFUSED, _MISSING, _RETURNED)
+        return self.code in (_NOT_ALLOWED, _REFUSED, _MISSING, _RETURNED, TOO_LARGE)
 
 
 class Login(Struct, frozen=True):

@@ -9,10 +9,8 @@ from msgspec import Struct
 
 from clientlib.compose import KIND_OF_ROOT, MessageIdentity, new_id, new_message
 from clientlib.connect import ClientError
-from clientlib.display import printable
-from clientlib.language import locale_language
-from clientlib.send import fresh_body, with_recipient
-from validators import Fault, Pack, Unwritable, sentence
+from clientlib.send import Unsendable, fresh_body, with_recipient
+from validators import ContentFaults, Fault, Pack, Unwritable
 from validators.documents import Document, UnknownModel, judge, use_case_named
 
 
@@ -35,6 +33,9 @@ class MessageFile(Struct, frozen=True):
             document = judge(pack, self.body, use_case_named(pack, self.model))
         except UnknownModel as error:
             raise ClientError(str(error)) from None
+        for fault in document.faults:
+            if fault.rule == "repeated":  # writing the message anew would drop one of the fields
+                raise Unsendable(fault)
         if not document.whole:
             identity = MessageIdentity(new_id(sender, str(uuid4())), sender, now)
             return _in_envelope(pack, document, identity, recipient)
@@ -55,7 +56,10 @@ def _in_envelope(
     case = next(each for each in pack.manifest.use_cases if each.model in document.models)
     kind = KIND_OF_ROOT.get(case.root, "Report")
     content = orjson.loads(document.json)
-    message = new_message(identity, recipient, kind, "Actual", content, has_header=case.header)
+    try:
+        message = new_message(identity, recipient, kind, "Actual", content, has_header=case.header)
+    except ContentFaults as refused:
+        raise Unsendable(refused.faults[0]) from None
     if document.format == "json":
         return message
     try:
@@ -65,5 +69,5 @@ def _in_envelope(
 
 
 def _no_use_case(pack: Pack, faults: Sequence[Fault]) -> ClientError:
-    reason = printable(sentence(faults[0], locale_language()))
+    reason = Unsendable(faults[0])
     return ClientError(f"no envelope or use case of {pack.name} can be read in the file: {reason}")

@@ -4,7 +4,6 @@
 expanded.
 """
 
-import codecs
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -13,6 +12,8 @@ from lxml import etree
 from msgspec import Struct
 
 from router.names import KIND_OF_DISTRIBUTION
+from validators.documents import format_of
+from validators.reading import BYTE_ORDER_MARK
 from validators.xml.lexical import token
 
 JSON_TYPE: Final = "application/json"
@@ -81,17 +82,11 @@ class Summary(Struct, frozen=True):
         return KIND_OF_DISTRIBUTION.get(self.distribution_kind)
 
 
-def strip_bom(body: bytes) -> bytes:
-    """Return the text as UTF-8 without a byte-order mark, which text editors on Windows add."""
-    if body.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return body.decode("utf-16", "replace").encode()
-    return body.removeprefix(codecs.BOM_UTF8)
-
-
 def summary(body: bytes) -> Summary:
     """Extract the ids, addresses and message type of a JSON or XML body."""
-    body = strip_bom(body)
-    is_xml = body.lstrip()[:1] == b"<"
+    # The hub takes the mark in XML. JSON that has it still needs a routing key, to be refused.
+    body = body.removeprefix(BYTE_ORDER_MARK)
+    is_xml = format_of(body) == "xml"
     content_type = XML_TYPE if is_xml else JSON_TYPE
     try:
         envelope = _readable_xml(body) if is_xml else orjson.loads(body)

@@ -12,11 +12,13 @@ from typing import Final
 from uuid import uuid4
 
 from aiormq.abc import AbstractChannel, AbstractConnection
+from aiormq.exceptions import ChannelPreconditionFailed
 from msgspec import Struct
 from pamqp.commands import Basic
 
 from clientlib.compose import MessageIdentity, new_id, readdress
 from clientlib.connect import (
+    TOO_LARGE,
     BrokerRefusal,
     ClientError,
     Login,
@@ -25,12 +27,18 @@ from clientlib.connect import (
     connected,
     refusals,
 )
+from clientlib.display import printable
+from clientlib.language import locale_language
 from clientlib.messages import Summary, summary
 from clientlib.reconnect import Retries
 from router import names
 from router.core.directory.clients import Client, Naming
 from router.settings.config import Config
 from router.tasks import until_one_ends
+from validators import ContentFaults, Fault, sentence
+from validators.documents import format_of
+from validators.reading import parse, too_large
+from validators.xml.parsing import parse as parse_xml
 
 CONFIRM_TIMEOUT_SECONDS: Final = 30.0
 _PERSISTENT: Final = 2
@@ -44,6 +52,13 @@ class Sent(Struct, frozen=True):
     recipient: str
     key: str
     latency_ms: float
+
+
+class Unsendable(ClientError):
+    """The hub would refuse a body for this fault, so nothing was sent."""
+
+    def __init__(self, fault: Fault) -> None:
+        super().__init__(printable(sentence(fault, locale_language())))
 
 
 def publish_key(client: Client, kind: str) -> str:
@@ -74,6 +89,9 @@ def with_recipient(body: bytes, recipient: str) -> bytes:
 def _readdressed(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
     try:
         return readdress(body, fresh, recipient)
+    except ContentFaults as refused:
+        reason = Unsendable(refused.faults[0])
+        raise ClientError(f"no envelope can be read in the body: {reason}") from None
     except ValueError as error:
         raise ClientError(
             f"the body has no envelope to fill in ({error}); JSON without a root key needs --model"
@@ -93,6 +111,20 @@ def kind_of(read: Summary, asked: str = "") -> str:
             "or give --to for a bare use case"
         )
     return kind
+
+
+def kind_of_body(body: bytes, asked: str = "") -> str:
+    """Like `kind_of`, but if the kind is missing because the body cannot be parsed, say why."""
+    read = summary(body)
+    if not asked and read.kind is None:
+        try:
+            (parse_xml if format_of(body) == "xml" else parse)(body)
+        except ContentFaults as refused:
+            raise ClientError(
+                f"{Unsendable(refused.faults[0])}; to send it all the same, "
+                "say which key to use with --kind"
+            ) from None
+    return kind_of(read, asked)
 
 
 async def publish(
@@ -159,11 +191,14 @@ async def send(
 
     A failed connection is retried for `AGAIN_SECONDS`. An unconfirmed message is sent again with
     the same id, so that the hub can set the duplicate flag. `say` is called with a line for each
-    failure. If `kind` is "", the kind is read from the body. Raises ClientError or SettingsError.
+    failure. If `kind` is "", the kind is read from the body. A body above the size limit of the hub
+    or of the broker is refused once. Raises ClientError or SettingsError.
     """
+    if len(body) > config.delivery.max_message_bytes:
+        raise Unsendable(too_large(len(body), config.delivery.max_message_bytes))
     retries = Retries(say)
     client, directory = await retries.run(lambda: client_in(config, client_id, vhost))
-    chosen = kind_of(summary(body), kind)
+    chosen = kind_of_body(body, kind)
     login = client_login(config, client, directory.vhost, connection_name)
 
     async def once() -> Sent:
@@ -171,6 +206,15 @@ async def send(
             async with refusals(login):
                 channel = await connection.channel()
             retries.connected()
-            return await publish(channel, login, client, chosen, body)
+            try:
+                return await publish(channel, login, client, chosen, body)
+            except BrokerRefusal as refusal:
+                # This channel only publishes, and sets no property that the broker checks. So the
+                # size is the only precondition that can fail. The broker's text names its limit.
+                if not isinstance(refusal.__cause__, ChannelPreconditionFailed):
+                    raise
+                reason = printable(str(refusal.__cause__))
+                text = f"the broker refuses the message of {len(body)} bytes: {reason}"
+                raise BrokerRefusal(text, TOO_LARGE) from refusal
 
     return await retries.run(once)

@@ -15,7 +15,7 @@ from lxml import etree
 from validators.faults import ContentFaults, Fault
 from validators.manifest import UseCase
 from validators.packs import Pack
-from validators.reading import BYTE_ORDER_MARK, CROWDED, is_crowded_json, parse
+from validators.reading import BYTE_ORDER_MARK, CROWDED, is_crowded_json, json_of, parse
 from validators.sentences import Lang, explanation
 from validators.xml import in_elements
 from validators.xml.parsing import parse as parse_xml
@@ -76,7 +76,7 @@ def judge(pack: Pack, body: bytes, rootless: UseCase | None = None) -> Document:
         value = parse(body)
         if rootless is None:
             return _json(pack, body, value)
-        return _case(pack, rootless, value, orjson.dumps({rootless.root: value}), "$")
+        return _case(pack, rootless, value, json_of({rootless.root: value}), "$")
     except ContentFaults as refused:
         form = format_of(body)
         return Document(
@@ -89,6 +89,11 @@ def judge(pack: Pack, body: bytes, rootless: UseCase | None = None) -> Document:
         )
 
 
+def refused_unread(fault: Fault) -> Document:
+    """Return the `Document` of a file that is refused before its format is known."""
+    return Document("json", False, (), (fault,), (), None)
+
+
 def convert_document(
     pack: Pack, document: Document, to: Format, rootless: UseCase | None = None
 ) -> bytes:
@@ -99,11 +104,7 @@ def convert_document(
     text = document.json or b""
     if to == "json":
         bare = rootless is not None and not document.whole and document.models == (rootless.model,)
-        return (
-            orjson.dumps(orjson.loads(text)[rootless.root])
-            if bare and rootless is not None
-            else text
-        )
+        return json_of(orjson.loads(text)[rootless.root]) if bare and rootless is not None else text
     return pack.xml.write_message(text) if document.whole else pack.xml.write_case(text)
 
 

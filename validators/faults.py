@@ -47,6 +47,7 @@ RULES: Final = (
     "left_out",  # a warning: what XML may hold and JSON has no place for
     "xml_text",  # a text with a character that XML 1.0 forbids
     "values",  # more values than a body may hold (`limits`)
+    "size",  # more bytes than the hub takes; `found` is their number, or "" if it is unknown
     # Further faults that were counted and not listed: `expected` is how many (at least, from
     # `MAX_COUNTED` on).
     "more",

@@ -19,6 +19,13 @@ Each value may cost up to 3 µs in each step (parsing, validating, explaining, c
 200 ms for a full body (tests/unit/fuzz/test_cost.py).
 """
 CROWDED: Final = Fault("$", "values", str(MAX_VALUES), "more")
+MAX_JSON_LEVELS: Final = 1024
+"""The deepest nesting that orjson parses."""
+SAFE_JSON_LEVELS: Final = 900
+"""The nesting that is always taken. Beyond it, Python's recursion limit may end a later step."""
+DEEP: Final = "depth"
+"""The `found` of a fault about nesting, whose `expected` is the limit."""
+TOO_DEEP_JSON: Final = Fault("$", "json", str(MAX_JSON_LEVELS), DEEP)
 COMPRESSED: Final = {
     b"\x1f\x8b": "gzip",
     b"\x78\x01": "deflate",
@@ -72,11 +79,26 @@ def parse(body: bytes | msgspec.Raw) -> Any:
     except orjson.JSONDecodeError as error:
         begins = bytes(memoryview(body)[:3])
         refuse_wide(begins)
+        if error.msg.startswith("depth limit"):  # orjson's errors have no code
+            raise ContentFaults([TOO_DEEP_JSON]) from None
         place = f"{error.lineno}:{error.colno}"
         if _ESCAPED_SURROGATE(error.doc, error.pos) is not None:
             raise half_a_character(place) from None
         expected = "JSON without byte-order mark" if begins == BYTE_ORDER_MARK else "JSON"
         raise ContentFaults([Fault("$", "json", expected, place)]) from None
+
+
+def json_of(value: Any) -> bytes:
+    """Write a value of `parse` as JSON again. Raises ContentFaults if it is nested too deeply."""
+    try:
+        return msgspec.json.encode(value)  # orjson writes only 254 of the levels that it reads
+    except RecursionError:
+        raise ContentFaults([TOO_DEEP_JSON]) from None
+
+
+def too_large(size_bytes: int | None, limit_bytes: int) -> Fault:
+    """Return the fault of a body above the hub's limit. The size of a stream is unknown: None."""
+    return Fault("$", "size", str(limit_bytes), "" if size_bytes is None else str(size_bytes))
 
 
 def half_a_character(place: str) -> ContentFaults:

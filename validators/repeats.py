@@ -15,6 +15,7 @@ from typing import Any, Final
 import orjson
 
 from validators.faults import ContentFaults, Fault, field_path
+from validators.reading import TOO_DEEP_JSON
 
 PATH_TO_MESSAGE: Final = ("jsonContent", "embeddedJsonContent", "message")
 _PATH_TO_ADDRESS: Final = ("descriptor", "explicitAddress")
@@ -41,7 +42,7 @@ def mark_duplicates(text: bytes, value: Any) -> Any:
     try:
         return json.loads(text, object_pairs_hook=_object)
     except RecursionError:
-        raise ContentFaults([Fault("$", "json", "JSON", "bytes")]) from None
+        raise ContentFaults([TOO_DEEP_JSON]) from None
 
 
 def repeats(value: Any, use_cases: frozenset[str]) -> Iterator[Fault]:

@@ -5,7 +5,7 @@ from typing import Final, Literal
 
 from validators.faults import Fault
 from validators.pattern_words import described
-from validators.reading import COMPRESSED, WIDE
+from validators.reading import COMPRESSED, DEEP, SAFE_JSON_LEVELS, WIDE
 from validators.xml.parsing import BLANKS_FIRST
 
 Lang = Literal["fr", "en"]
@@ -110,7 +110,45 @@ def _utf8_en(fault: Fault) -> str:
     return f"the body is not UTF-8{_place(fault, 'line', 'byte')}"
 
 
+def _json_fr(fault: Fault) -> str:
+    if fault.found == DEEP:
+        return (
+            f"trop de niveaux imbriqués (maximum : {fault.expected} ; "
+            f"seuls {SAFE_JSON_LEVELS} sont toujours acceptés)"
+        )
+    place = _place(fault, "ligne", "colonne")
+    return f"le corps n'est pas un JSON lisible (attendu : {_fr(fault.expected)}{place})"
+
+
+def _json_en(fault: Fault) -> str:
+    if fault.found == DEEP:
+        return (
+            f"nested too deeply (at most {fault.expected} levels; "
+            f"only {SAFE_JSON_LEVELS} are always taken)"
+        )
+    place = _place(fault, "line", "column")
+    return f"the body is no readable JSON (expected: {fault.expected}{place})"
+
+
+def _size_fr(fault: Fault) -> str:
+    size = fault.found or f"plus de {fault.expected}"
+    return (
+        f"message trop grand : {size} octets "
+        f"(maximum du hub : {fault.expected}, delivery.max_message_bytes)"
+    )
+
+
+def _size_en(fault: Fault) -> str:
+    size = fault.found or f"more than {fault.expected}"
+    return (
+        f"message too large: {size} bytes "
+        f"(the hub's limit is {fault.expected}, delivery.max_message_bytes)"
+    )
+
+
 def _xml_fr(fault: Fault) -> str:
+    if fault.found == DEEP:
+        return f"trop de niveaux imbriqués (maximum : {fault.expected})"
     if fault.found == BLANKS_FIRST:
         return (
             "des blancs ou une fin de ligne précèdent <?xml : "
@@ -122,16 +160,15 @@ def _xml_fr(fault: Fault) -> str:
 
 
 def _xml_en(fault: Fault) -> str:
+    if fault.found == DEEP:
+        return f"nested too deeply (at most {fault.expected} levels)"
     if fault.found == BLANKS_FIRST:
         return "blanks or a line end stand before <?xml: the body must begin with that declaration"
     return f"the body is no readable XML (expected: XML 1.0{_place(fault, 'line', 'column')})"
 
 
 _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
-    "json": lambda f: (
-        "le corps n'est pas un JSON lisible (attendu : "
-        f"{_fr(f.expected)}{_place(f, 'ligne', 'colonne')})"
-    ),
+    "json": _json_fr,
     "surrogate": lambda f: (
         f"un texte contient la moitié d'un caractère (surrogate{_place(f, 'ligne', 'colonne')}), "
         "sans doute d'un emoji : écrivez chaque caractère en entier, et ne tronquez un texte "
@@ -182,7 +219,10 @@ _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
     "text": lambda f: "texte entre les éléments",
     "torn": lambda f: "texte coupé par un commentaire, une instruction ou une section CDATA",
     "namespace_alias": lambda f: f"ancien espace de noms, lu comme {f.expected}",
-    "open": lambda f: "contenu libre que l'XML ne peut pas porter",
+    "open": lambda f: (
+        "contenu libre que l'XML ne peut pas porter"
+        + (f" (plus de {f.expected} niveaux imbriqués)" if f.found == DEEP else "")
+    ),
     "xml_list": lambda f: (
         "liste que l'XML ne peut pas porter (vide, de listes, ou d'un seul élément libre)"
     ),
@@ -193,14 +233,13 @@ _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
         "partie que le JSON ne peut pas porter : seuls ceux qui lisent l'XML la reçoivent, "
         "et le hub peut la retirer de ce qui sort de la santé"
     ),
+    "size": _size_fr,
     "values": lambda f: f"trop de valeurs (maximum : {f.expected})",
     "xml_text": lambda f: "texte avec un caractère que l'XML 1.0 ne peut pas porter",
     "more": lambda f: f"autres erreurs non détaillées : {f.expected}",
 }
 _ENGLISH: Final[dict[str, Callable[[Fault], str]]] = {
-    "json": lambda f: (
-        f"the body is no readable JSON (expected: {f.expected}{_place(f, 'line', 'column')})"
-    ),
+    "json": _json_en,
     "surrogate": lambda f: (
         f"a text has half of a character (a surrogate{_place(f, 'line', 'column')}), "
         "probably of an emoji:"
@@ -246,7 +285,10 @@ _ENGLISH: Final[dict[str, Callable[[Fault], str]]] = {
     "text": lambda f: "text between elements",
     "torn": lambda f: "text cut in two by a comment, an instruction or a CDATA section",
     "namespace_alias": lambda f: f"earlier namespace, read as {f.expected}",
-    "open": lambda f: "free content that XML cannot carry",
+    "open": lambda f: (
+        "free content that XML cannot carry"
+        + (f" (nested deeper than {f.expected} levels)" if f.found == DEEP else "")
+    ),
     "xml_list": lambda f: (
         "a list that XML cannot carry (empty, of lists, or of a single free item)"
     ),
@@ -257,6 +299,7 @@ _ENGLISH: Final[dict[str, Callable[[Fault], str]]] = {
         "a part that JSON cannot carry: only those who read XML get it, "
         "and the hub may remove it from what leaves the health force"
     ),
+    "size": _size_en,
     "values": lambda f: f"too many values (at most {f.expected})",
     "xml_text": lambda f: "a text with a character that XML 1.0 cannot carry",
     "more": lambda f: f"further faults not listed: {f.expected}",

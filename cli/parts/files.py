@@ -4,19 +4,22 @@ import errno
 import os
 import sys
 from collections.abc import Iterator
+from contextlib import nullcontext
 from pathlib import Path
-from typing import Annotated, Final
+from typing import IO, Annotated, Final
 
 import typer
 
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import settings_of
 from cli.parts.terminal import is_terminal, progress_bar
+from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.strict import SettingsError
-from validators import Lang, Pack, PackError, load_pack
+from validators import Fault, Lang, Pack, PackError, load_pack
 from validators.documents import UnknownModel, use_case_named
 from validators.manifest import UseCase
+from validators.reading import too_large
 
 STANDARD_INPUT: Final = "-"
 
@@ -60,11 +63,27 @@ def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, Use
         return pack, use_case_named(pack, model)
 
 
-def contents(files: list[str]) -> Iterator[tuple[str, bytes | None]]:
+def size_limit(config: Path | None) -> int:
+    """Return the hub's limit on a message's bytes, for a command that needs no configuration.
+
+    A faulty configuration ends the command only if `--config` names it.
+    """
+    try:
+        settings = settings_of(config, required=False)
+    except SettingsError as error:
+        if config is not None:
+            fail(str(error))
+        tell(f"the default limit on a message's size is used: {error}")
+        settings = load_config(None, {})
+    return settings.delivery.max_message_bytes
+
+
+def contents(files: list[str], limit_bytes: int) -> Iterator[tuple[str, bytes | Fault | None]]:
     """Yield the name and the bytes of each file.
 
-    For an unreadable file, print an error and yield None as its bytes. End the command if standard
-    input is named twice.
+    A file above the limit is read no further, and yields its fault instead of its bytes. For an
+    unreadable file, print an error and yield None. End the command if standard input is named
+    twice.
     """
     if files.count(STANDARD_INPUT) > 1:
         fail("standard input (-) can be read once only")
@@ -74,7 +93,7 @@ def contents(files: list[str]) -> Iterator[tuple[str, bytes | None]]:
             if show is not None and done and not is_terminal():
                 show(f"{done} of {len(files)} files", done / len(files))
             try:
-                body = _standard_input() if file == STANDARD_INPUT else Path(file).read_bytes()
+                body = _read(file, limit_bytes)
             except OSError as error:
                 tell(f"{printed(file)}: {error.strerror}")
                 yield file, None
@@ -82,18 +101,37 @@ def contents(files: list[str]) -> Iterator[tuple[str, bytes | None]]:
                 yield file, body
 
 
-def content_of(file: str) -> bytes:
+def content_of(file: str, limit_bytes: int) -> bytes | Fault:
     """Return the bytes of one file, as `contents` reads it. End the command if it is unreadable."""
-    ((_, body),) = contents([file])
+    ((_, body),) = contents([file], limit_bytes)
     if body is None:
         raise typer.Exit(2)
     return body
 
 
-def _standard_input() -> bytes:
+def inode_of(file: str | Path) -> tuple[int, int] | None:
+    """Return what all names and links of a file have in common, or None if it does not exist."""
+    try:
+        status = os.fstat(_standard_input().fileno()) if file == STANDARD_INPUT else os.stat(file)
+    except OSError:
+        return None
+    return status.st_dev, status.st_ino
+
+
+def _read(file: str, limit_bytes: int) -> bytes | Fault:
+    with nullcontext(_standard_input()) if file == STANDARD_INPUT else open(file, "rb") as stream:
+        body = stream.read(limit_bytes + 1)
+        if len(body) <= limit_bytes:
+            return body
+        # Neither a pipe nor a device knows its size.
+        size_bytes = stream.seek(0, os.SEEK_END) if stream.seekable() else 0
+        return too_large(size_bytes if size_bytes > limit_bytes else None, limit_bytes)
+
+
+def _standard_input() -> IO[bytes]:
     if sys.stdin is None:  # closed by whoever started the command
         raise OSError(errno.EBADF, os.strerror(errno.EBADF))
-    return sys.stdin.buffer.read()
+    return sys.stdin.buffer
 
 
 def printed(file: str) -> str:

@@ -18,6 +18,7 @@ from validators.faults import ContentFaults, Fault
 from validators.reading import (
     BYTE_ORDER_MARK,
     CROWDED,
+    DEEP,
     half_a_character,
     is_crowded_xml,
     refuse_other_encodings,
@@ -31,6 +32,8 @@ _READ_AS_UTF8: Final = (b"utf-8", b"utf8", b"us-ascii", b"utf-16")
 
 Python writes `utf8`, and .NET writes `utf-16` even when it sends UTF-8.
 """
+MAX_XML_LEVELS: Final = 256
+"""The deepest nesting that libxml2 parses."""
 BLANKS_FIRST: Final = "blanks"
 _LATE_DECLARATION: Final = re.compile(rb"(?:\xef\xbb\xbf)?\s+<\?xml\s").match
 _SURROGATE_REFERENCE: Final = re.compile(
@@ -137,6 +140,8 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
         refuse_wide(body)
         if _LATE_DECLARATION(body) is not None:
             raise _refused("xml", "XML 1.0", BLANKS_FIRST) from None
+        if str(error).startswith("Excessive depth"):  # its code is that of all libxml2's limits
+            raise _refused("xml", str(MAX_XML_LEVELS), DEEP) from None
         line, column = getattr(error, "position", (0, 0))
         if (
             getattr(error, "code", 0) == etree.ErrorTypes.ERR_INVALID_CHAR

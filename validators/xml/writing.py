@@ -15,6 +15,7 @@ from xml.sax.saxutils import quoteattr
 from validators.dates import to_the_second
 from validators.faults import Fault, field_path, kind_of
 from validators.model import Boolean, Number, Text
+from validators.reading import DEEP
 from validators.xml.lexical import (
     MAX_TOKEN_LENGTH,
     decimal,
@@ -294,7 +295,7 @@ def _open(value: Any, out: list[str], level: int) -> None:
         out.append(leaf(value))
         return
     if level > MAX_LEVELS:
-        raise Unwritable("open", "", "object")
+        raise Unwritable("open", str(MAX_LEVELS), DEEP)
     for name, inner in value.items():
         try:
             if is_name(name) is None:

@@ -212,6 +212,17 @@ def test_the_recv_command_reads_messages_with_out_of_range_timestamps(hub: Hub) 
     assert recv(hub, A, "--count", str(len(ODD_TIMES))).returncode == 0
 
 
+def test_the_send_command_refuses_a_large_message_once(
+    hub: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file = tmp_path / "large.json"
+    file.write_bytes(sample_case().ljust(2_000_000))
+    one_line(send(hub, "--as", S, file=str(file)), "2000000 bytes", "limit is 1048576")
+    # With a limit above the broker's, the broker refuses. Each retry would print a line.
+    monkeypatch.setenv("HUBEX_DELIVERY__MAX_MESSAGE_BYTES", "2097152")
+    one_line(send(hub, "--as", S, file=str(file)), "broker refuses", "2000000 bytes", "1048576")
+
+
 def test_the_send_command_fails_with_one_line_for_an_unknown_kind_or_an_unreadable_file(
     hub: Hub, tmp_path: Path
 ) -> None:

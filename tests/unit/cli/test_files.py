@@ -389,6 +389,38 @@ def test_hubex_convert_replaces_and_reports_a_character_that_xml_cannot_carry(
     assert code == 0 and "a\nb" in out and "lost: optionalStringField" in err
 
 
+@pytest.mark.parametrize("link", [None, Path.symlink_to, Path.hardlink_to])
+def test_hubex_convert_never_replaces_its_input(
+    shell: Shell, tmp_path: Path, link: Callable[[Path, Path], None] | None
+) -> None:
+    source = Path(put(tmp_path / "case.json", BODIES["RS-EDA"]))
+    before = source.read_bytes()
+    if link is not None:
+        (tmp_path / "out").mkdir()
+        link(tmp_path / "out" / "case.json", source)
+    code, _, err = shell("convert", "--to", "v1", "--out", "out" if link else ".", "case.json")
+    assert code == 2 and "would replace the input case.json" in err
+    assert source.read_bytes() == before
+
+
+def test_hubex_convert_replaces_neither_a_later_input_nor_a_result(
+    shell: Shell, tmp_path: Path
+) -> None:
+    files = [put(tmp_path / f"{name}.json", own_message()) for name in "abc"]
+    (tmp_path / "a.xml").symlink_to("b.json")
+    (tmp_path / "c.xml").symlink_to("b.xml")
+    code, _, err = shell("convert", "--to", "xml", "--out", ".", *files)
+    assert code == 2 and "replace the input" in err and "replace a result" in err
+    assert json.loads(Path(files[1]).read_text()) == own_message()
+
+
+def test_hubex_convert_writes_another_format_beside_its_input_again_and_again(
+    shell: Shell, tmp_path: Path
+) -> None:
+    file = put(tmp_path / "a.json", own_message())
+    assert [shell("convert", "--to", "xml", "--out", ".", file)[0] for _ in range(2)] == [0, 0]
+
+
 # ---- the published samples -----------------------------------------------------------------------
 
 

@@ -120,3 +120,17 @@ def test_hubex_route_does_not_pass_bare_xml_with_an_unknown_element(shell: Shell
     (shell.folder / "bad.xml").write_bytes(body.replace(b"<caseId>", b"<odd/><caseId>"))
     code, lines = route(shell, "fr.fire.sdis-50", A, "bad.xml")
     assert code == 1 and "odd" in lines[1]
+
+
+def test_hubex_route_does_not_hide_a_repeated_field_by_writing_the_message_anew(
+    shell: Shell,
+) -> None:
+    (shell.folder / "twice.json").write_bytes(sample_case().replace(b"{", b'{"senderID":"x",', 1))
+    code, lines = route(shell, A, OLD, "twice.json", "--vhost", "v3")
+    assert code == 1 and "more than once" in " ".join(lines)
+
+
+def test_hubex_route_takes_the_nesting_that_the_hub_takes(shell: Shell) -> None:
+    deep = b'{"customContent":{"a":%b}}' % (b"[" * 400 + b"]" * 400)
+    (shell.folder / "deep.json").write_bytes(deep)
+    assert route(shell, A, A, "deep.json", "--vhost", "v3")[0] == 0

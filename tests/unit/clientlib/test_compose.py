@@ -11,6 +11,7 @@ from clientlib.messages import XML_TYPE, summary
 from tests.support.delivered import delivered
 from tests.unit.clientlib.bodies import XML
 from tests.unit.validators.support import pack
+from validators import ContentFaults
 from validators.dates import parse_date_time
 
 PARIS = timezone(timedelta(hours=1))
@@ -18,12 +19,25 @@ NOW = datetime(2026, 2, 3, 4, 5, 6, 789_000, PARIS)
 FRESH = MessageIdentity("fr.health.a_1", "fr.health.a", NOW)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-@pytest.mark.parametrize("body", [XML, sample_case()])
-def test_the_client_library_ignores_a_byte_order_mark(body: bytes, encoding: str) -> None:
-    marked = body.decode().encode(encoding)
-    assert marked != body and summary(marked) == summary(body)
-    assert readdress(marked, FRESH, "fr.health.d") == readdress(body, FRESH, "fr.health.d")
+def test_the_client_library_ignores_a_byte_order_mark_in_xml() -> None:
+    marked = XML.decode().encode("utf-8-sig")
+    assert summary(marked) == summary(XML)
+    assert readdress(marked, FRESH, "fr.health.d") == readdress(XML, FRESH, "fr.health.d")
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        sample_case().decode().encode("utf-8-sig"),
+        sample_case().decode().encode("utf-16"),
+        XML.decode().encode("utf-16"),
+        b'<?xml version="1.0" encoding="ISO-8859-1"?><a/>',
+    ],
+    ids=["marked JSON", "UTF-16 JSON", "UTF-16 XML", "declared as Latin-1"],
+)
+def test_readdressing_repairs_no_encoding_that_the_hub_refuses(body: bytes) -> None:
+    with pytest.raises(ContentFaults):
+        readdress(body, FRESH, "fr.health.d")
 
 
 def test_the_client_library_parses_and_readdresses_every_variant_that_the_hub_delivers() -> None:
@@ -83,7 +97,7 @@ def test_readdressing_an_xml_message_changes_only_its_envelope() -> None:
 
 @pytest.mark.parametrize("body", [b"[]", b"nothing", b"<a/>", b'{"descriptor": 1}'])
 def test_readdressing_a_body_without_an_envelope_raises_an_error(body: bytes) -> None:
-    with pytest.raises(ValueError):
+    with pytest.raises((ValueError, ContentFaults)):
         readdress(body, FRESH, "fr.health.z")
 
 

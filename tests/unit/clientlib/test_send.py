@@ -12,7 +12,15 @@ from clientlib import send as module
 from clientlib.compose import sample_case
 from clientlib.connect import BrokerRefusal, ClientError
 from clientlib.messages import Summary, summary
-from clientlib.send import Sent, fresh_body, kind_of, publish_key, send, with_recipient
+from clientlib.send import (
+    Sent,
+    fresh_body,
+    kind_of,
+    kind_of_body,
+    publish_key,
+    send,
+    with_recipient,
+)
 from router.broker import backoff
 from router.core.directory.clients import Client, Naming
 from router.core.directory.version import Version
@@ -125,3 +133,19 @@ def test_the_send_command_stops_retrying_on_a_permanent_refusal_or_after_the_ret
     monkeypatch.setattr(reconnect, "AGAIN_SECONDS", 0.0)
     with pytest.raises(BrokerRefusal, match="lost"):
         sent_to(Broker(BrokerRefusal("lost")), tmp_path, monkeypatch, [])
+
+
+@pytest.mark.parametrize(("encoding", "cause"), [("utf-16", "UTF-16"), ("cp1252", "not UTF-8")])
+def test_a_kind_that_the_encoding_hides_is_refused_for_the_encoding(
+    encoding: str, cause: str
+) -> None:
+    body = '{"distributionKind": "Report", "a": "é"}'.encode(encoding)
+    with pytest.raises(ClientError, match=cause):
+        kind_of_body(body)
+    assert kind_of_body(body, "ack") == "ack"
+
+
+def test_a_body_above_the_limit_is_refused_before_any_connection() -> None:
+    config = load_config(None, {"HUBEX_BROKER__PORT": "1"})
+    with pytest.raises(ClientError, match="2000000 bytes.*1048576"):
+        asyncio.run(send(config, "fr.health.a", b" " * 2_000_000))

@@ -13,7 +13,7 @@ from starlette.responses import Response
 from clientlib.acknowledge import RECEIVED, acknowledgement, answer_to
 from clientlib.connect import ClientError
 from clientlib.messages import summary
-from clientlib.send import kind_of, send
+from clientlib.send import kind_of_body, send
 from router.observe.audit import Audit
 from router.settings.strict import SettingsError
 from watch.state import State
@@ -74,7 +74,7 @@ async def _send_as_client(request: Request, party: Party, written: bytes, kind: 
     state = State.UNKNOWN if sandbox.following.why else State.SENT
     row = msgspec.structs.replace(row, state=state)
     try:
-        kind = kind_of(summary(body), kind)
+        kind = kind_of_body(body, kind)
         Audit.of(sandbox.parties.config, guest.person).note(
             "ihm send", guest=guest.name, client=party.client.id, id=row.id
         )
