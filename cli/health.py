@@ -12,7 +12,8 @@ from cli.parts.terminal import print_table, say
 from clientlib.display import printable
 from router.settings.config import Config
 from router.settings.strict import SettingsError
-from router.status.health import Health
+from router.status.dependencies import secret_parts
+from router.status.health import Health, report
 from watch.api import EventsError, WatchClient
 
 WATCH_TIMEOUT_SECONDS: Final = 3.0
@@ -38,6 +39,9 @@ def health(
     # nothing about the hub that the user means.
     if is_unanswered(found) and not is_configured(config):
         fail(NO_CONFIGURATION)
+    # A router cannot read the administrator's password, which this command may.
+    if unseen := [part for part in secret_parts(settings) if part not in found.parts]:
+        found = report((*found.parts, *unseen))
     if json:
         typer.echo(msgspec.json.encode(found))
     else:

@@ -56,7 +56,12 @@ class Spans:
         # As for every request of the hub, the environment's proxy is not used.
         session.trust_env = False
         session.hooks["response"].append(_refuse_redirect)
-        self._exporter = _CountingExporter(settings.url, timeout=TIMEOUT_SECONDS, session=session)
+        self._exporter = _CountingExporter(
+            settings.url,
+            certificate_file=settings.ca_file or None,
+            timeout=TIMEOUT_SECONDS,
+            session=session,
+        )
         self._provider = TracerProvider(
             resource=Resource.create({"service.name": SERVICE}), shutdown_on_exit=False
         )

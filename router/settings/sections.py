@@ -641,6 +641,14 @@ class OtlpConfig(_Section, frozen=True):
             ),
         ),
     ] = ""
+    # The SDK's default is the public authorities, which a site's own collector rarely has.
+    ca_file: Annotated[
+        str,
+        Meta(
+            description="TLS: the authorities of the collector, PEM; without, the public ones.",
+            extra=_IS_FILE,
+        ),
+    ] = ""
 
 
 class Config(_Section, frozen=True):

@@ -47,7 +47,7 @@ def test_a_password_that_would_stop_the_nodes_refuses_topology_and_no_block(site
     file.write_text("abc")
     site.done("topology", "apply")
     own_user("management", "abc:def", "administrator").write_text("abc:def")
-    for command in ("plan", "apply"):
+    for command in ("plan", "apply", "export"):
         refusal = site.refused("topology", command)
         assert "management.password" in refusal and "colon" in refusal
     site.done("clients", "block", A)

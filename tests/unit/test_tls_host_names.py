@@ -255,12 +255,14 @@ def test_the_token_of_a_pod_is_sent_only_to_a_kubernetes_api_with_the_right_name
 
 
 def test_the_watch_exports_spans_only_to_a_collector_with_the_right_name(
-    certificates: Certificates, monkeypatch: pytest.MonkeyPatch
+    certificates: Certificates,
 ) -> None:
-    monkeypatch.setenv("OTEL_EXPORTER_OTLP_CERTIFICATE", str(certificates.authority))
-
     def connect(port: int) -> None:
-        spans = Spans(OtlpConfig(url=f"https://localhost:{port}/v1/traces"))
+        spans = Spans(
+            OtlpConfig(
+                url=f"https://localhost:{port}/v1/traces", ca_file=str(certificates.authority)
+            )
+        )
         spans.add(passed("a_1"))
         spans.close()
 

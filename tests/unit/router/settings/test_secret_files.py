@@ -13,7 +13,8 @@ import yaml
 from router.settings.config import Config, ConfigError, load_config
 from router.settings.secret_files import flawed_files
 from router.status.dependencies import file_parts
-from router.status.health import DirectorySummary, Health
+from router.status.health import DirectorySummary, Health, Part, PartKind, report
+from tests.support.shell import Shell
 
 ROOT = Path(__file__).parents[4]
 CLEAN = "0a1b2c3d4e5f60718293"
@@ -88,6 +89,20 @@ def test_a_token_is_read_without_a_mark_blanks_and_line_ends(tmp_path, setting, 
 def test_a_file_without_exactly_one_token_is_refused(tmp_path, setting, text, cause):
     with pytest.raises(ConfigError, match=cause):
         TOKENS[setting](saved(tmp_path, setting, text.encode()))
+
+
+def test_hubex_health_names_the_administrators_file_which_the_router_cannot_read(
+    tmp_path, monkeypatch, capsys
+):
+    of_router = report([Part(PartKind.HUB, "hubex", Health.UP)])
+    monkeypatch.setattr("cli.health.fetch_health", lambda _: of_router)
+    config = tmp_path / "hubex.toml"
+    config.write_text('[management]\npassword_file = "admin.password"')
+    for password, health in (("abc", "UP"), ("abc:def", "DEGRADED")):
+        (tmp_path / "admin.password").write_text(password)
+        code, out, _ = Shell(tmp_path, capsys)("health", "--config", str(config))
+        assert (code, out[0]) == (0, health)
+    assert "admin.password" in "".join(out) and "colon" in "".join(out)
 
 
 def run_shell(script: str, folder: Path) -> subprocess.CompletedProcess[str]:
