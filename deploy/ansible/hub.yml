@@ -4,7 +4,8 @@
 # it, and no data are deleted. What needs a restart is read from the machine, so a run that was cut can be run again.
 
 - name: Prepare, and disturb nothing that runs
-  hosts: hubex
+  # Ansible only warns of an inventory that it cannot read, and would end with success.
+  hosts: "{{ 'hubex' if 'hubex' in groups else undef('The inventory has no group hubex, or cannot be read: see the warnings above.') }}"
   <<: &usual
     become: true
     gather_facts: false

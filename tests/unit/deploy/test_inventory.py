@@ -172,3 +172,20 @@ def test_a_source_that_no_node_would_read_is_refused_by_its_name(site: Site) -> 
     done = site.play(CHECK, **site.add_sources("igc.cer", "partner/root.cer", "$HOME.cer"))
     assert done.returncode and "sources/partner/root.cer" in done.stdout, done.stdout
     assert "sources/$HOME.cer" in done.stdout and "sources/igc.cer" not in done.stdout
+
+
+@pytest.mark.parametrize(("indent", "is_refused"), [("  ", False), ("\t", True)])
+def test_an_inventory_that_cannot_be_read_fails_the_run(
+    tmp_path: Path, ansible: Path, indent: str, is_refused: bool
+) -> None:
+    inventory = tmp_path / "inventory.yml"
+    inventory.write_text((DEPLOY / "ansible/inventory.yml").read_text().replace("  ", indent))
+    done = subprocess.run(
+        [ansible, "--list-hosts", "-i", inventory, DEPLOY / "ansible/hub.yml"],
+        env={"LC_ALL": "C.UTF-8", "HOME": str(tmp_path)},
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+    )
+    assert bool(done.returncode) == ("has no group hubex" in done.stderr) == is_refused, done.stderr
+    assert done.stdout.count("hosts (3)") == (0 if is_refused else 4)
