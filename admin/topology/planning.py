@@ -279,8 +279,9 @@ def _read_packs(
     faults = list[object]()
     manifests = dict[str, Manifest]()
     for name in dict.fromkeys(vhost.pack for vhost in wanted.vhosts):
+        applied = before.pack_digests.get(name, "") if before else ""
         try:
-            digests[name], pack = packs.load(name)
+            digests[name], pack = packs.load(name, applied)
         except PacksError as error:
             faults += error.faults
         else:

@@ -115,7 +115,9 @@ class DirectoryFollower:
         """
         self._digests[name] = applied_digest
         try:
-            digest, self._packs[name] = await asyncio.to_thread(self._files.load, name)
+            digest, self._packs[name] = await asyncio.to_thread(
+                self._files.load, name, applied_digest
+            )
         except PacksError as error:
             self._pack_faults[name] = f"{error}; install it, then send SIGHUP"
             self._notice("error", "directory_refused", str(error))
