@@ -39,8 +39,8 @@ SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "channel.",
     ),
     "too_deep": (
-        "Le message contient trop de niveaux imbriqués pour être converti.",
-        "The message is nested too deeply to be converted.",
+        "Le message contient trop de niveaux imbriqués pour être converti : 254 au plus.",
+        "The message is nested too deeply to be converted: 254 levels at most.",
     ),
     "several_contents": (
         "Le destinataire lit une autre version des modèles : un message y a un seul contenu, "
