@@ -44,6 +44,8 @@ _NO_WORDS: Final = r"[\0-\x08\x0e-\x19\x1b-\x1f]|[À-ÿ]{5}"
 """What binary data and other alphabets give when they are read as Windows-1252."""
 _UTF_8_BY_CHANCE: Final = rb"[A-Z]{2}\xc9[\x85\x92\x94\xa0\xbb]|[a-z]{2}\xe9[\x85\xa0]{2}"
 """Windows-1252 that is valid UTF-8 too, such as `SANTÉ…`."""
+_MAC_ROMAN_BY_CHANCE: Final = rb"(?:[\0-\x7f]|(?<=[A-Za-z])\xd5[\x80-\x9f])*+"
+"""Mac Roman that is valid UTF-8 too: each accent follows an apostrophe, as in `d’école`."""
 
 
 class Unreadable(ValueError):
@@ -98,7 +100,8 @@ def _find_problem(content: bytes, encoding: str | None, readings: dict[str, str]
     if b"\0" in content and not content.startswith(codecs.BOM_UTF8):
         return "is not text, or is UTF-16 without a byte-order mark"
     if encoding == "utf_8":
-        return None
+        is_mac_roman = not content.isascii() and re.fullmatch(_MAC_ROMAN_BY_CHANCE, content)
+        return "seems to be Mac Roman" if is_mac_roman else None
     if re.search(_PIECE_OF_UTF_8, content.decode("cp1252", "replace")):
         before, _, _ = content.decode("utf-8", "replace").partition("\ufffd")
         line = before.count("\n") + 1

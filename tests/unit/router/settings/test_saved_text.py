@@ -62,6 +62,12 @@ def test_a_stray_byte_in_utf_8_is_refused_with_its_line(mark, stray):
             decode(mark + text.encode() + b"C02;autre" + stray + b"chose\r\n")
 
 
+@pytest.mark.parametrize("text", ["Sortie d’école", "SAMU d’Évreux", "L’île;l’âge"])
+def test_mac_roman_that_is_valid_utf_8_is_refused(text):
+    assert read(text.encode("mac_roman")) is None
+    assert read(text.encode()) == read(text.encode("cp1252")) == text
+
+
 def test_unicode_is_read_whatever_it_says():
     text = "Ã© SociŽtŽ 救急 Скорая 🚑 \x1b coding: cp850"
     for encoding in ("utf-8", "utf-16"):
