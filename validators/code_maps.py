@@ -109,7 +109,9 @@ def _read_one_map(name: str, table: Sequence[Row]) -> ParsedCodeMap:
             faults.append(f"line {number} must have a code, a new code and its label")
             continue
         code, new, label = (cells[at] for at in positions)
-        if rows.setdefault(code, (new, label))[0] != new:
+        if " " in code and not (new or label):
+            faults.append(f"line {number} is a title and no code: delete it")
+        elif rows.setdefault(code, (new, label))[0] != new:
             faults.append(f"line {number} gives {code} a second new code: keep one")
     return ParsedCodeMap({name: rows}, faults=faults)
 

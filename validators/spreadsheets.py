@@ -24,6 +24,8 @@ the reader can always take one away.
 """
 _KEY: Final = re.compile(r"[A-Za-z][\w-]*[\d.][\w.-]*")
 """A code, a vhost or a client's id, as opposed to the words of a title."""
+_LONE_KEY: Final = re.compile(r"[A-Z]\d[\d.]*|[\w-]+(\.[\w-]+){2,}")
+"""A code such as `R36`, or a client's id, as opposed to a title of one word such as `SAMU76`."""
 
 Row = tuple[int, list[str]]
 """The number of a line, and its cells."""
@@ -73,6 +75,7 @@ def parse_csv(
 def from_header(rows: Sequence[Row], is_header: HeaderTest) -> Sequence[Row]:
     """Return the header and the rows below it, or no row if there is no header.
 
+    A header that is repeated, as on each printed page, is left out.
     What stands above the header is a title. Raises NotCsv if it looks like data, as it does when a
     spreadsheet has sorted the header among the other rows.
     """
@@ -81,14 +84,23 @@ def from_header(rows: Sequence[Row], is_header: HeaderTest) -> Sequence[Row]:
         return []
     header_line, header = rows[at]
     for number, cells in rows[:at]:
-        filled = [*filter(None, cells)]
-        is_as_wide = len(cells) > 1 and len(cells) >= len([*filter(None, header)])
-        if is_as_wide and any(map(_KEY.fullmatch, filled)):
+        if _looks_like_data(cells, header):
             raise NotCsv(
                 f"line {number} looks like data, but is above the header in line {header_line}: "
                 "move it below, or delete it if it is a title"
             )
-    return rows[at:]
+    return [rows[at], *(row for row in rows[at:] if row[1] != header)]
+
+
+def _looks_like_data(cells: list[str], header: list[str]) -> bool:
+    """Return whether a row fills all columns, has a key beside other cells, or is a key alone."""
+    filled = [*filter(None, cells)]
+    column_count = len([*filter(None, header)])
+    if len(cells) < max(2, column_count):
+        return False
+    if len(filled) == 1:
+        return bool(_LONE_KEY.fullmatch(filled[0]))
+    return len(filled) >= column_count or any(map(_KEY.fullmatch, filled))
 
 
 def plain_title(title: str) -> str:

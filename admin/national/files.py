@@ -36,7 +36,7 @@ _TOP_KEYS: Final = {plain(key): key for key in ("clients", GENERATIONS_KEY, PART
 _CHARTS: Final = ("annuaire", "hubsantetopology")
 """The top-level keys under which a file of Helm values lists the clients."""
 _NARROW_COLUMNS: Final = ("client_id", "useXML", "directCISU", "editor")
-_YAML_START: Final = re.compile(r"(?:\s*#.*)*+\s*(?:---|\{)")
+_YAML_START: Final = re.compile(r"(?:\s*#.*)*+\s*(?:---(?![^\r\n#]*[;\t])|\{)")
 _CSV_LINE: Final = re.compile(rf"(?:\A\s*|[\r\n])[^\s#{{}}\[\]-][^\r\n:]*[{SEPARATORS}]")
 """A separator before any colon, in a line that is not indented. In YAML such a line is a key."""
 _WHOLE_ENTRY: Final = ("useXML", "directCISU", "inhibitedUseCases", *map(versions_key, PERIMETERS))
@@ -169,6 +169,9 @@ class NationalFiles:
                 self._fault(
                     file, f"the cells do not fit the columns {';'.join(header)}", f"line {number}"
                 )
+            elif len(columns) > 1 and _is_caption(cells):
+                problem = "one word or title stands alone, and is no client: delete that line"
+                self._fault(file, problem, f"line {number}")
             else:
                 entries[f"line {number}"] = {name: cells[at] for at, name in columns.items()}
         self._read_entries(file, entries, ())
@@ -236,6 +239,12 @@ def _is_csv(content: str) -> bool:
 
 def _is_header(cells: list[str]) -> bool:
     return any(plain(cell) in ("clientid", "vhost") for cell in cells)
+
+
+def _is_caption(cells: list[str]) -> bool:
+    """Return whether a row is a subtitle or a footer: it fills one cell, and not with an id."""
+    filled = [*filter(None, cells)]
+    return len(filled) == 1 and "." not in filled[0]
 
 
 def _begins_with_title(rows: Sequence[Row]) -> bool:

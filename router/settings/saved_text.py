@@ -22,30 +22,31 @@ _SMALL: Final = "a-zß-öø-ÿœ"
 _CAPITAL: Final = "A-ZÀ-ÖØ-ÞŒŸ"
 _LETTER: Final = _SMALL + _CAPITAL
 _MISPLACED: Final = rf"""(?x)(?=[^\0-~])(?:
-      [^àâäçéèêëîïôöùûüÿœæáíóúñãõßåøìòÀÂÄÇÉÈÊËÎÏÔÖÙÛÜŸŒÆÁÍÚÑÅ\xa0’‘“”«»…–—•·€£°ºµ²³§©®™±×½¼¾]
-    | (?<=[{_CAPITAL}]{{2}})[{_SMALL}] | (?<![{_SMALL}])[{_SMALL}](?=[{_CAPITAL}])
+      [^àâäçéèêëîïôöùûüÿœæáíóúñãõßåøìòÀÂÄÇÉÈÊËÎÏÔÖÙÛÜŸŒÆÁÍÚÑÅÃŠ\xa0’‘“”«»…–—•·€£°ºµ²³§©®™±×½¼¾]
+    | (?<=[{_LETTER}0-9])Š | Š(?![aiko]) | Ã(?![OE]) | (?<![{_LETTER}])æ | (?<=[HWB])Î(?=[LR])
+    | (?<=[{_CAPITAL}]{{2}})[{_SMALL}](?![a-z]{{2}}) | (?<![{_SMALL}])[{_SMALL}](?=[{_CAPITAL}])
     | (?<=[{_SMALL}])[{_CAPITAL}] | (?<=[{_LETTER}])[{_CAPITAL}](?=[{_SMALL}]{{2}})
     | (?<![{_LETTER}])[ëïåøìòËÏÛÑ] | [êøÈÊÑ](?![{_LETTER}]) | (?<![{_LETTER}])É(?![{_LETTER}.-])
-    | Ç(?![aouAOU]) | Î(?=[deiuDEIU]) | Œ(?![deinsuDEINSU]) | (?<=[EIU])Ô | Ô(?=[AEIRS])
-    | (?<=ST)Ô | (?<=BL)Ô | (?<![AEOU])Ë | (?<![Oo])Ù | (?<=[0-9])Ê | (?<![aou])ÿ
-    | (?<=[{_LETTER}])[“•½¼¾] | (?<=[aeo])‘ | (?<=gu)‘
-    | [”™®×€](?=[{_LETTER}])
+    | Ç(?![aouAOU]) | Î(?=[deiuDEIU]) | Œ(?![deinstuDEILNRSTU]) | (?<=[EIU0-9])Ô | Ô(?=[AEIRS])
+    | (?<=ST|BL|CR)Ô | (?<=\bS)Ô | (?<![AEOU])Ë | (?<![Oo])Ù | (?<=[0-9])Ê | (?<![Aaou])ÿ
+    | (?<=[{_LETTER}])[“•½¼¾] | (?<=[aeo])‘ | (?<=gu)‘ | (?<=[{_LETTER}])‘(?=[cdlmnt])
+    | [”™®×€](?=[{_LETTER}]) | (?<=\b[A-Z])™ | (?<=[A-Z]-L)[âï]\b
 )"""
 """A character that French and its neighbours do not have, or not in that place: `SociŽtŽ`."""
 _DOUBTFUL: Final = rf"""(?x)
       (?<![{_LETTER}0-9.,)»!?])(?<!,[ ])…(?=[ -][{_LETTER}0-9]) | \b(?i:l|voil|del)…
-    | [a-zA-Z]–[clmnrt] | \b[ds]–(?!\w) | \b[oO]— | \bO[ëô]\b | (?<![{_SMALL}])·
-    | [aeiou]–[ao]
+    | (?i:[obqf]–[cmnrt] | r–l | [sm]–r | l–t | e–n | d–m) | \b[ds]–(?!\w) | \b[oO]—
+    | \bO[ëô]\b | (?<![{_SMALL}])· | [aeiou]–[ao]
 """
 """Punctuation where cp850 has a likelier letter: `Chute … domicile`, `co–t`."""
-_PIECE_OF_UTF_8: Final = "[ÂÃÅ][\xa0-¿€‚ƒ„…†‡ˆ‰Š‹ŒŽ‘’“”•–—˜™š›œžŸ\ufffd]|â€|â‚¬|ï»¿"
+_PIECE_OF_UTF_8: Final = "[ÂÃÄÅ][\xa0-¿€‚ƒ„…†‡ˆ‰Š‹ŒŽ‘’“”•–—˜™š›œžŸ\ufffd]|â[€‚„†‡ˆ‰œž]|ï»¿"
 """An accent, a punctuation mark or the byte-order mark of UTF-8, read as Windows-1252."""
 _NO_WORDS: Final = r"[\0-\x08\x0e-\x19\x1b-\x1f]|[À-ÿ]{5}"
 """What binary data and other alphabets give when they are read as Windows-1252."""
-_UTF_8_BY_CHANCE: Final = rb"[A-Z]{2}\xc9[\x85\x92\x94\xa0\xbb]|[a-z]{2}\xe9[\x85\xa0]{2}"
+_UTF_8_BY_CHANCE: Final = rb"(?<![a-z])\xc9[\x85\x92\x94\xa0\xbb]|[a-z]{2}\xe9[\x85\xa0]{2}"
 """Windows-1252 that is valid UTF-8 too, such as `SANTÉ…`."""
-_MAC_ROMAN_BY_CHANCE: Final = rb"(?:[\0-\x7f]|(?<=[A-Za-z])\xd5[\x80-\x9f])*+"
-"""Mac Roman that is valid UTF-8 too: each accent follows an apostrophe, as in `d’école`."""
+_MAC_ROMAN_BY_CHANCE: Final = rb"(?<=[A-Za-z])\xd5[\x80-\x9f]"
+"""Mac Roman that is valid UTF-8 too: an accent after an apostrophe, as in `d’école`."""
 
 
 class Unreadable(ValueError):
@@ -100,7 +101,7 @@ def _find_problem(content: bytes, encoding: str | None, readings: dict[str, str]
     if b"\0" in content and not content.startswith(codecs.BOM_UTF8):
         return "is not text, or is UTF-16 without a byte-order mark"
     if encoding == "utf_8":
-        is_mac_roman = not content.isascii() and re.fullmatch(_MAC_ROMAN_BY_CHANCE, content)
+        is_mac_roman = not text.isascii() and re.sub(_MAC_ROMAN_BY_CHANCE, b"", content).isascii()
         return "seems to be Mac Roman" if is_mac_roman else None
     if re.search(_PIECE_OF_UTF_8, content.decode("cp1252", "replace")):
         before, _, _ = content.decode("utf-8", "replace").partition("\ufffd")

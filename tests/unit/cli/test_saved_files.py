@@ -38,6 +38,7 @@ def reverse(line: str) -> str:
         [reverse(HEADER), reverse(ROW)],
         ["Codes, janvier", "", HEADER.upper().replace("É", "E"), ROW],
         ["Codes; janvier", "To label, TO, from, remark", 'Incendie, "C04.08.00", C04.07.00, vu'],
+        ["SAMU76;;", "from;to;to_label", "C04.07.00;C04.08.00;Incendie", "from;to;to_label"],
         [";from;to;to_label", ";C04.07.00;C04.08.00;Incendie"],
     ],
 )
@@ -52,6 +53,7 @@ def test_the_columns_of_a_code_table_go_by_their_titles(lines: list[str]) -> Non
         ([ROW, ROW], "has no header"),
         ([ROW, HEADER, ROW], "line 1 looks like data"),
         (["R36;;", "from;to;to_label"], "line 1 looks like data"),
+        (["AUTRE;DIVERS;Autre", "from;to;to_label"], "line 1 looks like data"),
         ([HEADER.replace("Code reçu", "Ancien"), ROW], "lacks the column Code reçu"),
         (["from;to;to_label;To"], "has the column to twice"),
     ],
@@ -68,7 +70,10 @@ def imported(shell: Shell, lines: list[str]) -> tuple[int, str]:
     return code, err
 
 
-@pytest.mark.parametrize("title", ["Clients;;;", "Du 04/01 : clients", "Hub, janvier", '""'])
+@pytest.mark.parametrize(
+    "title",
+    ["Clients;;;", "--- Clients ---;;;", "SAMU76;;;", "Du 04/01 : clients", "Hub, janvier", '""'],
+)
 @pytest.mark.parametrize("table", [CLIENTS, CLIENTS[1:], [*map(reverse, CLIENTS)]])
 def test_a_title_above_a_list_of_clients_is_left_out(
     shell: Shell, title: str, table: list[str]
@@ -76,6 +81,17 @@ def test_a_title_above_a_list_of_clients_is_left_out(
     assert imported(shell, [title, *table]) == (0, "")
     (client,) = read_directory(shell.directory)
     assert (client.id, client.editor) == ("fr.health.samu010", "Société, Paris")
+
+
+@pytest.mark.parametrize("caption", ["Total;;;", "Région Normandie;;;"])
+def test_a_subtitle_or_a_footer_never_becomes_a_client(shell: Shell, caption: str) -> None:
+    code, err = imported(shell, [*CLIENTS, caption])
+    assert code == 2 and "line 3" in err and not shell.directory.exists()
+
+
+def test_a_subtitle_never_becomes_a_code() -> None:
+    (fault,) = read_csv(MAP, "from;to;to_label\nSection 2;;\nR36;;").faults
+    assert "line 2 is a title" in fault
 
 
 def test_a_client_is_never_taken_for_a_title(shell: Shell) -> None:

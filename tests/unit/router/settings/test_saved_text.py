@@ -15,7 +15,7 @@ détresse fièvre à où déjà voilà août coût brûlure sûr hôpital côte 
 Noël aiguë maïs naïf François garçon Ça forêt arrêt être âge Âge château Besançon Évreux école été
 créée Saint-Étienne Pont-à-Mousson L'Haÿ-les-Roses cœur sœur œdème Œuvre l’hôpital d’urgence santé
 société Générale Müller Muñoz «oui» «\xa0non\xa0» suite… santé… 12\xa0€ 5€ n°5 38°C m² mère très
-système problème l‘enfant
+système problème l‘enfant Schœlcher Wœrth Aÿ-Champagne Sète 2ème Saint-Lô Être
 """.replace("\n", " ").split(" ")
 PLAIN = ["feu", "chute", "SAMU", "domicile"]
 IN_CAPITALS_TOO = [each for each in WORDS if each and not each.endswith("…")]
@@ -43,6 +43,7 @@ def read(content: bytes) -> str | None:
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "cp1252"])
 def test_the_usual_encodings_are_always_read(encoding):
     texts = [*lines(), "", "é", "SANTÉ…", "SANTÉ\xa0: 15", "a, b, …", "été … hiver", "nord–est"]
+    texts += ["Paris–centre", "SAMURéunion", "Škoda", "NÉ…", "Lætitia", "SÃO"]
     assert [text for text in texts if read(text.encode(encoding)) != text] == []
 
 
@@ -65,7 +66,12 @@ def test_a_stray_byte_in_utf_8_is_refused_with_its_line(mark, stray):
 @pytest.mark.parametrize("text", ["Sortie d’école", "SAMU d’Évreux", "L’île;l’âge"])
 def test_mac_roman_that_is_valid_utf_8_is_refused(text):
     assert read(text.encode("mac_roman")) is None
+    assert read(f"from;to;to_label\r\nC01;C02;{text}\r\n".encode("mac_roman")) is None
     assert read(text.encode()) == read(text.encode("cp1252")) == text
+
+
+def test_a_stray_byte_beside_a_sign_of_utf_8_is_refused():
+    assert read("a;→ D".encode() + b"\xe9tresse") is None
 
 
 def test_unicode_is_read_whatever_it_says():
