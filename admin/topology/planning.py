@@ -224,10 +224,10 @@ def _slips(
 ) -> tuple[list[Slip], list[str]]:
     """Return the slips of typing for which the change is refused, and a warning for each other.
 
-    An edit of the file must leave the policy and the names of models without a slip. Any other
-    change, such as `clients remove` or the `apply` at a site's start, may only not take away a
-    group, or a client of the hub's own force, that a rule names. So a slip that is stored does not
-    stop it.
+    An edit of the file is refused for any slip in the policy or in the names of models. Any other
+    change, such as `clients remove` or the `apply` at a site's start, is refused only if a rule
+    would name an empty group, or a missing client of the hub's own force. So a stored slip does not
+    stop it. A slip in an id is refused only while it is new.
     """
     stored = before.content if before else _last_stored(config, options)
     refused = list(new_id_slips(wanted, stored or Content()))
