@@ -1,9 +1,11 @@
-// Paste or drop a message: what is wrong with it, line by line. Nothing is kept.
+// Paste or drop a message: what is wrong with it, line by line. Only this tab keeps it.
 
 import { html, render } from "/vendor/lit-html.js";
 import { get, post, postText } from "./api.js";
+import "./editor.js";
+import { fileButton, takeDroppedFiles } from "./open_file.js";
 import { empty, options } from "./parts.js";
-import { place } from "./places.js";
+import { placeOfFault } from "./places.js";
 import { main, referenceLinks, side } from "./shell.js";
 import { addTexts, language, text } from "./texts.js";
 import { marks, summary } from "./verdict.js";
@@ -14,21 +16,25 @@ addTexts({
     'Valid by the models. The page "Write" tells whether the hub would deliver it.',
   ],
   checkWhat: [
-    "Collez ou déposez un message JSON ou XML, entier ou son seul contenu. Rien n'est gardé.",
-    "Paste or drop a JSON or XML message, whole or its content alone. Nothing is kept.",
+    "Collez ou déposez un message JSON ou XML, entier ou son seul contenu. Le serveur ne garde rien.",
+    "Paste or drop a JSON or XML message, whole or its content alone. The server keeps nothing.",
   ],
+  checkAgain: ["Vérifier à nouveau", "Check again"],
+  checking: ["Vérification…", "Checking…"],
   line: ["ligne", "line"],
   nothingYet: ["Rien à vérifier pour l'instant.", "Nothing to check yet."],
 });
-import "./editor.js";
 
 const PAUSE_MS = 250;
+const KEPT_TEXT = "check text";
+const KEPT_PACK = "check pack";
 
 const editor = document.createElement("hub-editor");
 const state = {
   packs: [],
   pack: "",
   verdict: null,
+  isChecking: false,
   converted: "", // the text in the other format
   problem: "",
   timer: 0,
@@ -42,62 +48,77 @@ export async function show() {
     side,
   );
   state.packs = await get("/packs");
-  state.pack = state.packs.at(-1);
-  editor.addEventListener("input", checkSoon);
+  const keptPack = sessionStorage.getItem(KEPT_PACK);
+  state.pack = state.packs.includes(keptPack) ? keptPack : state.packs.at(-1);
   draw();
+  editor.addEventListener("input", () => checkIn(PAUSE_MS));
+  takeDroppedFiles(openFile);
+  editor.stored = sessionStorage.getItem(KEPT_TEXT) ?? "";
+  checkIn(0);
 }
 
 // ---- requests ----
 
-function checkSoon() {
+/** Drops what was said of the former text, and checks the present one after a pause. */
+function checkIn(milliseconds) {
+  const request = ++state.lastRequest;
+  const isChecking = editor.bytes.length > 0;
+  Object.assign(state, { verdict: null, converted: "", problem: "", isChecking });
+  keepForReturn();
   clearTimeout(state.timer);
-  state.timer = setTimeout(check, PAUSE_MS);
+  state.timer = setTimeout(() => check(request), milliseconds);
+  draw();
 }
 
-async function check() {
-  const written = editor.value;
-  const request = ++state.lastRequest;
-  Object.assign(state, { verdict: null, converted: "", problem: "" });
-  if (written.trim()) {
+function keepForReturn() {
+  try {
+    sessionStorage.setItem(KEPT_PACK, state.pack);
+    sessionStorage.setItem(KEPT_TEXT, editor.stored);
+  } catch {
+    sessionStorage.removeItem(KEPT_TEXT); // too large: an older text must not come back instead
+  }
+}
+
+async function check(request) {
+  const found = { isChecking: false };
+  if (state.isChecking) {
     try {
-      const verdict = await post(`/check?pack=${state.pack}&lang=${language()}`, written);
-      if (request !== state.lastRequest) {
-        return;
-      } // typed on meanwhile
-      state.verdict = verdict;
+      found.verdict = await post(`/check?pack=${state.pack}&lang=${language()}`, editor.bytes);
     } catch (error) {
-      state.problem = error.message;
+      found.problem = error.message;
     }
   }
-  editor.marks = marks(written, state.verdict);
-  draw();
+  takeAnswer(request, found);
 }
 
 async function convert() {
+  const request = state.lastRequest;
+  const found = { problem: "" };
   try {
-    state.converted = await postText(`/convert?pack=${state.pack}`, editor.value);
+    found.converted = await postText(`/convert?pack=${state.pack}`, editor.bytes);
   } catch (error) {
-    state.problem = error.message;
+    found.problem = error.message;
   }
-  draw();
+  takeAnswer(request, found);
+}
+
+/** Shows an answer, unless the text or the pack has changed since its request. */
+function takeAnswer(request, found) {
+  if (request === state.lastRequest) {
+    Object.assign(state, found);
+    editor.marks = marks(editor.value, state.verdict);
+    draw();
+  }
 }
 
 function choosePack(event) {
   state.pack = event.target.value;
-  check();
+  checkIn(0);
 }
 
-async function openFile(file) {
-  editor.value = new TextDecoder().decode(await file.arrayBuffer());
-  check();
-}
-
-function drop(event) {
-  event.preventDefault();
-  const [file] = event.dataTransfer.files;
-  if (file) {
-    openFile(file);
-  }
+function openFile(bytes) {
+  editor.bytes = bytes;
+  checkIn(0);
 }
 
 // ---- views ----
@@ -105,7 +126,7 @@ function drop(event) {
 const draw = () => render(page(), main);
 
 const page = () =>
-  html`<div class="writing" @dragover=${(event) => event.preventDefault()} @drop=${drop}>
+  html`<div class="writing">
     <div class="tools">${tools(state)}</div>
     <div class="text">${editor}</div>
     <div class="form" aria-live="polite">${findings(state)}</div>
@@ -119,22 +140,25 @@ const tools = ({ packs, pack }) =>
         ${options(packs, pack)}
       </select>
     </label>
-    <label class="file">
-      ${text("file")}
-      <input
-        type="file"
-        accept=".json,.xml,application/json,application/xml"
-        @change=${(event) => openFile(event.target.files[0])}
-      />
-    </label>
+    ${fileButton(openFile)}
   </div>`;
 
 const findings = ({ problem, verdict, converted }) =>
   html`<div class="stack">
     ${problem ? html`<p class="bad">${problem}</p>` : ""}
-    ${verdict ? report(verdict) : empty(text("nothingYet"), text("checkWhat"))}
+    ${verdict ? report(verdict) : noVerdict(state)}
     ${verdict?.valid ? offerToConvert() : ""} ${converted ? html`<pre>${converted}</pre>` : ""}
   </div>`;
+
+function noVerdict({ problem, isChecking }) {
+  if (problem) {
+    return html`<button @click=${() => checkIn(0)}>${text("checkAgain")}</button>`;
+  }
+  if (isChecking) {
+    return html`<p class="quiet">${text("checking")}</p>`;
+  }
+  return empty(text("nothingYet"), text("checkWhat"));
+}
 
 const offerToConvert = () => html`
   <p class="quiet">${text("byModels")}</p>
@@ -151,8 +175,9 @@ const report = (verdict) => html`
 `;
 
 /** Draws a fault with its line. A click leads there. */
-function faultLine({ path, message }, colour) {
-  const { from } = place(editor.value, path);
+function faultLine(fault, colour) {
+  const { path, message } = fault;
+  const { from } = placeOfFault(editor.value, fault);
   const pathInContent = path.replace(/^.*[.]message[.]|^.*[/]message[/]/, "");
   return html`<li>
     <button class="plain" @click=${() => editor.show(from)}>

@@ -61,7 +61,21 @@ const LOOK = EditorView.theme({
 
 export const isXml = (written) => written.trimStart().startsWith("<");
 
+const UNREADABLE = "\ufffd";
+const NEVER_IN_UTF8 = 0xff;
+
+function isUtf8(bytes) {
+  try {
+    new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 class Editor extends HTMLElement {
+  #file = null; // the last one opened: {bytes, shown, isUtf8}
+
   connectedCallback() {
     if (this.view) {
       return;
@@ -88,6 +102,8 @@ class Editor extends HTMLElement {
         isXml(written) ? xml() : json(),
         keymap.of([...defaultKeymap, ...searchKeymap, ...historyKeymap, ...foldKeymap]),
         EditorView.contentAttributes.of({ "aria-label": text("messages"), "tabindex": "0" }),
+        // open_file.js takes a dropped file. CodeMirror would insert its text too.
+        EditorView.domEventHandlers({ drop: (event) => event.dataTransfer.files.length > 0 }),
         EditorView.updateListener.of((update) => {
           if (update.docChanged && !this.quiet) {
             this.dispatchEvent(new Event("input"));
@@ -102,8 +118,12 @@ class Editor extends HTMLElement {
   }
 
   /** Replaces only what differs, so that cursor and history stay; no `input` event follows. */
-  set value(written) {
+  set value(given) {
+    const written = given.replace(/\r\n?/g, "\n"); // as CodeMirror holds it
     const before = this.value;
+    if (!written) {
+      this.#file = null;
+    }
     if (written === before) {
       return;
     }
@@ -128,6 +148,38 @@ class Editor extends HTMLElement {
       changes: { from, to: before.length - end, insert: written.slice(from, written.length - end) },
     });
     this.quiet = false;
+  }
+
+  /**
+   * The message, to check or to send: a file's own bytes until its text is changed. What was not
+   * UTF-8 in the file stays so until it is typed again, so that no lost accent passes as valid.
+   */
+  get bytes() {
+    const written = this.value;
+    if (written === this.#file?.shown) {
+      return this.#file.bytes;
+    }
+    const encoder = new TextEncoder();
+    if (!this.#file || this.#file.isUtf8) {
+      return encoder.encode(written);
+    }
+    const pieces = written.split(UNREADABLE).map((piece) => [...encoder.encode(piece)]);
+    return Uint8Array.from(pieces.flatMap((piece) => [NEVER_IN_UTF8, ...piece]).slice(1));
+  }
+
+  /** Shows a file; no `input` event follows. */
+  set bytes(bytes) {
+    this.value = new TextDecoder().decode(bytes);
+    this.#file = { bytes, shown: this.value, isUtf8: isUtf8(bytes) };
+  }
+
+  /** `bytes` as a string for the browser's storage, with one character for each byte. */
+  get stored() {
+    return Array.from(this.bytes, (byte) => String.fromCharCode(byte)).join("");
+  }
+
+  set stored(characters) {
+    this.bytes = Uint8Array.from(characters, (character) => character.charCodeAt(0));
   }
 
   /** Marks faults: {from, to, message, severity}. */

@@ -12,6 +12,16 @@ const steps = (path) =>
     each[2] === undefined ? each[1] : Number(each[2]),
   );
 
+/** {from, to} of a fault of the server's verdict. A text that cannot be read has only a line. */
+export function placeOfFault(written, { path, line }) {
+  if (!line) {
+    return place(written, path);
+  }
+  const lines = written.split("\n").slice(0, line);
+  const to = lines.join("\n").length;
+  return { from: to - lines.at(-1).length, to };
+}
+
 function inJson(written, path) {
   const scanner = new JsonScanner(written, steps(path));
   scanner.readValue(0);

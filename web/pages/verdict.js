@@ -1,6 +1,6 @@
 // The server's verdict on a text, for the pages that check and write messages.
 
-import { place } from "./places.js";
+import { placeOfFault } from "./places.js";
 import { text } from "./texts.js";
 
 /** Returns a verdict as marks of the editor. */
@@ -8,7 +8,11 @@ export function marks(written, verdict) {
   if (!verdict) {
     return [];
   }
-  const mark = ({ path, message }, severity) => ({ ...place(written, path), message, severity });
+  const mark = (fault, severity) => ({
+    ...placeOfFault(written, fault),
+    message: fault.message,
+    severity,
+  });
   return [
     ...verdict.errors.map((fault) => mark(fault, "error")),
     ...verdict.warnings.map((fault) => mark(fault, "warning")),

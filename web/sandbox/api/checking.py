@@ -1,8 +1,9 @@
 """The API that validates and converts a message. It needs no login, and stores or logs nothing."""
 
+import re
 import time
 from contextlib import suppress
-from typing import Any
+from typing import Any, Final
 
 from starlette.requests import Request
 from starlette.responses import Response
@@ -10,7 +11,7 @@ from starlette.responses import Response
 from clientlib.connect import ClientError
 from clientlib.messages import summary
 from router.settings.strict import SettingsError
-from validators import Pack
+from validators import Fault, Pack
 from validators.case.warnings import contradictions_in
 from validators.documents import Document, convert_document, judge, validation_result
 from validators.xml.writing import Unwritable
@@ -18,15 +19,21 @@ from web.sandbox.api.preview import preview_of
 from web.sandbox.state import sandbox_of
 from web.shared.requests import ApiError, answer, find_guest, off_loop
 
+_RULES_OF_READING: Final = ("json", "xml", "utf8", "surrogate")
+"""A fault of these rules may give its place as `line:column` in its `found`."""
+
 
 async def check(request: Request) -> Response:
     """Validate the body, answering like `hubex validate --format json`.
 
     The warnings include the contradictions within the message. A guest is also warned if the hub
-    would refuse a valid whole message, unless `only=models` is asked.
+    would refuse a valid whole message, unless `only=models` is asked. The error of a body that
+    cannot be read also has its `line`, if that is known.
     """
     judged, lang = await _judged(request)
     result = validation_result(judged, lang)
+    for error, fault in zip(result["errors"], judged.faults, strict=True):
+        error.update(_line_of(fault))
     pack = _pack(request)
     result["warnings"] += await off_loop(
         request, lambda: contradictions_in(judged, pack, time.time(), lang)
@@ -35,6 +42,11 @@ async def check(request: Request) -> Response:
         with suppress(ClientError, SettingsError):  # checking needs no broker
             result["warnings"] += await _refusals(request, lang)
     return answer(result)
+
+
+def _line_of(fault: Fault) -> dict[str, int]:
+    place = re.fullmatch(r"(\d+):\d+", fault.found)
+    return {"line": int(place[1])} if place and fault.rule in _RULES_OF_READING else {}
 
 
 async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
