@@ -13,7 +13,8 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from enum import Enum, StrEnum, auto
 from functools import partial
-from typing import Any, Final
+from hashlib import sha256
+from typing import Any, Final, TypeVar
 
 import orjson
 from aiormq.abc import AbstractChannel
@@ -40,12 +41,8 @@ from router.tasks import RestartedParts, TaskScope, cancel_all
 from validators.documents import judge
 from web.sandbox.messages.contents import message_of
 from web.sandbox.messages.history import History
-from web.sandbox.robot.replies import (
-    CALLS_FOR_VEHICLES,
-    answer_to_request,
-    too_large_to_answer,
-    vehicles_for,
-)
+from web.sandbox.robot.cases import News, Rescue, RobotCase, news_in
+from web.sandbox.robot.replies import answer_to_request, too_large_to_answer, vehicles_for
 from web.sandbox.robot.turns import MOST_WAITING, Turns
 from web.shared.fairness import resting
 from web.shared.parties import Parties, Party
@@ -61,6 +58,8 @@ Without this limit, a load test would be answered by three times as many message
 MOST_REMEMBERED: Final = 10_000
 PREFETCH: Final = 2 * MOST_WAITING
 """A robot's prefetch. It exceeds `MOST_WAITING`, so the robot sees the messages behind a flood."""
+
+_Value = TypeVar("_Value")
 
 
 class Behaviour(StrEnum):
@@ -129,8 +128,9 @@ class Robots:
         self.script: Script = lambda *_: Claim.NONE
         self._channels: dict[str, tuple[AbstractChannel, Login]] = {}
         self._troubles: dict[str, str] = {}
-        self._rescues: dict[str, set[asyncio.Task[None]]] = {}
-        self._answered: OrderedDict[tuple[str, str], None] = OrderedDict()
+        self._rescues: dict[str, dict[asyncio.Task[None], Rescue]] = {}
+        self._answered: OrderedDict[bytes, None] = OrderedDict()
+        self._cases: OrderedDict[bytes, RobotCase] = OrderedDict()
 
     async def run(self) -> None:
         """Run each robot on each vhost where it receives, until cancelled.
@@ -280,9 +280,8 @@ class Robots:
     async def _react(self, robot: Party, received: Received) -> None:
         """Answer one received message as the script, or else the sender's chosen behaviour, says.
 
-        By default, the robot acknowledges the message, accepts a request for resources, and starts
-        sending vehicles for a case or a request. It never answers an acknowledgement or an error
-        report.
+        By default, the robot acknowledges the message, and then does what `RobotCase` decides. It
+        never answers an acknowledgement or an error report.
         """
         pack = self._parties.packs[robot.vhost]
         guest = received.publisher
@@ -293,56 +292,74 @@ class Robots:
         text = judge(pack, received.body).json or b"{}"
         envelope = orjson.loads(text)
         read = summary(text)
-        content = use_case_of(envelope)
         claim = self.script(robot, received, read, envelope)
         behaviour = (
             self.behaviours.get(guest, Behaviour.ANSWERS)
             if claim is Claim.NONE
             else Behaviour.ANSWERS
         )
-        if (
-            received.kind != names.MESSAGE
-            or claim is Claim.SILENCE
-            or behaviour is Behaviour.SILENT
-        ):
+        if received.kind != names.MESSAGE or not read.sender or not read.distribution_id:
             return
-        if not read.sender or not read.distribution_id:
+        identity = _key(robot.name, guest, read.distribution_id, read.distribution_kind)
+        news = None if identity in self._answered else news_in(envelope, read, pack)
+        if news:
+            # Whatever the behaviour, and before any `await`: no vehicle follows a cancellation.
+            self._case_of(robot, guest, read, news).heed_ending(news)
+        if claim is Claim.SILENCE or behaviour is Behaviour.SILENT:
             return
         refuses = behaviour is Behaviour.REFUSES
         copies = 2 if behaviour is Behaviour.TWICE else 1
         await self.send(robot, answer_to(read, robot.client.id, pack, refused=refuses), copies)
-        if claim is not Claim.NONE or refuses or read.use_case not in CALLS_FOR_VEHICLES:
-            return
-        (case,) = content.values()
-        if (guest, read.distribution_id) in self._answered:
-            return
-        if read.use_case == "RS-DR" and (
-            answer := answer_to_request(robot.client, pack, read, case)
-        ):
-            await self.send(robot, answer, copies)
-        self._remember(guest, read.distribution_id)
-        rescues = self._rescues.setdefault(guest, set())
-        rescue = f"{robot.name} {case['caseId']}"
-        # Each start of a kit's client opens the same case again, and should get vehicles again.
-        opens_case = read.use_case != "RS-DR" and read.distribution_kind == "Report"
-        if (opens_case or (guest, rescue) not in self._answered) and len(rescues) < MOST_RESCUES:
-            self._remember(guest, rescue)
-            vehicles = vehicles_for(
-                robot.client, await self._parties.directory(robot.vhost), pack, read, case
-            )
-            task = self._tasks.spawn(self._send_slowly(robot, read, vehicles, copies))
-            rescues.add(task)
-            task.add_done_callback(rescues.discard)
+        if news and claim is Claim.NONE and not refuses:
+            (content,) = use_case_of(envelope).values()
+            await self._follow_up(robot, guest, read, news, content, copies)
+            _remember(self._answered, identity, None)
 
-    def _remember(self, guest: str, what: str) -> None:
-        self._answered[guest, what[:512]] = None
-        if len(self._answered) > MOST_REMEMBERED:
-            self._answered.popitem(last=False)
+    def _case_of(self, robot: Party, guest: str, read: Summary, news: News) -> RobotCase:
+        """Return what a robot remembers of a case. An exercise may reuse a real case's id."""
+        key = _key(robot.name, guest, read.status, news.case_id)
+        case = self._cases.get(key) or RobotCase()
+        _remember(self._cases, key, case)
+        return case
+
+    async def _follow_up(
+        self,
+        robot: Party,
+        guest: str,
+        read: Summary,
+        news: News,
+        content: dict[str, Any],
+        copies: int,
+    ) -> None:
+        """Answer a request, and start the vehicles that a case or a request calls for."""
+        pack = self._parties.packs[robot.vhost]
+        directory = await self._parties.directory(robot.vhost)
+        reaction = self._case_of(robot, guest, read, news).react(news)
+        if rescue := reaction.rescue:
+            # Start before the answer is sent. If that fails, the redelivered request is not new.
+            rescues = self._rescues.setdefault(guest, {})
+            rescue.is_over = sum(not each.is_over for each in rescues.values()) >= MOST_RESCUES
+            if not rescue.is_over:
+                vehicles = vehicles_for(robot.client, directory, pack, read, content)
+                task = self._tasks.spawn(self._send_slowly(robot, read, rescue, vehicles, copies))
+                rescues[task] = rescue
+                task.add_done_callback(rescues.pop)
+        if reaction.is_granted is not None:
+            answer = answer_to_request(
+                robot.client, pack, read, content, is_granted=reaction.is_granted
+            )
+            try:
+                if answer:
+                    await self.send(robot, answer, copies)
+            except MessageTooLarge:
+                if rescue:
+                    rescue.is_over = True
+                raise
 
     async def _send_slowly(
-        self, robot: Party, about: Summary, bodies: Iterable[bytes], copies: int
+        self, robot: Party, about: Summary, rescue: Rescue, bodies: Iterable[bytes], copies: int
     ) -> None:
-        """Send one message every few seconds.
+        """Send one message every few seconds, unless the rescue is called off meanwhile.
 
         Each message is retried for a minute, which is enough for a broker to restart. After that
         minute, the message is skipped. A message that is too large is replaced by an error report,
@@ -351,12 +368,26 @@ class Robots:
         await asyncio.sleep(VEHICLE_SECONDS)
         for body in bodies:
             until = time.monotonic() + 60
-            while time.monotonic() < until:
+            while time.monotonic() < until and not rescue.is_over:
                 with suppress(ClientError):
                     try:
                         await self.send(robot, body, copies)
                     except MessageTooLarge:
                         await self._report_too_large(robot, about)
-                        return
+                        rescue.is_over = True
                     until = 0
                 await asyncio.sleep(VEHICLE_SECONDS)
+        rescue.is_over = True
+
+
+def _key(*parts: str) -> bytes:
+    """Return a key of fixed size, since a guest chooses how long its ids are."""
+    return sha256(orjson.dumps(parts)).digest()
+
+
+def _remember(memory: OrderedDict[bytes, _Value], key: bytes, value: _Value) -> None:
+    """Store a value, and forget the least recently stored one if there are too many."""
+    memory[key] = value
+    memory.move_to_end(key)
+    if len(memory) > MOST_REMEMBERED:
+        memory.popitem(last=False)

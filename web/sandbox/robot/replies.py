@@ -10,7 +10,6 @@ from router.core.protocol.error_codes import Code, cut
 from validators import Pack
 from web.sandbox import stories
 
-CALLS_FOR_VEHICLES: Final = ("RC-EDA", "RS-EDA", "RS-DR")
 _VEHICLES: Final = {
     # By whether the robot, and the sender, are of the health force. Only RC-RI may cross between
     # forces.
@@ -21,17 +20,20 @@ _VEHICLES: Final = {
 
 
 def answer_to_request(
-    robot: Client, pack: Pack, read: Summary, request: dict[str, Any]
+    robot: Client, pack: Pack, read: Summary, request: dict[str, Any], *, is_granted: bool
 ) -> bytes | None:
-    """Return the response (RS-RR) that accepts a request for resources (RS-DR).
+    """Return the response (RS-RR) that accepts or refuses a request for resources (RS-DR).
 
     Return None if that response is not valid in the pack's models.
     """
     content = stories.content("chest-answer", robot.id, request["caseId"])
     content["resourcesResponse"]["requestId"] = request["request"]["requestId"]
-    content["resourcesResponse"]["response"]["freetext"] = (
-        "EXERCICE. Demande acceptée, départ immédiat."
-    )
+    response = content["resourcesResponse"]["response"]
+    if is_granted:
+        response["freetext"] = "EXERCICE. Demande acceptée, départ immédiat."
+    else:
+        response |= {"answer": "REFUSEE", "freetext": "EXERCICE. Ce dossier est annulé ou clos."}
+        del response["deadline"]
     return _valid(stories.wrap(content, pack, robot.id, read.sender, "Report", read.status), pack)
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import deque
+from collections.abc import Sequence
 from types import SimpleNamespace
 from typing import Any
 
@@ -50,31 +51,52 @@ class Inbox:
         self.unsettled.remove(message.tag)
 
 
-def answers_to(messages: list[Received], monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
-    """Return what the robot publishes for these messages, all of which it must acknowledge."""
+def answers_to(
+    messages: list[Received],
+    monkeypatch: pytest.MonkeyPatch,
+    *,
+    once_left: Sequence[Received] = (),
+    version: str = "v3",
+    client: Client = ROBOT,
+) -> list[bytes]:
+    """Return what the robot publishes for these messages, all of which it must acknowledge.
+
+    The messages `once_left` arrive just after the robot's first list of vehicles.
+    """
+    later = list(once_left)
     sent: list[bytes] = []
 
     async def publish(*arguments: Any) -> None:
         sent.append(arguments[-1])
+        if summary(sent[-1]).use_case in ("RS-RI", "RC-RI"):
+            while later:
+                await robots._react(robot, later.pop(0))
 
     async def directory(vhost: str) -> Directory:
-        return Directory([ROBOT], vhost)
+        return Directory([client], vhost)
 
     async def serve() -> None:
         with pytest.raises(ClientError):
             await robots._serve(robot, inbox)
-        await asyncio.gather(*(task for tasks in robots._rescues.values() for task in tasks))
+        is_served.set()
+        while tasks := [task for tasks in robots._rescues.values() for task in tasks]:
+            await asyncio.wait(tasks)
+
+    async def pause(seconds: float) -> None:
+        """Stand in for the vehicles' delay, which lasts until the inbox is empty."""
+        await is_served.wait()
 
     monkeypatch.setattr(partner, "publish", publish)
-    monkeypatch.setattr(partner, "VEHICLE_SECONDS", 0)
+    is_served = asyncio.Event()
+    monkeypatch.setattr(partner, "asyncio", SimpleNamespace(sleep=pause))
     config = SimpleNamespace(delivery=SimpleNamespace(max_message_bytes=LIMIT_BYTES))
     around: Any = SimpleNamespace(
-        removed_at={}, packs={"v": pack()}, config=config, directory=directory
+        removed_at={}, packs={"v": pack(version)}, config=config, directory=directory
     )
     around.keep_robot_copy = lambda *_: None
     inbox: Any = Inbox(messages)
     robots = partner.Robots(around, around, RestartedParts(log_failure))
-    robot = Party(ROBOT, "v", "v3", True)
+    robot = Party(client, "v", version, True)
     robots._channels[robot.name] = around, around
     asyncio.run(serve())
     assert not inbox.unsettled
