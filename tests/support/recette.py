@@ -7,11 +7,13 @@ from itertools import cycle, islice
 from pathlib import Path
 from typing import Any, Final
 
+import msgspec
 import orjson
 
 from clientlib.compose import KIND_OF_ROOT, MessageIdentity, new_message
 from clientlib.messages import summary
 from router.settings.pack_folders import shipped_packs
+from tests.support.pages import Guest
 from validators import Lang, load_pack
 from web.sandbox import stories
 from web.sandbox.recette import arrivals, transitions, view
@@ -193,3 +195,21 @@ def report_of(*runs: Run, lang: Lang = "fr") -> view.View:
 def acknowledge(run: Run, about: str, kind: str = "Ack", **more: Any) -> None:
     reference = {"distributionID": about, "step": "RECU"} | more
     take(run, f"ack_{about}_{reference['step']}", {"reference": reference}, NOW + 1, kind)
+
+
+def upload_book(guest: Guest, client: str, cases: dict[str, list[tuple[str, str]]]) -> None:
+    """Upload a book with these cases, which are lists of (type, story) steps by their labels."""
+    listed = [
+        {
+            "label": label,
+            "steps": [
+                {"id": str(number), "type": side, "file": story}
+                for number, (side, story) in enumerate(steps, 1)
+            ],
+        }
+        for label, steps in cases.items()
+    ]
+    book = orjson.dumps([{"categoryLabel": "15-15", "testCases": listed}])
+    files = {story: orjson.dumps(_content(story)) for steps in cases.values() for _, story in steps}
+    asked = {"name": "essai", "book": book, "files": files}
+    guest.ask(f"/api/c/{client}/recette/books", msgspec.json.encode(asked))

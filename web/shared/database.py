@@ -150,8 +150,15 @@ CREATE INDEX recette_report_client ON recette_report (client, at);
 UPDATE recette_run SET verdict = 'sans contrôle visuel'
     WHERE verdict = 'conforme' AND NOT is_attended;
 """,
+    """
+ALTER TABLE recette_run ADD COLUMN play_order REAL NOT NULL DEFAULT 0;
+UPDATE recette_run SET play_order = changed_at;
+""",
 )
-"""The migration steps of the database of acceptance runs, which lies beside `ihm.file`."""
+"""The migration steps of the database of acceptance runs, which lies beside `ihm.file`.
+
+Of a client's runs, the one that was started, resumed or moved last has the highest `play_order`.
+"""
 
 
 def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:

@@ -4,9 +4,9 @@ import { html } from "/vendor/lit-html.js";
 import { exact } from "../names.js";
 import { alertLine } from "../parts.js";
 import { say } from "../texts.js";
-import { absence, verdict } from "./parts.js";
-import { startRun } from "./requests.js";
-import { pageAddress, reportAddress } from "./state.js";
+import { absence, firstClick, verdict } from "./parts.js";
+import { resumeRun, startRun } from "./requests.js";
+import { pageAddress, reportAddress, state } from "./state.js";
 
 const INTRODUCTION = say(
   "Le robot joue l'autre centre. Le hub juge les acquittements et ce que votre logiciel " +
@@ -56,9 +56,8 @@ function category(book, name) {
 }
 
 function caseRow(book, testCase) {
-  const { label, steps, why, description, last, partner } = testCase;
+  const { label, steps, why, description, last, partner, resumable } = testCase;
   const unit = steps > 1 ? say("étapes", "steps") : say("étape", "step");
-  const isResumable = last?.is_attended && last.verdict === "incomplet";
   return html`<li>
     <div>
       <b>${label}</b> <span class="quiet">${steps} ${unit}</span>
@@ -66,7 +65,8 @@ function caseRow(book, testCase) {
     </div>
     <div>${last ? lastRun(last) : ""}</div>
     <div class="row">
-      ${isResumable ? resumeLink(testCase) : ""} ${partner ? playButton(book, testCase) : ""}
+      ${resumable ? caseButton(RESUME, label, () => resumeRun(resumable)) : ""}
+      ${partner ? caseButton(PLAY, label, () => startRun(book.key, testCase.number)) : ""}
     </div>
   </li>`;
 }
@@ -79,10 +79,11 @@ const lastRun = (run) => html`
   </p>
 `;
 
-const resumeLink = ({ label, last }) =>
-  html`<a href=${pageAddress(last.id)} aria-label="${RESUME} ${label}">${RESUME}</a>`;
-
-const playButton = (book, { label, number }) =>
-  html`<button aria-label="${PLAY} ${label}" @click=${() => startRun(book.key, number)}>
-    ${PLAY}
+const caseButton = (words, label, click) =>
+  html`<button
+    aria-label="${words} ${label}"
+    aria-disabled=${state.isStarting}
+    @click=${firstClick(click)}
+  >
+    ${words}
   </button>`;

@@ -33,3 +33,6 @@ export function absence(vhosts) {
 }
 
 export const warning = (words) => html`<p class="warn" role="status">${words}</p>`;
+
+/** Ignores the second click of a double click, which may land on a button of the next step. */
+export const firstClick = (handle) => (event) => event.detail < 2 && handle();

@@ -3,10 +3,24 @@
 import { get, post, Refused } from "../api.js";
 import { redraw, update } from "../drawing.js";
 import { main } from "../shell.js";
-import { language, text } from "../texts.js";
+import { language, say, text } from "../texts.js";
 import { api, isLive, pageAddress, shownIndex, state } from "./state.js";
 
 const AGAIN_MS = 3000;
+const QUESTIONS = {
+  giveUp: say(
+    "Ce cas est déjà commencé. L'abandonner, et le jouer depuis le début ?",
+    "This case is already under way. Give that run up, and play it from the start?",
+  ),
+  skip: say(
+    "Cette étape n'est pas finie. Passer quand même à la suivante ?",
+    "This step is not finished. Go on to the next one anyway?",
+  ),
+  discard: say(
+    "Les étapes suivantes dépendent de celle-ci : il faudra les rejouer. Continuer ?",
+    "The later steps depend on this one, so you must play them again. Go on?",
+  ),
+};
 
 let lastAction = Promise.resolve();
 
@@ -19,20 +33,36 @@ export const loadBooks = async () =>
   update(state, { books: (await get(api(`?lang=${language()}`))).books });
 export const loadRun = async (id) => update(state, { run: await get(runAddress(id)) });
 
-export async function startRun(book, number) {
-  try {
-    // A run hands the inboxes to the software. Another tab may have changed who reads them.
-    const guest = await get("/api/me");
-    const client = guest?.clients.find((each) => each.name === state.client.name);
-    if (client?.player === "page" && !confirm(text("handOver"))) {
-      return;
-    }
-    const run = await post(api("/runs"), JSON.stringify({ book, number }));
-    location.assign(pageAddress(run.id));
-  } catch (error) {
-    showProblem(error);
+/** Opens the run whose id `begin` resolves to, if any. One run is opened at a time. */
+async function openRun(begin) {
+  if (state.isStarting) {
+    return;
+  }
+  update(state, { isStarting: true });
+  const id = await begin().catch(showProblem);
+  update(state, { isStarting: false });
+  if (id) {
+    location.assign(pageAddress(id));
   }
 }
+
+export const startRun = (book, number) =>
+  openRun(async () => {
+    // Another tab may have changed who reads the inboxes, or have started this case.
+    const [guest] = await Promise.all([get("/api/me"), loadBooks()]);
+    const client = guest?.clients.find((each) => each.name === state.client.name);
+    const replaces = state.books.find(({ key }) => key === book)?.cases[number].resumable ?? "";
+    if (replaces && !confirm(QUESTIONS.giveUp)) {
+      return null;
+    }
+    if (client?.player === "page" && !confirm(text("handOver"))) {
+      return null;
+    }
+    return (await post(api("/runs"), JSON.stringify({ book, number, replaces }))).id;
+  });
+
+export const resumeRun = (id) =>
+  openRun(async () => (await post(runAddress(id), JSON.stringify({ action: "resume" }))).id);
 
 export async function followSoftware() {
   while (true) {
@@ -86,18 +116,45 @@ async function postAction(action) {
   return Boolean(run);
 }
 
-export async function goToStep(step) {
-  if (!isLive()) {
-    update(state, { viewedIndex: step });
-  } else if (await act({ action: "go", step })) {
-    focus("h2");
+/** Shows a step, which changes nothing in the run. */
+export function lookAt(index) {
+  const isPlayed = isLive() && index === state.run.at;
+  update(state, { viewedIndex: isPlayed ? null : index });
+}
+
+/** Shows the next step. After the step that is played, that also begins it. */
+export async function goToNext() {
+  const index = shownIndex();
+  if (isLive() && index === state.run.at) {
+    if (!state.run.steps[index].ended_at && !confirm(QUESTIONS.skip)) {
+      return;
+    }
+    if (!(await act({ action: "go", step: index + 1 }))) {
+      return;
+    }
+  }
+  lookAt(index + 1);
+  focus("h2");
+}
+
+/** Plays the shown step again ("redo"), or has the robot send its message again ("resend"). */
+export async function repeatStep(action) {
+  const index = shownIndex();
+  const next = state.run.steps[index + 1];
+  const discardsLaterSteps = next?.began_at && (action === "redo" || next.is_answer);
+  if (discardsLaterSteps && !confirm(QUESTIONS.discard)) {
+    return;
+  }
+  if (await act({ action })) {
+    lookAt(index);
   }
 }
 
 export async function markValue(value, mark) {
   const { path } = value;
+  const index = shownIndex();
   function latestComment() {
-    const latest = state.run.steps[state.run.at].values.find((each) => each.path === path);
+    const latest = state.run.steps[index].values.find((each) => each.path === path);
     return { text: (latest ?? value).comment };
   }
   const isDone = await act({ action: "mark", path, mark }, latestComment);
@@ -114,8 +171,8 @@ export async function markRest() {
   }
   const { steps } = state.run;
   const hasPassed = ["conforme", "avec réserves"].includes(steps[index].verdict);
-  if (hasPassed && index + 1 < steps.length) {
-    goToStep(index + 1);
+  if (hasPassed && index === shownIndex() && index + 1 < steps.length) {
+    goToNext();
   } else {
     focus("[aria-invalid=true], .next");
   }

@@ -4,8 +4,8 @@ import { html, nothing } from "/vendor/lit-html.js";
 import { clock, duration } from "../names.js";
 import { alertLine } from "../parts.js";
 import { say } from "../texts.js";
-import { absence, verdict, VERDICTS, warning } from "./parts.js";
-import { act, goToStep, markRest, startRun } from "./requests.js";
+import { absence, firstClick, verdict, VERDICTS, warning } from "./parts.js";
+import { act, goToNext, lookAt, markRest, repeatStep, startRun } from "./requests.js";
 import { isLive, pageAddress, reportAddress, shownIndex, state } from "./state.js";
 import { objections, work } from "./values.js";
 
@@ -25,6 +25,11 @@ const WORDS = {
     "La page ne compte pas : recommencez avec votre logiciel.",
     "The page does not count: start over with your software.",
   ),
+  paused: say(
+    "Ce cas est en pause : un autre a été joué depuis, ou il est resté une heure sans rien.",
+    "This case is paused: another one was played since, or nothing has happened for an hour.",
+  ),
+  notBegun: say("Cette étape n'a pas commencé.", "This step has not begun."),
   rest: say("Tout le reste est juste", "All the rest is right"),
   report: say("Voir le rapport", "See the report"),
 };
@@ -33,7 +38,10 @@ export function runPage(run) {
   const step = run.steps[shownIndex()];
   return html`<div class="recette run">
     ${topRow(run)} ${stepBox(run, step)}
-    <section class="work">${objections(step)}${work(step)}${wayOn(run, step)}</section>
+    <section class="work">
+      ${step.began_at ? [objections(step), work(step)] : html`<h3>${WORDS.notBegun}</h3>`}
+      ${wayOn(run, step)}
+    </section>
     ${footer(run)}
   </div>`;
 }
@@ -59,7 +67,7 @@ function dot(step, index) {
       aria-current=${index === shownIndex() ? "step" : nothing}
       title="${step.id} ${step.model}"
       aria-label="${say("Étape", "Step")} ${step.id}, ${step.verdict}"
-      @click=${() => goToStep(index)}
+      @click=${() => lookAt(index)}
     >
       ${isUnderWay ? "◐" : sign}
     </button>
@@ -72,7 +80,8 @@ const stepBox = (run, step) =>
     <p>${step.description} <i>${step.strict}</i></p>
     ${run.case_id ? caseLine(run.case_id) : ""} ${events(run, step)} ${presence(run, step)}
     ${run.hub_away && !step.ended_at ? warning(WORDS.hubAway) : ""}
-    <div class="row">${repeatButtons(run, step)}</div>
+    ${run.is_paused ? warning(WORDS.paused) : ""}
+    <div class="row">${stepButtons(run, step)}</div>
   </section>`;
 
 const caseLine = (id) => html`<p class="hint">${say("Dossier", "Case")} <code>${id}</code></p>`;
@@ -85,20 +94,34 @@ function presence(run, step) {
   return hasSoftwareActed ? "" : absence([run.vhost]);
 }
 
-function repeatButtons(run, step) {
-  const button = (words, click) => html`<button @click=${click}>${words}</button>`;
+const button = (words, click, look = "") =>
+  html`<button class=${look} @click=${firstClick(click)}>${words}</button>`;
+
+function stepButtons(run, step) {
   if (!isLive()) {
     const replay = () => startRun(run.book.key, run.number);
     return button(say("Rejouer ce cas", "Play this case again"), replay);
   }
-  const resend = button(say("Renvoyer", "Send again"), () => act({ action: "resend" }));
-  const redo = button(say("Recommencer", "Start over"), () => act({ action: "redo" }));
-  return [step.type === "receive" ? resend : "", redo];
+  const { id } = run.steps[run.at];
+  const resume = button(say("Reprendre", "Resume"), () => act({ action: "resume" }), "main");
+  const toPlayed = button(say(`Étape en cours : ${id}`, `Step under way: ${id}`), () =>
+    lookAt(run.at),
+  );
+  const resend = button(say("Renvoyer", "Send again"), () => repeatStep("resend"));
+  const redo = button(say("Recommencer", "Start over"), () => repeatStep("redo"));
+  return [
+    run.is_paused ? resume : "",
+    shownIndex() === run.at ? "" : toPlayed,
+    step.began_at && step.type === "receive" ? resend : "",
+    step.began_at ? redo : "",
+  ];
 }
 
 function events(run, step) {
   const fault = step.values.find((value) => value.kind === "fault");
-  const isWaiting = step.began_at && !step.ended_at && !run.is_closed;
+  const isSkipped = step.type === "send" && !step.awaited;
+  const isWaiting =
+    step.began_at && !step.ended_at && !isSkipped && !run.is_closed && !run.is_paused;
   const line = (colour, words) => html`<li class=${colour}>${words}</li>`;
   return html`<ul class="events" aria-live="polite">
     ${step.sent_at ? line("good", sending(step)) : ""}
@@ -139,8 +162,7 @@ const failure = ({ label, path, received_text }) =>
 function wayOn(run, step) {
   const hasRest = isLive() && step.values.some((value) => value.kind === "shown" && !value.mark);
   return html`<div class="row actions">
-    ${alertLine(state.problem)}
-    ${hasRest ? html`<button class="main" @click=${markRest}>${WORDS.rest}</button>` : ""}
+    ${alertLine(state.problem)} ${hasRest ? button(WORDS.rest, markRest, "main") : ""}
     ${nextButton(run, step)}
   </div>`;
 }
@@ -151,9 +173,7 @@ function nextButton(run, step) {
     return html`<a class="push next" href=${reportAddress("html")}>${WORDS.report}</a>`;
   }
   const look = step.verdict === "incomplet" ? "" : "main";
-  return html`<button class="push next ${look}" @click=${() => goToStep(next)}>
-    ${say("Suivant", "Next")}
-  </button>`;
+  return button(say("Suivant", "Next"), goToNext, `push next ${look}`);
 }
 
 function footer({ software, book, vhost, pack, people }) {

@@ -7,13 +7,14 @@ export const state = {
   client: null,
   books: [],
   run: null,
-  viewedIndex: 0, // the step that is shown of a run that is not live
+  viewedIndex: null, // the step that the person looks at, or null for the one that is played
+  isStarting: false,
   connected: null, // the software's connections by vhost, or null if nobody knows
   problem: "",
 };
 
 export const isLive = () => state.run.is_attended && !state.run.is_closed;
-export const shownIndex = () => (isLive() ? state.run.at : state.viewedIndex);
+export const shownIndex = () => state.viewedIndex ?? (isLive() ? state.run.at : 0);
 
 export const api = (path) => `/api${of(state.client.name, "recette")}${path}`;
 export const pageAddress = (runId = "") =>

@@ -34,6 +34,10 @@ const WORDS = {
     "Pourquoi est-ce acceptable ? (obligatoire)",
     "Why is this acceptable? (required)",
   ),
+  resumeFirst: say(
+    "Reprenez ce cas avant d'envoyer ce message.",
+    "Resume this case before you send this message.",
+  ),
   newId: say("un nouvel identifiant", "a new id"),
 };
 
@@ -61,7 +65,7 @@ function messageToSend({ model, awaited }) {
     `Send from your software: ${model} to ${state.run.partner}. We are waiting.`,
   );
   return html`
-    <h3>${order}</h3>
+    <h3>${state.run.is_paused ? WORDS.resumeFirst : order}</h3>
     ${awaited.kind === "Cancel" ? html`<p>${WORDS.cancel}</p>` : ""}
     ${awaited.status === "Exercise" ? html`<p>${WORDS.exercise}</p>` : ""}
     ${list(awaited.values, plainRow)}

@@ -14,7 +14,7 @@ import sqlite3
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Annotated, Final, Literal
+from typing import Annotated, Final
 
 import msgspec
 from msgspec import Meta, Struct
@@ -31,14 +31,14 @@ from router.settings.strict import SettingsError
 from validators import Lang
 from web.sandbox.connection.players import Player
 from web.sandbox.connection.software import software_connections
-from web.sandbox.recette import report, transitions, view
+from web.sandbox.recette import actions, report, view
 from web.sandbox.recette.book import Shelved, own_book, read_book, shelved
 from web.sandbox.recette.confirmation import Confirmation, confirmation_of
 from web.sandbox.recette.offer import OfferedVhost, offer, stages_of
 from web.sandbox.recette.run import Attempt, Run
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import LastRun
-from web.sandbox.recette.values import Kind, Mark
+from web.sandbox.recette.verdicts import is_resumable
 from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
 from web.shared.parties import Party
@@ -57,8 +57,6 @@ MOST_RUNS: Final = 500
 MOST_REPORT_BYTES: Final = 5_000_000
 """The most stored bytes of runs in one report. Rendering needs about ten times as much memory."""
 
-_ACCEPTABLE: Final = (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.SURPLUS)
-"""The kinds of failed values that a tester may accept by giving a reason."""
 _Line = Annotated[str, Meta(max_length=200)]
 _Handler = Callable[[Request, Sandbox, Party], Awaitable[Response]]
 
@@ -79,16 +77,8 @@ class _Start(Struct, forbid_unknown_fields=True):
     timeout_seconds: Annotated[float, Meta(gt=0, le=3600)] = 60.0
     software: _Line | None = None
     """The name of the tested software; by default the name in the last run, if it was attended."""
-
-
-class _Action(Struct, forbid_unknown_fields=True):
-    action: Literal["go", "redo", "resend", "mark", "rest", "software", "close"]
-    step: Annotated[int, Meta(ge=0)] = 0
-    attempt: int = 0
-    """The attempt `number` that the tester sees. Marking values of another attempt is refused."""
-    path: str = ""
-    mark: Mark = Mark.NONE
-    text: Annotated[str, Meta(max_length=1000)] = ""
+    replaces: _Line = ""
+    """The id of the case's resumable run, which the tester has agreed to give up."""
 
 
 def _lang(request: Request) -> Lang:
@@ -125,7 +115,8 @@ def _described(request: Request, sandbox: Sandbox, run: Run) -> view.View:
 
 
 async def _shown(request: Request, sandbox: Sandbox, run: Run) -> Response:
-    more = {"hub_away": _runner(request).why_waiting(run)}
+    runner = _runner(request)
+    more = {"hub_away": runner.why_waiting(run), "is_paused": runner.is_paused(run)}
     return await run_in_threadpool(lambda: answer(_described(request, sandbox, run) | more))
 
 
@@ -151,13 +142,21 @@ async def cases(request: Request, sandbox: Sandbox, party: Party) -> Response:
     async with turn(guest_of(request)):
         books = _books(request, party).values()
         last = _runner(request).store.last_runs(party.client.id)
-        return await run_in_threadpool(
-            lambda: answer({"books": [_listed(each, stages, last, lang) for each in books]})
-        )
+        resumable = {
+            (run.edition.key, run.number): run.id
+            for run in _runner(request).store.open_runs(party.client.id)
+            if is_resumable(run)
+        }
+        listed = (_listed(each, stages, last, resumable, lang) for each in books)
+        return await run_in_threadpool(lambda: answer({"books": list(listed)}))
 
 
 def _listed(
-    book: Shelved, stages: list[OfferedVhost], last: dict[tuple[str, int], LastRun], lang: Lang
+    book: Shelved,
+    stages: list[OfferedVhost],
+    last: dict[tuple[str, int], LastRun],
+    resumable: dict[tuple[str, int], str],
+    lang: Lang,
 ) -> view.View:
     def listed(number: int) -> view.View:
         case = book.case(number)
@@ -167,6 +166,7 @@ def _listed(
             "number": number,
             "steps": len(case.steps),
             "last": last.get((book.edition.key, number)),
+            "resumable": resumable.get((book.edition.key, number)),
         }
         return words | facts | asdict(where) | {"why": where.why[lang == "en"]}
 
@@ -245,106 +245,53 @@ async def start(request: Request, sandbox: Sandbox, party: Party) -> Response:
         Audit.of(sandbox.parties.config, guest.person).note(
             "ihm recette", guest=guest.name, client=run.client, id=run.id
         )
-        _runner(request).start(run)
-        return await _shown(request, sandbox, run)
+        return await _shown(request, sandbox, _runner(request).start(run, asked.replaces))
 
 
 async def follow(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """Return a run, optionally waiting for its next change (long polling).
 
-    The id `current` means the open run that changed last; the answer is null if no run is open.
+    The id `current` means the open run that was played last; the answer is null if none is open.
     With the parameter `after`, wait up to 10 s for the run's `changed_at` to exceed that value. The
-    wait also ends when the hub is found to be down, or up again.
+    wait also ends when another run is played, and when the hub is found to be down or up again.
     """
     identifier = request.path_params["run"]
     after = number_of(request, "after", -1.0)
     runner = _runner(request)
     guest = guest_of(request)
-    why_away = runner.why_away
+
+    def circumstances() -> tuple[str, str]:
+        return runner.why_away, runner.store.last_change(party.client.id, "current")[0]
+
+    at_first = circumstances()
     until = time.monotonic() + WAIT_SECONDS
     while True:
         async with turn(guest):
             more = runner.more
             run_id, changed_at = runner.store.last_change(party.client.id, identifier)
             is_unknown = not run_id and identifier != "current"
-            has_changed = changed_at > after or why_away != runner.why_away
+            has_changed = changed_at > after or circumstances() != at_first
             if is_unknown or has_changed or time.monotonic() >= until:
                 guest_of(request, party)  # the invitation may have ended meanwhile
-                if identifier == "current":
-                    return (
-                        await _shown(request, sandbox, _run(request, party, run_id))
-                        if run_id
-                        else answer(None)
-                    )
-                run = _run(request, party, identifier)
-                runner.keep_alive(run)
-                return await _shown(request, sandbox, run)
+                if not run_id and not is_unknown:
+                    return answer(None)
+                return await _shown(request, sandbox, _run(request, party, run_id))
         with suppress(TimeoutError):
             await asyncio.wait_for(more.wait(), until - time.monotonic())
 
 
 async def act(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """Apply a tester's action to a run, and return the run."""
-    asked = await body_of(request, _Action)
+    asked = await body_of(request, actions.Action)
     guest = guest_of(request)
     identifier = request.path_params["run"]
     async with turn(guest):
         is_unknown = asked.action == "go" and not _run(request, party, identifier).connected_as
         connected = (await _software(sandbox, party) if is_unknown else None) or {}
         run = _run(request, party, identifier)
-        _change(_runner(request), run, asked, guest.name)
         run.connected_as = run.connected_as or connected.get(run.vhost, "")
-        run.people = list(dict.fromkeys((*run.people, guest.name)))
-        _runner(request).save(run)
+        actions.apply(_runner(request), run, asked, guest.name)
         return await _shown(request, sandbox, run)
-
-
-def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
-    """Apply a tester's action to a run in memory. Raises ApiError (404, 409)."""
-    if asked.action != "close" and (run.is_closed or not run.is_attended):
-        raise ApiError(
-            409, "Ce passage ne peut plus être modifié.", "This run can no longer be changed."
-        )
-    if asked.step >= len(run.attempts):
-        raise ApiError(404, "Ce cas n'a pas cette étape.", "This case has no such step.")
-    step = run.case.steps[asked.step]
-    attempt = run.attempts[asked.step]
-    if asked.action in ("mark", "rest"):
-        _mark(attempt, asked, name)
-    elif asked.action == "software":
-        run.software = asked.text[:200]
-    elif asked.action == "close":
-        run.is_closed = True
-    elif asked.action == "resend" and step.type == "receive" and attempt.began_at:
-        runner.send_again(run, asked.step)
-    else:
-        if asked.action == "redo":
-            transitions.reset(run, asked.step)
-        runner.go_to(run, asked.step)
-
-
-def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
-    """Store a tester's judgement ("mark") of one value that the software must display.
-
-    A tester may also mark a failed value of the kinds in `_ACCEPTABLE`, but never as correct. The
-    action "rest" marks as correct all displayed values that have no mark yet. Raises ApiError (409)
-    if the value cannot be marked so, or the step has been redone or resent meanwhile.
-    """
-    if asked.action == "rest":
-        chosen = [value for value in attempt.values if value.kind is Kind.SHOWN and not value.mark]
-    else:
-        markable = (Kind.SHOWN, *_ACCEPTABLE) if asked.mark is not Mark.RIGHT else (Kind.SHOWN,)
-        chosen = [
-            value for value in attempt.values if value.kind in markable and value.path == asked.path
-        ]
-    if asked.attempt != attempt.number or not chosen and asked.action == "mark":
-        raise ApiError(
-            409, "Cette valeur ne peut pas être marquée ainsi.", "This value cannot be marked so."
-        )
-    for value in chosen:
-        value.mark = Mark.RIGHT if asked.action == "rest" else asked.mark
-        value.marked_by = name
-        value.comment = asked.text if value.mark in (Mark.CLOSE, Mark.WRONG) else ""
 
 
 async def write_report(request: Request, sandbox: Sandbox, party: Party) -> Response:

@@ -55,7 +55,7 @@ def confirmation_of(
 
     The id does not depend on the report's format or language.
     """
-    # Looking at a run, or closing it, changes nothing that the report says.
+    # Resuming a run, or closing it, changes nothing that the report says.
     judged = [replace(run, changed_at=0.0, at=0, is_closed=False) for run in runs]
     digits = sha256(msgspec.json.encode([hub, judged])).hexdigest()[:_ID_DIGITS].upper()
     return Confirmation(

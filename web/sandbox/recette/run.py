@@ -92,9 +92,10 @@ class Attempt(Struct):
 class Run(Struct):
     """One execution of a test case between `client` and the robot `partner`.
 
-    `at` is the index of the current step. If the run `is_attended`, a tester marks values and moves
-    to the next step; otherwise the run advances by itself. Once it `is_closed`, the run starts no
-    more steps, but a late message can still change the verdict of an unattended run.
+    `at` is the index of the step that is being played, whichever step a page shows. If the run
+    `is_attended`, a tester marks values and moves to the next step; otherwise the run advances by
+    itself. Once it `is_closed`, the run starts no more steps, but a late message can still change
+    the verdict of an unattended run.
     """
 
     id: str
@@ -140,6 +141,10 @@ class Run(Struct):
             if self.case.steps[at].type == "receive" and at > self.at:
                 break
         return None
+
+    def is_answered_by_next_step(self, at: int) -> bool:
+        """Return whether the message of the step after `at` refers to the message of step `at`."""
+        return any(step.is_answer for step in self.case.steps[at + 1 : at + 2])
 
     @property
     def timed(self) -> list[tuple[Step, Attempt]]:

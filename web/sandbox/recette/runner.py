@@ -27,6 +27,7 @@ from web.sandbox.recette.run import MOST_REMARKS, Remark, Run, Supplier, step_th
 from web.sandbox.recette.store import RunStore
 from web.sandbox.recette.story import MESSAGE_PATH
 from web.sandbox.recette.values import CASE, case_of
+from web.sandbox.recette.verdicts import is_resumable
 from web.sandbox.robot.partner import Claim, Robots, surviving
 from web.shared.fairness import resting
 from web.shared.parties import Parties, Party
@@ -35,7 +36,7 @@ TICK_SECONDS: Final = 1.0
 IDLE_SECONDS: Final = 3600.0
 """The time without a change after which an attended run is idle.
 
-An idle run accepts only messages of its own case, until somebody opens it again.
+An idle run accepts only messages of its own case, until a tester resumes it.
 """
 LATE_SECONDS: Final = 600.0
 """How long an ended run still accepts late answers, duplicates and further messages of its case."""
@@ -69,22 +70,34 @@ class Runner:
         """Publish the robots' messages and enforce the steps' timeouts, until cancelled."""
         await until_one_ends(self._publish_often(), self._keep_time())
 
-    def start(self, run: Run) -> None:
-        """Store a new run, and begin its first step unless the run is already closed.
+    def start(self, run: Run, replaces: str = "") -> Run:
+        """Store a new run, begin its first step unless it is already closed, and return it.
 
-        This closes the client's earlier run of the same case. An unattended run also closes the
-        client's other unattended runs. The client's oldest runs beyond the store's limits are
-        deleted.
+        A run that a tester can resume is given up only if `replaces` is its id. Otherwise a tester
+        who starts its case again, as by a double click, gets that run back.
+
+        An attended run closes the client's earlier attended run of the same case, and an unattended
+        run closes the other unattended runs. The oldest runs beyond the store's limits are deleted.
         """
         for other in self.store.open_runs(run.client):
             is_same = (other.edition.key, other.number) == (run.edition.key, run.number)
-            if is_same or not other.is_attended and not run.is_attended:
-                other.is_closed = True
-                self.save(other)
+            if other.is_attended != run.is_attended or run.is_attended and not is_same:
+                continue
+            if is_resumable(other) and other.id != replaces:
+                self.play(other)
+                return other
+            other.is_closed = True
+            self.save(other)
         if not run.is_closed:
             self.go_to(run, 0)
         self.save(run)
         self.store.trim(run.client)
+        return run
+
+    def play(self, run: Run) -> None:
+        """Store a run as the one that gets a message for which several runs are waiting."""
+        self.store.make_current(run)
+        self.save(run)
 
     def go_to(self, run: Run, at: int) -> None:
         """Move a run to step `at`. The caller saves the run.
@@ -96,7 +109,6 @@ class Runner:
 
     def send_again(self, run: Run, at: int) -> None:
         """Queue the robot's message of step `at` once more. The caller saves the run."""
-        run.at = at
         self._enqueue(run, at, transitions.reopen(run, at, time.time()))
 
     def save(self, run: Run) -> None:
@@ -111,10 +123,21 @@ class Runner:
         self._maybe_busy.add((run.client, run.id))
         self._wake()
 
-    def keep_alive(self, run: Run) -> None:
-        """Note that somebody is viewing a run, so that the run does not become idle."""
-        if not run.is_closed and time.time() - run.changed_at > IDLE_SECONDS / 2:
-            self.save(run)
+    def is_paused(self, run: Run) -> bool:
+        """Return whether a tester must resume a run before its current step can end.
+
+        That is so if the run is idle, or if the message that it awaits would go to another run.
+        """
+        if run.is_closed or not run.is_attended:
+            return False
+        now = time.time()
+        if run.timed and not _is_live(run, now):
+            return True
+        if (at := run.awaited) is None:
+            return False
+        runs = [each for each in self.store.open_runs(run.client) if each.partner == run.partner]
+        chosen = _choose(runs, [], "", step_content.write(run, at)[0], now)
+        return chosen is None or chosen.id != run.id
 
     def why_waiting(self, run: Run) -> str:
         """Return the reason for which the timeouts of a run are suspended, or ""."""
@@ -335,7 +358,7 @@ def _choose(
 ) -> Run | None:
     """Return the run that a vendor's message belongs to, or else a run that waits, or None.
 
-    `runs` are the open runs, the most recently changed first. `ended` are the runs of the message's
+    `runs` are the open runs, the most recently played first. `ended` are the runs of the message's
     case that have just ended.
     """
     ids = {distribution_id, step_content.reference_in(content)} - {""}

@@ -116,8 +116,23 @@ class RunStore:
         )
         row = *facts, run.is_closed, run.started_at, run.changed_at, msgspec.json.encode(run)
         self._database.execute(
-            "INSERT OR REPLACE INTO recette_run VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row
+            "INSERT INTO recette_run VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+            " ON CONFLICT (id) DO UPDATE SET verdict = excluded.verdict,"
+            " is_closed = excluded.is_closed, changed_at = excluded.changed_at, run = excluded.run",
+            (*row, self._next_play_order(run.client)),
         )
+
+    def make_current(self, run: Run) -> None:
+        """Put a stored run before its client's other open runs. A new run is there already."""
+        self._database.execute(
+            "UPDATE recette_run SET play_order = ? WHERE id = ?",
+            (self._next_play_order(run.client), run.id),
+        )
+
+    def _next_play_order(self, client: str) -> float:
+        query = "SELECT max(play_order) FROM recette_run WHERE NOT is_closed AND client = ?"
+        (highest,) = self._database.execute(query, (client,)).fetchone()
+        return (highest or 0.0) + 1
 
     def trim(self, client: str) -> None:
         """Delete a client's oldest runs beyond the limits of count and size."""
@@ -174,20 +189,21 @@ class RunStore:
         return next(iter(self._runs("client = ? AND id = ?", client, identifier)), None)
 
     def open_runs(self, client: str) -> list[Run]:
-        """Return a client's open runs, the most recently changed first."""
-        return self._runs("NOT is_closed AND client = ? ORDER BY changed_at DESC", client)
+        """Return a client's open runs, the most recently played first."""
+        return self._runs("NOT is_closed AND client = ? ORDER BY play_order DESC", client)
 
     def last_change(self, client: str, identifier: str) -> tuple[str, float]:
         """Return a run's id and `changed_at` without decoding the run, or ("", 0) if none matches.
 
-        The identifier "current" means the open run that changed last.
+        The identifier "current" means the open run that was played last.
         """
         which = "NOT is_closed" if identifier == "current" else "id = :id"
-        query = f"SELECT id, max(changed_at) FROM recette_run WHERE client = :client AND {which}"  # noqa: S608
-        found, changed_at = self._database.execute(
-            query, {"client": client, "id": identifier}
-        ).fetchone()
-        return found or "", changed_at or 0.0
+        query = (
+            f"SELECT id, changed_at FROM recette_run WHERE client = :client AND {which}"  # noqa: S608
+            " ORDER BY play_order DESC"
+        )
+        row = self._database.execute(query, {"client": client, "id": identifier}).fetchone()
+        return (row[0], row[1]) if row else ("", 0.0)
 
     def open_since(self, moment: float) -> list[Run]:
         """Return all clients' open runs that changed after `moment` or are unattended."""

@@ -36,20 +36,27 @@ def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
     return content
 
 
-def reset(run: Run, at: int) -> None:
-    """Discard the result of a step, so that it can be done again.
+def reset(run: Run, first: int) -> None:
+    """Discard the results of a step and of all later steps, so that they can be played again.
 
+    The later steps were written and judged with the ids, values and times of this one.
     The robot will generate the same ids again, and the vendor's ids are learned anew.
     """
-    old = run.attempts[at]
-    run.attempts[at] = Attempt(number=old.number + bool(old.began_at))
+    run.attempts[first:] = [
+        Attempt(number=old.number + bool(old.began_at)) for old in run.attempts[first:]
+    ]
 
 
 def reopen(run: Run, at: int, now: float) -> dict[str, Any]:
     """Prepare to resend the robot's message of a step, and return its content.
 
-    The step waits for an acknowledgement again. The tester's marks are kept.
+    The step waits for an acknowledgement again. The tester's marks are kept, and so are the later
+    steps, because the content stays the same. But if the next step answers this very message, the
+    run goes back to this step.
     """
+    if run.is_answered_by_next_step(at):
+        reset(run, at + 1)
+        run.at = at
     attempt = run.attempts[at]
     attempt.values = [value for value in attempt.values if value.kind is not Kind.FAULT]
     attempt.began_at = now

@@ -58,3 +58,12 @@ def verdict_of(run: Run) -> Verdict:
     # A script that echoes the examples passes every step, so only a person can call a run
     # "conforme".
     return steps if run.is_attended else worst((steps, Verdict.UNSEEN))
+
+
+def is_resumable(run: Run) -> bool:
+    """Return whether a tester can go on with a run that has steps left to play or to rate."""
+    has_work_left = any(
+        not attempt.ended_at or verdict_of_step(attempt, run.is_attended) is Verdict.INCOMPLETE
+        for attempt in run.attempts
+    )
+    return run.is_attended and not run.is_closed and has_work_left

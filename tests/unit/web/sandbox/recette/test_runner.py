@@ -179,10 +179,8 @@ def test_a_restarted_acceptance_runner_expires_overdue_steps_and_loads_idle_runs
         store.save(at_rest)
         watched = Mock(wraps=store)
         asyncio.run(until_a_change(Runner(watched, around, around, around)))
-        assert [verdict_of(run) for run in store.open_runs(EDITOR)] == [
-            Verdict.WRONG,
-            Verdict.INCOMPLETE,
-        ]
+        verdicts = {run.id: verdict_of(run) for run in store.open_runs(EDITOR)}
+        assert verdicts == {"a": Verdict.WRONG, "b": Verdict.INCOMPLETE}
     assert (
         not watched.open_since.called
         and [call.args for call in watched.run.call_args_list].count((EDITOR, "b")) == 1

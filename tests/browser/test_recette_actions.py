@@ -1,0 +1,159 @@
+"""The acceptance book's page off its usual path: looking around, two runs, a step played again."""
+
+import json
+
+import pytest
+from playwright.sync_api import expect
+
+from router.core.directory.clients import Client
+from tests.support.browser import look, window
+from tests.support.hub import FENCE
+from tests.support.ihm import HEALTH_ROBOT, enter, running_site
+from tests.support.pages import Guest
+from tests.support.recette import PACK, upload_book
+from web.sandbox import stories
+
+VENDOR = "fr.health.samu940"
+API = f"/api/c/{VENDOR}/recette"
+CASES = {
+    "Trois étapes": [
+        ("send", "chest-case"),
+        ("receive", "chest-request"),
+        ("send", "chest-answer"),
+    ],
+    "Deux étapes": [("send", "chest-case"), ("send", "chest-update")],
+    "Premier": [("send", "chest-case")],
+    "Second": [("send", "chest-case")],
+    "Abandonné": [("send", "chest-case"), ("send", "chest-update")],
+}
+
+
+@pytest.fixture(scope="module")
+def site(cluster, tmp_path_factory):
+    clients = [Client(each, test=True) for each in (VENDOR, HEALTH_ROBOT, FENCE)]
+    with running_site(cluster, tmp_path_factory.mktemp("hub"), "recette-actions", clients) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def guest(site):
+    guest = Guest(site.invite(VENDOR))
+    guest.ask(f"/api/c/{VENDOR}/player", b"software")
+    upload_book(guest, VENDOR, CASES)
+    return guest
+
+
+@pytest.fixture(scope="module")
+def software(site):
+    return site.hub.party(VENDOR)
+
+
+@pytest.fixture
+def page(site, guest, browser):
+    with window(browser, bypass_csp=True) as context:
+        yield enter(context, site.invite(VENDOR))
+
+
+def press(page, name):
+    page.get_by_role("button", name=name).click()
+
+
+def open_case(page, site, button):
+    """Press a button in the list of cases, and return the id of the run that opens."""
+    page.goto(f"{site.url}/recette/{VENDOR}/")
+    press(page, button)
+    expect(page.locator(".step h2")).to_be_visible()
+    return page.url.rpartition("/")[2]
+
+
+def stored(guest, run_id):
+    return json.loads(guest.ask(f"{API}/runs/{run_id}"))
+
+
+def send_awaited(software, guest, run_id, **changes):
+    run = stored(guest, run_id)
+    awaited = run["steps"][run["at"]]["awaited"]
+    content = {root: body | changes for root, body in awaited["example"].items()}
+    software.send(stories.wrap(content, PACK, VENDOR, HEALTH_ROBOT, awaited["kind"]))
+
+
+def go_on_after(page, event, heading):
+    expect(page.locator(".events")).to_contain_text(event)
+    press(page, "Suivant")
+    expect(page.locator(".step h2")).to_contain_text(heading)
+
+
+def test_looking_at_a_later_or_an_earlier_step_changes_nothing_in_the_run(
+    site, guest, software, page
+):
+    run_id = open_case(page, site, "Jouer Trois étapes")
+    before = stored(guest, run_id)
+    press(page, "Étape 2,")
+    expect(page.locator(".work")).to_contain_text("n'a pas commencé")
+    look(page, "recette-looking", "light")
+    assert stored(guest, run_id)["changed_at"] == before["changed_at"]
+
+    press(page, "Étape en cours")
+    send_awaited(software, guest, run_id)
+    go_on_after(page, "✓ reçu", "2 ·")
+    about = json.loads(software.take("message").body)["distributionID"]
+    software.send(software.message(HEALTH_ROBOT, "Ack", about=about))
+    expect(page.locator(".events")).to_contain_text("acquitté en")
+    press(page, "Tout le reste est juste")
+    expect(page.locator(".step h2")).to_contain_text("3 ·")
+
+    press(page, "Étape 1,")
+    expect(page.locator(".step h2")).to_contain_text("1 ·")
+    send_awaited(software, guest, run_id)
+    expect(page.locator(".verdict-now")).to_have_text("✓ conforme")
+
+
+def test_of_two_waiting_runs_the_resumed_one_gets_the_message_and_the_other_says_it_is_paused(
+    site, guest, software, page
+):
+    first = open_case(page, site, "Jouer Premier")
+    other_tab = page.context.new_page()
+    second = open_case(other_tab, site, "Jouer Second")
+    expect(page.locator(".step")).to_contain_text("en pause")
+    look(page, "recette-paused", "light")
+
+    assert open_case(page, site, "Reprendre Premier") == first
+    expect(other_tab.locator(".step")).to_contain_text("en pause")
+    send_awaited(software, guest, first)
+    expect(page.locator(".verdict-now")).to_have_text("✓ conforme")
+    assert stored(guest, second)["verdict"] == "incomplet"
+
+
+def test_a_step_that_is_played_again_with_another_case_makes_the_run_incomplete(
+    site, guest, software, page
+):
+    run_id = open_case(page, site, "Jouer Deux étapes")
+    send_awaited(software, guest, run_id)
+    go_on_after(page, "✓ reçu", "2 ·")
+    send_awaited(software, guest, run_id)
+    expect(page.locator(".verdict-now")).to_have_text("✓ conforme")
+
+    press(page, "Étape 1,")
+    page.once("dialog", lambda question: question.accept())
+    press(page, "Recommencer")
+    expect(page.locator(".events")).to_contain_text("nous attendons")
+    send_awaited(software, guest, run_id, caseId=f"{VENDOR}.OTHER")
+    expect(page.locator(".step")).to_contain_text(f"{VENDOR}.OTHER")
+    expect(page.locator(".verdict-now")).to_have_text("○ incomplet")
+
+
+def test_a_double_click_starts_one_run_which_is_given_up_only_after_a_question(site, guest, page):
+    page.goto(f"{site.url}/recette/{VENDOR}/")
+    page.get_by_role("button", name="Jouer Abandonné").dblclick()
+    expect(page.locator(".step h2")).to_be_visible()
+    first = page.url.rpartition("/")[2]
+
+    page.go_back()
+    page.once("dialog", lambda question: question.dismiss())
+    with page.expect_event("dialog"):
+        press(page, "Jouer Abandonné")
+    assert not stored(guest, first)["is_closed"]
+
+    page.once("dialog", lambda question: question.accept())
+    assert open_case(page, site, "Jouer Abandonné") != first
+    assert stored(guest, first)["is_closed"]
