@@ -50,6 +50,7 @@ def test_a_page_and_the_kit_exchange_the_messages_of_a_case_and_acknowledge_them
     ):
         page = enter(context, site.invite(BY_PAGE))
         page.locator('.rows a[title^="' + KIT + '_"]').click()
+        page.get_by_role("button", name="Acquitter", exact=True).click()
         program.wait("acquitté")
 
         request = stories.content("chest-request", BY_PAGE, case_id)
@@ -57,7 +58,7 @@ def test_a_page_and_the_kit_exchange_the_messages_of_a_case_and_acknowledge_them
         guest.ask(f"/api/c/{BY_PAGE}/messages", body)
         sent = json.loads(body)["distributionID"]
         assert sent in program.wait("reçu message")[0]
-        expect(page.locator(f'.rows a[title="{sent}"]')).to_contain_text("acquitté")
+        expect(page.locator(".timeline li", has_text="→ SAMU 61")).to_contain_text("acquitté")
 
 
 def test_the_kit_passes_an_acceptance_case_in_which_it_sends_and_receives(site, start_kit, browser):
