@@ -88,6 +88,18 @@ def test_the_robot_partner_acknowledges_a_request_accepts_it_and_sends_vehicle_s
         assert vehicles[0][1]["resource"][0]["requestId"] == answer["requestId"]
 
 
+def test_the_robot_partner_only_acknowledges_a_cancellation_and_refuses_a_later_request(
+    site: Site,
+) -> None:
+    party, case_id = site.hub.party(A), f"{A}.EXcancelled"
+    for story, kind in (("chest-case", "Cancel"), ("chest-request", "Report")):
+        content = stories.content(story, A, case_id)
+        party.send(json.loads(stories.wrap(content, site.hub.pack, A, HEALTH_ROBOT, kind)))
+        assert next_of(site, party, "ack")[1]["step"] == "RECU"
+    root, answer, _ = next_of(site, party, "message")
+    assert (root, answer["response"]["answer"]) == ("resourcesResponse", "REFUSEE")
+
+
 def test_the_robot_partner_misbehaves_only_towards_the_client_that_asked_for_it(
     site: Site,
 ) -> None:
@@ -141,6 +153,7 @@ def test_successive_messages_requested_from_the_robot_partner_belong_to_the_same
             follow(page, story)
             expect(page.locator(".outcome")).to_contain_text(story)
             cases.append(next_of(site, site.hub.party(B), "message")[1]["caseId"])
+            page.reload()
         assert cases[0] == cases[1] and cases[0].startswith(FIRE_ROBOT)
         look(page, "robot", "light")
 

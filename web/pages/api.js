@@ -50,8 +50,8 @@ async function asked(address, options) {
 export const get = async (address, options) => (await asked(address, options)).json();
 export const getText = async (address) => (await asked(address)).text();
 export const getFile = async (address) => (await asked(address, {})).blob();
-export const post = async (address, body = "") =>
-  (await asked(address, { method: "POST", body })).json();
+export const post = async (address, body = "", options = {}) =>
+  (await asked(address, { method: "POST", body, ...options })).json();
 export const postText = async (address, body) =>
   (await asked(address, { method: "POST", body })).text();
 

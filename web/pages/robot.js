@@ -49,11 +49,14 @@ const WORDS = {
     "Write to it as to another control room:",
   ),
   away: say("Le robot n'est pas connecté :", "The robot is not connected:"),
+  noAnswer: say("Le serveur ne répond pas. Réessayez.", "The server does not answer. Try again."),
   token: say(
     "TOKEN est ce qui suit # dans votre invitation.",
     "TOKEN is what follows # in your invitation.",
   ),
 };
+
+const PATIENCE_MS = 5000; // for a choice, which the server only has to note
 
 const state = {
   client: null,
@@ -61,16 +64,28 @@ const state = {
   behaviour: "",
   storyGroups: [],
   from: "", // the id of the robot that sends
-  caseIds: new Map(), // by robot and group: the group's next story continues the case
+  isSending: false,
   sent: null,
   problem: "",
 };
 
 export async function show(main, { client }) {
   state.client = client;
-  drawWith(() => render(page(state), main));
+  drawWith(() => draw(main));
   const [{ robots, behaviour }, storyGroups] = await Promise.all([get(api()), get("/api/stories")]);
-  update(state, { robots, behaviour, storyGroups, from: robots[0]?.id });
+  const named = robots.find(({ id }) => id === new URLSearchParams(location.search).get("from"));
+  update(state, { robots, behaviour, storyGroups, from: (named ?? robots[0])?.id });
+  // Another tab or a script may have changed the behaviour, and a restart resets it.
+  addEventListener("focus", refresh);
+  addEventListener("pageshow", refresh);
+}
+
+function draw(main) {
+  render(page(state), main);
+  // A click has already moved the mark, also if the server did not take the choice.
+  for (const each of main.querySelectorAll("[name=behaviour]")) {
+    each.checked = each.value === state.behaviour;
+  }
 }
 
 // ---- requests ----
@@ -82,23 +97,46 @@ async function attempt(request) {
   try {
     await request;
   } catch (error) {
-    state.problem = error.message;
+    state.problem = error.status === 0 ? WORDS.noAnswer : error.message;
   }
   redraw();
 }
 
-async function setBehaviour(wanted) {
-  const { robots, behaviour } = await post(api(), JSON.stringify({ behaviour: wanted }));
-  Object.assign(state, { robots, behaviour });
+let lastChoice = 0;
+
+async function refresh() {
+  const choice = lastChoice;
+  const found = await get(api(), {}).catch(() => null);
+  if (found && choice === lastChoice) {
+    update(state, found);
+  }
 }
 
-async function sendStory(group, story) {
-  const key = `${state.from} ${group.name}`;
-  const caseId = story === group.stories[0] ? "" : state.caseIds.get(key);
-  const order = { story: story.name, from: state.from, case: caseId ?? "" };
-  const sent = await post(`${api()}/send`, JSON.stringify(order));
-  state.sent = { id: sent.id, story };
-  state.caseIds.set(key, sent.case);
+async function setBehaviour(behaviour) {
+  const choice = ++lastChoice;
+  const signal = AbortSignal.timeout(PATIENCE_MS);
+  const found = await post(api(), JSON.stringify({ behaviour }), { signal });
+  if (choice === lastChoice) {
+    Object.assign(state, found);
+  }
+}
+
+/** Keeps the robot in the address, so that it is still chosen after Back or a reload. */
+function chooseRobot(from) {
+  history.replaceState(null, "", `?${new URLSearchParams({ from })}`);
+  update(state, { from });
+}
+
+/** Sends a story. The server knows which case it continues. */
+async function sendStory(story, continues) {
+  update(state, { isSending: true, sent: null, problem: "" });
+  try {
+    const order = { story: story.name, from: state.from, continues };
+    const sent = await post(`${api()}/send`, JSON.stringify(order));
+    state.sent = { id: sent.id, story };
+  } finally {
+    state.isSending = false;
+  }
 }
 
 // ---- views ----
@@ -135,7 +173,7 @@ const behaviourOption = ([name, [title, what]]) =>
     <input
       type="radio"
       name="behaviour"
-      .checked=${state.behaviour === name}
+      value=${name}
       @change=${() => attempt(setBehaviour(name))}
     />
     <span>${say(...title)} <span class="hint">${say(...what)}</span></span>
@@ -144,9 +182,9 @@ const behaviourOption = ([name, [title, what]]) =>
 const robotChoice = (robots) =>
   html`<select
     aria-label=${say("Quel robot", "Which robot")}
-    @change=${(event) => update(state, { from: event.target.value })}
+    @change=${(event) => chooseRobot(event.target.value)}
   >
-    ${robots.map(({ id }) => html`<option value=${id}>${id}</option>`)}
+    ${robots.map(({ id }) => html`<option value=${id} ?selected=${id === state.from}>${id}</option>`)}
   </select>`;
 
 function storyGroup(group, robot) {
@@ -156,14 +194,22 @@ function storyGroup(group, robot) {
   }
   return html`<section>
     <h3>${told(group.title)}</h3>
-    <div class="cards">${stories.map((story) => storyCard(group, story))}</div>
+    <div class="cards">${stories.map(storyCard)}</div>
   </section>`;
 }
 
-const storyCard = (group, story) =>
-  html`<button @click=${() => attempt(sendStory(group, story))}>
+/** Draws a story's button. The first story of a group begins a case, and the others continue it. */
+function storyCard(story, index) {
+  function send(event) {
+    const isDoubleClick = event.detail > 1;
+    if (!state.isSending && !isDoubleClick) {
+      attempt(sendStory(story, index > 0));
+    }
+  }
+  return html`<button aria-disabled=${state.isSending} @click=${send}>
     <b>${told(story.title)}</b> <span class="hint">${story.model} · ${told(story.what)}</span>
   </button>`;
+}
 
 function scriptHelp(robot) {
   const address = `${location.origin}/api/c/${encodeURIComponent(state.client.name).replace("%40", "@")}/robot`;
@@ -176,7 +222,10 @@ function scriptHelp(robot) {
   </details>`;
 }
 
-function outcome({ client, problem, sent }) {
+function outcome({ client, problem, sent, isSending }) {
+  if (isSending) {
+    return html`<p class="note">${say("Envoi…", "Sending…")}</p>`;
+  }
   if (problem) {
     return html`<p class="note bad">${problem}</p>`;
   }

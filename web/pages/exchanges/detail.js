@@ -20,6 +20,7 @@ import { text } from "../texts.js";
 import { caseState } from "./case.js";
 import { contentBox } from "./content.js";
 import { listCase } from "./list.js";
+import { namesakesNote } from "./namesakes.js";
 import { acknowledge, goTo } from "./requests.js";
 import { addressOf, isAnswer, isOwn, isReceived, modelOf, state, summarise } from "./state.js";
 import { timeline } from "./timeline.js";
@@ -64,6 +65,7 @@ function openCase(opened) {
   const messages = alike?.length ? alike : [message];
   return html`<div class="stack">
     ${heading(whole, messages)} ${refusalNote(opened)} ${overdueNote(opened)}
+    ${namesakesNote(opened)}
     <div class="story">
       ${whole ? caseState(whole, state.client.id) : ""}
       <div class="stack">
@@ -130,18 +132,19 @@ function messageHeading(opened) {
 function actions(opened) {
   const { message } = opened;
   if (!isReceived(message)) {
-    return draftLink("again", { again: message.id });
+    return draftLink("again", message, { again: message.id });
   }
   if (isAnswer(message)) {
     return "";
   }
   const status = message.is_exercise ? "Exercise" : "Actual";
-  const reply = draftLink("reply", { to: message.sender, case: message.case_id, status });
+  const reply = draftLink("reply", message, { to: message.sender, case: message.case_id, status });
   return html`${acknowledgeForm(opened)} ${reply}`;
 }
 
-function draftLink(label, query) {
-  const address = of(state.client.name, `ecrire?${new URLSearchParams(query)}`);
+/** Draws a link to a draft on the message's vhost, which may be another than this page's. */
+function draftLink(label, { vhost }, query) {
+  const address = of(`${state.client.id}@${vhost}`, `ecrire?${new URLSearchParams(query)}`);
   return html`<a class="button" href=${address}>${text(label)}</a>`;
 }
 

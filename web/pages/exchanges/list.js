@@ -44,7 +44,7 @@ const tools = () =>
         placeholder=${text("search")}
         aria-label=${text("search")}
         .value=${state.words}
-        @input=${(event) => search(event.target.value.trim())}
+        @input=${(event) => search(event.target.value)}
       />
       ${state.client.playable ? writingLinks() : ""}
     </div>

@@ -10,6 +10,7 @@ import { drawDetail } from "./detail.js";
 import { drawList, walk } from "./list.js";
 import { choose, followChanges, loadChosen, loadModels, loadOlder } from "./requests.js";
 import { state } from "./state.js";
+import { keepingLineInSight } from "./timeline.js";
 
 const AGES_MS = 30000; // "il y a 3 min" is drawn again so often
 
@@ -38,7 +39,7 @@ export async function show(main, { client, rest: [id = null] }) {
   main.firstElementChild.classList.toggle("open", state.hidesList);
   render(loading(), main.querySelector(".detail"));
   drawWith(drawList, "list");
-  drawWith(drawDetail, "detail");
+  drawWith(() => keepingLineInSight(drawDetail), "detail");
   listen(main);
 
   await loadOlder();

@@ -75,14 +75,15 @@ export async function loadOlder() {
   }
 }
 
-export async function search(words) {
-  state.words = words;
+export async function search(typed) {
+  state.words = typed;
+  const words = typed.trim();
   if (!words) {
     state.matching = null;
     return arrange();
   }
   const found = await get(api(`messages?words=${encodeURIComponent(words)}`));
-  if (words !== state.words) {
+  if (words !== state.words.trim()) {
     return;
   } // typed on meanwhile
   state.matching = new Set(found.messages.map((message) => message.id));
@@ -159,7 +160,10 @@ export async function loadChosen() {
 async function getOpened(id) {
   const found = await get(api(`messages/${encodeURIComponent(id)}`));
   const whole = found.message.case_id ? await getCase(found.message) : null;
-  await learnNames(partiesOf([found.message, ...found.answers, ...(whole?.messages ?? [])]));
+  const others = found.namesakes.map((each) => ({ ...found.message, ...each }));
+  await learnNames(
+    partiesOf([found.message, ...others, ...found.answers, ...(whole?.messages ?? [])]),
+  );
   return { ...found, id, whole, ackOutcome: "", models: {} };
 }
 

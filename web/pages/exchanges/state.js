@@ -13,7 +13,7 @@ export const state = {
   cases: [], // newest first
   shown: [], // the cases that pass the filter and the search
   filter: "all",
-  words: "",
+  words: "", // as typed
   matching: null, // the ids that the search has found, or null without a search
   chosenId: null,
   isPinned: false, // until a message is chosen or touched, the newest case is open
@@ -46,7 +46,12 @@ export function modelOf({ use_case }) {
   return `${use_case || "Message"} ${told(model)}`;
 }
 
-const FILTERS = { all: () => true, received: isReceived, sentOnes: isOwn, wrong: troubleOf };
+/** Returns a message, or what stands for a refused one that has reused its id and has no row. */
+const worstOf = (message) =>
+  message.reason === "namesake_refused" ? { ...message, state: "refused" } : message;
+const hasTrouble = (message) => troubleOf(worstOf(message));
+
+const FILTERS = { all: () => true, received: isReceived, sentOnes: isOwn, wrong: hasTrouble };
 
 /** Returns the cases that pass a filter and the search. */
 export function casesUnder(filter) {
@@ -84,7 +89,7 @@ export function addMessages(messages) {
  */
 export function summarise(messages) {
   const overdue = messages.findLast((each) => troubleOf(each) === "overdue");
-  const trouble = overdue ?? messages.findLast(troubleOf);
+  const trouble = overdue ?? messages.map(worstOf).findLast(troubleOf);
   const unacknowledged = messages.findLast((each) => each.state !== "acknowledged");
   return {
     title: agreedTitle(messages),

@@ -4,11 +4,44 @@ import { html, nothing } from "/vendor/lit-html.js";
 import { update } from "../drawing.js";
 import { badge, exact, hour, short } from "../names.js";
 import { inThisTab } from "../parts.js";
+import { main } from "../shell.js";
 import { text, told } from "../texts.js";
 import { goTo } from "./requests.js";
 import { addressOf, isOwn, modelOf, state } from "./state.js";
 
 const LINES_SHOWN = 60;
+
+let scrolledForId = "";
+
+/**
+ * Calls `draw`, and scrolls the timeline's box. A case opens on its first message, and then shows its
+ * newest lines; any other chosen line is brought into sight. A box at its end follows new lines.
+ */
+export function keepingLineInSight(draw) {
+  const before = main.querySelector(".timeline");
+  const wasAtEnd = before && before.scrollHeight - before.scrollTop - before.clientHeight < 2;
+  const heightBefore = before?.scrollHeight;
+  const wasClicked = state.scrollsToId === state.chosenId;
+  draw();
+  const box = main.querySelector(".timeline");
+  const chosen = box?.querySelector("[aria-current]");
+  if (!chosen || !box.clientHeight || state.opened.id !== state.chosenId) {
+    return;
+  }
+  const isNewChoice = scrolledForId !== state.chosenId || box !== before;
+  scrolledForId = state.chosenId;
+  if (!isNewChoice) {
+    if (wasAtEnd && box.scrollHeight > heightBefore) {
+      box.scrollTop = box.scrollHeight;
+    }
+  } else if (!wasClicked && !chosen.previousElementSibling) {
+    box.scrollTop = box.scrollHeight;
+  } else {
+    // scrollIntoView would move the page around the box too.
+    const [outer, inner] = [box, chosen].map((each) => each.getBoundingClientRect());
+    box.scrollTop += Math.min(inner.top - outer.top, Math.max(0, inner.bottom - outer.bottom + 8));
+  }
+}
 
 export function timeline({ messages, sentences = {}, contradictions = [], is_cut }, chosen) {
   const isUnfolded = state.unfoldedCaseId === chosen.case_id;

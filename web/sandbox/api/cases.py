@@ -13,11 +13,11 @@ from validators.case.exchange import CaseMessage, Pair, state_between
 from validators.case.timeline import sentence_of
 from validators.documents import judge
 from validators.model import Text, find_node
+from web.sandbox.api.messages import may_read
 from web.sandbox.messages.contents import title_of
-from web.sandbox.messages.history import History
 from web.sandbox.messages.lists import CASE_ROWS
 from web.sandbox.messages.rows import Copy, MessageRow
-from web.sandbox.state import sandbox_of
+from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
 from web.shared.parties import Party
 from web.shared.requests import answer, guest_of, off_loop, party_of
@@ -52,7 +52,7 @@ async def case(request: Request) -> Response:
         rows = sandbox.history.lists.case_messages(
             party.vhost, party.client.id, request.path_params["id"]
         )
-        copies = _delivered_copies(sandbox.history, party, rows)
+        copies = _delivered_copies(sandbox, party, rows)
         hidden = []
         for row in rows:
             for event in sandbox.history.copies.recipients_hidden_by(row, party.client.id):
@@ -74,21 +74,20 @@ def _parties_of(row: MessageRow) -> Pair:
 
 
 def _delivered_copies(
-    history: History, party: Party, rows: Sequence[MessageRow]
+    sandbox: Sandbox, party: Party, rows: Sequence[MessageRow]
 ) -> list[list[Copy] | None]:
     """Return, for each row's message, the bodies that its recipient got and that `party` may see.
 
     An entry is None if the recipient does not have the message, and [] if the content is unknown or
     withheld. Bodies are counted from the newest message back, and are withheld once their total
-    size exceeds `MOST_FOLDED_BYTES`. All are withheld unless `party` is a test client for which the
-    web pages may act.
+    size exceeds `MOST_FOLDED_BYTES`. So are those that the page may not show.
     """
     found: list[list[Copy] | None] = []
     size_bytes = 0
     for row in reversed(rows):
-        copies = history.copies.delivered_copies(row, party.client.id)
+        copies = sandbox.history.copies.delivered_copies(row, party.client.id)
         size_bytes += sum(len(copy.body) for copy in copies or ())
-        is_withheld = size_bytes > MOST_FOLDED_BYTES or not party.playable
+        is_withheld = size_bytes > MOST_FOLDED_BYTES or not may_read(sandbox, party, row)
         found.append([] if copies and is_withheld else copies)
     return found[::-1]
 

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncGenerator
+from contextlib import ExitStack
 from typing import Final
 
 import msgspec
@@ -38,7 +39,13 @@ async def stream(request: Request) -> Response:
 async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerator[bytes, None]:
     """Yield the server-sent events for a party's changes after change `number`, for ever."""
     last_state: object = None
-    with sandbox.mailboxes.looked_at(party):
+    with ExitStack() as stack:
+        # The page lists the messages of all the client's vhosts, so it reads all their inboxes.
+        for each in await sandbox.parties.of(party.client.id):
+            if each.vhost == party.vhost or (
+                party.playable and each.client.receives_on(each.vhost)
+            ):
+                stack.enter_context(sandbox.mailboxes.looked_at(each))
         while True:
             more = sandbox.history.more
             player = sandbox.mailboxes.player(party)

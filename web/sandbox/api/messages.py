@@ -36,8 +36,8 @@ async def messages(request: Request) -> Response:
 async def message(request: Request) -> Response:
     """Return one message with its stages, its answers and its content.
 
-    The content is null unless the pages may act for the client. Only the message's publisher gets
-    the cause of a refusal.
+    The content is null unless the pages may show it. Only the message's publisher gets the cause of
+    a refusal, and the `namesakes`: its messages with the same id to other recipients.
     """
     party = await party_of(request)
     sandbox = sandbox_of(request)
@@ -54,7 +54,16 @@ async def message(request: Request) -> Response:
             else "",
             "notice": _notice(sandbox, party, status, answers),
             "answers": answers,
-            "content": await _content_for(request, party, row) if party.playable else None,
+            "namesakes": [
+                {
+                    "recipient": each.subject.recipient,
+                    "state": each.state,
+                    "code": each.last.status_code,
+                    "cause": _cause(sandbox, party, each, answers),
+                }
+                for each in sandbox.history.namesakes(row, party.client.id)
+            ],
+            "content": await _content_for(request, party, row),
             "conversion": await _conversion(request, party, row, status),
         }
     )
@@ -73,8 +82,7 @@ def _cause(sandbox: Sandbox, party: Party, status: Status, answers: list[Message
         # An id may be reused, so an earlier report is about another body. Allow one second for the
         # difference between two clocks.
         if report.publisher == author and report.at > status.last.at.timestamp() - 1:
-            body = sandbox.history.copies.body(report, party.client.id)
-            if body and (cause := cause_in(body, sandbox.parties.packs[party.vhost])):
+            if cause := _cause_in(sandbox, party, report):
                 return cause
     return describe(status).cause
 
@@ -93,11 +101,35 @@ def _notice(
         is_from_hub = report.publisher == sandbox.parties.config.hub.id
         is_notice = is_from_hub and report.title.startswith("500 ")
         if is_notice and report.at > status.delivered_at.timestamp():
-            return cause_in(
-                sandbox.history.copies.body(report, party.client.id) or b"",
-                sandbox.parties.packs[party.vhost],
-            )
+            return _cause_in(sandbox, party, report)
     return ""
+
+
+def _cause_in(sandbox: Sandbox, party: Party, report: MessageRow) -> str:
+    """Return the cause that an error report gives, or "" unless the page has read the report."""
+    body = sandbox.history.copies.body(report, party.client.id)
+    pack = sandbox.parties.packs.get(report.vhost)
+    return cause_in(body, pack) if body and pack else ""
+
+
+def may_read(sandbox: Sandbox, party: Party, row: MessageRow) -> bool:
+    """Return whether a party's page may show a message's content, which may be of another vhost."""
+    return party.playable and row.vhost in sandbox.parties.config.ihm.vhosts
+
+
+async def party_for(sandbox: Sandbox, party: Party, row: MessageRow) -> Party:
+    """Return the client on the vhost of one of its messages, where an answer to it is written.
+
+    Raises ApiError 403 if the pages may not act for the client there.
+    """
+    found = await sandbox.parties.named(f"{party.client.id}@{row.vhost}")
+    if found is None or not found.playable:
+        raise ApiError(
+            403,
+            f"Ces pages n'agissent pas pour ce client sur le vhost {row.vhost}.",
+            f"These pages do not act for this client on the vhost {row.vhost}.",
+        )
+    return found
 
 
 def row_or_404(sandbox: Sandbox, party: Party, identifier: str) -> MessageRow:
@@ -110,6 +142,8 @@ def row_or_404(sandbox: Sandbox, party: Party, identifier: str) -> MessageRow:
 
 async def _content_for(request: Request, party: Party, row: MessageRow) -> dict[str, Any] | None:
     """Return a message's content from the client's copy or a robot's; None if there is no copy."""
+    if not may_read(sandbox_of(request), party, row):
+        return None
     copy = sandbox_of(request).history.copies.copy(row, party.client.id)
     return next(iter(await _contents(request, [copy] if copy else [])), None)
 
@@ -129,7 +163,7 @@ async def _conversion(
     own: list[Copy] = []
     other: list[Copy] = []
     is_sender = row.publisher == party.client.id
-    if party.playable:
+    if may_read(sandbox_of(request), party, row):
         history = sandbox_of(request).history
         other_id = row.recipient if is_sender else row.publisher
         own = history.copies.copies_at(row, party.client.id)

@@ -17,7 +17,7 @@ from clientlib.send import kind_of_body, send
 from router.observe.audit import Audit
 from router.settings.strict import SettingsError
 from watch.state import State
-from web.sandbox.api.messages import row_or_404
+from web.sandbox.api.messages import party_for, row_or_404
 from web.sandbox.connection.software import PAGE_CONNECTION_NAME
 from web.sandbox.messages.contents import as_published, published_message
 from web.sandbox.state import sandbox_of
@@ -42,6 +42,7 @@ async def acknowledge(request: Request) -> Response:
     party = await playable_of(request)
     sandbox = sandbox_of(request)
     row = row_or_404(sandbox, party, request.path_params["id"])
+    party = await party_for(sandbox, party, row)
     body = sandbox.history.copies.body(row, party.client.id)
     if body is None or row.recipient != party.client.id:
         raise ApiError(

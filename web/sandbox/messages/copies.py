@@ -17,9 +17,10 @@ from router.observe.events import Action, MessageEvent
 from watch.state import State, Status
 from web.sandbox.messages import recent
 from web.sandbox.messages.rows import ONE_MESSAGE, Copy, MessageRow
-from web.sandbox.messages.statuses import keys_of, status_for
+from web.sandbox.messages.statuses import status_for
 
 MOST_PARTS: Final = 20
+MOST_RECALLED: Final = 5000
 
 _MEDICAL_FIELDS: Final = ("patient", "medicalNote", "decision", "qualification.details")
 """The fields of a case's state that a conversion for another force leaves out."""
@@ -114,10 +115,41 @@ class Copies:
         return [
             replace(each.subject, exercise=each.is_exercise)
             for each in recent.read_statuses(self._database, redact(message.id))
-            if message.key in keys_of(each)
+            if each.subject.client == client
             and each.is_with_recipient
             and each.subject.recipient != message.recipient
         ]
+
+    def last_case_of_robot(self, robot: str, client: str, prefix: str, length: int) -> str:
+        """Return the newest case id that begins with `prefix` in what a robot sent to a client.
+
+        The id has `length` characters. Messages that the hub refused do not count. Return "" if
+        there is no such case.
+        """
+        row = self._database.execute(
+            "SELECT substr(content, instr(content, :prefix), :length) AS found"
+            " FROM robot_copy AS copy"
+            " WHERE publisher = :robot AND client = :client AND instr(content, :prefix)"
+            " AND NOT EXISTS (SELECT 1 FROM message WHERE id = copy.id AND publisher = :robot"
+            " AND state = 'refused')"
+            " GROUP BY found ORDER BY min(at) DESC LIMIT 1",
+            {"robot": robot, "client": client, "prefix": prefix.encode(), "length": length},
+        ).fetchone()
+        return "" if row is None else bytes(row[0]).decode(errors="replace")
+
+    def read_by_robots(self, client: str, case_id: str, before: float) -> list[Copy]:
+        """Return the bodies naming a case that robots read from a client before a time, in order.
+
+        Only the robots' last `MOST_RECALLED` copies are searched, since each new case asks.
+        """
+        rows = self._database.execute(
+            "SELECT vhost, content FROM robot_copy WHERE rowid IN"
+            " (SELECT rowid FROM robot_copy WHERE at < :before ORDER BY at DESC LIMIT :most)"
+            " AND publisher = :client AND client = :client"
+            " AND instr(content, :case) ORDER BY at",
+            {"client": client, "before": before, "case": case_id.encode(), "most": MOST_RECALLED},
+        )
+        return [Copy(vhost, bytes(body), is_robots=True) for vhost, body in rows]
 
     def _copy_in(self, table: str, message: MessageRow, client: str) -> Copy | None:
         row = self._database.execute(

@@ -25,6 +25,7 @@ from web.sandbox.messages.statuses import (
     deliveries,
     event_columns,
     keys_of,
+    namesakes,
     status_for,
     with_id,
 )
@@ -87,7 +88,7 @@ class History:
         with self._transaction():
             for identifier, found in recent.add_events(self._database, own + answers).items():
                 for key, status in by_key(found).items():
-                    self._update(key, status)
+                    self._update(key, status, namesakes(found, status))
                 for status in deliveries(self._database, identifier):
                     self._update_arrival(status)
             if source:
@@ -110,8 +111,11 @@ class History:
     def keep_body(self, message: MessageRow, client: str, content: bytes) -> None:
         """Store a body that the page of `client` wrote or read. Raises sqlite3.Error.
 
-        The body replaces an earlier body of the same message and client.
+        The body replaces an earlier body of the same message and client. It is not stored if its id
+        belongs to a message that has reached another recipient, whose row would show it as its own.
         """
+        if client == message.publisher and message.recipient and self._is_namesake(message):
+            return
         with self._transaction():
             key = message.key
             self._database.execute(
@@ -154,6 +158,10 @@ class History:
                 ),
             )
 
+    def _is_namesake(self, message: MessageRow) -> bool:
+        shown = self.status(message, message.publisher)
+        return bool(shown and shown.delivered_at and shown.subject.recipient != message.recipient)
+
     def keep_robot_copy(self, message: MessageRow, client: str, content: bytes) -> None:
         """Store a body that a robot read from `client` or wrote to it. Raises sqlite3.Error.
 
@@ -178,11 +186,11 @@ class History:
                 f"UPDATE message SET changed = ? WHERE {ONE_MESSAGE}", (self._next(), *message.key)
             )
 
-    def _update(self, key: Key, status: Status) -> None:
+    def _update(self, key: Key, status: Status, others: list[Status]) -> None:
         self._database.execute(
             "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?, ?)"
             f" ON CONFLICT DO UPDATE SET {_SET_FROM_EVENTS}, changed = excluded.changed",
-            (*key, self._next(), status.events[0].at.timestamp(), *event_columns(status)),
+            (*key, self._next(), status.events[0].at.timestamp(), *event_columns(status, others)),
         )
 
     def _update_arrival(self, status: Status) -> None:
@@ -204,6 +212,13 @@ class History:
     def status(self, message: MessageRow, client: str) -> Status | None:
         """Return a message's status as this client may see it, or None before the first event."""
         return status_for(self._database, message, client)
+
+    def namesakes(self, message: MessageRow, client: str) -> list[Status]:
+        """Return what else this client has published under a message's id, to other recipients."""
+        shown = self.status(message, client) if client == message.publisher else None
+        if shown is None:
+            return []
+        return namesakes(recent.read_statuses(self._database, shown.subject.distribution_id), shown)
 
     def forget_contents(self, before: Mapping[str, float]) -> None:
         """Delete each client's bodies and titles from before its time. Raises sqlite3.Error."""

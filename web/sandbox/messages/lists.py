@@ -3,6 +3,9 @@
 Invariant: a message is identified by its id together with its publisher, whom the broker has
 authenticated. Anybody can write any id into a body, so an id alone never gives access to another
 client's message. A recipient sees only messages that have reached its inbox.
+
+A case may span several of a client's vhosts, so a list has the messages of all of them. A converted
+message has a row in two vhosts and is listed once: the argument `vhost` helps to choose the row.
 """
 
 import sqlite3
@@ -54,10 +57,19 @@ _COLUMNS: Final = (
 _SEARCHED: Final = " || ' ' || ".join(
     ("id", *map(_SEEN.__getitem__, ("case_id", "sender", "recipient", "use_case", "title")))
 )
-_OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client
+_OF_TWIN: Final = _OWN.replace("message.", "twin.")
+_LISTED_VHOST: Final = f"""SELECT vhost FROM message AS twin
+    WHERE id = message.id AND publisher = message.publisher
+    AND (publisher = :client OR EXISTS (SELECT 1 FROM arrival WHERE {_OF_TWIN}))
+    ORDER BY NOT EXISTS (SELECT 1 FROM body WHERE {_OF_TWIN})
+    AND NOT EXISTS (SELECT 1 FROM sent_copy WHERE {_OF_TWIN}), vhost != :vhost, rowid LIMIT 1"""
+"""SQL for the vhost whose row stands for a message: where the client wrote or read it, if known."""
+_OF_CLIENT: Final = f"""(publisher = :client
     OR EXISTS (SELECT 1 FROM arrival WHERE {_OWN})
     AND NOT EXISTS (SELECT 1 FROM message AS first JOIN arrival USING (vhost, id, publisher)
-    WHERE first.vhost = message.vhost AND first.id = message.id AND first.rowid < message.rowid))"""
+    WHERE first.id = message.id AND first.publisher != message.publisher
+    AND first.rowid < message.rowid AND (first.vhost = message.vhost OR client = :client)))
+    AND vhost = ({_LISTED_VHOST})"""
 """SQL condition for the messages that a client has published or received.
 
 A message that reuses the id of a delivered message is shown only to its publisher, so it cannot
@@ -95,7 +107,7 @@ class MessageLists:
                 f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND at < "
                 ":before AND at >= :since"
                 " AND (kind NOT IN ('Ack', 'Error') OR NOT EXISTS (SELECT 1 FROM message AS one"
-                " WHERE one.vhost = message.vhost AND one.id = message.about"
+                " WHERE one.id = message.about"
                 " AND :client IN (one.publisher, one.recipient)))"
                 f" AND (:words = '' OR instr(fold(coalesce({_SEARCHED}, '')), "
                 ":words)) ORDER BY at DESC LIMIT :most",
@@ -160,13 +172,14 @@ class MessageLists:
         return [_row_of(row) for row in rows]
 
     def by_software(self, vhost: str, client: str) -> Software:
-        """Return what the client's own software has done, for the checklist of first steps.
+        """Return what the client's own software has done in one vhost, for its first steps.
 
         The evidence is the hub's events about messages that the page neither wrote nor read.
         """
         rows = self._database.execute(
             "SELECT DISTINCT publisher = :client, state, kind FROM message"
-            f" WHERE {_OF_CLIENT} AND state IN ('delivered', 'acknowledged', 'failed')"
+            f" WHERE vhost = :vhost AND {_OF_CLIENT}"
+            " AND state IN ('delivered', 'acknowledged', 'failed')"
             f" AND NOT EXISTS (SELECT 1 FROM body WHERE {_OWN})",
             {"vhost": vhost, "client": client},
         ).fetchall()

@@ -1,6 +1,7 @@
 """Derives from the hub's events what a message's publisher and recipient may each see of it."""
 
 import sqlite3
+from collections.abc import Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -14,6 +15,7 @@ from web.sandbox.messages.rows import Key, MessageRow, id_of_digest
 
 _NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
 """The actions of the events by which the watch reports a delivered message as overdue."""
+NAMESAKE_REFUSED: Final = "namesake_refused"
 
 
 def status_for(database: sqlite3.Connection, message: MessageRow, client: str) -> Status | None:
@@ -27,6 +29,20 @@ def status_for(database: sqlite3.Connection, message: MessageRow, client: str) -
             if each.subject.recipient == client
         ]
     return by_key(found).get(message.key)
+
+
+def namesakes(found: list[Status], shown: Status) -> list[Status]:
+    """Return the publisher's messages that have the id of `shown`, and another recipient.
+
+    An earlier attempt that reached nobody is left out, since `shown` has corrected it.
+    """
+    return [
+        each
+        for each in found
+        if each.subject.client == shown.subject.client
+        and each.subject.recipient != shown.subject.recipient
+        and (each.delivered_at is not None or each.last.at >= shown.events[0].at)
+    ]
 
 
 def deliveries(database: sqlite3.Connection, identifier: str) -> list[Status]:
@@ -56,12 +72,20 @@ def with_id(event: MessageEvent) -> MessageEvent:
     return replace(event, distribution_id=id_of_digest(event.client, event.body_sha256))
 
 
-def event_columns(status: Status) -> tuple[object, ...]:
-    """Return the values of the columns from `sender` to `is_exercise` that a status provides."""
+def event_columns(status: Status, others: Sequence[Status] = ()) -> tuple[object, ...]:
+    """Return the values of the columns from `sender` to `is_exercise` that a status provides.
+
+    `others` are the message's namesakes, of which only its publisher may learn.
+    """
     subject = status.subject
     last = status.last
     sender = subject.sender or subject.client  # the hub may not have read the envelope
     is_status_known = status.is_exercise or status.delivered_at is not None
+    reason = last.reason
+    if _is_overdue(status):
+        reason = OVERDUE
+    elif status.is_with_recipient and any(each.state is State.REFUSED for each in others):
+        reason = NAMESAKE_REFUSED
     return (
         sender,
         subject.recipient,
@@ -71,7 +95,7 @@ def event_columns(status: Status) -> tuple[object, ...]:
         subject.references,
         status.state,
         last.status_code,
-        OVERDUE if _is_overdue(status) else last.reason,
+        reason,
         status.is_exercise if is_status_known else None,
     )
 
@@ -94,7 +118,7 @@ def by_key(found: list[Status]) -> dict[Key, Status]:
     """Return the status that each row shows, by the row's key.
 
     If a client has used one id for several recipients, the row shows the first message that was
-    delivered, or the last message if none was.
+    delivered, or the last message if none was. The others are its `namesakes`.
     """
     rows: dict[Key, Status] = {}
     for status in found:

@@ -325,7 +325,9 @@ class Runner:
     def _refusals(self, heard: int, vhost: str, client: str) -> Iterator[Remark]:
         changed = self._history.lists.changed_since(heard, vhost, client)
         refused = [
-            each for each in changed if each.publisher == client and each.state == State.REFUSED
+            each
+            for each in changed
+            if (each.vhost, each.publisher, each.state) == (vhost, client, State.REFUSED)
         ]
         for message in refused[-MOST_REMARKS:]:
             if status := self._history.status(message, client):

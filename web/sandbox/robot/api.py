@@ -1,15 +1,15 @@
 """The robot's API, for its page and for scripts (docs/how-to/editors/test-with-the-robot.md)."""
 
-from typing import Any, Final
+from typing import Final
+from uuid import uuid4
 
-import orjson
 from msgspec import Struct
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
 from clientlib.connect import ClientError
-from clientlib.messages import summary, use_case_of
+from clientlib.messages import summary
 from router.observe.audit import Audit
 from web.sandbox import stories
 from web.sandbox.robot.partner import Behaviour, Robots
@@ -32,6 +32,8 @@ class _SendRequest(Struct, forbid_unknown_fields=True, rename={"robot": "from"})
     """The id of the robot that sends; by default the first robot that can send this template."""
     case: str = ""
     """The id of the case that the message continues; by default a new one."""
+    continues: bool = False
+    """Without `case`: continue the last case that this robot began for the template's group."""
 
 
 def _robots(request: Request) -> Robots:
@@ -92,10 +94,11 @@ async def send_story(request: Request) -> Response:
             f"This robot cannot send this story to this client. Possible: {known}.",
         )
     pack = hub.parties.packs[party.vhost]
-    is_real = _robots(request).history.lists.is_real_case(party.vhost, party.client.id, order.case)
+    case_id = order.case or _case_for(_robots(request), robot, party, order)
+    is_real = _robots(request).history.lists.is_real_case(party.vhost, party.client.id, case_id)
     status = "Actual" if is_real else "Exercise"
     body = stories.message(
-        order.story, pack, robot.client.id, party.client.id, order.case, status=status
+        order.story, pack, robot.client.id, party.client.id, case_id, status=status
     )
     if body is None or pack.check_message(body):
         raise ApiError(
@@ -110,10 +113,27 @@ async def send_story(request: Request) -> Response:
         await _robots(request).send(robot, body, _robots(request).copies_for(party.client.id))
     except ClientError as error:
         raise ApiError(502, f"Pas envoyé : {error}", f"Not sent: {error}") from None
-    content: dict[str, Any] = next(iter(use_case_of(orjson.loads(body)).values()))
-    return answer(
-        {"id": identifier, "from": robot.client.id, "case": content.get("caseId", order.case)}
+    return answer({"id": identifier, "from": robot.client.id, "case": case_id})
+
+
+def _case_for(robots: Robots, robot: Party, party: Party, order: _SendRequest) -> str:
+    """Return the id of the case for a template: the one that it continues, or else a new one.
+
+    A new id names the template's group, by which the history finds the case again. A case that the
+    client has cancelled or closed is not continued.
+    """
+    group = next(
+        each for each in stories.groups() if stories.cards()[order.story] in each["stories"]
     )
+    prefix = f"{robot.client.id}.EX{group['name'].upper()}"
+    new_id = prefix + uuid4().hex[:8]
+    if not order.continues:
+        return new_id
+    guest = party.client.id
+    last_id = robots.history.copies.last_case_of_robot(robot.client.id, guest, prefix, len(new_id))
+    if not last_id or robots.case_of(robot, guest, "Exercise", last_id).has_ended:
+        return new_id
+    return last_id
 
 
 async def _stories(hub: Hub, robot: Party, party: Party) -> list[str]:

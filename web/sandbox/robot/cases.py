@@ -42,7 +42,7 @@ def news_in(envelope: dict[str, Any], read: Summary, pack: Pack) -> News | None:
         if read.distribution_kind != "Cancel" and emsi.text("CONTEXT.MSGTYPE") != "CANCEL":
             return None
         case_id = emsi.text("EVENT.MAIN_EVENT_ID", "EVENT.ID")
-        return News(case_id, sent_seconds, request_id="", cancels=True)
+        return News(case_id, sent_seconds, request_id="", cancels=True) if case_id else None
     if read.use_case not in ("RC-EDA", "RS-EDA", "RS-EDA-MAJ", "RS-DR"):
         return None
     told = fold_case([envelope], math.inf, [pack])
@@ -85,6 +85,17 @@ class RobotCase:
     """For each request's id, the time of its cancellation, or None while the request stands."""
     _rescues: list[Rescue] = field(default_factory=list)
 
+    @property
+    def has_ended(self) -> bool:
+        return self._is_closed or self._cancelled_seconds is not None
+
+    def recall(self, news: News) -> None:
+        """Note a message from before a restart. Only the end of the case outlasts a restart."""
+        if news.request_id is None:
+            self.heed_ending(news)
+            if rescue := self.react(news).rescue:
+                rescue.is_over = True
+
     def heed_ending(self, news: News) -> None:
         """Note a cancellation or a closure, and call off the vehicles that it concerns."""
         if news.request_id is not None:
@@ -119,7 +130,7 @@ class RobotCase:
         key = request_id[:_ID_CHARACTERS]
         if _is_overtaken(news, self._requests.get(key)):
             return Reaction()
-        if self._is_closed or self._cancelled_seconds is not None:
+        if self.has_ended:
             return Reaction(is_granted=False)
         if key in self._requests and self._requests[key] is None:
             return Reaction(is_granted=True)  # Its vehicles were sent already.

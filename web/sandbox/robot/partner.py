@@ -131,6 +131,7 @@ class Robots:
         self._rescues: dict[str, dict[asyncio.Task[None], Rescue]] = {}
         self._answered: OrderedDict[bytes, None] = OrderedDict()
         self._cases: OrderedDict[bytes, RobotCase] = OrderedDict()
+        self._started_at = time.time()
 
     async def run(self) -> None:
         """Run each robot on each vhost where it receives, until cancelled.
@@ -186,11 +187,12 @@ class Robots:
         if len(body) > self._parties.config.delivery.max_message_bytes:
             raise MessageTooLarge
         read = summary(body)
-        self._keep_copy(robot, read.recipient, robot.client.id, body)
-        for _ in range(copies):
+        for number in range(copies):
             if reason := self.trouble_of(robot.name):
                 raise BrokerRefusal(f"the robot {robot.client.id} is not connected: {reason}")
             await publish(*self._channels[robot.name], robot.client, kind_of(read), body)
+            if number == 0:  # only what was really sent is stored
+                self._keep_copy(robot, read.recipient, robot.client.id, body)
 
     def copies_for(self, client_id: str) -> int:
         """Return how many times the robots send each message to this client."""
@@ -304,7 +306,7 @@ class Robots:
         news = None if identity in self._answered else news_in(envelope, read, pack)
         if news:
             # Whatever the behaviour, and before any `await`: no vehicle follows a cancellation.
-            self._case_of(robot, guest, read, news).heed_ending(news)
+            self.case_of(robot, guest, read.status, news.case_id).heed_ending(news)
         if claim is Claim.SILENCE or behaviour is Behaviour.SILENT:
             return
         refuses = behaviour is Behaviour.REFUSES
@@ -315,11 +317,29 @@ class Robots:
             await self._follow_up(robot, guest, read, news, content, copies)
             _remember(self._answered, identity, None)
 
-    def _case_of(self, robot: Party, guest: str, read: Summary, news: News) -> RobotCase:
-        """Return what a robot remembers of a case. An exercise may reuse a real case's id."""
-        key = _key(robot.name, guest, read.status, news.case_id)
-        case = self._cases.get(key) or RobotCase()
+    def case_of(self, robot: Party, guest: str, status: str, case_id: str) -> RobotCase:
+        """Return what a robot remembers of a case, on all its vhosts. Raises sqlite3.Error.
+
+        `status` is the distributionStatus, since an exercise may reuse a real case's id.
+        """
+        key = _key(robot.client.id, guest, status, case_id)
+        case = self._cases.get(key) or self._recalled(robot, guest, status, case_id)
         _remember(self._cases, key, case)
+        return case
+
+    def _recalled(self, robot: Party, guest: str, status: str, case_id: str) -> RobotCase:
+        """Rebuild a case from the stored copies of what the robot read before a restart."""
+        case = RobotCase()
+        for copy in self.history.copies.read_by_robots(guest, case_id, self._started_at):
+            pack = self._parties.packs.get(copy.vhost)
+            if pack is None:
+                continue
+            text = judge(pack, copy.body).json or b"{}"
+            read = summary(text)
+            if (read.recipient, read.status) == (robot.client.id, status):
+                news = news_in(orjson.loads(text), read, pack)
+                if news and news.case_id == case_id:
+                    case.recall(news)
         return case
 
     async def _follow_up(
@@ -334,7 +354,7 @@ class Robots:
         """Answer a request, and start the vehicles that a case or a request calls for."""
         pack = self._parties.packs[robot.vhost]
         directory = await self._parties.directory(robot.vhost)
-        reaction = self._case_of(robot, guest, read, news).react(news)
+        reaction = self.case_of(robot, guest, read.status, news.case_id).react(news)
         if rescue := reaction.rescue:
             # Start before the answer is sent. If that fails, the redelivered request is not new.
             rescues = self._rescues.setdefault(guest, {})

@@ -196,7 +196,7 @@ def test_messages_sent_through_the_web_ui_do_not_count_as_client_software_activi
     )
     for client in (SENDER, RECIPIENT) if by_page else ():
         history.keep_body(written("sent", 1.0), client, b"{}")
-        history.keep_body(written("ack", 2.0, RECIPIENT), client, b"{}")
+        history.keep_body(replace(written("ack", 2.0, RECIPIENT), recipient=SENDER), client, b"{}")
     assert history.lists.by_software("v", SENDER) == Software(not by_page, False, not by_page)
     assert history.lists.by_software("v", RECIPIENT) == Software(False, not by_page, False)
 
@@ -413,3 +413,59 @@ def test_a_search_of_the_history_ignores_letter_case_and_accents(
     for identifier, title in (("1", "Arrêt du cœur d’Évreux"), ("2", "Chute à Vernon")):
         history.keep_body(replace(written(identifier, 1.0), title=title), SENDER, b"{}")
     assert [each.id for each in history.lists.messages("v", SENDER, words)] == ["1"]
+
+
+@pytest.mark.parametrize("vhost", ("v", "w"))
+def test_a_case_on_two_vhosts_of_a_client_has_each_of_its_messages_once(
+    history: History, vhost: str
+) -> None:
+    back: dict[str, Any] = {"sender": RECIPIENT, "recipient": SENDER, "vhost": "w"}
+    history.keep_body(replace(written("call", 1.0), title="Chute"), SENDER, b"{}")
+    history.take(
+        [
+            line("call", "forwarded", inbox_vhost="w", case_id="case"),
+            line("ack", "forwarded", RECIPIENT, 2.0, kind="Ack", references="call", **back),
+            line("vehicles", "forwarded", RECIPIENT, 3.0, case_id="case", **back),
+            line("undelivered", "refused", RECIPIENT, 4.0, case_id="case", **back),
+            line("other's", "forwarded", STRANGER, 5.0, case_id="case", vhost="w"),
+        ]
+    )
+    rows = history.lists.case_messages(vhost, SENDER, "case")
+    assert [(each.id, each.vhost, each.title) for each in rows] == [
+        ("call", "v", "Chute"),
+        ("vehicles", "w", ""),
+    ]
+    assert history.lists.messages(vhost, SENDER) == rows[::-1]
+    assert [each.id for each in history.lists.answers(rows[0], SENDER)] == ["ack"]
+    changed = history.lists.changed_since(0, vhost, SENDER)
+    assert sorted(each.id for each in changed) == ["ack", "call", "vehicles"]
+    assert not history.lists.by_software(vhost, SENDER).has_sent
+
+
+def test_only_its_publisher_learns_that_an_id_was_refused_for_a_second_recipient(
+    history: History,
+) -> None:
+    first = replace(written("sent", 1.0), title="first")
+    history.keep_body(first, SENDER, b"first")
+    history.take([line("sent", "forwarded")])
+    history.keep_body(replace(first, recipient=STRANGER, title="second"), SENDER, b"second")
+    history.take([line("sent", "refused", at=2.0, recipient=STRANGER)])
+
+    (own,), (got,) = (history.lists.messages("v", client) for client in (SENDER, RECIPIENT))
+    assert (own.state, own.reason, own.title) == (State.DELIVERED, "namesake_refused", "first")
+    assert history.copies.body(own, SENDER) == b"first"
+    (other,) = history.namesakes(own, SENDER)
+    assert (other.subject.recipient, other.state) == (STRANGER, State.REFUSED)
+    assert (got.reason, history.namesakes(got, RECIPIENT)) == ("", [])
+
+
+def test_a_refusal_that_was_corrected_or_is_another_clients_is_no_namesake(
+    history: History,
+) -> None:
+    history.take([line("sent", "refused", recipient=STRANGER)])
+    history.keep_body(written("sent", 2.0), SENDER, b"corrected")
+    history.take([line("sent", "forwarded", at=2.0)])
+    history.take([line("sent", "refused", STRANGER, 3.0, recipient=SENDER)])
+    (own,) = history.lists.messages("v", SENDER)
+    assert (own.reason, history.namesakes(own, SENDER)) == ("", [])
+    assert history.copies.body(own, SENDER) == b"corrected"

@@ -1,6 +1,8 @@
 """A robot follows a case's life, and sends no vehicle after a cancellation."""
 
+from contextlib import closing
 from itertools import count
+from pathlib import Path
 from typing import Any
 
 import orjson
@@ -12,6 +14,7 @@ from router.core.directory.clients import Client
 from tests.unit.validators.support import pack
 from tests.unit.web.sandbox.robot.test_partner import FLOODS, OTHER, ROBOT, answers_to, received
 from web.sandbox import stories
+from web.sandbox.messages.history import History
 
 CASE = f"{OTHER}.EX1"
 VEHICLES = ["RS-RI", "RS-SR"]
@@ -150,3 +153,19 @@ def test_a_cancellation_holds_against_a_duplicate_and_against_the_message_that_i
     assert "RS-RI" not in told(answers_to([first, cancel, again], monkeypatch))
     overtaken = message(story, sent_at="2026-01-12T15:00:00+01:00")
     assert told(answers_to([cancel, overtaken], monkeypatch)) == []
+
+
+@pytest.mark.parametrize(
+    ("kinds", "expected"),
+    [
+        (("Report", "Cancel"), ["REFUSEE"]),
+        (("Report", "Cancel", "Report"), ["ACCEPTEE", *VEHICLES]),
+    ],
+)
+def test_the_end_of_a_case_outlasts_a_restart(
+    kinds: tuple[str, ...], expected: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with closing(History(tmp_path / "history")) as history:
+        answers_to([message("chest-case", kind) for kind in kinds], monkeypatch, history=history)
+        after = [message("chest-case", "Update"), request_with()]
+        assert told(answers_to(after, monkeypatch, history=history)) == expected

@@ -17,6 +17,7 @@ from router.core.directory.vhost_view import Directory
 from router.tasks import RestartedParts
 from tests.unit.validators.support import pack
 from web.sandbox import stories
+from web.sandbox.messages.history import History
 from web.sandbox.robot import partner
 from web.sandbox.robot.replies import too_large_to_answer
 from web.sandbox.robot.turns import MOST_WAITING, PLACE_BYTES, Turns
@@ -58,6 +59,7 @@ def answers_to(
     once_left: Sequence[Received] = (),
     version: str = "v3",
     client: Client = ROBOT,
+    history: History | None = None,
 ) -> list[bytes]:
     """Return what the robot publishes for these messages, all of which it must acknowledge.
 
@@ -94,8 +96,9 @@ def answers_to(
         removed_at={}, packs={"v": pack(version)}, config=config, directory=directory
     )
     around.keep_robot_copy = lambda *_: None
+    around.copies = SimpleNamespace(read_by_robots=lambda *_: [])
     inbox: Any = Inbox(messages)
-    robots = partner.Robots(around, around, RestartedParts(log_failure))
+    robots = partner.Robots(around, history or around, RestartedParts(log_failure))
     robot = Party(client, "v", version, True)
     robots._channels[robot.name] = around, around
     asyncio.run(serve())

@@ -1,0 +1,190 @@
+"""The pages of exchanges and of the robot, on a history that the test fills, without a broker."""
+
+import socket
+import time
+from collections.abc import Iterator
+from contextlib import closing
+from datetime import UTC, datetime
+from typing import Any, Final
+
+import pytest
+from msgspec.structs import replace
+from playwright.sync_api import Browser, Page, expect
+
+from deploy.local.access import settings_toml
+from router.core.directory.clients import Client
+from router.core.directory.version import Content, Version, completed
+from router.core.directory.vhosts import HEALTH, Vhost
+from router.observe.events import MessageEvent
+from router.settings.config import load_config
+from tests.browser.test_login import Site, served
+from tests.support.browser import look, window
+from tests.support.ihm import enter
+from tests.support.listening import free_port
+from tests.unit.validators.support import pack
+from web.sandbox import stories
+from web.sandbox.messages.contents import message_of
+from web.sandbox.messages.history import History
+from web.shared import parties
+from web.shared.access import Access
+
+GUEST: Final = "fr.health.samu940"
+ROBOT: Final = "fr.health.robot"
+SANDBOX: Final = ("here", "there")
+VHOSTS: Final = (*SANDBOX, "real")
+
+
+@pytest.fixture
+def pages(
+    tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Site]:
+    """Serve the pages with a directory that was read before the broker went away."""
+    content = Content(
+        tuple(Client(each, test=True, vhosts=VHOSTS) for each in (GUEST, ROBOT)),
+        vhosts=tuple(Vhost(name, "v3", HEALTH) for name in VHOSTS),
+    )
+    version = Version(number=1, by="", at=datetime.now(UTC), content=completed(content, None))
+
+    async def directory_in_force(_: object) -> Version:
+        return version
+
+    monkeypatch.setattr(parties, "directory_in_force", directory_in_force)
+    with socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        away = {"port": deaf.getsockname()[1]}
+        table: dict[str, Any] = dict.fromkeys(("broker", "http", "watch"), away)
+        table["ihm"] = {"port": free_port(), "vhosts": list(SANDBOX), "robots": [ROBOT]}
+        file = tmp_path_factory.mktemp("exchanges") / "hubex.toml"
+        file.write_text(settings_toml(table))
+        with served(load_config(file, {})) as site:
+            yield site
+
+
+@pytest.fixture
+def history(pages: Site) -> Iterator[History]:
+    with closing(History(pages.config.ihm.file)) as opened:
+        yield opened
+
+
+@pytest.fixture
+def page(browser: Browser, pages: Site) -> Iterator[Page]:
+    with closing(Access(pages.config.ihm.file)) as access:
+        token = access.invite("essai", (GUEST,), is_operator=False)
+    with window(browser, "ERR_FAILED", "status of 50", bypass_csp=True) as context:
+        yield enter(context, f"{pages.url}/#{token}")
+
+
+def deliver(
+    history: History, story: str, sender: str = GUEST, vhost: str = "here", **more: Any
+) -> MessageEvent:
+    """Store a message of the one case as delivered, with the guest's copy of its body."""
+    recipient = ROBOT if sender == GUEST else GUEST
+    body = stories.message(story, pack(), sender, recipient, f"{GUEST}.EX1") or b""
+    row = message_of(body, pack(), vhost, sender)
+    event = MessageEvent(
+        at=datetime.fromtimestamp(time.time(), UTC),
+        action="forwarded",
+        client=sender,
+        vhost=vhost,
+        distribution_id=row.id,
+        sender=sender,
+        recipient=recipient,
+        kind=row.kind,
+        use_case=row.use_case,
+        case_id=row.case_id,
+        exercise=True,
+        **more,
+    )
+    history.keep_body(row, GUEST, body)
+    history.take([event])
+    return event
+
+
+def visit(page: Page, site: Site, path: str = "", vhost: str = "here") -> None:
+    page.goto(f"{site.url}/c/{GUEST}@{vhost}/{path}")
+
+
+@pytest.mark.parametrize("vhost", SANDBOX)
+def test_a_case_on_two_vhosts_is_one_entry_with_its_vehicles(
+    pages: Site, history: History, page: Page, vhost: str
+) -> None:
+    deliver(history, "fall", inbox_vhost="there")
+    deliver(history, "fire-engaged", ROBOT, "there")
+    visit(page, pages, vhost=vhost)
+    expect(page.locator(".timeline li")).to_have_count(2)
+    expect(page.locator(".rows li")).to_have_count(1)
+    expect(page.locator(".detail")).to_contain_text("VSAV 1")
+    look(page, "two-vhosts", "light")
+
+
+def test_a_message_of_a_vhost_outside_the_sandbox_shows_no_content(
+    pages: Site, history: History, page: Page
+) -> None:
+    deliver(history, "fall")
+    hidden = deliver(history, "fire-engaged", ROBOT, "real")
+    api = f"{pages.url}/api/c/{GUEST}@here"
+    assert page.request.get(f"{api}/messages/{hidden.distribution_id}").json()["content"] is None
+    case = page.request.get(f"{api}/cases/{hidden.case_id}")
+    assert len(case.json()["messages"]) == 2 and "VSAV" not in case.text()
+
+
+def test_the_refusal_of_a_reused_id_is_shown_above_the_first_message(
+    pages: Site, history: History, page: Page
+) -> None:
+    first = deliver(history, "chest-case")
+    again = replace(first, at=datetime.now(UTC), recipient="fr.health.nobody", status_code=501)
+    history.take([replace(again, action="refused", reason="UNROUTABLE_MESSAGE")])
+    visit(page, pages, f"m/{first.distribution_id}")
+    expect(page.locator(".why")).to_contain_text("nobody", ignore_case=True)
+    expect(page.locator(".why .badge")).to_contain_text("refusé 501")
+    expect(page.locator(".rows .badge")).to_contain_text("refusé")
+    look(page, "reused-id", "light")
+
+
+def test_a_long_timeline_shows_its_newest_line_or_the_chosen_one(
+    pages: Site, history: History, page: Page
+) -> None:
+    events = [deliver(history, story) for story in ("chest-case", *["chest-update"] * 29)]
+    lines = page.locator(".timeline li")
+    visit(page, pages)
+    expect(lines.nth(29)).to_be_in_viewport(ratio=0.9)
+    look(page, "long-timeline", "light")
+    page.set_viewport_size({"width": 1280, "height": 800})
+    visit(page, pages, f"m/{events[14].distribution_id}")
+    expect(lines.nth(14)).to_be_in_viewport(ratio=0.9)
+    lines.first.get_by_role("link").click()
+    expect(lines.first).to_have_attribute("aria-current", "true")
+    expect(lines.first).to_be_in_viewport(ratio=0.9)
+
+
+def test_the_search_keeps_the_spaces_that_are_typed(
+    pages: Site, history: History, page: Page
+) -> None:
+    deliver(history, "chest-case")
+    visit(page, pages)
+    search = page.get_by_role("searchbox")
+    search.fill("Douleur x")
+    expect(page.locator(".rows li")).to_have_count(0)
+    search.press("Backspace")
+    expect(page.locator(".rows li")).to_have_count(1)
+    search.press_sequentially("th")
+    expect(search).to_have_value("Douleur th")
+
+
+@pytest.mark.parametrize("hangs", (False, True))
+def test_a_behaviour_that_the_server_has_not_taken_does_not_stay_chosen(
+    pages: Site, page: Page, hangs: bool
+) -> None:
+    visit(page, pages, "robot")
+    with page.expect_response(
+        lambda answer: answer.request.method == "POST" and answer.url.endswith("/robot")
+    ):
+        page.get_by_role("radio", name="Il refuse").click()
+    page.reload()
+    saved = page.get_by_role("radio", name="Il refuse")
+    expect(saved).to_be_checked()
+    page.route("**/api/c/*/robot", lambda route: None if hangs else route.abort())
+    page.get_by_role("radio", name="Il se tait").click()
+    expect(page.locator(".outcome .bad")).to_be_visible()
+    expect(saved).to_be_checked()
+    look(page, "robot-unsaved", "light")
