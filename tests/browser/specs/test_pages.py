@@ -2,8 +2,10 @@
 
 import gzip
 import json
+import re
 import subprocess
 from collections.abc import Iterator
+from itertools import permutations
 from pathlib import Path
 from typing import Literal
 from urllib.parse import unquote
@@ -26,7 +28,7 @@ KINDS = {
     "boolean": "oui ou non",
     "group": "",
 }
-ROWS = """rows => rows.filter((row) => row.querySelector('a')).map((row) => [
+ROWS = """rows => rows.filter((row) => row.querySelector('a[data-path]')).map((row) => [
   row.querySelector('a').dataset.path,
   ...[...row.querySelectorAll(':scope > span')].map((each) => each.textContent),
 ])"""
@@ -356,3 +358,47 @@ def test_the_protocol_page_shows_no_example_program_for_an_unused_model_pack(tab
 def test_a_property_of_every_javascript_object_is_not_taken_for_a_code_list(tab: Tab) -> None:
     page = tab.open("#/codes/constructor")
     expect(page.locator("main [role=alert]")).to_contain_text("Rien à cette adresse.")
+
+
+@pytest.mark.parametrize("words", ["INVALID_MESSAGE", "300"])
+def test_the_specification_search_finds_an_error_code(tab: Tab, words: str) -> None:
+    page = tab.open("")
+    page.locator("search input").fill(words)
+    page.locator(".found a").first.click()
+    chosen = page.locator("tr[aria-current]")
+    expect(chosen).to_contain_text("INVALID_MESSAGE")
+    expect(chosen).to_be_in_viewport()
+
+
+def test_a_model_shows_the_fields_that_were_removed_since_an_earlier_pack(tab: Tab) -> None:
+    page = tab.open("#/RS-RI")
+    removed = page.locator(".removed", has_text="mobilizedResource")
+    page.get_by_label("différences avec").select_option("v1")
+    expect(removed).to_contain_text("n'existe plus")
+    page.get_by_label("différences avec").select_option("aucune")
+    expect(removed).to_have_count(0)
+    page.get_by_label("différences avec").select_option("v1")
+    removed.get_by_role("link").click()
+    expect(page.locator("article")).to_contain_text("mobilizedResource")
+    assert page.url.endswith("?v1")
+
+
+@pytest.mark.parametrize(("old", "new"), list(permutations(NAMES, 2)))
+def test_every_link_of_a_comparison_leads_to_a_field_of_its_pack(
+    tab: Tab, files: Path, old: str, new: str
+) -> None:
+    places = {
+        place_of(pack, model, *filter(None, [field.get("path")]))
+        for pack in (old, new)
+        for model, fields in json.loads((files / f"data/{pack}/models.json").read_text()).items()
+        for field in fields
+    }
+    links = tab.open(f"#/comparer/{old}/{new}").locator(".changes a")
+    expect(links.first).to_be_visible()
+    assert set(links.evaluate_all("all => all.map((each) => each.hash)")) - places == set()
+
+
+def test_a_model_that_was_renamed_stays_shown_when_another_pack_is_chosen(tab: Tab) -> None:
+    page = tab.open("#/RS-RPIS")
+    page.get_by_label("Version des modèles").select_option("v1")
+    expect(page.locator("main h1")).to_have_text(re.compile(r"^RPIS "))

@@ -1,7 +1,7 @@
 // What changes from one pack to another, and whom it breaks: #/comparer/v2/v3
 
 import { html, render } from "./vendor/lit-html.js";
-import { inPack, load, packNames, pathsDownTo, to } from "./data.js";
+import { inPack, load, modelNamed, packNames, pathsDownTo, to } from "./data.js";
 import { missing } from "./missing.js";
 import { options } from "./pages/parts.js";
 import { label, say } from "./words.js";
@@ -96,13 +96,15 @@ function section(comparison, { name, changes }) {
 /** Draws a field's name, as a link into the pack that has it. */
 function changedField({ here, old, now, fields }, { what, model, field }) {
   const pack = what.endsWith("removed") && what !== "codes_removed" ? old : now;
-  const known = fields[pack][model] ?? fields[old][model] ?? [];
+  const there = inPack(here, pack);
+  const nameThere = modelNamed(there, model)?.name;
+  const known = fields[pack][nameThere] ?? [];
   const way = pathsDownTo(field).map((path) => known.find((each) => (each.path ?? "") === path));
   const labels = way.filter(Boolean).map(label).join(" › ");
   const name = html`<b>${model}</b> ${labels} <code>${field}</code>`;
   if (what === "namespace") {
     return name;
   }
-  const parts = field ? [model, field] : [model];
-  return html`<a href=${to(inPack(here, pack), ...parts)}>${name}</a>`;
+  const parts = field ? [nameThere, field] : [nameThere];
+  return html`<a href=${to(there, ...parts)}>${name}</a>`;
 }

@@ -58,6 +58,12 @@ export const inPack = (here, name) => ({
   pack: here.all.find((each) => each.name === name),
 });
 
+/** Finds a model in the pack that is shown, by its root or by the name that any pack gives it. */
+export function modelNamed({ pack, all }, name) {
+  const named = [pack, ...all].flatMap((each) => each.models).find((each) => each.name === name);
+  return pack.models.find((each) => each.root === (named?.root ?? name));
+}
+
 /** Returns the paths from the root down to a field: "a", "a.b", "a.b.c". */
 export const pathsDownTo = (path) =>
   path.split(".").map((_, at, steps) => steps.slice(0, at + 1).join("."));

@@ -2,7 +2,7 @@
 // the page is narrow.
 
 import { html, nothing, render } from "./vendor/lit-html.js";
-import { load, pathsDownTo, to } from "./data.js";
+import { inPack, load, modelNamed, pathsDownTo, to } from "./data.js";
 import { details } from "./field.js";
 import { missing } from "./missing.js";
 import { options, plainButton } from "./pages/parts.js";
@@ -31,7 +31,7 @@ const above = (path) => pathsDownTo(path).slice(0, -1);
 const isRequired = (field) => !field.times.startsWith("0");
 
 export async function show(main, here) {
-  const model = here.pack.models.find((each) => each.name === here.page || each.root === here.page);
+  const model = modelNamed(here, here.page);
   main.className = model ? "specs" : "page";
   if (!model) {
     const names = here.pack.models.map((each) => each.name);
@@ -159,7 +159,7 @@ function modelPage({ here, model, fields, byPath, chosen, pane }) {
       <h1>${model.name} ${label(model)} ${model.since === here.all[0].name ? "" : since}</h1>
       ${wanted && !chosen ? missing(wanted, [...byPath.keys()], addressOf) : ""} ${choices()}
       <ul class="tree" @keydown=${onKey}>
-        ${fields.filter(isSeen).map(row)}
+        ${removedRows("")} ${fields.filter(isSeen).map(row)}
       </ul>
       ${model.is_case ? downloads(`data/${here.pack.name}`, model.name) : ""}
     </section>
@@ -216,7 +216,29 @@ function row(field) {
       ${isMarked ? html`<i title="${say("differs")} ${state.earlier}"></i>` : ""}
     </li>
     ${narrow.matches && field === chosen ? html`<li class="under">${pane}</li>` : ""}
+    ${isOpen || !groups.has(path) ? removedRows(path) : ""}
   `;
+}
+
+/** Draws the fields that a group had in the earlier pack, as links into that pack. */
+function removedRows(group) {
+  const { here, model, changes } = state.page;
+  const wasRequired = (change) => change.breaks_recipients;
+  return changes
+    .filter(({ what, field }) => what === "removed" && (above(field).at(-1) ?? "") === group)
+    .filter((change) => !state.isRequiredOnly || wasRequired(change))
+    .map((change) => removedRow(inPack(here, state.earlier), model, change));
+}
+
+function removedRow(earlier, model, change) {
+  const steps = change.field.split(".");
+  return html`<li class="removed row-${Math.min(7, steps.length)}">
+    <a href=${to(earlier, modelNamed(earlier, model.root).name, change.field)}>
+      <del><code>${steps.at(-1)}</code></del> ${label(change)}
+    </a>
+    <span></span><span></span>
+    <i title="${say("differs")} ${state.earlier}"></i>
+  </li>`;
 }
 
 function typeOf({ count, kind }) {

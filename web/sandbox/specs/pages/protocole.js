@@ -1,7 +1,7 @@
 // How a client talks with the hub: docs/protocol.md or its translation, with this hub's limits and
 // the names of the client that one types.
 
-import { html, render } from "./vendor/lit-html.js";
+import { html, nothing, render } from "./vendor/lit-html.js";
 import { load } from "./data.js";
 import { number } from "./pages/names.js";
 import { options } from "./pages/parts.js";
@@ -13,6 +13,7 @@ const PROGRAMS = ["client.py", "client.js", "Client.java"];
 
 const state = {
   pack: "",
+  errorCode: "", // the one that the address names: #/protocole/300
   api: null, // the pack's AsyncAPI document
   protocol: null,
   sources: {}, // of the programs, by name
@@ -21,14 +22,15 @@ const state = {
   program: PROGRAMS[0],
 };
 
-export async function show(_main, { pack }) {
+export async function show(_main, { pack, rest }) {
   const api = await load(`data/${pack.name}/asyncapi.json`);
   const protocol = await load("data/protocol.json");
   const loadSource = async (name) => [name, await load(`clients/${name}`, "text")];
   const sources = Object.fromEntries(await Promise.all(PROGRAMS.map(loadSource)));
-  Object.assign(state, { pack: pack.name, api, protocol, sources });
+  Object.assign(state, { pack: pack.name, api, protocol, sources, errorCode: rest[0] });
   main.className = "page stack protocol";
   render(page(state), main);
+  main.querySelector("tr[aria-current]")?.scrollIntoView({ block: "center" });
 }
 
 /** Returns the handler of the control for a field of the state. */
@@ -155,7 +157,7 @@ const errorCodes = (codes) =>
   </section>`;
 
 const errorRow = ({ code, name, cause, remedy }) =>
-  html`<tr>
+  html`<tr aria-current=${String(code) === state.errorCode ? "true" : nothing}>
     <td>${code}<br /><code>${name}</code></td>
     <td>${label(cause)}</td>
     <td>${label(remedy)}</td>

@@ -1,5 +1,5 @@
-// Searching fields and codes of all models, from anywhere with "/": without case and accents, in
-// both languages.
+// Searching the fields and codes of all models, and the error codes, from anywhere with "/": without
+// case and accents, in both languages.
 
 import { html, render } from "./vendor/lit-html.js";
 import { load, to } from "./data.js";
@@ -17,9 +17,10 @@ const state = { place: null, here: null, words: "", found: [] };
 async function index(here) {
   if (!indexes.has(here.pack.name)) {
     const data = `data/${here.pack.name}`;
-    const [models, lists] = await Promise.all([
+    const [models, lists, api] = await Promise.all([
       load(`${data}/models.json`),
       load(`${data}/codes.json`),
+      load(`${data}/asyncapi.json`),
     ]);
     const found = new Map();
     for (const [model, fields] of Object.entries(models)) {
@@ -36,8 +37,17 @@ async function index(here) {
           parts: ["codes", list, each[0]],
           code: each[0],
           text: lineage(each),
+          list,
         });
       }
+    }
+    for (const { code, name } of api["x-error-codes"]) {
+      found.set([String(code), name, say("errorCodes")], {
+        parts: ["protocole", code],
+        code,
+        text: name,
+        list: say("errorCodes"),
+      });
     }
     indexes.set(here.pack.name, found);
   }
@@ -46,8 +56,11 @@ async function index(here) {
 
 /** Draws the search into `place`, for the pack of `here`. */
 export function search(place, here) {
-  Object.assign(state, { place, here, found: [] });
+  Object.assign(state, { place, here });
   draw();
+  if (state.words) {
+    look(state.words);
+  }
 }
 
 async function look(words) {
@@ -110,10 +123,10 @@ const results = (found) =>
     ${found.length > MOST ? html`<p class="quiet">${found.length - MOST} ${say("more")}</p>` : ""}
   </div>`;
 
-function result({ field, parts, text, code }) {
+function result({ field, parts, text, code, list }) {
   const words = field
     ? html`${label(field)} <code>${parts.join(" ")}</code>`
-    : html`${text || code} <code>${code}</code> <span class="quiet">${parts[1]}</span>`;
+    : html`${text || code} <code>${code}</code> <span class="quiet">${list}</span>`;
   return html`<li><a href=${to(state.here, ...parts)}>${words}</a></li>`;
 }
 
