@@ -3,6 +3,7 @@
 IHM is French for user interface.
 """
 
+import asyncio
 import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,11 +13,12 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from cli.parts.fail import fail, failing
+from cli.parts.fail import fail, failing, tell, unknown
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
 from clientlib.display import printable
 from router.settings.config import Config
+from router.settings.strict import SettingsError
 from router.tls.contexts import PkiError
 
 if TYPE_CHECKING:
@@ -85,9 +87,32 @@ def invite(
                 "operators log in by the identity provider, not by invitation: "
                 f"{settings.ihm.address}/login"
             )
+        _refuse_unknown(settings, clients or [])
         _note(settings, "ihm invite", guest=guest, clients=clients or [], operator=operator)
         token = access.invite(guest, tuple(clients or ()), operator, days * 86_400)
         say(f"{settings.ihm.address}/#{token}")
+
+
+def _refuse_unknown(settings: Config, clients: list[str]) -> None:
+    """End the command if a client is neither in this machine's file nor in the directory in force.
+
+    A machine that has no such file and cannot ask the broker knows no client, and only warns.
+    """
+    from clientlib.connect import ClientError, directory_in_force
+    from router.directory.file import listed_content
+
+    known = {client.id for client in listed_content(settings).clients}
+    if known.issuperset(clients):
+        return
+    try:
+        known |= {each.id for each in asyncio.run(directory_in_force(settings)).content.clients}
+    except (ClientError, SettingsError) as error:
+        tell(f"the directory in force cannot be read to check the clients' ids: {error}")
+        if not known:
+            return
+    for client in clients:
+        if client not in known:
+            fail(unknown("the directory has no client", client, known))
 
 
 def revoke(

@@ -1,9 +1,11 @@
 """Ports that nobody listens on, and the sockets that given processes listen on, read from /proc."""
 
+import atexit
 import os
 import socket
 import struct
 from collections.abc import Iterable, Iterator
+from functools import cache
 from pathlib import Path
 
 LISTEN = "0A"
@@ -15,6 +17,16 @@ def free_port() -> int:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port: int = server.getsockname()[1]
         return port
+
+
+@cache
+def closed_port() -> int:
+    """Return a port of loopback that refuses connections, because this process holds it unused."""
+    held = socket.socket()
+    atexit.register(held.close)
+    held.bind(("127.0.0.1", 0))
+    port: int = held.getsockname()[1]
+    return port
 
 
 def has_ipv6_loopback() -> bool:

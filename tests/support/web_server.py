@@ -10,14 +10,15 @@ import uvicorn
 
 from deploy.local.access import settings_toml
 from router.settings.config import Config, load_config
-from tests.support.listening import free_port
+from tests.support.listening import closed_port, free_port
 from tests.support.waiting import wait_until
 from web.server import application
 
 
 def config_without_hub(folder: Path, **sections: dict[str, Any]) -> Config:
     """Write and load a configuration whose broker, router and watch do not answer."""
-    table: dict[str, Any] = {section: {"port": 1} for section in ("broker", "http", "watch")}
+    table: dict[str, Any] = {name: {"port": closed_port()} for name in ("broker", "http", "watch")}
+    table["management"] = {"url": f"http://127.0.0.1:{closed_port()}"}
     table |= sections
     table["ihm"] = {"port": free_port()} | sections.get("ihm", {})
     file = folder / "hubex.toml"

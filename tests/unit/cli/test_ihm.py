@@ -6,6 +6,7 @@ from admin.downloads import note_download
 from deploy.pki.authority import Authority
 from router.observe.audit import Audit
 from tests.support.shell import Shell
+from tests.support.web_server import config_without_hub
 
 A, B = "fr.health.a", "fr.fire.b"
 
@@ -61,3 +62,19 @@ def test_operator_invitations_are_refused_when_an_identity_provider_is_configure
     code, _, error = shell("ihm", "invite", "--operator", "--for", "marie")
     assert code == 2 and "identity provider" in error
     assert shell("ihm", "invite", A, "--for", "marie")[0] == 0
+
+
+def test_an_invitation_for_an_unknown_client_is_refused_and_nothing_is_stored(shell: Shell) -> None:
+    config_without_hub(shell.folder)
+    code, lines, error = shell("ihm", "invite", B, "fr.health.typo", "--for", "marie")
+    assert (code, lines) == (2, []) and "no client 'fr.health.typo'" in error
+    assert shell("ihm", "guests")[1] == []
+    code, (link,), error = shell("ihm", "invite", A, B, "--for", "marie")
+    assert (code, error) == (0, "") and "/#" in link
+
+
+def test_a_machine_that_knows_no_client_invites_with_a_warning(shell: Shell) -> None:
+    config_without_hub(shell.folder)
+    shell.directory.unlink()
+    code, (link,), error = shell("ihm", "invite", A, "--for", "marie")
+    assert code == 0 and "/#" in link and "cannot be read to check" in error
