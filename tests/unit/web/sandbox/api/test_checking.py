@@ -1,0 +1,29 @@
+"""The server of "Vérifier", `hubex validate` and the router's decision give one verdict."""
+
+import time
+from pathlib import Path
+
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Forward
+from tests.support.saved_samples import errors_by_command, errors_by_page, saved_samples
+from tests.support.web_server import config_without_hub, pages_served
+from tests.unit.router.core.making import SAMU, SAMU2, delivery, rules
+
+
+def test_every_sample_in_every_encoding_gets_one_verdict(tmp_path: Path) -> None:
+    samples = saved_samples(SAMU.id, SAMU2.id)
+    by_command = errors_by_command(samples, tmp_path)
+    hub = rules(max_message_bytes=1024 * 1024)
+    differing = []
+    with pages_served(config_without_hub(tmp_path)) as url:
+        for sample, errors in zip(samples, by_command, strict=True):
+            key = f"{SAMU.id}.out.{sample.kind}"
+            published = delivery(sample.body, key, content_type=sample.content_type)
+            decision = decide(published, hub, time.time())
+            if errors_by_page(sample, url) != errors or isinstance(decision, Forward) == bool(
+                errors
+            ):
+                differing.append((sample.name, errors, repr(decision)[:300]))
+    assert differing == []
+    valid = by_command.count([])
+    assert min(valid, len(samples) - valid) > 500
