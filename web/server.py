@@ -19,7 +19,6 @@ from urllib.parse import urlsplit
 
 import uvicorn
 from starlette.applications import Starlette
-from starlette.exceptions import HTTPException
 from starlette.middleware import Middleware
 from starlette.middleware.gzip import GZipMiddleware
 from starlette.requests import Request
@@ -28,7 +27,6 @@ from starlette.routing import Mount, Route
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from yarl import URL
 
-from clientlib.connect import ClientError
 from router.broker.monitor import monitor_of
 from router.core.directory.version import ChangeKind, Version
 from router.settings.config import Config
@@ -53,6 +51,7 @@ from web.sandbox.robot.partner import Robots
 from web.sandbox.specs import serving
 from web.sandbox.specs.site import Site
 from web.sandbox.state import Sandbox
+from web.shared import error_answers
 from web.shared.access import Access
 from web.shared.body_limit import BodyLimit
 from web.shared.client_paths import ClientPaths
@@ -61,7 +60,6 @@ from web.shared.fairness import SWITCH_SECONDS
 from web.shared.hub import Hub
 from web.shared.login import CALLBACK, LoginRoutes
 from web.shared.parties import Parties
-from web.shared.requests import ApiError
 from web.shared.signed_invitations import signing_key
 from web.shared.static_files import CompressedFiles
 
@@ -121,22 +119,6 @@ def _is_foreign(request: Request, own_origin: str) -> bool:
         return False
     # Host is only the second choice, because a proxy may put its upstream's address there.
     return urlsplit(origin).netloc != request.headers.get("host")
-
-
-async def _error_response(request: Request, error: Exception) -> Response:
-    """Answer an HTTP error with JSON that has a French and an English text."""
-    assert isinstance(error, HTTPException)
-    known = isinstance(error, ApiError)
-    text = error.detail if known else '{"fr": "Rien ici.", "en": "Nothing here."}'
-    return Response(f'{{"error": {text}}}', error.status_code, media_type="application/json")
-
-
-async def _broker_unavailable(request: Request, error: Exception) -> Response:
-    """Answer 503 when a handler could not use the broker."""
-    french = "Le broker ne répond pas, ou refuse ces pages. Réessayez dans un instant."
-    return await _error_response(
-        request, ApiError(503, french, f"The broker cannot be used: {error}")
-    )
 
 
 async def _alive(parts: RestartedParts, _: Request) -> Response:
@@ -224,7 +206,7 @@ def application(config: Config) -> Starlette:
             Middleware(BodyLimit, config.delivery.max_message_bytes),
             Middleware(GZipMiddleware, minimum_size=1000),
         ],
-        exception_handlers={HTTPException: _error_response, ClientError: _broker_unavailable},
+        exception_handlers=error_answers.HANDLERS,
         lifespan=lifespan,
     )
 

@@ -7,7 +7,6 @@ sign it anew.
 import json
 import re
 import sqlite3
-import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
@@ -15,21 +14,18 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 import pytest
-import uvicorn
 from joserfc import jws, jwt
 from joserfc.jwk import OctKey, RSAKey
 from joserfc.util import urlsafe_b64encode
 from msgspec.structs import replace
 from playwright.sync_api import Browser, Page, expect
 
-from deploy.local.access import settings_toml
-from router.settings.config import Config, load_config
+from router.settings.config import Config
 from tests.support.browser import look, window
-from tests.support.listening import free_port
+from tests.support.listening import closed_port, free_port
 from tests.support.provider import CLIENT_SECRET, running_provider
 from tests.support.secret_files import secret_file
-from tests.support.waiting import wait_until
-from web.server import application
+from tests.support.web_server import config_without_hub, pages_served
 from web.shared import login
 from web.shared.access import Access
 from web.shared.provider import Provider
@@ -55,38 +51,20 @@ class Site(NamedTuple):
 
 
 def configured(folder: Path, issuer: str) -> Config:
-    groups = {"operator_groups": ["hub-operators"], "scopes": ["profile", "groups"]}
-    table: dict[str, Any] = {section: {"port": 1} for section in ("broker", "http", "watch")}
-    table["login"] = {
+    settings = {
         "issuer": issuer,
         "client_secret_file": secret_file(folder, CLIENT_SECRET),
-        **groups,
+        "operator_groups": ["hub-operators"],
+        "scopes": ["profile", "groups"],
     }
-    table["ihm"] = {"port": free_port()}
-    (file := folder / "hubex.toml").write_text(settings_toml(table))
-    return load_config(file, {})
+    return config_without_hub(folder, login=settings)
 
 
 @contextmanager
 def served(config: Config) -> Iterator[Site]:
     """Run `hubex ihm` in this process, so that a test can alter the provider's answers."""
-    options: dict[str, Any] = {
-        "factory": True,
-        "log_config": None,
-        "ws": "none",
-        "timeout_graceful_shutdown": 3,
-    }
-    server = uvicorn.Server(
-        uvicorn.Config(lambda: application(config), port=config.ihm.port, **options)
-    )
-    thread = threading.Thread(target=server.run)
-    thread.start()
-    try:
-        wait_until("the pages answer", lambda: server.started, 60.0)
+    with pages_served(config):
         yield Site(config)
-    finally:
-        server.should_exit = True
-        thread.join()
 
 
 @pytest.fixture(scope="module")
@@ -336,7 +314,7 @@ def test_with_single_sign_on_an_invitation_grants_guest_access_but_not_operator_
 def test_behind_a_proxy_the_web_ui_accepts_posts_only_from_its_public_origin(
     page: Page, tmp_path: Path, url: str
 ) -> None:
-    config = configured(tmp_path, "http://127.0.0.1:1")
+    config = configured(tmp_path, f"http://127.0.0.1:{closed_port()}")
     others = "http://hub.example", "https://hub.example:8443", "https://hub.example.org", "null"
     with served(replace(config, ihm=replace(config.ihm, url=url))):
         for origin, status in {"https://hub.example": 200, **dict.fromkeys(others, 403)}.items():
@@ -352,7 +330,7 @@ def test_the_login_page_says_when_the_identity_provider_is_down(
     browser: Browser, tmp_path: Path
 ) -> None:
     with (
-        served(configured(tmp_path, "http://127.0.0.1:1")) as site,
+        served(configured(tmp_path, f"http://127.0.0.1:{closed_port()}")) as site,
         window(browser, "502", bypass_csp=True) as context,
     ):
         page = context.new_page()

@@ -18,7 +18,11 @@ const provider = new Provider(issuer, {
   pkce: { required: () => true },
   // It tells these in the user info only, as the standard has it.
   claims: { profile: ["preferred_username"], groups: ["groups"] },
-  features: { devInteractions: { enabled: false } }, // its own page loads a font from the internet
+  acrValues: ["eidas1", "eidas2"],
+  features: {
+    claimsParameter: { enabled: true },
+    devInteractions: { enabled: false }, // its own page loads a font from the internet
+  },
   findAccount: (_, sub) => ({
     accountId: sub,
     claims: () => ({ sub, preferred_username: sub.slice(3), groups: GROUPS[sub.slice(3)] }),
@@ -43,8 +47,12 @@ async function interact(request, response) {
   }
   const grant = new provider.Grant({ accountId, clientId: "hubex" });
   grant.addOIDCScope("openid profile groups");
+  grant.addOIDCClaims(["acr"]);
+  // Like ProConnect, it takes a level only from an essential claim, and not from `acr_values`.
+  const { params } = await provider.interactionDetails(request, response);
+  const level = JSON.parse(params.claims ?? "{}").id_token?.acr;
   return provider.interactionFinished(request, response, {
-    login: { accountId },
+    login: { accountId, acr: level?.essential ? level.values[0] : "eidas1" },
     consent: { grantId: await grant.save() },
   });
 }

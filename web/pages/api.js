@@ -34,8 +34,8 @@ async function asked(address, options) {
     return answer;
   }
   if (answer.status === 401 && !options) {
-    // the invitation ended: the first page says how to enter
-    location.assign("/");
+    // the invitation ended: the page then says how to enter, and keeps its address
+    location.reload();
     return new Promise(() => {});
   }
   let body = null;
@@ -69,7 +69,7 @@ export async function poll(address, take) {
       last = await get(address, { signal: AbortSignal.timeout(TIMEOUT_MS) });
     } catch (error) {
       if (error.status === 401) {
-        return location.assign("/");
+        return location.reload();
       }
       problem = error.status ? error.message : text("silent");
     }
@@ -107,7 +107,7 @@ export function follow(address, on, lost = () => {}) {
   };
   // An EventSource does not tell why it was refused: the invitation may have ended.
   const reopen = () =>
-    get("/api/me", {}).then((guest) => (guest ? open() : location.assign("/")), open);
+    get("/api/me", {}).then((guest) => (guest ? open() : location.reload()), open);
   document.addEventListener("visibilitychange", () => {
     if (!document.hidden) {
       return open();

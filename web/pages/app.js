@@ -2,6 +2,7 @@
 
 import { html, render } from "/vendor/lit-html.js";
 import { get, post } from "./api.js";
+import { rememberPage, takeAskedPage } from "./asked_page.js";
 import { short } from "./names.js";
 import { alertLine, empty, failed } from "./parts.js";
 import { main, of, openShell, OPERATOR_PLACES, partsOf } from "./shell.js";
@@ -61,11 +62,15 @@ const door = (title, content) =>
 
 /** Draws the page of an invitation: entering needs a click, for mail scanners open links. */
 function invitation(token, wrong = "") {
-  const enter = () =>
-    post("/api/enter", token).then(
-      ({ clients }) => goHome(clients[0]),
-      (error) => invitation(token, error.message),
-    );
+  async function enter() {
+    try {
+      const { clients } = await post("/api/enter", token);
+      const asked = takeAskedPage(await get("/api/me"));
+      await (asked ? location.replace(asked) : goHome(clients[0]));
+    } catch (error) {
+      invitation(token, error.message);
+    }
+  }
   door(
     "enterTitle",
     html`${alertLine(wrong, "note bad")}
@@ -74,8 +79,11 @@ function invitation(token, wrong = "") {
   main.querySelector("button").focus(); // for the Enter key
 }
 
-const logInButton = () =>
-  html`<button class="main" @click=${() => location.assign("/login")}>${text("logIn")}</button>`;
+function logIn() {
+  location.assign(`/login?${new URLSearchParams({ next: location.pathname + location.search })}`);
+}
+
+const logInButton = () => html`<button class="main" @click=${logIn}>${text("logIn")}</button>`;
 
 const welcome = (login) =>
   door(
@@ -95,6 +103,9 @@ async function start() {
     }
   }
   if (!guest && page !== "check") {
+    if (page && page !== "home") {
+      rememberPage(rest && name);
+    }
     return welcome(login);
   }
   if (page === "home" || (page in OPERATOR_PLACES && !guest.is_operator)) {

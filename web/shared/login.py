@@ -4,11 +4,13 @@ A person enters by an invitation or, as an operator, through the team's identity
 
 The server stores nothing for a login that has only begun, so strangers cannot fill its memory. The
 browser keeps a random seed in a cookie. The state, the nonce and the PKCE verifier are derived from
-that seed and from a key of this process.
+that seed and from a key of this process. The seed ends with the page to return to, so the state
+covers that page too.
 """
 
 import asyncio
 import hmac
+import re
 import secrets
 import sqlite3
 import time
@@ -17,6 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from html import escape
 from typing import Final, TypeVar
+from urllib.parse import quote, unquote
 
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
@@ -47,6 +50,10 @@ SESSION_SECONDS: Final = 8 * 3600
 PROVIDER_SECONDS: Final = 20.0
 THREADS: Final = 4
 FIRST_PAGE: Final = "/exploitation"
+_PAGE: Final = re.compile(r"/(?![/\\]|api/|login)[!-~]+")
+"""Matches the path and query of a page to which a login may return."""
+_PAGE_MAX_CHARACTERS: Final = 3000
+"""The longest such address, percent-encoded. A browser drops a cookie of more than 4096 bytes."""
 
 _T = TypeVar("_T")
 
@@ -180,6 +187,12 @@ async def leave(request: Request) -> Response:
     return left
 
 
+def page_after_login(asked: str) -> str:
+    """Return the address that was asked for if it is a page of this site, or else the first one."""
+    is_page = _PAGE.fullmatch(asked) and len(quote(asked, safe="")) <= _PAGE_MAX_CHARACTERS
+    return asked if is_page else FIRST_PAGE
+
+
 class LoginRoutes:
     """Serves the login and logout routes. Use it only on the event loop's thread."""
 
@@ -214,14 +227,15 @@ class LoginRoutes:
         return answer({"is_offered": has_provider(request), "name": name})
 
     async def _begin(self, request: Request) -> Response:
-        """Redirect the browser to the identity provider."""
-        seed = f"{int(time.time())}.{secrets.token_urlsafe(24)}"
+        """Redirect the browser to the identity provider. `next` names the page to return to."""
+        page = page_after_login(request.query_params.get("next", ""))
+        seed = f"{int(time.time())}.{secrets.token_urlsafe(24)}.{quote(page, safe='')}"
         attempt = self._attempt(seed)
         ask_again = "again" in request.query_params
         try:
             url = await self._ask(lambda: self._provider.login_url(attempt, ask_again=ask_again))
         except LoginError as error:
-            return self._refuse(error)
+            return self._refuse(error, page)
         response = RedirectResponse(url, 303)
         # Lax: the browser comes back from the provider's site, and would hold back a strict cookie.
         set_cookie(request, response, SEED_COOKIE, seed, ATTEMPT_SECONDS, samesite="lax")
@@ -232,16 +246,19 @@ class LoginRoutes:
 
         If the login is refused, return the page that explains why.
         """
+        seed = request.cookies.get(SEED_COOKIE, "")
+        page = page_after_login(unquote(seed.split(".", 2)[-1]))
         try:
-            attempt = self._attempt_of(request)
+            attempt = self._attempt_of(request, seed)
             cookie = self._admit(request, await self._identify(request, attempt))
         except LoginError as error:
-            return self._refuse(error)
+            return self._refuse(error, page)
         # Answer with a page, not a redirect. After a redirect, the browser would treat the next
         # request as cross-site, and withhold the strict session cookie.
-        link = f'<p><a href="{FIRST_PAGE}">Exploitation</a></p>'
+        address = self._config.ihm.address + page
+        link = f'<p><a href="{escape(address)}">Continuer</a></p>'
         response = HTMLResponse(
-            plain_page("Exploitation", link), headers={"Refresh": f"0; url={FIRST_PAGE}"}
+            plain_page("Connexion", link), headers={"Refresh": f"0; url={address}"}
         )
         set_cookie(request, response, COOKIE, cookie, SESSION_SECONDS)
         response.delete_cookie(SEED_COOKIE)
@@ -255,12 +272,11 @@ class LoginRoutes:
         )
         return LoginAttempt(*(digest.hex() for digest in digests))
 
-    def _attempt_of(self, request: Request) -> LoginAttempt:
+    def _attempt_of(self, request: Request, seed: str) -> LoginAttempt:
         """Return the login attempt that this browser began.
 
         Raises LoginError if the provider's answer belongs to another attempt, or comes too late.
         """
-        seed = request.cookies.get(SEED_COOKIE, "")
         attempt = self._attempt(seed)
         is_ours = hmac.compare_digest(
             attempt.state.encode(), request.query_params.get("state", "").encode()
@@ -328,10 +344,10 @@ class LoginRoutes:
         except TimeoutError:
             raise LoginError(LoginRefusal.UNREACHABLE, "the provider is too slow") from None
 
-    def _refuse(self, error: LoginError) -> Response:
+    def _refuse(self, error: LoginError, page: str) -> Response:
         """Return the page that explains a refused login, in French and in English.
 
-        The technical details go to the server's log only.
+        The technical details go to the server's log only. Another attempt returns to `page`.
         """
         refusal = error.refusal
         if error.detail:
@@ -342,7 +358,8 @@ class LoginRoutes:
             english = f"{english} {_TELL_ADMINISTRATOR[1]}"
         # Link to the full public address. A browser that came by another host name has its seed
         # cookie on a host to which the provider does not redirect.
-        again = escape(f"{self._config.ihm.address}/login{'?again' * (refusal in _ASK_AGAIN)}")
+        query = f"next={quote(page, safe='')}{'&again' * (refusal in _ASK_AGAIN)}"
+        again = escape(f"{self._config.ihm.address}/login?{query}")
         content = f"""<h1>Connexion impossible</h1><p role="alert">{escape(french)}</p>
 <p><a href="{again}">Se connecter à nouveau</a></p>
 <div class="stack" lang="en"><h2>You are not logged in</h2><p>{escape(english)}</p>

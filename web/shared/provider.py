@@ -152,7 +152,12 @@ class Provider:
         """Return the provider's URL to which the browser is redirected to log in.
 
         With `ask_again`, the provider prompts even a person who already has a session there.
+
+        A required level is asked for in both ways that OpenID Connect has, because some providers,
+        such as ProConnect, take it only from `claims`.
         """
+        levels = self._settings.acr_values
+        claims = {"id_token": {"acr": {"essential": True, "values": levels}}}
         return prepare_grant_uri(
             self._metadata().authorization_endpoint,
             self._settings.client_id,
@@ -163,7 +168,8 @@ class Provider:
             nonce=attempt.nonce,
             code_challenge=create_s256_code_challenge(attempt.verifier),
             code_challenge_method="S256",
-            acr_values=" ".join(self._settings.acr_values) or None,
+            acr_values=" ".join(levels) or None,
+            claims=msgspec.json.encode(claims).decode() if levels else None,
             prompt="login" if ask_again else None,
         )
 

@@ -3,6 +3,7 @@
 tests/browser/ has tests with two real providers.
 """
 
+import json
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -131,7 +132,10 @@ def identify(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Identify]:
             LoginConfig(issuer=issuer, client_secret_file=secret, acr_values=levels),
             "http://localhost/back",
         )
-        assert parse_qs(provider.login_url(ATTEMPT)).get("acr_values", [""]) == [" ".join(levels)]
+        asked = parse_qs(provider.login_url(ATTEMPT))
+        assert asked.get("acr_values", [""]) == [" ".join(levels)]
+        essential = {"id_token": {"acr": {"essential": True, "values": list(levels)}}}
+        assert [json.loads(each) for each in asked.get("claims", [])] == [essential] * bool(levels)
         return provider.identify("code", ATTEMPT)
 
     with served([Route("/{path:path}", answer, methods=["GET", "POST"])]) as port:
