@@ -48,19 +48,19 @@ class Saved(NamedTuple):
     body: bytes
 
 
-def _use_cases() -> Iterator[tuple[str, dict[str, object]]]:
+def _use_cases(folder: str) -> Iterator[tuple[str, dict[str, object]]]:
     roots = {case.root for case in pack().manifest.use_cases}
-    for file in sorted(MESSAGES.rglob("*.json")):
+    for file in sorted((MESSAGES / folder).rglob("*.json")):
         value = json.loads(file.read_bytes())
         fields = message_of(value) if "distributionID" in value else value
         for root in sorted(roots.intersection(fields) if isinstance(fields, dict) else ()):
             yield "-".join((*file.relative_to(MESSAGES).parts, root)), {root: fields[root]}
 
 
-def saved_samples(sender: str, recipient: str) -> list[Saved]:
-    """Return the samples in new envelopes, as JSON and, if they are valid, as XML too."""
+def saved_samples(sender: str, recipient: str, folder: str = ".") -> list[Saved]:
+    """Return a folder's samples in new envelopes, as JSON and, if they are valid, as XML too."""
     found = {}
-    for name, use_case in _use_cases():
+    for name, use_case in _use_cases(folder):
         kind = KIND_OF_ROOT.get(next(iter(use_case)), "Report")
         whole = stories.wrap(use_case, pack(), sender, recipient, kind)
         texts = {"json": json.dumps(json.loads(whole), ensure_ascii=False, indent=1)}

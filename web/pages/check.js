@@ -146,8 +146,8 @@ const tools = ({ packs, pack }) =>
 const findings = ({ problem, verdict, converted }) =>
   html`<div class="stack">
     ${problem ? html`<p class="bad">${problem}</p>` : ""}
-    ${verdict ? report(verdict) : noVerdict(state)}
-    ${verdict?.valid ? offerToConvert() : ""} ${converted ? html`<pre>${converted}</pre>` : ""}
+    ${verdict ? report(verdict) : noVerdict(state)} ${verdict?.valid ? offerToConvert() : ""}
+    ${converted ? html`<pre>${converted}</pre>` : ""}
   </div>`;
 
 function noVerdict({ problem, isChecking }) {

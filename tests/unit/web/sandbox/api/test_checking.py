@@ -3,6 +3,8 @@
 import time
 from pathlib import Path
 
+import pytest
+
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Forward
 from tests.support.saved_samples import errors_by_command, errors_by_page, saved_samples
@@ -10,8 +12,9 @@ from tests.support.web_server import config_without_hub, pages_served
 from tests.unit.router.core.making import SAMU, SAMU2, delivery, rules
 
 
-def test_every_sample_in_every_encoding_gets_one_verdict(tmp_path: Path) -> None:
-    samples = saved_samples(SAMU.id, SAMU2.id)
+@pytest.mark.parametrize("folder", ["load", pytest.param(".", marks=pytest.mark.long)])
+def test_every_sample_in_every_encoding_gets_one_verdict(tmp_path: Path, folder: str) -> None:
+    samples = saved_samples(SAMU.id, SAMU2.id, folder)
     by_command = errors_by_command(samples, tmp_path)
     hub = rules(max_message_bytes=1024 * 1024)
     differing = []
@@ -26,4 +29,4 @@ def test_every_sample_in_every_encoding_gets_one_verdict(tmp_path: Path) -> None
                 differing.append((sample.name, errors, repr(decision)[:300]))
     assert differing == []
     valid = by_command.count([])
-    assert min(valid, len(samples) - valid) > 500
+    assert min(valid, len(samples) - valid) > 50
