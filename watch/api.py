@@ -24,6 +24,8 @@ IDS_AT_ONCE: Final = 50
 IDS_MAX: Final = 500
 """The most messages that a query with the parameter `state` returns."""
 OVERDUE: Final = "overdue"
+WAITING: Final = "waiting"
+"""The messages that a `ClientStatus` counts: they are in an inbox, or lack an acknowledgement."""
 
 
 class EventsError(Exception):
@@ -47,13 +49,13 @@ class Query(
       `MOST_EVENTS` are returned.
     - `after` returns the events after this number, oldest first. The request waits up to `wait`
       seconds for the first event.
-    - `state` returns every event of the newest 500 messages in this state. The filters by party,
-      use case and time apply.
+    - `state` returns every event of the newest 500 messages in this state. The filters by `id`,
+      party, use case and time apply.
     - Any other query returns the newest events first, filtered by `sender` (or publisher),
       `recipient`, `client` (either side), `use_case`, `outcome` (an action), `since` and `until`
       (seconds ago) and `before` (an event number). A party is given by its id, or by its name as
-      the pages show it ("SDIS 50"). The outcome `unreported` finds every report that was logged as
-      undeliverable.
+      the pages show it ("SDIS 50"). A partner hub also stands for the parties behind it. The
+      outcome `unreported` finds every report that was logged as undeliverable.
     """
 
     id: list[str] = []
@@ -64,7 +66,7 @@ class Query(
     client: str = ""
     outcome: str = ""
     use_case: str = ""
-    state: Literal["", "overdue", "failed"] = ""
+    state: Literal["", "overdue", "waiting", "failed"] = ""
     since: float = 0.0
     until: float = 0.0
     before: int = 2**62

@@ -146,14 +146,16 @@ class Judgement(Struct):
     """The result of one call of `judge`.
 
     `statuses` has the status of each client, the most urgent first. `requests` has the reports that
-    senders should get now, oldest first. `late` and `gone` are row numbers in the table of waiting
-    messages. A message is gone if it has left its inbox and needs no acknowledgement.
+    senders should get now, oldest first. `late`, `awaited` and `gone` are row numbers in the table
+    of waiting messages. `awaited` are those that the statuses count: they are in an inbox, or lack
+    an acknowledgement. A message is gone if it has left its inbox and needs no acknowledgement.
     """
 
     statuses: list[ClientStatus] = []
     late: list[int] = []
     requests: list[tuple[WaitingMessage, Overdue]] = []
     gone: list[int] = []
+    awaited: list[int] = []
     inboxes: list[InboxFacts] = []
     """The facts from which `watch.outages` decides on pages."""
     returning_cases: set[ClientKey] = set()
@@ -300,7 +302,7 @@ class _Inbox:
         sender_listens: bool,
         judgement: Judgement,
     ) -> bool:
-        """Count a message, and return whether it is late. List it in `judgement` if late or gone.
+        """Count a message, and return whether it is late. List it in `judgement` as what it is.
 
         `deadline_seconds` is 0 for a message without a deadline. A position is never late.
         """
@@ -312,6 +314,8 @@ class _Inbox:
             self._counted_positions += is_counted
             if self._counted_positions > self._length:
                 judgement.gone.append(message.rowid)
+            elif self._length > 0:
+                judgement.awaited.append(message.rowid)
             return False
         self._counted_others += is_counted
         self._tracked_others += 1
@@ -335,6 +339,8 @@ class _Inbox:
         if has_left_inbox and not expects_ack:
             judgement.gone.append(message.rowid)
             return False
+        if expects_ack or may_be_in_inbox:
+            judgement.awaited.append(message.rowid)
 
         is_skipped = expects_ack and self._acknowledged_at > message.stamp + COUNTED_SECONDS
         is_in_backlog = self._is_in_backlog(is_skipped)

@@ -9,7 +9,7 @@ import json
 import re
 import sqlite3
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from operator import itemgetter
 from typing import Any, Final
@@ -20,7 +20,9 @@ from msgspec.structs import asdict, astuple
 
 from clientlib.display import short_name
 from clientlib.folding import fold
+from router.core.directory.clients import client_finder
 from router.core.directory.listing import Listing
+from router.core.directory.version import Content
 from router.core.protocol.reference import Reference
 from router.observe.events import Action, MessageEvent
 from watch.api import MOST_EVENTS, Events, IndexedEvent, Query
@@ -152,10 +154,10 @@ class Index:
                 break
         return Events(oldest, last, found[::-1], self.numbering)
 
-    def newest(self, query: Query, now: float, listings: Sequence[Listing] = ()) -> Events:
+    def newest(self, query: Query, now: float, content: Content | None = None) -> Events:
         """Return up to `query.most` events that match the query's filters, newest first.
 
-        `listings` lets a query name a party by its name in the directory.
+        With the directory's `content`, the filters name parties as `party_test` says.
         """
         oldest = self.oldest
         last = self.last
@@ -168,9 +170,15 @@ class Index:
         if query.outcome == Action.UNREPORTED:
             stage = "is_unreported"
         self._database.create_function("is_named", 2, is_named, deterministic=True)
+        content = content or Content(())
+        self._database.create_function("client_of", 1, client_finder(content.clients))
+        partners = {
+            f"{key}_partners": json.dumps(_named_partners(getattr(query, key), content))
+            for key in PARTIES
+        }
         patterns = {f"{key}_like": _like_pattern(getattr(query, key)) for key in PARTIES}
         listed = {
-            f"{key}_listed": json.dumps(listed_ids(getattr(query, key), listings))
+            f"{key}_listed": json.dumps(listed_ids(getattr(query, key), content.listings))
             for key in PARTIES
         }
         rows = self._database.execute(
@@ -178,7 +186,7 @@ class Index:
             AND {stage}
             AND {" AND ".join(map(_named_as, PARTIES))} AND :use_case IN ('', use_case)
             ORDER BY number DESC LIMIT :most""",  # noqa: S608
-            asdict(query) | patterns | listed | bounds,
+            asdict(query) | patterns | listed | partners | bounds,
         )
         return Events(oldest, last, _decode_rows(rows, self._layouts()), self.numbering)
 
@@ -219,6 +227,8 @@ def _named_as(key: str) -> str:
     tests = (
         f"{column} LIKE :{key}_like AND is_named(:{key}, {column})"  # noqa: S608
         f" OR {column} IN (SELECT value FROM json_each(:{key}_listed))"
+        f" OR :{key}_partners != '[]'"
+        f" AND client_of({column}) IN (SELECT value FROM json_each(:{key}_partners))"
         for column in PARTIES[key]
     )
     return f"(:{key} = '' OR {' OR '.join(tests)})"
@@ -245,6 +255,23 @@ def is_named(name: str, party: str) -> bool:
     return "." not in name and any(
         _begins(name, whole) for whole in (party.rpartition(".")[2], short_name(party))
     )
+
+
+def party_test(name: str, content: Content) -> Callable[[str], bool]:
+    """Return a test of whether a search term means the party with a given id.
+
+    The term may name the party itself, its listing in the directory, or the partner hub before it.
+    """
+    listed = set(listed_ids(name, content.listings))
+    partners = _named_partners(name, content)
+    client_of = client_finder(content.clients)
+    return lambda party: is_named(name, party) or party in listed or client_of(party) in partners
+
+
+def _named_partners(name: str, content: Content) -> list[str]:
+    listed = listed_ids(name, content.listings)
+    partners = (client.id for client in content.clients if client.speaks_for)
+    return [partner for partner in partners if is_named(name, partner) or partner in listed]
 
 
 def listed_ids(name: str, listings: Iterable[Listing]) -> list[str]:

@@ -16,24 +16,27 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 import msgspec
+from msgspec.structs import replace
 from starlette.concurrency import run_in_threadpool
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 from starlette.types import ASGIApp, Receive, Scope, Send
 
+from router.core.directory.version import Content
 from router.settings.sections import ConfigError, WatchConfig
 from router.status.http import json_response, metrics_route
 from watch.api import (
     IDS_MAX,
     OVERDUE,
     WAIT_SECONDS_MAX,
+    WAITING,
     Events,
     EventsError,
     Query,
     Summary,
 )
-from watch.index import PARTIES, is_named, listed_ids
+from watch.index import PARTIES, party_test
 from watch.metrics import Findings
 from watch.store import FILE_ERRORS, Store, Unusable, is_damage
 
@@ -44,6 +47,7 @@ OPEN_PATHS: Final = ("/metrics", "/livez", "/readyz")
 
 _FIELDS: Final = ("id", "sender", "client", "recipient", "use_case", "at")
 _T = TypeVar("_T")
+_MessageTest = Callable[[dict[str, Any]], bool]
 
 
 class WatchPages:
@@ -84,23 +88,33 @@ class WatchPages:
     def _search(self, store: Store, query: Query) -> Events:
         index = store.index
         now = time.time()
-        listings = self._findings.content.listings if self._findings.content else ()
+        content = self._findings.content or Content(())
         if query.state:
-            late = set(self._findings.judgement.late)
-            overdue = (
-                attrgetter(*_FIELDS)(each) for each in store.waiting.all() if each.rowid in late
-            )
-            rows = overdue if query.state == OVERDUE else store.waiting.failed()
-            listed = {key: listed_ids(getattr(query, key), listings) for key in PARTIES}
-            ids = (
-                row[0]
-                for row in rows
-                if _matches(dict(zip(_FIELDS, row, strict=True)), query, listed, now)
-            )
-            return index.find(set(islice(ids, IDS_MAX)))
+            return self._in_state(store, query, _message_test(query, content, now))
         if query.after is not None:
             return index.following(query.after, query.most)
-        return index.find(set(query.id)) if query.id else index.newest(query, now, listings)
+        return index.find(set(query.id)) if query.id else index.newest(query, now, content)
+
+    def _in_state(self, store: Store, query: Query, passes: _MessageTest) -> Events:
+        """Return the events of the messages in the query's state, and those of their answers."""
+        judgement = self._findings.judgement
+        rowids = set(judgement.late if query.state == OVERDUE else judgement.awaited)
+        judged = (
+            attrgetter(*_FIELDS)(each) for each in store.waiting.all() if each.rowid in rowids
+        )
+        rows = judged if query.state in (OVERDUE, WAITING) else store.waiting.failed()
+        messages = filter(passes, (dict(zip(_FIELDS, row, strict=True)) for row in rows))
+        keys = {(each["id"], each["recipient"]) for each in islice(messages, IDS_MAX)}
+        ids = {identifier for identifier, _ in keys}
+        found = store.index.find(ids)
+        # One id may have gone to several recipients. An undecoded message's event names none.
+        keys |= {(identifier, "") for identifier in ids}
+        own = [
+            each
+            for each in found.events
+            if each.event.references or (each.event.distribution_id, each.event.recipient) in keys
+        ]
+        return replace(found, events=own)
 
     def _summarise(self, store: Store) -> Summary:
         day = store.daily
@@ -143,23 +157,23 @@ class WatchPages:
             raise EventsError(f"its file cannot be read: {error}") from None
 
 
-def _matches(
-    message: dict[str, Any], query: Query, listed: dict[str, list[str]], now: float
-) -> bool:
-    """Return whether a message passes the query's filters by party, time and use case.
-
-    `listed` has, for each filter of `PARTIES`, the ids whose name in the directory matches.
-    """
-    has_parties = all(
-        any(
-            is_named(getattr(query, key), message[field]) or message[field] in listed[key]
-            for field in fields
-        )
+def _message_test(query: Query, content: Content, now: float) -> _MessageTest:
+    """Return a test of whether a message passes the filters by id, party, time and use case."""
+    parties = [
+        (party_test(getattr(query, key), content), fields)
         for key, fields in PARTIES.items()
         if getattr(query, key)
-    )
-    is_in_time = (query.until or -inf) <= now - message["at"] <= (query.since or inf)
-    return has_parties and is_in_time and query.use_case in ("", message["use_case"])
+    ]
+
+    def passes(message: dict[str, Any]) -> bool:
+        return (
+            (not query.id or message["id"] in query.id)
+            and all(any(means(message[field]) for field in fields) for means, fields in parties)
+            and (query.until or -inf) <= now - message["at"] <= (query.since or inf)
+            and query.use_case in ("", message["use_case"])
+        )
+
+    return passes
 
 
 def require_token(routes: Sequence[Route], settings: WatchConfig) -> list[Route]:

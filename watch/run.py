@@ -346,7 +346,10 @@ class Watch:
         )
         findings.outages = self._outages.find(judgement.inboxes, now, time.monotonic())
         findings.judgement = Judgement(
-            judgement.statuses, judgement.late, returning_cases=judgement.returning_cases
+            judgement.statuses,
+            judgement.late,
+            awaited=judgement.awaited,
+            returning_cases=judgement.returning_cases,
         )  # all that the pages and the next round need
         if now > self._event_time:
             self._event_time = now

@@ -36,6 +36,7 @@ class State(StrEnum):
     """
     EXPIRED = "expired"
     DISCARDED = "discarded"
+    """The hub or an operator ended the message without a delivery."""
     LOST = "lost"
     """The broker lost its data after it accepted the message, and no answer is known."""
     UNKNOWN = "unknown"
@@ -51,6 +52,8 @@ STATE_AFTER: Final[dict[str, State]] = {
     Action.DISCARDED: State.DISCARDED,
     Action.EXPIRED: State.EXPIRED,
     Action.LOST: State.LOST,
+    Action.DROPPED: State.DISCARDED,
+    Action.REPLAYED: State.SENT,
 }
 """The state of an unanswered message after each action. These actions are called steps.
 
@@ -134,7 +137,7 @@ def _sort_key(event: MessageEvent) -> tuple[datetime, bool, tuple[object, ...], 
 
 def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
     """Return a message's status, from its own events and the answers that reference its id."""
-    last = next((event for event in reversed(own) if event.action in STATE_AFTER), own[-1])
+    last = _last_step(own)
     subject = max(
         own,
         key=lambda each: tuple(
@@ -164,6 +167,20 @@ def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
         return Status(ending, tuple(own), last, subject, answer, delivered_at, is_with_recipient)
     state = STATE_AFTER.get(last.action, State.UNKNOWN)
     return Status(state, tuple(own), last, subject, None, delivered_at, is_with_recipient)
+
+
+def _last_step(own: list[MessageEvent]) -> MessageEvent:
+    """Return the event that decides the state of an unanswered message.
+
+    What an operator does to a parked copy does not count if a later copy has had another outcome.
+    """
+    last = None
+    for event in own:
+        is_by_operator = event.action in (Action.DROPPED, Action.REPLAYED)
+        is_about_spare_copy = is_by_operator and last is not None and last.action != Action.PARKED
+        if event.action in STATE_AFTER and not is_about_spare_copy:
+            last = event
+    return last or own[-1]
 
 
 def ending_after(

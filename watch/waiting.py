@@ -217,6 +217,8 @@ class WaitingTable:
                     self._arrive(event, key, now)
             case Action.NOTICED | Action.UNREPORTED:
                 self._execute(f"UPDATE waiting SET is_told = 1 WHERE {_KEY} AND NOT is_lost", key)  # noqa: S608
+            case Action.REPLAYED:
+                pass  # the message waits on, until a router's event says what has become of it
             case Action.LOST:
                 self._execute(f"DELETE FROM waiting WHERE {_KEY} AND is_lost", key)  # noqa: S608
             case _ if event.dead_in and event.recipient and self._follow_later_copy(key, event):
@@ -226,7 +228,8 @@ class WaitingTable:
                     self.failures.add(case, now, has_expired=event.reason == "expired")
                 query = f"DELETE FROM waiting WHERE {_KEY} RETURNING id, client, use_case"  # noqa: S608
                 self._end(key, event, now, self._execute(query, key).fetchone())
-            case _ if event.dead_in or event.action == Action.EXPIRED:  # it was not decoded
+            case _ if event.dead_in or event.action in (Action.EXPIRED, Action.DROPPED):
+                # The message was not decoded, so the event names no recipient.
                 query = "DELETE FROM waiting WHERE key = ? AND client = ? AND (reader != '') = ?"
                 self._execute(query, (key[0], event.client, bool(event.dead_in)))
             case _:

@@ -13,6 +13,7 @@ from collections.abc import AsyncGenerator, Callable
 
 from msgspec import Struct
 
+from admin.parked.events import event_of, record
 from admin.parked.message import Parked, replay_of
 from admin.parked.store import Held, ParkedQueue, opened
 from clientlib.connect import router_login
@@ -20,6 +21,7 @@ from router.broker.half_open_probe import ProbeLink
 from router.core.directory.vhost_view import Directory
 from router.core.publishing.outcomes import Outcome
 from router.core.publishing.outputs import Output
+from router.observe.events import Action
 from router.settings.config import Config
 from router.tls.contexts import Tell, next_context, nobody
 
@@ -62,6 +64,7 @@ async def replay(
         config.delivery.confirm_timeout_seconds,
         lambda: next_context(login.tls),
     )
+    events = []
     try:
         async with opened(config, directory.vhost, tell) as queue:
             async for held in queue.look():
@@ -71,12 +74,16 @@ async def replay(
                 if isinstance(output, str):
                     yield Replayed(held.parked, "", output)
                     continue
+                event = event_of(Action.REPLAYED, held.parked)  # dated before the router's events
                 outcome = await _attempt(publisher, queue, held, output)
+                if outcome is Outcome.CONFIRMED:
+                    events.append(event)
                 yield Replayed(held.parked, output.queue, _WHY.get(outcome, ""))
                 if outcome in _NO_ANSWER:
                     return
     finally:
         publisher.abort()
+        await record(config, events, tell)
 
 
 async def _attempt(publisher: ProbeLink, queue: ParkedQueue, held: Held, output: Output) -> Outcome:

@@ -17,6 +17,7 @@ from typing import Final
 from aiormq.abc import AbstractChannel
 from pamqp.commands import Basic
 
+from admin.parked.events import event_of, record
 from admin.parked.limits import read_danger
 from admin.parked.message import Parked, as_delivery, describe
 from clientlib.connect import (
@@ -32,6 +33,7 @@ from router import names
 from router.broker.management import ManagementError, management_of, monitor_api
 from router.broker.transport import raw_properties
 from router.core.routing.delivery import Delivery
+from router.observe.events import Action
 from router.settings.config import Config
 from router.tls.contexts import Tell, nobody
 
@@ -144,10 +146,21 @@ async def drop(
 ) -> AsyncGenerator[Parked, None]:
     """Delete the parked messages that `wanted` selects, and yield each once it is deleted.
 
-    Raises the same errors as `opened`.
+    A message gets the event `dropped` unless another copy of it stays parked. Raises the same
+    errors as `opened`.
     """
-    async with opened(config, vhost, tell) as queue:
-        async for held in queue.look():
-            if wanted(held.parked):
-                await queue.settle(held)
-                yield held.parked
+    events = []
+    staying = set[tuple[str, str]]()
+    try:
+        async with opened(config, vhost, tell) as queue:
+            async for held in queue.look():
+                event = event_of(Action.DROPPED, held.parked)
+                if wanted(held.parked):
+                    await queue.settle(held)
+                    events.append(event)
+                    yield held.parked
+                elif event.distribution_id:
+                    staying.add((event.client, event.distribution_id))
+    finally:
+        ended = [each for each in events if (each.client, each.distribution_id) not in staying]
+        await record(config, ended, tell)

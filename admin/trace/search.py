@@ -10,7 +10,8 @@ from typing import Any, Final, TypeVar
 from msgspec.structs import replace
 
 from admin.trace.files import LocalLogs
-from admin.trace.story import TracedMessage, describe_messages, find_related_events
+from admin.trace.nameless import ENDS_OF_PARKING, histories
+from admin.trace.story import TracedMessage, describe, describe_messages, find_related_events
 from admin.trace.stretches import Search, search_in_stretches
 from router.conversions.context import own_id
 from router.observe.events import Action, MessageEvent
@@ -19,6 +20,7 @@ from router.settings.config import Config
 from watch.api import (
     IDS_MAX,
     OVERDUE,
+    WAITING,
     EventsError,
     Query,
     SameWatchClient,
@@ -34,13 +36,17 @@ NOT_HEARING: Final = "`hubex watch` runs, but is not up to date"
 MAY_BE_MISSING: Final = f"{NOT_HEARING}: the last events may be missing"
 RESTARTS: Final = 2
 """How often a search starts again because another watch has taken over the address."""
-_BY_STATE: Final[dict[str, dict[str, Any]]] = {
-    **{state: {"outcome": action} for action, state in STATE_AFTER.items()},
-    State.ACKNOWLEDGED: {"outcome": Action.FORWARDED},
-    Action.UNREPORTED: {"outcome": Action.UNREPORTED},
-    **{state: {"state": str(state)} for state in (OVERDUE, State.FAILED)},
+_BY_STATE: Final[dict[str, list[dict[str, Any]]]] = {
+    **{
+        state: [{"outcome": action} for action in STATE_AFTER if STATE_AFTER[action] is state]
+        for state in STATE_AFTER.values()
+    },
+    State.EXPIRED: [{"outcome": Action.EXPIRED}, {"outcome": Action.REFUSED}],
+    State.ACKNOWLEDGED: [{"outcome": Action.FORWARDED}],
+    Action.UNREPORTED: [{"outcome": Action.UNREPORTED}],
+    **{state: [{"state": str(state)}] for state in (OVERDUE, WAITING, State.FAILED)},
 }
-"""For each state, the query filter with which the watch finds messages that may be in it."""
+"""For each state, the query filters with which the watch finds messages that may be in it."""
 
 _T = TypeVar("_T")
 
@@ -57,20 +63,41 @@ def by_filters(
 ) -> tuple[list[TracedMessage], str]:
     """Return the messages that match the query, oldest first, and a warning if the list was cut.
 
-    `state` is a `State`, `OVERDUE`, "unreported" for messages whose error report could not be
-    delivered and was only logged, or "" for any state. A search by party or use case reads no
-    further back after `patience_seconds`. Raises EventsError.
+    `state` is a `State`, `OVERDUE`, `WAITING`, "unreported" for messages whose error report could
+    not be delivered and was only logged, or "" for any state. A search by party or use case reads
+    no further back after `patience_seconds`. Raises EventsError.
     """
-    query = replace(query, **_BY_STATE.get(state, {}))
+    queries = [replace(query, **filters) for filters in _BY_STATE.get(state, [{}])]
     deadline = time.monotonic() + patience_seconds
 
     def search(watch: WatchClient, is_restart: bool) -> tuple[list[TracedMessage], str]:
         # The watch that has taken over may still be filling its file.
         is_behind = is_restart and not watch.summary().hears
-        messages, cut = _list_messages(watch, query, state, deadline - time.monotonic())
+        events: list[MessageEvent] = []
+        cut = ""
+        for each in queries:
+            found = _search(watch, each, deadline - time.monotonic())
+            events += found.events
+            cut = cut or _why_cut(each, found)
+        messages = _messages_of(watch, events)
+        if state != Action.UNREPORTED:  # a report stays missed, whatever has happened since
+            messages = [message for message in messages if has_state(message, state)]
+        messages.sort(key=lambda message: message.stages[0].at)
         return messages, MAY_BE_MISSING if is_behind else cut
 
     return _on_one_watch(settings, search)
+
+
+def has_state(message: TracedMessage, state: str) -> bool:
+    """Return whether a message's events allow a `state` of `by_filters`.
+
+    Only the watch knows which of the delivered messages are `OVERDUE` or `WAITING`.
+    """
+    if state == Action.UNREPORTED:
+        return bool(message.unreported)
+    if state in (OVERDUE, WAITING):
+        return message.outcome is State.DELIVERED and not message.about
+    return state in ("", message.outcome)
 
 
 def _on_one_watch(settings: Config, search: Callable[[WatchClient, bool], _T]) -> _T:
@@ -84,36 +111,45 @@ def _on_one_watch(settings: Config, search: Callable[[WatchClient, bool], _T]) -
     return search(SameWatchClient(settings.watch), True)
 
 
-def _list_messages(
-    watch: WatchClient, query: Query, state: str, patience_seconds: float
-) -> tuple[list[TracedMessage], str]:
-    """Return the result of `by_filters` from one watch."""
-    events, covered_seconds = _search(watch, query, patience_seconds)
+def _messages_of(watch: WatchClient, events: list[MessageEvent]) -> list[TracedMessage]:
+    """Describe the messages that these events belong to, with all that is known of each."""
+    keys = {_key(event) for event in events}
     ids = {event.distribution_id for event in events} - {""}
     # Ask again by id, because the filters miss the answers, whose sender and recipient are swapped.
-    # A message that the hub could not read may have no id.
-    found = describe_messages(watch.find({*ids, *map(own_id, ids)}))
-    nameless = [
-        describe_messages([event])[0]
-        for event in events
-        if not event.distribution_id and event.outcome
+    # That also brings the messages of other parties that have the same id.
+    found = [
+        describe(status)
+        for status in statuses(watch.find({*ids, *map(own_id, ids)}))
+        if status.subject.distribution_id and not keys.isdisjoint(map(_key, status.events))
     ]
-    wanted = {OVERDUE: State.DELIVERED, Action.UNREPORTED: ""}.get(state, state)
-    messages = [message for message in found if message.distribution_id in ids] + nameless
-    messages = [message for message in messages if wanted in ("", message.outcome)]
-    if query.state:
-        messages = [message for message in messages if not message.about]
-        is_cut = len({event.distribution_id for event in events if not event.references}) >= IDS_MAX
-    else:
-        is_cut = len(events) == query.most
-    cut = f"these are the last {len(events)} events only: ask for a shorter time" if is_cut else ""
-    if covered_seconds is not None:
-        hours, minutes = divmod(int(covered_seconds // 60), 60)
-        cut = (
+    # A message that the hub could not read may have no id.
+    nameless = [event for event in events if not event.distribution_id and event.outcome]
+    endings: list[MessageEvent] = []
+    if any(event.action == Action.PARKED for event in nameless):
+        for action in ENDS_OF_PARKING:
+            endings += (each.event for each in watch.events(Query(outcome=action)).events)
+        nameless = [event for event in nameless if event not in endings]
+    return found + [describe_messages(each)[0] for each in histories(nameless, endings)]
+
+
+def _key(event: MessageEvent) -> tuple[str, str, str]:
+    return event.distribution_id, event.client, event.recipient
+
+
+def _why_cut(query: Query, found: Search) -> str:
+    """Return a warning if the query has more events than were found, or else ""."""
+    events = found.events
+    if found.covered_seconds is not None:
+        hours, minutes = divmod(int(found.covered_seconds // 60), 60)
+        return (
             f"the search ran out of time, and covers only the last {hours} h {minutes} min "
             "of the period: search again with an earlier end"
         )
-    return sorted(messages, key=lambda message: message.stages[0].at), cut
+    if query.state:
+        is_cut = len({_key(event) for event in events if not event.references}) >= IDS_MAX
+    else:
+        is_cut = len(events) == query.most
+    return f"these are the last {len(events)} events only: ask for a shorter time" if is_cut else ""
 
 
 def _search(watch: WatchClient, query: Query, patience_seconds: float) -> Search:

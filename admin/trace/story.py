@@ -142,10 +142,14 @@ def describe(status: Status) -> TracedMessage:
         or last.action == Action.FORWARDED
         or status.state in _WITH_CAUSE
     )
+    # Its sender gets a refusal (500), but an operator looks for it among the expired messages.
+    has_expired_in_inbox = (
+        status.state is State.REFUSED and bool(last.dead_in) and last.reason == "expired"
+    )
     return TracedMessage(
         distribution_id=subject.distribution_id,
         state=_state_text(status),
-        outcome=status.state,
+        outcome=State.EXPIRED if has_expired_in_inbox else status.state,
         cause=(undeliverable or last).cause if has_cause else "",
         unreported=_undeliverable_text(undeliverable) if undeliverable else "",
         vhost=subject.vhost,
@@ -176,6 +180,8 @@ def _state_text(status: Status) -> str:
     if status.state is State.LOST:
         notification = "was not told" if last.unreported else "was told to send it again (500)"
         return f"no acknowledgement, and the broker has lost data: its sender {notification}"
+    if last.action in _BY_OPERATOR:
+        return _BY_OPERATOR[last.action]
     if last.dead_in:
         notification = "was told (500)" if last.queue else "was not told"
         return f"not delivered: {last.reason} in {last.dead_in}, its sender {notification}"
@@ -225,6 +231,10 @@ _FROM: Final = {
     names.UNKNOWN_QUEUE: "received with a key of no client",
 }
 """The words for a message's arrival from each queue other than a client's dispatch queue."""
+_BY_OPERATOR: Final[dict[str, str]] = {
+    Action.DROPPED: "dropped by an operator",
+    Action.REPLAYED: "replayed by an operator",
+}
 _BECAME: Final = {
     "forwarded": "forwarded and confirmed",
     "refused": "refused, report confirmed",
@@ -235,8 +245,9 @@ _BECAME: Final = {
     "unreported": "overdue, sender not told",
     "noticed": "overdue, sender told",
     "lost": "broker lost data, sender told",
+    **_BY_OPERATOR,
 }
-"""The words for each action of the router."""
+"""The words for each action."""
 _BECAME_WITHOUT_REPORT: Final = {
     "lost": "broker lost data, sender not told",
     "discarded": "only recorded",

@@ -120,6 +120,10 @@ class Action:
 
     The action is the same if that report was logged as undeliverable.
     """
+    DROPPED: Final = "dropped"
+    """`hubex parked drop` has deleted the parked message."""
+    REPLAYED: Final = "replayed"
+    """`hubex parked replay` has handed the parked message back to the routers."""
 
 
 ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
@@ -137,6 +141,8 @@ ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
         "message unacknowledged when the broker lost its data, its sender told",
         "failure",
     ),
+    Action.DROPPED: ("warning", "parked message dropped by an operator", "failure"),
+    Action.REPLAYED: ("info", "parked message replayed by an operator", "unknown"),
 }
 """The level, text and ECS outcome of each action."""
 LEFT_OUT_TEXT: Final = (

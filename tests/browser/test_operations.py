@@ -7,6 +7,8 @@ from router.core.protocol.overdue import Reason
 from tests.support.browser import window
 from tests.support.hub import A, S
 from tests.support.ihm import Site, enter, send_story
+from web.operators import search
+from web.operators.operations import HUB_NOTES
 
 SAID = {
     "received and checked": "reçu et vérifié",
@@ -46,6 +48,8 @@ ALL = (
         for why, words in story.CLIENT_STATUS_TEXTS.items()
         if why not in (Reason.SERVED, Reason.UNKNOWN)
     ),
+    *HUB_NOTES.values(),
+    *(search.NO_SUCH_ID, search.ONLY_IDS, search.FILTERED_OUT.format(2)),
     "only recorded, put into no inbox",
     *("received and checked", "replayed and checked", "came back for another try"),
     *(story.IN_INBOX, "put into its inbox", "in the router's hands", "expired while it was parked"),

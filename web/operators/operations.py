@@ -5,23 +5,31 @@ import time
 from typing import Any, Final
 
 import msgspec
-from msgspec.structs import replace
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from admin.trace.search import MOST_EVENTS, by_filters, by_id
+from admin.trace.search import MOST_EVENTS
 from admin.trace.story import TracedMessage as Traced
+from router.core.directory.version import Content
 from router.settings.config import Config
-from watch.api import OVERDUE, EventsError, Query, WatchChanged, WatchClient
-from watch.index import is_named, listed_ids
+from watch.api import OVERDUE, EventsError, Query, WatchChanged
 from watch.state import State
 from web.operators.counters import LISTED_EVENTS, Counters
+from web.operators.diagnosis import Rooms
 from web.operators.overview import Overview
+from web.operators.search import Found, search
 from web.shared.requests import ApiError, answer, guest_of, hub_of, number_of
 
-SEARCH_SECONDS: Final = 15.0
-"""A search reads no further back after this long, because all pages share a few threads."""
+_MAY_WAIT: Final = "confirmed messages may wait in the hub, without an event"
+HUB_NOTES: Final = {
+    Rooms.NO_ROUTER: "no router runs: confirmed messages wait, and have no event until one does",
+    Rooms.UNPROVEN: f"no router is seen to work: {_MAY_WAIT}",
+    Rooms.BROKER_DOWN: f"the broker is down: {_MAY_WAIT}",
+    Rooms.BROKER_ALARM: f"the broker has an alarm: {_MAY_WAIT}",
+    Rooms.HELD_UP: f"the hub is at fault: {_MAY_WAIT}",
+}
+"""What each fault of the hub means for a search."""
 
 
 def _require_operator(request: Request) -> None:
@@ -47,53 +55,41 @@ async def counters(request: Request) -> Response:
 async def operations(request: Request) -> Response:
     """Search the messages of all clients as `hubex trace` does, for operators only.
 
-    The parameter `id` is a message's id, or else a sender or recipient. `from`, `to`, `model` and
+    The parameter `id` is a message's id, or a sender or recipient. `from`, `to`, `model` and
     `state` filter the `since` seconds before `until` (epoch seconds). Only the newest `most` events
     of that period are read. In the answer, `notes` say what the search could not cover.
     """
     _require_operator(request)
     asked = request.query_params
     parties = hub_of(request).parties
-    notes = list[str]()
-    words = asked.get("id", "").strip()
-    state = asked.get("state", "")
     until_seconds = max(0.0, time.time() - number_of(request, "until", float("inf")))
+    since_seconds = number_of(request, "since", 0)
     query = Query(
-        sender=asked.get("from", ""),
-        recipient=asked.get("to", ""),
-        client=words,
-        use_case=asked.get("model", "").upper(),
-        since=until_seconds + number_of(request, "since", 600),
+        sender=asked.get("from", "").strip(),
+        recipient=asked.get("to", "").strip(),
+        client=asked.get("id", "").strip(),
+        use_case=asked.get("model", "").strip().upper(),
+        since=until_seconds + since_seconds if since_seconds else 0.0,
         until=until_seconds,
         most=int(max(1, min(MOST_EVENTS, number_of(request, "most", LISTED_EVENTS)))),
     )
-    is_listed = bool(listed_ids(words, parties.content.listings))
-    is_client = (
-        " " in words
-        or is_listed
-        or any(is_named(words, client.id) for client in parties.content.clients)
+    source: Overview = request.app.state.overview
+    found, figures = await asyncio.gather(
+        asyncio.to_thread(_find, parties.config, parties.content, query, asked.get("state", "")),
+        asyncio.to_thread(source.figures, parties.content),
     )
-    if words and not is_client:
-        found = await asyncio.to_thread(_find_id, parties.config, words, notes)
-        query = Query()  # a search by id ignores the filters
-    else:
-        found = await asyncio.to_thread(_find_filtered, parties.config, query, state, notes)
-    overdue = await asyncio.to_thread(_find_overdue, parties.config, query)
-    return answer({"notes": notes, "messages": [_row(each, overdue) for each in reversed(found)]})
+    notes = found.notes
+    if figures.rooms in HUB_NOTES:
+        notes.insert(0, HUB_NOTES[figures.rooms])
+    # The watch's findings do not hold while the hub is at fault, and an answer may wait in the hub.
+    overdue = set() if figures.rooms in HUB_NOTES else found.overdue
+    rows = [_row(each, overdue) for each in reversed(found.messages)]
+    return answer({"notes": notes, "messages": rows})
 
 
-def _find_id(config: Config, identifier: str, notes: list[str]) -> list[Traced]:
+def _find(config: Config, content: Content, query: Query, state: str) -> Found:
     try:
-        return by_id(config, identifier, notes.append)
-    except EventsError as error:
-        raise ApiError(
-            502, "Aucun journal ne peut être lu.", f"No log can be read: {error}"
-        ) from None
-
-
-def _find_filtered(config: Config, query: Query, state: str, notes: list[str]) -> list[Traced]:
-    try:
-        found, cut = by_filters(config, query, state, SEARCH_SECONDS)
+        return search(config, content, query, state)
     except WatchChanged:
         raise ApiError(
             502,
@@ -101,6 +97,10 @@ def _find_filtered(config: Config, query: Query, state: str, notes: list[str]) -
             "Another watch took over during the search: search again.",
         ) from None
     except EventsError as error:
+        if query.client:
+            raise ApiError(
+                502, "Aucun journal ne peut être lu.", f"No log can be read: {error}"
+            ) from None
         french = (
             "La veille ne répond pas. Cette machine seulement : cherchez un identifiant, "
             "dans son journal."
@@ -108,20 +108,6 @@ def _find_filtered(config: Config, query: Query, state: str, notes: list[str]) -
         raise ApiError(
             502, french, f"This machine only: search an id, in its log. ({error})"
         ) from None
-    notes += filter(None, [cut])
-    return found
-
-
-def _find_overdue(config: Config, query: Query) -> set[tuple[str, str]]:
-    """Return the id and the recipient of the newest `IDS_MAX` overdue messages that match a query.
-
-    The watch decides, so the rows agree with the filter "overdue" and with the overview's counter.
-    """
-    try:
-        found = WatchClient(config.watch).events(replace(query, state=OVERDUE)).events
-    except EventsError:  # a search by id then reads the local log, and its notes say so
-        return set()
-    return {(each.event.distribution_id, each.event.recipient) for each in found}
 
 
 def _row(message: Traced, overdue: set[tuple[str, str]]) -> dict[str, Any]:

@@ -13,7 +13,6 @@ from typing import Final
 from msgspec import Struct
 
 from admin.health import fetch_health
-from admin.trace.search import NOT_HEARING
 from router.broker.listings import QueueDepth
 from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor
@@ -24,16 +23,8 @@ from router.names import CASES, CASES_COPY, DIRECTORY, DIRECTORY_COPY, PARKED, P
 from router.settings.config import Config
 from router.status.health import HealthReport
 from watch.api import ClientDay, ClientStatus, EventsError, Minute, WatchClient
-from web.shared.causes import (
-    BROKER,
-    BrokerView,
-    Passing,
-    RootCause,
-    SenderCall,
-    find_causes,
-    find_sender_calls,
-    is_router_down,
-)
+from web.operators.diagnosis import Call, Facts, Rooms, diagnose
+from web.shared.causes import BrokerView, Passing, RootCause, SenderCall, is_router_down
 
 KEPT_SECONDS: Final = 2.0
 WATCH_TIMEOUT_SECONDS: Final = 3.0
@@ -78,14 +69,20 @@ class WaitingQueue(Struct, frozen=True):
 class Figures(Struct, frozen=True):
     """The answer of /api/overview. Times are epoch seconds.
 
-    A field is None if its value is not known, and `causes` then give the reason. `overdue` is
-    for the headline, and leaves out test clients. `parked` is the length of the parking queues.
+    A field is None if its value is not known, and `causes` then give the reason. The fields from
+    `passing` to `overdue` come from one `Diagnosis`. `calls` has every client that is not served.
+    `parked` is the length of the parking queues.
     """
 
     at: float
     passing: Passing
     causes: list[RootCause]
+    rooms: Rooms
     calls: list[ClientStatus] | None
+    recipient_calls: list[Call]
+    idle: list[str]
+    cut_off: list[str]
+    over_quota: list[SenderCall]
     sender_calls: list[SenderCall]
     overdue: int | None
     parked: int | None
@@ -132,57 +129,45 @@ class Overview:
 
         try:
             summary = self._watch.summary()
-            watch_error = "" if summary.hears else NOT_HEARING
+            watch_error = ""
         except EventsError as error:
             summary = None
             watch_error = str(error)
-        broker = self._broker
-        statuses = summary.verdicts if summary and summary.hears else None
-        broken_links = [each for each in statuses or () if each.reason is Reason.LINK_DOWN]
-        down = {(vhost, link.client) for link in broken_links for vhost in link.vhosts}
-        called_links = {
-            link.name for link in content.links if link.sends and (link.vhost, link.client) in down
-        }
-
         report = fetch_health(self._http)
-        others_forward = self._others_forward(
-            report, summary.last_forwarded_at if summary else None
-        )
-        passing, causes = find_causes(
-            report, broker, watch_error, called_links, others_forward=others_forward
-        )
-        is_broker_down = any(cause.kind == BROKER for cause in causes)
-        is_known = not (broker.error or is_broker_down)
-        if is_broker_down:
-            statuses = None  # the watch may not have noticed yet
+        last_forwarded_at = summary.last_forwarded_at if summary else None
+        others_forward = self._others_forward(report, last_forwarded_at)
+        broker = self._broker
+        facts = Facts(time.time(), content, report, broker, summary, watch_error, others_forward)
+        diagnosis = diagnose(facts)
+
         of_client = defaultdict[str, list[ClientStatus]](list)
-        for client_status in statuses or ():
-            of_client[client_status.client].append(client_status)
+        for status in diagnosis.statuses:
+            of_client[status.client].append(status)
         days = {day.client: day for day in summary.clients} if summary else {}
-
-        calls = None
-        overdue = None
-        if statuses is not None:
-            calls = [status for status in statuses if status.reason is not Reason.SERVED]
-            overdue = sum(status.overdue for status in statuses if not status.is_test)
+        knows_queues = not broker.error and diagnosis.rooms is not Rooms.BROKER_DOWN
         parked = sum(queue.messages for queue in broker.queues if queue.name == PARKED)
-
+        unserved = [each for each in diagnosis.statuses if each.reason is not Reason.SERVED]
         return Figures(
-            at=time.time(),
-            passing=passing,
-            causes=causes,
-            calls=calls,
-            sender_calls=find_sender_calls(content, broker, days, time.time()),
-            overdue=overdue,
-            parked=parked if is_known else None,
-            last_forwarded_at=summary.last_forwarded_at if summary else None,
+            at=facts.at,
+            passing=diagnosis.passing,
+            causes=diagnosis.causes,
+            rooms=diagnosis.rooms,
+            calls=None if diagnosis.overdue is None else unserved,
+            recipient_calls=diagnosis.calls,
+            idle=diagnosis.idle,
+            cut_off=diagnosis.cut_off,
+            over_quota=diagnosis.over_quota,
+            sender_calls=diagnosis.sender_calls,
+            overdue=diagnosis.overdue,
+            parked=parked if knows_queues else None,
+            last_forwarded_at=last_forwarded_at,
             minutes=summary.minutes if summary else None,
             clients=[
                 ClientRow(client.id, client.phone, of_client[client.id], days.get(client.id))
                 for client in content.clients
             ],
             latency=summary.latency if summary else None,
-            queues=waiting(broker.queues) if is_known else None,
+            queues=waiting(broker.queues) if knows_queues else None,
         )
 
     def _others_forward(self, report: HealthReport, last_forwarded_at: float | None) -> bool:

@@ -24,6 +24,8 @@ const FRENCH = [
   [/^to be tried again$/, "à réessayer"],
   [/^parked$/, "mis de côté"],
   [/^discarded$/, "écarté"],
+  [/^dropped by an operator$/, "supprimé par un exploitant"],
+  [/^replayed by an operator$/, "rejoué par un exploitant"],
   [/^expired$/, "expiré"],
   [/^rejected$/, "rejeté"],
   // And how.
@@ -104,10 +106,34 @@ const FRENCH = [
   [/^expired while it was parked$/, "expiré pendant qu'il était mis de côté"],
   [/^(\d+) (\S+) in (\S+)$/, "$1 $2 dans $3"],
   // What limits a search.
+  [
+    /^no router runs: .*$/,
+    "aucun routeur ne tourne : les messages confirmés attendent, et n'ont pas d'événement d'ici là",
+  ],
+  [
+    /^(.*): confirmed messages may wait in the hub, without an event$/,
+    "$1 : des messages confirmés peuvent attendre dans le hub, sans événement",
+  ],
+  [/^no router is seen to work$/, "aucun routeur n'est vu fonctionner"],
+  [/^the broker is down$/, "le broker est arrêté"],
+  [/^the broker has an alarm$/, "le broker est en alarme"],
+  [/^the hub is at fault$/, "le hub est en défaut"],
+  [
+    /^messages with this id that the filters hide: (\d+)$/,
+    "messages de cet identifiant que les filtres masquent : $1",
+  ],
+  [
+    /^without `hubex watch`, only ids are found, and no clients$/,
+    "sans `hubex watch`, on ne trouve que des identifiants, et pas de clients",
+  ],
   [/^this machine only: (.*)$/, "cette machine seulement : $1"],
   [
     /^`hubex watch` has no event of it, .*$/,
     "`hubex watch` n'en a aucun événement, et n'en garde aucun plus de 24 heures",
+  ],
+  [
+    /^`hubex watch` has no message with this id, .*$/,
+    "`hubex watch` n'a aucun message de cet identifiant, et n'en garde aucun plus de 24 heures",
   ],
   [
     /^`hubex watch` runs, but is not up to date: .*$/,

@@ -5,7 +5,7 @@ import { get } from "./api.js";
 import { causeOf } from "./cause.js";
 import { drawWith, redraw, update } from "./drawing.js";
 import { said } from "./hub.js";
-import { badge, counted, exact, exerciseMark, learnNames, short } from "./names.js";
+import { badge, counted, exact, exerciseMark, learnNames, short, span } from "./names.js";
 import { alertLine, command, empty, loading } from "./parts.js";
 import { main } from "./shell.js";
 import { addTexts, text } from "./texts.js";
@@ -17,6 +17,8 @@ addTexts({
   sixHours: ["six heures", "six hours"],
   until: ["Jusqu'à (sinon maintenant)", "Until (else now)"],
   find: ["Chercher", "Search"],
+  usualPeriod: ["dix minutes (identifiant : tout)", "ten minutes (an id: any time)"],
+  waitingState: ["en attente", "waiting"],
   minutes: ["dix minutes", "ten minutes"],
   hour: ["une heure", "one hour"],
   day: ["un jour", "one day"],
@@ -38,12 +40,12 @@ const STATES = [
   "acknowledged",
 ];
 const PERIODS = [
+  ["", "usualPeriod"],
   ["600", "minutes"],
   ["3600", "hour"],
   ["21600", "sixHours"],
   ["86400", "day"],
 ];
-const DEFAULTS = { since: "600" };
 
 const state = {
   criteria: {},
@@ -83,7 +85,7 @@ async function search(criteria) {
   const given = Object.fromEntries(Object.entries(criteria).filter(([, value]) => value));
   history.replaceState(null, "", messagesAt(given));
   for (const field of main.querySelectorAll("[name]")) {
-    field.value = criteria[field.name] ?? DEFAULTS[field.name] ?? "";
+    field.value = criteria[field.name] ?? "";
   }
 
   const { found, problem } = await find(given);
@@ -123,7 +125,7 @@ const searchForm = ({ from, to, model, until }) =>
   html`<form class="box stack" role="search" @submit=${submit}>
     <div class="criteria">
       ${input("id", "clientOrId", "search")}
-      ${choice("state", "state", [["", "all"], ...STATES.map((name) => [name, name])])}
+      ${choice("state", "state", [["", "all"], ["waiting", "waitingState"], ...STATES.map((name) => [name, name])])}
       ${choice("since", "period", PERIODS)} <button class="main">${text("find")}</button>
     </div>
     <details ?open=${from || to || model || until}>
@@ -143,8 +145,15 @@ const choice = (name, label, options) =>
     ${text(label)}<br />
     <select name=${name}>
       ${options.map(([value, word]) => html`<option value=${value}>${text(word)}</option>`)}
+      ${otherOption(state.criteria[name], options)}
     </select>
   </label>`;
+
+/** An address may have a value that is not on offer. It applies, so it is shown. */
+const otherOption = (value, options) =>
+  value && !options.some(([offered]) => offered === value)
+    ? html`<option value=${value}>${Number(value) > 0 ? span(Number(value)) : value}</option>`
+    : "";
 
 function results(messages) {
   if (!messages.length) {
@@ -184,6 +193,7 @@ function row(message) {
       <td>${message.use_case} ${exerciseMark(message)}</td>
       <td>
         ${badge({ state: outcome, reason })}
+        ${outcome === "discarded" ? html`<br />${said(message.state)}` : ""}
         ${message.unreported ? html`<br /><b class="bad">${text("unreported")}</b>` : ""}
       </td>
     </tr>

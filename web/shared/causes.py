@@ -164,7 +164,8 @@ def find_causes(
         causes.append(_cause(ALARM, Health.DOWN, alarms))
         bad = [part for part in bad if part not in alarms]
         explained |= {PartKind.QUEUES, PartKind.WATCH}
-    is_stopped = _is_down(bad, PartKind.HUB) and not _is_dispatched(broker)
+    has_other_router = others_forward if broker.error else _is_dispatched(broker)
+    is_stopped = _is_down(bad, PartKind.HUB) and not has_other_router
     if _is_down(bad, PartKind.HUB):
         reasons = _of(bad, PartKind.REPLICA) or _of(bad, PartKind.HUB)
         health = Health.DOWN if is_stopped else Health.DEGRADED

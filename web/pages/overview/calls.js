@@ -8,48 +8,23 @@ import { text } from "../texts.js";
 export const NAMES_SHOWN = 6;
 const CALLS_SHOWN = 5;
 
-export const isCutOff = (call) => !["not_acknowledging", "busy", "unknown"].includes(call.reason);
 export const recipientOf = (call) => (call.recipient ? short(call.recipient) : text("aRecipient"));
 
-/** A test client, or a client of which nothing is known, gets a row only when something waits. */
-export function isIdle(call) {
-  const isAwaited = call.messages || call.overdue || call.rejected;
-  return (call.is_test || call.reason === "unknown") && !isAwaited;
-}
-
-export function whomToCall(figures) {
-  const senders = figures.sender_calls.map((call) => senderRow(call, figures.at));
+/** Draws what the server has decided (`web/operators/diagnosis.py`). */
+export function whomToCall({ at, rooms, recipient_calls, sender_calls, idle }) {
+  const recipients = recipient_calls.map((call) => recipientRow(call, at));
+  const senders = sender_calls.map((call) => senderRow(call, at));
+  const colour = rooms === "none_cut_off" ? "good" : "";
   return html`<section id="calls" class="box">
     <h2>${text("toCall")}</h2>
-    ${recipients(figures)}
+    ${rooms === "listed" ? "" : html`<p class=${colour}>${text(`rooms ${rooms}`)}</p>`}
+    ${recipients.length ? foldedList(recipients) : ""} ${idle.length ? idleClients(idle) : ""}
     ${senders.length ? html`<div id="senders">${foldedList(senders)}</div>` : ""}
   </section>`;
 }
 
-function recipients({ calls, sender_calls, causes, at }) {
-  if (!calls) {
-    const isBrokerDown = causes.some((each) => each.kind === "broker");
-    return html`<p>${text(isBrokerDown ? "allCutOff" : "callsUnwatched")}</p>`;
-  }
-  const rows = calls.filter((call) => !isIdle(call)).map((call) => recipientRow(call, at));
-  const isUnknown = calls.some((call) => call.reason === "unknown");
-  return [
-    isUnknown ? html`<p>${text("callsUnknown")}</p>` : "",
-    rows.length ? foldedList(rows) : "",
-    rows.length || isUnknown ? "" : html`<p class="good">${text("nobodyToCall")}</p>`,
-    idleClients(calls, sender_calls),
-  ];
-}
-
-function idleClients(calls, senderCalls) {
-  const hasRow = (call) => senderCalls.some((each) => each.client === call.client);
-  const idle = calls.filter((call) => isIdle(call) && isCutOff(call) && !hasRow(call));
-  if (!idle.length) {
-    return "";
-  }
-  const names = idle.map((call) => short(call.client));
-  return html`<p class="quiet">${text("idleTests")}${atMost(NAMES_SHOWN, names).join(", ")}</p>`;
-}
+const idleClients = (ids) =>
+  html`<p class="quiet">${text("idleTests")}${atMost(NAMES_SHOWN, ids.map(short)).join(", ")}</p>`;
 
 const foldedList = (rows) => html`
   <ul>
@@ -66,31 +41,30 @@ const furtherRows = (rows) =>
     </ul>
   </details>`;
 
-function recipientRow(call, now) {
+function recipientRow({ status: call, is_cut_off: isCutOff }, now) {
   const parties = call.parties?.map(short).join(", ");
-  return html`<li class=${isCutOff(call) ? "cut" : "late"}>
+  return html`<li class=${isCutOff ? "cut" : "late"}>
     <p>
-      ${who(call, isCutOff(call) ? "bad" : "warn")}<br />
+      ${who(call, isCutOff ? "bad" : "warn")}<br />
       ${parties ? html`${text("concerns")}<b>${parties}</b><br />` : ""}
       ${call.since ? `${text("atLeastSince")} ${hour(call.since)} (${span(now - call.since)})` : ""}
       <span class="quiet">vhost&nbsp;${call.vhosts.join(", ")}</span>
     </p>
-    ${whatWaits(call)}
+    ${whatWaits(call, isCutOff)}
     <p class="phone">${telephone(call.phone)}</p>
   </li>`;
 }
 
-function whatWaits(call) {
+function whatWaits(call, isCutOff) {
   const { rejected, overdue, messages } = call;
-  const cases = isCutOff(call) ? call.cases : 0;
+  const cases = isCutOff ? call.cases : 0;
   const [lead = text("nothingWaiting"), ...more] = [
     rejected && counted(rejected, "casesRejected"),
     cases && counted(cases, "casesWait"),
     !cases && overdue && counted(overdue, "overdueMessages"),
     messages && counted(messages, "inInbox"),
   ].filter(Boolean);
-  const state = overdue && overdue >= cases ? "overdue" : "delivered";
-  const traces = messagesAt({ to: call.client, state, since: DAY_SECONDS });
+  const traces = messagesAt({ to: call.client, state: "waiting", since: DAY_SECONDS });
   return html`<div>
     <b>${lead}</b>
     <p class="quiet">${more.join(" · ")}</p>
@@ -101,7 +75,8 @@ function whatWaits(call) {
 /** Draws a client that is over a quota, or does not read its answers or its error reports. */
 function senderRow(call, now) {
   const state = call.reason === "not_listening" ? "unreported" : "refused";
-  const search = () => openSearch({ id: call.client, state, since: DAY_SECONDS });
+  const side = { over_quota: "from", unread_answers: "to" }[call.reason] ?? "id";
+  const search = () => openSearch({ [side]: call.client, state, since: DAY_SECONDS });
   const ago = text("ago").replace("{}", span(Math.max(0, now - call.last_at)));
   return html`<li class="late">
     <p>${who(call, "warn")}<br />${text("lastTime")} ${hour(call.last_at)} (${ago})</p>

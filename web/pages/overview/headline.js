@@ -4,7 +4,7 @@ import { html } from "/vendor/lit-html.js";
 import { advice, reason, sentence } from "../health.js";
 import { atMost, clock, counted, short, span } from "../names.js";
 import { text } from "../texts.js";
-import { isCutOff, isIdle, NAMES_SHOWN, recipientOf } from "./calls.js";
+import { NAMES_SHOWN, recipientOf } from "./calls.js";
 
 const DETAILS_SHOWN = 3;
 
@@ -33,17 +33,15 @@ function healthOf({ passing, causes }, but) {
 }
 
 /** Returns what follows "Messages pass", such as ", except to SAMU 50", or "". */
-function reservations({ passing, calls, sender_calls, overdue }) {
+function reservations({ passing, cut_off, over_quota, overdue }) {
   if (passing !== "all") {
     return "";
   }
-  const cutOff = calls?.filter((call) => !call.is_test && isCutOff(call) && !isIdle(call)) ?? [];
-  const overQuota = sender_calls.filter((call) => !call.is_test && call.reason === "over_quota");
-  const nameOf = (call) => short(call.client);
+  const senders = over_quota.map((call) => short(call.client));
   const exceptions =
-    clause("exceptTo", cutOff.map(nameOf), "rooms") +
-    clause(cutOff.length ? "andFrom" : "exceptFrom", overQuota.map(nameOf), "senders") +
-    clause("towards", [...new Set(overQuota.map(recipientOf))], "rooms");
+    clause("exceptTo", cut_off.map(short), "rooms") +
+    clause(cut_off.length ? "andFrom" : "exceptFrom", senders, "senders") +
+    clause("towards", [...new Set(over_quota.map(recipientOf))], "rooms");
   if (exceptions) {
     return exceptions;
   }

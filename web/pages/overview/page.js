@@ -43,11 +43,22 @@ async function takeFigures(figures, problem) {
   clearTimeout(state.proofTimer);
   update(state, { figures, problem });
   // The server waits for a frozen router before it answers. Its last good news is then no proof.
-  if (figures?.passing === "all") {
-    const doubt = () => update(state, { figures: { ...figures, passing: "unproven" } });
-    state.proofTimer = setTimeout(doubt, PROOF_MS);
+  if (!problem && ["all", "some"].includes(figures.passing)) {
+    state.proofTimer = setTimeout(() => update(state, { figures: unproven(figures) }), PROOF_MS);
   }
 }
+
+/** Returns the figures without what they say of the rooms, as the server would have made them. */
+const unproven = (figures) => ({
+  ...figures,
+  passing: "unproven",
+  rooms: "stale",
+  recipient_calls: [],
+  sender_calls: [],
+  idle: [],
+  overdue: null,
+  clients: figures.clients.map((client) => ({ ...client, verdicts: [] })),
+});
 
 function partiesOf({ clients, calls, sender_calls }) {
   const allCalls = [...(calls ?? []), ...sender_calls];
@@ -60,9 +71,9 @@ function partiesOf({ clients, calls, sender_calls }) {
 const overview = ({ figures, counters, problem }) => [
   alertLine(problem, "note bad"),
   headline(figures, !problem),
-  whomToCall(figures),
+  whomToCall(problem ? { ...figures, rooms: "stale" } : figures),
   counters ? counterRow(counters, figures) : "",
   figures.minutes ? charts(figures.minutes, figures.at) : "",
-  clientDays(figures.clients),
+  clientDays((problem ? unproven(figures) : figures).clients),
   internals(figures),
 ];

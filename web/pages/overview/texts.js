@@ -33,18 +33,50 @@ addTexts({
   "towards": [" vers ", " to "],
   "aRecipient": ["un destinataire", "a recipient"],
   "toCall": ["Qui appeler", "Whom to call"],
-  "nobodyToCall": ["Aucun centre n'est coupé.", "No control room is cut off."],
-  "allCutOff": [
-    "Tous les centres sont coupés. Leurs numéros sont en bas de cette page.",
-    "All control rooms are cut off. Their numbers are at the end of this page.",
+  "rooms none_cut_off": ["Aucun centre n'est coupé.", "No control room is cut off."],
+  "rooms broker_down": [
+    "Tous les centres sont coupés : le broker est arrêté. Leurs numéros sont en bas de cette page.",
+    "All control rooms are cut off: the broker is down. Their numbers are at the end of this page.",
   ],
-  "callsUnknown": [
+  "rooms broker_alarm": [
+    "Tous les centres sont coupés : le broker n'accepte aucun message. Leurs numéros sont en bas" +
+      " de cette page.",
+    "All control rooms are cut off: the broker takes no message. Their numbers are at the end of" +
+      " this page.",
+  ],
+  "rooms no_router": [
+    "Tous les centres sont coupés : aucun routeur ne fonctionne. Messages et acquittements" +
+      " attendent dans le hub. Les numéros des centres sont en bas de cette page.",
+    "All control rooms are cut off: no router works. Messages and acknowledgements wait in the" +
+      " hub. The rooms' numbers are at the end of this page.",
+  ],
+  "rooms unproven": [
+    "Tous les centres sont peut-être coupés : le routeur de cette machine ne fonctionne pas, et" +
+      " aucun autre n'est vu transmettre. Leurs numéros sont en bas de cette page.",
+    "All control rooms may be cut off: this machine's router does not work, and no other is seen" +
+      " to forward. Their numbers are at the end of this page.",
+  ],
+  "rooms held_up": [
+    "Le hub est en défaut, et des centres peuvent en être coupés : réparez-le d'abord. Leurs" +
+      " numéros sont en bas de cette page.",
+    "The hub is at fault, which may cut off control rooms: mend it first. Their numbers are at" +
+      " the end of this page.",
+  ],
+  "rooms none_known": [
+    "Aucun centre n'est signalé, mais le défaut ci-dessus peut en couper.",
+    "No control room is listed, but the fault above may cut some off.",
+  ],
+  "rooms unasked": [
     "Inconnu : le broker ne peut être interrogé.",
     "Not known: the broker cannot be asked.",
   ],
-  "callsUnwatched": [
+  "rooms unwatched": [
     "Inconnu : hubex watch ne répond pas, ou n'est pas à jour.",
     "Not known: hubex watch does not answer, or is not up to date.",
+  ],
+  "rooms stale": [
+    "Inconnu : cette page n'est plus à jour.",
+    "Not known: this page is out of date.",
   ],
   "call served": ["est connecté", "is connected"],
   "call unknown": ["cause inconnue", "cause unknown"],

@@ -14,14 +14,14 @@ from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.support.pages import WATCH_TOKEN, served
 from tests.support.secret_files import secret_file
-from tests.unit.watch.making import NOW, SAMU, event
+from tests.unit.watch.making import CONTENT, NOW, SAMU, event
 from watch.api import OVERDUE, Events, Query, WatchClient
 from watch.database import transaction
 from watch.index import Index
 from watch.pages import WatchPages, require_token
 from watch.run import Watch
 from watch.store import Store
-from web.operators.operations import _find_filtered
+from web.operators.search import search
 
 HOUR = 3600
 DAY = 24 * HOUR
@@ -63,7 +63,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
         routes = WatchPages(watch.findings, file).routes()
     real_newest = Index.newest
 
-    def newest(index: Index, query: Query, now: float, listings: Any = ()) -> Events:
+    def newest(index: Index, query: Query, now: float, content: Any = None) -> Events:
         # The request is on its way for a while, so the watch's `now` is later than the caller's.
         made.elapsed_seconds += made.request_seconds
         now = time.time()
@@ -71,7 +71,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
             period = Query(since=query.since, until=query.until, before=query.before)
             made.read_counts.append(len(real_newest(index, period, now).events))
             made.elapsed_seconds += made.stall_seconds
-        return real_newest(index, query, now, listings)
+        return real_newest(index, query, now, content)
 
     class Clock:
         time = monotonic = staticmethod(lambda: NOW + made.elapsed_seconds)
@@ -119,11 +119,12 @@ def test_the_operators_page_stops_a_slow_search_and_says_how_far_back_it_looked(
     site: Site,
 ) -> None:
     site.request_seconds, site.stall_seconds = 0.0, 8.0
-    notes: list[str] = []
-    found = _find_filtered(site.settings, Query(recipient=SAMU.id, since=DAY), "", notes)
+    found = search(site.settings, CONTENT, Query(recipient=SAMU.id, since=DAY), "")
     assert len(site.read_counts) == 2
-    assert notes[0].startswith("the search ran out of time, and covers only the last 4 h 30 min")
-    assert [message.distribution_id for message in found] == ids(4.5 * HOUR + 1)
+    assert found.notes[0].startswith(
+        "the search ran out of time, and covers only the last 4 h 30 min"
+    )
+    assert [message.distribution_id for message in found.messages] == ids(4.5 * HOUR + 1)
 
 
 def test_a_search_without_a_party_or_for_overdue_messages_stays_one_request(

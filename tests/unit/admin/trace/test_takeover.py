@@ -16,7 +16,7 @@ from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.support.pages import WATCH_TOKEN, served
 from tests.support.secret_files import secret_file
-from tests.unit.watch.making import SAMU, answer, event
+from tests.unit.watch.making import CONTENT, SAMU, answer, event
 from watch.api import EventsError, Query, WatchClient
 from watch.database import transaction
 from watch.listening import Listener
@@ -24,7 +24,7 @@ from watch.metrics import Findings
 from watch.pages import WatchPages
 from watch.state import State
 from watch.store import Store
-from web.operators.operations import _find_filtered
+from web.operators.operations import _find
 from web.shared.requests import ApiError
 
 IDS = [f"id-{number}" for number in range(5)]
@@ -100,7 +100,7 @@ def test_the_command_and_the_page_say_so_if_the_watch_keeps_changing(address: Ad
     with pytest.raises(EventsError, match="another `hubex watch` took over"):
         by_filters(address.settings, QUERY)
     with pytest.raises(ApiError, match="Another watch took over"):
-        _find_filtered(address.settings, QUERY, "", [])
+        _find(address.settings, CONTENT, QUERY, "")
 
 
 def test_a_search_does_not_start_again_for_a_restart_of_the_same_watch(address: Address) -> None:

@@ -15,6 +15,7 @@ from router.core.protocol.overdue import Reason
 from router.names import DISPATCH_PREFIX
 from router.settings.config import Config
 from router.settings.sections import HttpConfig, WatchConfig
+from router.status.health import report
 from watch.api import ClientStatus, Summary, WatchClient
 from web.operators.overview import Figures, Overview, WaitingQueue, waiting
 from web.shared.causes import Passing
@@ -54,6 +55,7 @@ def watched(
     monkeypatch.setattr(
         WatchClient, "summary", lambda _: Summary(hears, None, [], [], list(verdicts))
     )
+    monkeypatch.setattr("web.operators.overview.fetch_health", lambda _: report([]))
     return gathering(Api([])).figures(CONTENT)
 
 

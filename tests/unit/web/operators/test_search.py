@@ -1,0 +1,153 @@
+"""The operators' search, against the pages of a watch (docs/how-to/open-the-pages.md)."""
+
+import time
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+
+from router.names import NO_REFERENCE
+from router.observe.events import MessageEvent
+from router.settings.config import Config
+from router.settings.sections import WatchConfig
+from tests.support.pages import WATCH_TOKEN, served
+from tests.support.secret_files import secret_file
+from tests.unit.watch.making import CONTENT, HUB, SAMU, SDIS, answer, event, take, waiting_ids
+from watch.api import Query
+from watch.client_status import ClientObservation, judge
+from watch.listening import Listener
+from watch.metrics import Findings
+from watch.pages import WatchPages
+from watch.store import Store
+from web.operators.search import FILTERED_OUT, NO_SUCH_ID, Found, search
+
+GONE = "fr.health.gone"
+TO_SDIS = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": HUB.inbox("message")}
+UNDECODED = {"sender": "", "recipient": "", "kind": "", "use_case": ""}
+
+
+class Site:
+    def __init__(self, store: Store, findings: Findings, config: Config) -> None:
+        self.store, self.findings, self.config = store, findings, config
+
+    def hears(self, *events: MessageEvent) -> None:
+        """Store events, and judge two minutes later, when each inbox holds one unread message."""
+        take(self.store, *events)
+        away = {("v", each.id): ClientObservation(False, False, 1) for each in CONTENT.clients}
+        waiting = self.store.waiting.all()
+        self.findings.judgement = judge(CONTENT, waiting, away, {}, 120.0, time.time())
+
+    def search(self, state: str = "", **filters: Any) -> Found:
+        return search(self.config, CONTENT, Query(**filters), state)
+
+    def ids(self, state: str = "", **filters: Any) -> list[str]:
+        return [each.distribution_id for each in self.search(state, **filters).messages]
+
+
+@pytest.fixture
+def site(tmp_path: Path) -> Iterator[Site]:
+    findings = Findings()
+    findings.content, findings.listener = CONTENT, Listener(Mock())
+    findings.heard_at = time.monotonic()
+    file = tmp_path / "watch"
+    with (
+        closing(Store(file, may_create=True)) as store,
+        served(WatchPages(findings, file).routes()) as port,
+    ):
+        watch = WatchConfig(port=port, token_file=secret_file(tmp_path, WATCH_TOKEN))
+        yield Site(store, findings, Config(watch=watch))
+
+
+def ago(seconds: float) -> float:
+    return time.time() - seconds
+
+
+@pytest.mark.parametrize("state", ["", "waiting", "overdue"])
+def test_a_partner_hub_stands_for_the_parties_behind_it(site: Site, state: str) -> None:
+    site.hears(event("out", ago(9), **TO_SDIS), event("in", ago(8)))
+    assert site.ids(state, recipient=HUB.id) == ["out"]
+    assert site.ids(state, recipient=SAMU.id) == ["in"]
+
+
+def test_only_what_a_status_counts_is_waiting(site: Site) -> None:
+    to_samu = {"sender": SDIS, "client": HUB.id, "recipient": SAMU.id, "queue": SAMU.inbox("ack")}
+    site.hears(
+        event("asked", ago(9), **TO_SDIS),
+        answer("asked", ago(8), **to_samu),
+        event("unread", ago(7), use_case="RC-RI"),
+    )
+    assert site.ids("waiting", recipient=SAMU.id) == ["unread"]
+    assert site.ids("waiting", client="unread") == ["unread"]
+    assert site.ids("waiting", client="asked") == []
+
+
+@pytest.mark.parametrize("state", ["", "waiting"])
+def test_the_same_id_to_another_recipient_is_not_listed(site: Site, state: str) -> None:
+    site.hears(event("one", ago(9), **TO_SDIS), event("one", ago(8)))
+    assert [each.recipient for each in site.search(state, recipient=SDIS).messages] == [SDIS]
+
+
+def test_a_message_that_expired_in_its_inbox_is_expired_and_a_rejected_one_refused(
+    site: Site,
+) -> None:
+    for reason in ("expired", "rejected"):
+        dead = event(reason, ago(5), "refused", reason=reason, dead_in=SAMU.inbox("message"))
+        site.hears(event(reason, ago(9)), dead)
+    assert (site.ids("expired"), site.ids("refused")) == (["expired"], ["rejected"])
+
+
+def test_a_dropped_message_is_no_longer_parked_or_awaited(site: Site) -> None:
+    site.hears(*(event(each, ago(9), "parked") for each in ("dropped", "kept", "resent")))
+    site.hears(event("resent", ago(7)))
+    site.hears(*(event(each, ago(5), "dropped", **UNDECODED) for each in ("dropped", "resent")))
+    assert [site.ids(state) for state in ("parked", "discarded", "delivered")] == [
+        ["kept"],
+        ["dropped"],
+        ["resent"],
+    ]
+    assert waiting_ids(site.store) == ["kept", "resent"]
+
+
+@pytest.mark.parametrize(
+    ("action", "named"), [("dropped", ""), ("replayed", ""), ("expired", NO_REFERENCE)]
+)
+def test_the_parking_of_a_message_without_an_id_ends_too(
+    site: Site, action: str, named: str
+) -> None:
+    site.hears(*(event("", ago(age), "parked", body_bytes=7, **UNDECODED) for age in (9, 8)))
+    site.hears(event(named, ago(5), action, body_bytes=7, **UNDECODED))
+    assert site.ids("parked") == [""]
+
+
+@pytest.mark.parametrize(
+    "filters",
+    [
+        {"state": "refused"},
+        {"sender": SAMU.id},
+        {"recipient": HUB.id},
+        {"use_case": "RS-RI"},
+        {"since": 60},
+        {"until": 7200},
+    ],
+)
+def test_every_filter_applies_to_an_id(site: Site, filters: dict[str, Any]) -> None:
+    site.hears(event("one", ago(3600)))
+    found = site.search(client="one", **filters)
+    assert (found.messages, found.notes) == ([], [FILTERED_OUT.format(1)])
+
+
+def test_an_id_of_any_age_passes_the_filters_that_it_meets(site: Site) -> None:
+    site.hears(event("one", ago(3600)))
+    filters = {"sender": "SDIS 50", "recipient": SAMU.id, "use_case": "RC-EDA"}
+    assert site.ids("overdue", client="one", **filters) == ["one"]
+
+
+def test_words_are_tried_as_a_party_whatever_the_directory_says_and_as_an_id(site: Site) -> None:
+    site.hears(event("old", ago(9), sender=GONE, client=GONE), event("far", ago(8)))
+    site.hears(event(GONE, ago(7), sender=HUB.id))
+    assert (site.ids(client=GONE), site.ids(client=SDIS)) == (["old", GONE], ["far"])
+    assert site.search(client=SDIS).notes == []
+    assert site.search(client="nothing").notes == [NO_SUCH_ID]

@@ -1,0 +1,109 @@
+"""The operators' search. Its words are tried as a party and as an id, and every filter applies."""
+
+import time
+from math import inf
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from admin.trace.search import NOT_IN_WATCH, by_filters, by_id, has_state
+from admin.trace.story import TracedMessage, describe_messages, find_related_events
+from router.core.directory.version import Content
+from router.settings.config import Config
+from watch.api import IDS_AT_ONCE, OVERDUE, WAITING, EventsError, Query, WatchClient
+from watch.index import party_test
+
+SEARCH_SECONDS: Final = 15.0
+"""A search reads no further back after this long, because all pages share a few threads."""
+LIST_SECONDS: Final = 600.0
+"""How far a search without a period looks back. It finds an id of any age, though."""
+NO_SUCH_ID: Final = "`hubex watch` has no message with this id, and keeps none beyond 24 hours"
+ONLY_IDS: Final = "without `hubex watch`, only ids are found, and no clients"
+FILTERED_OUT: Final = "messages with this id that the filters hide: {}"
+
+MessageKey = tuple[str, str]
+"""A message's id and its recipient."""
+
+
+class Found(Struct):
+    """The messages of a search, oldest first. `notes` say what the search could not cover."""
+
+    messages: list[TracedMessage] = []
+    notes: list[str] = []
+    overdue: set[MessageKey] = set()
+
+
+def search(config: Config, content: Content, query: Query, state: str) -> Found:
+    """Return the messages that have `query.client` as a party or as an id, and pass all filters.
+
+    `state` is as for `by_filters`. Raises EventsError.
+    """
+    words = query.client
+    listing = replace(query, since=query.since or query.until + LIST_SECONDS)
+    found = Found()
+    has_watch = True
+    try:
+        found.messages, cut = by_filters(config, listing, state, SEARCH_SECONDS)
+        found.notes += filter(None, [cut])
+        found.overdue = _judged(config, listing, OVERDUE)
+    except EventsError:
+        if not words:
+            raise
+        has_watch = False
+    if not words:
+        return found
+
+    if has_watch and (found.messages or _is_in_directory(words, content)):
+        # The log is slow to read, and is only for an id that the watch does not know.
+        with_id = describe_messages(find_related_events(WatchClient(config.watch).find, words))
+    else:
+        with_id = by_id(config, words, found.notes.append)
+        found.notes = [note.replace(NOT_IN_WATCH, NO_SUCH_ID) for note in found.notes]
+    if not (has_watch or with_id):
+        found.notes.append(ONLY_IDS)
+
+    passing = [each for each in with_id if _passes(each, query, state, content)]
+    if has_watch:
+        found.overdue |= _judged_among(config, passing, OVERDUE)
+    if state in (OVERDUE, WAITING):
+        judged = _judged_among(config, passing, state) if has_watch else set()
+        passing = [each for each in passing if (each.distribution_id, each.recipient) in judged]
+    if hidden := len(with_id) - len(passing):
+        found.notes.append(FILTERED_OUT.format(hidden))
+    found.messages += [each for each in passing if each not in found.messages]
+    found.messages.sort(key=lambda message: message.stages[0].at)
+    return found
+
+
+def _is_in_directory(words: str, content: Content) -> bool:
+    is_meant = party_test(words, content)
+    known = [each.id for each in content.clients] + [each.id for each in content.listings]
+    return any(map(is_meant, known))
+
+
+def _passes(message: TracedMessage, query: Query, state: str, content: Content) -> bool:
+    """Return whether a message that was found by its id passes the filters."""
+    parties = (query.sender, message.sender or message.client), (query.recipient, message.recipient)
+    ages = (time.time() - stage.at.timestamp() for stage in message.stages)
+    return (
+        all(party_test(name, content)(party) for name, party in parties if name)
+        and query.use_case in ("", message.use_case)
+        and any((query.until or -inf) <= age <= (query.since or inf) for age in ages)
+        and has_state(message, state)
+    )
+
+
+def _judged(config: Config, query: Query, state: str) -> set[MessageKey]:
+    """Return the newest `IDS_MAX` messages of a query that are `OVERDUE`, or `WAITING`.
+
+    The watch decides, so the rows agree with these two filters and with the overview.
+    """
+    found = WatchClient(config.watch).events(replace(query, state=state)).events
+    return {(each.event.distribution_id, each.event.recipient) for each in found}
+
+
+def _judged_among(config: Config, messages: list[TracedMessage], state: str) -> set[MessageKey]:
+    ids = sorted({each.distribution_id for each in messages if has_state(each, state)})
+    batches = (ids[at : at + IDS_AT_ONCE] for at in range(0, len(ids), IDS_AT_ONCE))
+    return {key for batch in batches for key in _judged(config, Query(id=batch), state)}
