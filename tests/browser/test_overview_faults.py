@@ -114,7 +114,7 @@ def test_the_row_of_a_partner_that_is_down_leads_to_the_case_that_waits_for_it(
         case = partner.send_case(hub)
 
         row = tab.locator("#calls li", has_text="a sa liaison coupée")
-        expect(row).to_contain_text("1 dossier en attente")
+        expect(row).to_contain_text("1 message dans sa file")
         expect(tab.locator("#health")).to_contain_text("sauf vers")
         look(tab, "overview-link-down", "light")
         row.get_by_role("link", name="Voir les messages en attente").click()

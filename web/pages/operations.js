@@ -17,7 +17,7 @@ addTexts({
   sixHours: ["six heures", "six hours"],
   until: ["Jusqu'à (sinon maintenant)", "Until (else now)"],
   find: ["Chercher", "Search"],
-  usualPeriod: ["dix minutes (identifiant : tout)", "ten minutes (an id: any time)"],
+  usualPeriod: ["10 min (id : tout)", "10 min (id: any)"],
   waitingState: ["en attente", "waiting"],
   minutes: ["dix minutes", "ten minutes"],
   hour: ["une heure", "one hour"],
