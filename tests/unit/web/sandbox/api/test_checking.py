@@ -12,7 +12,7 @@ from tests.support.web_server import config_without_hub, pages_served
 from tests.unit.router.core.making import SAMU, SAMU2, delivery, rules
 
 
-@pytest.mark.parametrize("folder", ["load", pytest.param(".", marks=pytest.mark.long)])
+@pytest.mark.parametrize("folder", ["stories", pytest.param(".", marks=pytest.mark.long)])
 def test_every_sample_in_every_encoding_gets_one_verdict(tmp_path: Path, folder: str) -> None:
     samples = saved_samples(SAMU.id, SAMU2.id, folder)
     by_command = errors_by_command(samples, tmp_path)
