@@ -9,7 +9,7 @@ from typing import Any, Final
 from lxml import etree
 from msgspec import Struct
 
-from clientlib.messages import RECIPIENT_PATH, find_field, json_message, parse_xml
+from clientlib.messages import RECIPIENT_PATH, XML_MESSAGE, find_field, json_message, parse_xml
 from examples import MESSAGES
 from validators.documents import format_of
 from validators.reading import json_of, parse
@@ -87,28 +87,24 @@ def new_message(
 def readdress(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
     """Return the body with a new identity (id, sender, dates) and a new recipient.
 
-    `fresh=None` keeps the identity, and `recipient=""` keeps the recipient. In JSON the header
-    inside the message changes too; in XML only the envelope does. Raises ContentFaults if the hub
-    could not parse the body, because writing it anew might hide that. Raises ValueError if it has
-    no place for the recipient or, in XML, for a field of the identity.
+    `fresh=None` keeps the identity, and `recipient=""` keeps the recipient. The header inside the
+    message changes too. Raises ContentFaults if the hub could not parse the body, because writing
+    it anew might hide that. Raises ValueError if it has no place for the recipient or, in XML, for
+    a field of the identity.
     """
     if format_of(body) == "xml":
         return _readdressed_xml(body, fresh, recipient)
     envelope = parse(body)
     if not isinstance(envelope, dict):
         raise ValueError("not a JSON object")
-    header = json_message(envelope)
     if fresh is not None:
         envelope.update(_fresh_fields(fresh))
-        _replace_known(
-            header,
-            messageId=fresh.distribution_id,
-            sender=party(fresh.sender),
-            sentAt=date_time(fresh.sent_at),
-        )
     if recipient:
         _set_recipient(envelope, recipient)
-        _replace_known(header, recipient=[party(recipient)])
+    header = json_message(envelope)
+    for name, value in _header_fields(fresh, recipient).items():
+        if name in header:
+            header[name] = [value] if name == "recipient" else value
     return json_of(envelope)
 
 
@@ -121,9 +117,14 @@ def _fresh_fields(fresh: MessageIdentity) -> dict[str, str]:
     }
 
 
-def _replace_known(table: dict[str, Any], **values: Any) -> None:
-    for name in table.keys() & values.keys():
-        table[name] = values[name]
+def _header_fields(fresh: MessageIdentity | None, recipient: str) -> dict[str, Any]:
+    """Return the fields of the header that repeat a new identity and a new recipient."""
+    fields: dict[str, Any] = {"recipient": party(recipient)} if recipient else {}
+    if fresh is not None:
+        fields["messageId"] = fresh.distribution_id
+        fields["sender"] = party(fresh.sender)
+        fields["sentAt"] = date_time(fresh.sent_at)
+    return fields
 
 
 def _set_recipient(envelope: dict[str, Any], recipient: str) -> None:
@@ -143,7 +144,21 @@ def _readdressed_xml(body: bytes, fresh: MessageIdentity | None, recipient: str)
         if (element := find_field(envelope, path)) is None:
             raise ValueError(f"no {path} in the envelope")
         element.text = text
+    if (header := find_field(envelope, XML_MESSAGE)) is not None:
+        _replace_elements(header, _header_fields(fresh, recipient))
     return etree.tostring(envelope.getroottree(), encoding="UTF-8", xml_declaration=True)
+
+
+def _replace_elements(parent: etree._Element, values: dict[str, Any]) -> None:
+    """Write each value into the first child of its name, if any, and remove the others."""
+    for name, value in values.items():
+        for index, element in enumerate(parent.findall(f"{{*}}{name}")):
+            if index > 0:
+                parent.remove(element)
+            elif isinstance(value, dict):
+                _replace_elements(element, value)
+            else:
+                element.text = value
 
 
 def sample_case() -> bytes:

@@ -50,7 +50,7 @@ With this table, a client can name a message's use case without loading the sche
 """
 
 RECIPIENT_PATH: Final = "descriptor/explicitAddress/explicitAddressValue"
-_XML_MESSAGE: Final = "content/contentObject/contentXML/embeddedXMLContent/message"
+XML_MESSAGE: Final = "content/contentObject/contentXML/embeddedXMLContent/message"
 _ABOUT: Final = {
     "reference": ("step", "distributionID"),
     "error": ("errorCode/statusCode", "errorCode/statusString", "referencedDistributionID"),
@@ -92,7 +92,7 @@ def summary(body: bytes) -> Summary:
         envelope = _readable_xml(body) if is_xml else orjson.loads(body)
     except ValueError:
         return Summary(content_type)
-    message = find_field(envelope, _XML_MESSAGE) if is_xml else json_message(envelope)
+    message = find_field(envelope, XML_MESSAGE) if is_xml else json_message(envelope)
     root = next((name for name in USE_CASES if find_field(message, name) is not None), "")
     about = (_value(message, f"{root}/{path}") for path in _ABOUT.get(root, ()))
     return Summary(

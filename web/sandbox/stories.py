@@ -33,6 +33,7 @@ _AUTHOR: Final = "fr.exemple.auteur"  # who sends this message
 _NUMBER: Final = "EX0"  # the case's number
 _UNIQUE: Final = "00000000-0000-4000-8000-000000000000"  # an id that is new in each message
 _PLACEHOLDERS: Final = (_CASE, _OWNER, _AUTHOR, _NUMBER, _UNIQUE)
+_UPDATES: Final = ("createCaseHealthUpdate", "resourcesStatus")
 _REPLACED: Final = re.compile(
     rf"{'|'.join(map(re.escape, _PLACEHOLDERS))}|\d{{4}}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d"
 )
@@ -62,6 +63,11 @@ def cards() -> dict[str, dict[str, Any]]:
 def kind_of(name: str) -> str:
     """Return the `distributionKind` that a message template's envelope gets."""
     return str(cards()[name].get("kind", "Report"))
+
+
+def kind_of_root(root: str) -> str:
+    """Return the `distributionKind` that a new message of the type `root` gets."""
+    return "Update" if root in _UPDATES else KIND_OF_ROOT.get(root, "Report")
 
 
 def message(
@@ -106,11 +112,6 @@ def content(
         _renewed(_text(name), replacements, sent_at or datetime.now().astimezone())
     )
     return parsed
-
-
-def empty(root: str, pack: Pack, sender: str, recipient: str, *, status: str = "Exercise") -> bytes:
-    """Build a new message of the type `root`, with empty content."""
-    return wrap({root: {}}, pack, sender, recipient, KIND_OF_ROOT.get(root, "Report"), status)
 
 
 def wrap(

@@ -87,7 +87,13 @@ def test_readdressing_adds_no_header_to_a_message_without_one() -> None:
     assert message == {"error": {}}
 
 
-def test_readdressing_an_xml_message_changes_only_its_envelope() -> None:
+def test_readdressing_gives_the_same_header_in_xml_as_in_json() -> None:
+    in_xml = readdress(pack().xml.write_message(sample_case()), FRESH, "fr.health.z")
+    in_json = readdress(sample_case(), FRESH, "fr.health.z")
+    assert orjson.loads(pack().xml.read_message(in_xml).json) == orjson.loads(in_json)
+
+
+def test_readdressing_an_xml_message_leaves_the_id_that_it_refers_to() -> None:
     new = readdress(XML, FRESH, "fr.health.z&z")
     read = summary(new)
     assert (read.distribution_id, read.sender) == ("fr.health.a_1", "fr.health.a")

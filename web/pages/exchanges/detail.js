@@ -65,7 +65,7 @@ function openCase(opened) {
   const messages = alike?.length ? alike : [message];
   return html`<div class="stack">
     ${heading(whole, messages)} ${refusalNote(opened)} ${overdueNote(opened)}
-    ${namesakesNote(opened)}
+    ${namesakesNote(opened)} ${whole?.follow_ups.length ? followUps(opened) : ""}
     <div class="story">
       ${whole ? caseState(whole, state.client.id) : ""}
       <div class="stack">
@@ -132,20 +132,38 @@ function messageHeading(opened) {
 function actions(opened) {
   const { message } = opened;
   if (!isReceived(message)) {
-    return draftLink("again", message, { again: message.id });
+    return draftLink(text("again"), message.vhost, { again: message.id });
   }
   if (isAnswer(message)) {
     return "";
   }
-  const status = message.is_exercise ? "Exercise" : "Actual";
-  const reply = draftLink("reply", message, { to: message.sender, case: message.case_id, status });
+  const query = { to: message.sender, ...caseOf(message) };
+  const reply = draftLink(text("reply"), message.vhost, query);
   return html`${acknowledgeForm(opened)} ${reply}`;
 }
 
-/** Draws a link to a draft on the message's vhost, which may be another than this page's. */
-function draftLink(label, { vhost }, query) {
+const caseOf = (message) => ({
+  case: message.case_id,
+  status: message.is_exercise ? "Exercise" : "Actual",
+});
+
+/** Draws a link to each message that can come next in the case (web/sandbox/follow_ups.py). */
+function followUps({ message, whole }) {
+  const to = isReceived(message) ? message.sender : message.recipient;
+  const hasSeveralRequests = whole.follow_ups.filter((each) => each.request).length > 1;
+  function link({ action, request, vhost }) {
+    const number = whole.state.requests.findIndex((each) => each.id === request) + 1;
+    const label = `${text(`next ${action}`)} ${hasSeveralRequests && number ? number : ""}`;
+    const query = { action, to, ...caseOf(message), ...(request && { request }) };
+    return draftLink(label, vhost, query);
+  }
+  return html`<div class="row follow-ups">${whole.follow_ups.map(link)}</div>`;
+}
+
+/** Draws a link to a draft on a vhost, which may be another than this page's. */
+function draftLink(label, vhost, query) {
   const address = of(`${state.client.id}@${vhost}`, `ecrire?${new URLSearchParams(query)}`);
-  return html`<a class="button" href=${address}>${text(label)}</a>`;
+  return html`<a class="button" href=${address}>${label}</a>`;
 }
 
 function acknowledgeForm(opened) {

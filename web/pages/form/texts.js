@@ -8,6 +8,12 @@ addTexts({
     "There are more between two health actors.",
   ],
   emptyOne: ["Page blanche", "Empty message"],
+  replaceDraft: [
+    "Ce que vous avez écrit sera perdu. Continuer ?",
+    "What you have written will be lost. Continue?",
+  ],
+  messageKind: ["Nature du message", "Kind of message"],
+  sending: ["Envoi…", "Sending…"],
   add: ["+ Ajouter", "+ Add"],
   remove: ["Retirer", "Remove"],
   brokenText: ["Le texte n'est pas du JSON : ligne", "The text is no JSON: line"],

@@ -3,8 +3,10 @@
 import { html, render } from "/vendor/lit-html.js";
 import { synchronise } from "../controls.js";
 import { drawWith, redraw } from "../drawing.js";
-import { beginAgain, loadChoices, markFaults, readText, send, textEdited } from "./requests.js";
-import { draftKey, editor, hasText, isStillToFill, state } from "./state.js";
+import { takeDroppedFiles } from "../open_file.js";
+import { keptDraft } from "./kept.js";
+import * as requests from "./requests.js";
+import { editor, hasText, isStillToFill, state } from "./state.js";
 import { beginnings, fields, tools, verdictBar } from "./views.js";
 
 const LEFT_MS = 600;
@@ -22,28 +24,47 @@ export async function show(main, { client }) {
   main.className = "";
   state.client = client;
   state.answered = { caseId: asked.get("case") ?? "", status: asked.get("status") ?? "" };
-  await loadChoices(asked.get("to"));
+  await requests.loadChoices(asked.get("to"));
 
   render(frame(), main);
   drawWith(() => draw(main));
-  editor.addEventListener("input", textEdited);
+  editor.addEventListener("input", requests.textEdited);
   addEventListener("keydown", onKey);
+  takeDroppedFiles(requests.openFile);
+  // After Back, the browser would show a message that was sent as one that is being sent.
+  addEventListener(
+    "pageshow",
+    ({ persisted }) => persisted && state.isSending && location.reload(),
+  );
+  redraw();
+  await beginOrResume(asked);
+}
 
-  const kept = sessionStorage.getItem(draftKey());
-  if (asked.get("again")) {
-    await beginAgain(asked.get("again"));
-  } else if (!asked.size && kept) {
-    editor.value = kept;
-    await readText();
-  } else {
-    redraw();
+/** A link that makes a draft makes it anew, since its case may have changed, unless one was typed. */
+async function beginOrResume(asked) {
+  const kept = keptDraft();
+  const makesDraft = asked.has("again") || asked.has("action");
+  const isReturn = performance.getEntriesByType("navigation")[0]?.type !== "navigate";
+  if (kept?.stored && (!makesDraft || isReturn || kept.isTyped)) {
+    await requests.resume(kept);
+  } else if (asked.has("again")) {
+    await requests.beginAgain(asked.get("again"));
+  } else if (asked.has("action")) {
+    await requests.begin(Object.fromEntries(asked));
   }
 }
 
 function draw(main) {
   const form = main.querySelector(".form");
-  render(tools(), main.querySelector(".tools"));
+  const bar = main.querySelector(".tools");
+  render(tools(), bar);
+  for (const select of bar.querySelectorAll("select")) {
+    select.value = select.dataset.value; // lit-html would not undo a person's earlier choice
+  }
+  bar.inert = state.isSending;
   render(hasText() ? fields() : beginnings(), form);
+  // A change in the form of an earlier text would overwrite the present one.
+  form.inert = state.isBroken || state.isSending;
   synchronise(form);
   render(verdictBar(), main.querySelector(".verdict"));
 }
@@ -58,7 +79,7 @@ function fieldLeft({ target }) {
     const missing = state.verdict?.errors.filter(isStillToFill) ?? [];
     state.memory.left.add(path);
     if (missing.some((fault) => fault.path === path)) {
-      markFaults();
+      requests.markFaults();
     }
   }, LEFT_MS);
 }
@@ -67,6 +88,6 @@ function onKey(event) {
   if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) {
     event.preventDefault();
     document.activeElement?.blur(); // a field's last change counts
-    send();
+    requests.send();
   }
 }

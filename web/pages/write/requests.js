@@ -1,23 +1,26 @@
 // Beginning, changing, checking and sending the message.
 
-import { get, getText, post, postText } from "../api.js";
+import { get, getFile, getText, post, postText } from "../api.js";
 import { redraw, update } from "../drawing.js";
 import { isXml } from "../editor.js";
 import { idOf, newMemory } from "../form.js";
-import { fresh, isObject } from "../form/values.js";
+import { fresh, isObject, write } from "../form/values.js";
 import { contentOf, guided, manifest, rootOf } from "../model.js";
 import { learnNames } from "../names.js";
 import { place } from "../places.js";
 import { main, of } from "../shell.js";
 import { language, text } from "../texts.js";
 import { marks } from "../verdict.js";
+import { envelopeOf, isBareXml, withDates, withFields } from "./envelope.js";
+import { caseOfGroup, forgetDraft, keepCaseOfGroup, keepDraft } from "./kept.js";
 import { withModel } from "./preview.js";
-import { content, draftKey, editor, hasText, isStillToFill, shownFaults, state } from "./state.js";
+import { content, editor, hasText, isStillToFill, newDraft, shownFaults, state } from "./state.js";
 
 const PAUSE_MS = 250;
 
 let checkTimer = 0;
 let lastCheck = 0;
+let unconfirmed = ""; // the text of a sending that failed, and may have left all the same
 
 const api = (path) => `/api${of(state.client.name, path)}`;
 
@@ -34,112 +37,163 @@ export async function loadChoices(to) {
 
 // ---- beginning ----
 
-function getDraft(query) {
-  const whole = new URLSearchParams({ to: state.to, status: state.answered.status, ...query });
-  return getText(api(`draft?${whole}`));
+function draftAddress(query) {
+  const { caseId, status } = state.answered;
+  return api(`draft?${new URLSearchParams({ to: state.to, case: caseId, status, ...query })}`);
 }
-
-/** Replaces the text by another, or by the promise of one. */
-async function begin(coming) {
-  try {
-    const written = await coming;
-    editor.value = isXml(written) ? written : JSON.stringify(JSON.parse(written), null, 2);
-    await readText();
-  } catch (error) {
-    update(state, { problem: error.message });
-  }
-}
-
-export const beginAgain = (id) => begin(getDraft({ again: id, to: "" }));
-export const convert = () => begin(postText(`/convert?pack=${state.client.pack}`, editor.value));
 
 /**
- * Begins a story in the case that is answered, else in its group's. A group's first story opens the
- * case, and the others go on with it, whichever client's page they are on.
+ * Replaces the text by the promised text or bytes, unless it has changed meanwhile.
+ * `draftOf(written)` gives the changes to `state.draft`. Returns whether the text was replaced.
+ */
+async function replaceText(coming, draftOf = () => ({})) {
+  const before = editor.value;
+  try {
+    const written = await coming;
+    if (editor.value !== before) {
+      return false;
+    }
+    if (written instanceof Uint8Array) {
+      editor.bytes = written;
+    } else {
+      editor.value = JSON.stringify(JSON.parse(written), null, 2);
+    }
+    Object.assign(state.draft, draftOf(editor.value));
+    await readText();
+    return true;
+  } catch (error) {
+    update(state, { problem: error.message });
+    return false;
+  }
+}
+
+function datesOf(written) {
+  const { sent, expires } = envelopeOf(written);
+  return { dates: sent && expires ? { sent, expires } : null };
+}
+
+/** Begins with the server's draft (web/sandbox/api/drafts.py). Returns whether it is shown. */
+export function begin(query, group = "") {
+  state.isLenient = true;
+  const draftOf = (written) => ({ ...newDraft(), ...datesOf(written), group });
+  return replaceText(getText(draftAddress(query)), draftOf);
+}
+
+/** Begins with a copy of a message. One that the server could not renew comes as its own bytes. */
+export function beginAgain(id) {
+  const bytes = getFile(draftAddress({ again: id, to: "" }))
+    .then((file) => file.arrayBuffer())
+    .then((buffer) => new Uint8Array(buffer));
+  return replaceText(bytes, (written) => (envelopeOf(written).id === id ? {} : datesOf(written)));
+}
+
+export function resume({ stored, ...draft }) {
+  editor.stored = stored;
+  state.draft = draft;
+  return readText();
+}
+
+export const convert = () =>
+  replaceText(postText(`/convert?pack=${state.client.pack}`, editor.bytes));
+
+/**
+ * Begins a story in the case that is answered. Otherwise a group's first story opens a case, and
+ * the others continue the one that was last sent.
  */
 export async function beginStory(group, story) {
-  const key = `case ${group.name}`;
-  const groupCaseId = story === group.stories[0] ? "" : localStorage.getItem(key);
-  state.isLenient = true;
-  await begin(getDraft({ story: story.name, case: state.answered.caseId || groupCaseId || "" }));
-  const caseId = content()?.[state.root]?.caseId;
-  if (caseId) {
-    localStorage.setItem(key, caseId);
-  }
+  const groupCaseId = story === group.stories[0] ? "" : caseOfGroup(group.name);
+  await begin({ story: story.name, case: state.answered.caseId || groupCaseId }, group.name);
   focusForm();
 }
 
+/** Begins with what the answered case already says, and opens the model's other required parts. */
 export async function beginBlank(root) {
-  state.isLenient = true;
-  await begin(getDraft({ root }));
-  const { model, answered } = state;
-  if (!model || state.root !== root) {
+  const isShown = await begin({ root });
+  const { model } = state;
+  if (!isShown || !model || state.root !== root) {
     return;
   }
   const body = fresh(model, model.schema, root, state.client.id);
-  if (answered.caseId && model.schema.properties?.caseId) {
-    body.caseId = answered.caseId;
+  for (const [name, value] of Object.entries(content()[root])) {
+    write(body, model.schema, name, value);
   }
   content()[root] = body;
-  await begin(JSON.stringify(state.message));
+  await replaceText(JSON.stringify(state.message));
   focusForm();
 }
 
 /** The card that had the focus is gone. */
 const focusForm = () => main.querySelector(".form :is(input, select)")?.focus();
 
-export async function openFile(file) {
-  editor.value = await file.text();
-  textEdited();
-}
-
-export function clear() {
-  editor.value = "";
-  Object.assign(state, { message: null, root: "", verdict: null, outcome: null });
+/** Shows a file's bytes in place of the text. Asks first if that would lose what was typed. */
+export function openFile(bytes) {
+  if (state.isSending || (state.draft.isTyped && hasText() && !confirm(text("replaceDraft")))) {
+    return;
+  }
+  editor.bytes = bytes;
+  Object.assign(state, { draft: newDraft(), isLenient: false, verdict: null, outcome: null });
+  Object.assign(state, { message: null, root: "" });
   readText();
 }
+
+export const clear = () => openFile(new Uint8Array());
 
 // ---- keeping the text and the form in step ----
 
 export function textEdited() {
   state.isLenient = false;
+  state.draft.isTyped = true;
   readText();
 }
 
-export function messageChanged() {
+export function formEdited() {
   editor.value = JSON.stringify(state.message, null, 2);
+  state.draft.isTyped = true;
   readText();
 }
 
-export async function readText() {
+/** Sets fields of envelope.js, in either format. */
+export function setFields(values) {
+  editor.value = withFields(editor.value, values);
+  return readText();
+}
+
+export function setRecipient(to) {
+  return hasText() ? setFields({ to }) : update(state, { to });
+}
+
+async function readText() {
   const written = editor.value;
-  keepForReload(written);
+  keepDraft();
   clearTimeout(checkTimer);
   checkTimer = setTimeout(check, PAUSE_MS);
+  lastCheck++; // an answer on its way is about another text
+  readEnvelope(written);
+  Object.assign(state, { isBroken: false, problem: "" });
   if (isXml(written)) {
-    return update(state, { message: null, problem: "" });
+    return update(state, { message: null });
   }
   try {
     state.message = JSON.parse(written);
-    state.problem = "";
   } catch (error) {
-    return update(state, { problem: syntaxProblem(error) }); // the last good form stays
+    return update(state, { isBroken: hasText(), problem: syntaxProblem(error) });
   }
 
   const [only, ...others] = isObject(state.message) ? Object.keys(state.message) : [];
   const isBare = !others.length && state.useCases.some((each) => each.root === only);
   if (isBare) {
-    return putInEnvelope(only, written);
+    return replaceText(inEnvelope(only, state.message[only]), datesOf);
   }
-  state.to = String(state.message?.descriptor?.explicitAddress?.explicitAddressValue ?? state.to);
   await loadModel();
   redraw();
 }
 
-function keepForReload(written) {
-  sessionStorage.setItem(draftKey(), written);
-  if (location.search && hasText()) {
-    history.replaceState(null, "", location.pathname);
+function readEnvelope(written) {
+  state.envelope = envelopeOf(written);
+  const { to } = state.envelope;
+  if (to && to !== state.to) {
+    state.to = to;
+    learnNames([to]).then(() => redraw());
   }
 }
 
@@ -151,13 +205,10 @@ function syntaxProblem(error) {
   return `${text("brokenText")} ${editor.lineOf(Number(position))}`;
 }
 
-async function putInEnvelope(root, written) {
-  const envelope = JSON.parse(await getDraft({ root }));
-  if (editor.value !== written) {
-    return;
-  } // typed on meanwhile
-  contentOf(envelope)[root] = JSON.parse(written)[root];
-  await begin(JSON.stringify(envelope));
+async function inEnvelope(root, body) {
+  const envelope = await get(draftAddress({ root }));
+  contentOf(envelope)[root] = body;
+  return JSON.stringify(envelope);
 }
 
 async function loadModel() {
@@ -171,51 +222,21 @@ async function loadModel() {
   }
 }
 
-export function setRecipient(id) {
-  state.to = id;
-  if (!state.message) {
-    return redraw();
-  }
-  const address = state.message.descriptor?.explicitAddress;
-  if (address) {
-    address.explicitAddressValue = id;
-  }
-  if (Array.isArray(content()?.recipient)) {
-    content().recipient = [{ name: id.split(".").at(-1), URI: `hubex:${id}` }];
-  }
-  messageChanged();
-}
-
-export function setStatus(status) {
-  state.message.distributionStatus = status;
-  if (content()?.status) {
-    content().status = status;
-  }
-  messageChanged();
-}
-
 // ---- checking and sending ----
 
-function isBareXml(written) {
-  if (!isXml(written)) {
-    return false;
-  }
-  const parsed = new DOMParser().parseFromString(written.trimStart(), "text/xml");
-  return parsed.documentElement.localName !== "edxlDistribution";
-}
-
 async function check() {
-  const written = editor.value;
+  const { value: written, bytes } = editor;
   const number = ++lastCheck;
+  clearTimeout(checkTimer);
   let found = { verdict: null, outcome: null }; // an earlier verdict is not about this text
   if (hasText()) {
     try {
       const address = `/check?pack=${state.client.pack}&lang=${language()}&only=models`;
-      const verdict = await post(address, written);
+      const verdict = await post(address, bytes);
       if (verdict.valid && isBareXml(written) && editor.value === written) {
         return convert();
       }
-      const outcome = verdict.valid ? await withModel(await post(api("preview"), written)) : null;
+      const outcome = verdict.valid ? await withModel(await post(api("preview"), bytes)) : null;
       found = { verdict, outcome };
     } catch (error) {
       found.problem = error.message;
@@ -248,28 +269,53 @@ export async function send() {
   if (state.isSending || !hasText()) {
     return;
   }
+  update(state, { isSending: true, problem: "" });
   if (state.isLenient) {
     await check(); // of the last change
     const missing = state.verdict?.errors.find(isStillToFill);
     state.isLenient = false;
     if (missing) {
+      state.isSending = false;
       markFaults();
       return goToFault(missing);
     }
   }
-  if (!state.isSending) {
+  try {
+    await renewDates();
     await publish();
+  } catch (error) {
+    update(state, { isSending: false, problem: error.message }); // what was typed stays
   }
 }
 
-async function publish() {
-  update(state, { isSending: true, problem: "" });
-  try {
-    const { id } = await post(api("messages"), editor.value);
-    sessionStorage.removeItem(draftKey());
-    location.href = of(state.client.name, `m/${encodeURIComponent(id)}`);
-  } catch (error) {
-    state.problem = error.message; // what was typed stays
+/**
+ * Dates a draft from now, by the hub's clock. Dates that a person or a file gave stay. So do those
+ * of a text that may have left: its recipient must not get two bodies under one id.
+ */
+async function renewDates() {
+  const { dates } = state.draft;
+  const isAsGiven = () =>
+    dates && state.envelope.sent === dates.sent && state.envelope.expires === dates.expires;
+  if (!isAsGiven() || editor.value === unconfirmed) {
+    return;
   }
-  update(state, { isSending: false });
+  const now = await get(draftAddress({ root: "reference", case: "" }), {});
+  if (isAsGiven()) {
+    Object.assign(state.draft, datesOf(JSON.stringify(now)));
+    editor.value = withDates(editor.value, dates, state.draft.dates);
+    await readText();
+  }
+}
+
+/** Publishes the text and opens its page. The button stays disabled until that page has come. */
+async function publish() {
+  const caseId = content()?.[state.root]?.caseId;
+  const isRefused = state.verdict?.valid === false || Boolean(state.outcome?.refused);
+  unconfirmed = editor.value;
+  const { id } = await post(api("messages"), editor.bytes);
+  forgetDraft();
+  if (state.draft.group && caseId && !isRefused) {
+    keepCaseOfGroup(state.draft.group, caseId);
+  }
+  location.href = of(state.client.name, `m/${encodeURIComponent(id)}`);
 }

@@ -7,13 +7,23 @@ import { contentOf } from "../model.js";
 
 export const editor = document.createElement("hub-editor");
 
+/** What is known of a text beside its content. */
+export const newDraft = () => ({
+  isTyped: false, // a person has changed its text or its form
+  group: "", // of its story
+  dates: null, // {sent, expires} as the server wrote them; they are renewed when it is sent
+});
+
 export const state = {
   client: null,
   peers: [],
   storyGroups: [],
   useCases: [],
   answered: { caseId: "", status: "" }, // of the message that this one replies to
-  to: "",
+  to: "", // the recipient of the next draft; that of a text is in `envelope`
+  draft: newDraft(),
+  envelope: {}, // of the present text (envelope.js)
+  isBroken: false, // the text is no JSON, and the form shows an earlier one
   message: null, // the last text that was JSON, parsed
   root: "", // of its use case
   model: null,
@@ -28,7 +38,6 @@ export const state = {
 /** Returns the message's header and use case. */
 export const content = () => contentOf(state.message);
 export const hasText = () => Boolean(editor.value.trim());
-export const draftKey = () => `draft ${state.client.name}`;
 
 /** Returns whether a fault is only a field that the person has not reached yet. */
 export const isStillToFill = (fault) =>

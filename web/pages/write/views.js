@@ -7,6 +7,7 @@ import { isXml } from "../editor.js";
 import { form } from "../form.js";
 import { CONTENT_PATH, labelsOf } from "../model.js";
 import { short } from "../names.js";
+import { fileButton } from "../open_file.js";
 import { text, told } from "../texts.js";
 import { summary } from "../verdict.js";
 import { preview } from "./preview.js";
@@ -14,6 +15,7 @@ import * as requests from "./requests.js";
 import { content, editor, hasText, isStillToFill, shownFaults, state } from "./state.js";
 
 const STATUSES = ["Exercise", "Actual", "Test", "System"];
+const KINDS = ["Report", "Update", "Cancel"];
 /** The header that other models have, acknowledgements, and error reports. */
 const MADE_ELSEWHERE = ["RC-DE", "RC-REF", "RS-ERROR"];
 
@@ -21,36 +23,42 @@ export const tools = () =>
   html`<div class="row">
     ${recipientChoice(state)}
     ${state.peers.length ? "" : html`<span class="warn">${text("noOne")}</span>`}
-    ${state.message?.distributionStatus ? statusChoice(state.message.distributionStatus) : ""}
-    <label class="file ${hasText() ? "wide-only" : ""}">
-      ${text("file")}
-      <input
-        type="file"
-        accept=".json,.xml"
-        @change=${(event) => requests.openFile(event.target.files[0])}
-      />
-    </label>
+    ${fieldChoice("kind", "messageKind", KINDS)} ${fieldChoice("status", "exercise", STATUSES)}
+    ${fileButton(requests.openFile, hasText() ? "wide-only" : "")}
     ${hasText() ? html`<button @click=${requests.clear}>${text("emptyOne")}</button>` : ""}
   </div>`;
 
-function recipientChoice({ peers, to }) {
-  const option = (id) =>
-    html`<option value=${id} .selected=${id === to} title=${id}>${short(id)}</option>`;
+/** Shows the recipient that the text names, and nobody if none can be read in it. */
+function recipientChoice({ peers, to, envelope }) {
+  const shown = hasText() ? envelope.to : to;
+  const option = (id) => html`<option value=${id} title=${id}>${id ? short(id) : "—"}</option>`;
   return html`<label>
     ${text("to")}
-    <select @change=${(event) => requests.setRecipient(event.target.value)}>
-      ${[...new Set([...peers, to])].map(option)}
+    <select
+      data-value=${shown ?? ""}
+      ?disabled=${shown === undefined}
+      @change=${(event) => requests.setRecipient(event.target.value)}
+    >
+      ${[...new Set([...peers, shown ?? ""])].map(option)}
     </select>
   </label>`;
 }
 
-const statusChoice = (chosen) =>
-  html`<select
-    aria-label=${text("exercise")}
-    @change=${(event) => requests.setStatus(event.target.value)}
+/** Draws a field of the envelope, if the text has it, with its own value among the choices. */
+function fieldChoice(name, label, choices) {
+  const chosen = state.envelope[name];
+  if (chosen === undefined) {
+    return "";
+  }
+  const option = (value) => html`<option value=${value}>${value}</option>`;
+  return html`<select
+    aria-label=${text(label)}
+    data-value=${chosen}
+    @change=${(event) => requests.setFields({ [name]: event.target.value })}
   >
-    ${STATUSES.map((status) => html`<option .selected=${status === chosen}>${status}</option>`)}
+    ${[...new Set([...choices, chosen])].map(option)}
   </select>`;
+}
 
 export function beginnings() {
   const { caseId } = state.answered;
@@ -102,7 +110,7 @@ export function fields() {
   const settings = {
     path: `${CONTENT_PATH}.${root}`,
     faults: shownFaults(),
-    changed: (isInMessage) => (isInMessage ? requests.messageChanged() : redraw()),
+    changed: (isInMessage) => (isInMessage ? requests.formEdited() : redraw()),
     memory,
     author: client.id,
   };
@@ -123,12 +131,15 @@ export function verdictBar() {
       class="main push"
       ?disabled=${isSending || !hasText()}
       title="Ctrl+Enter"
-      @click=${requests.send}
+      @click=${sendOnce}
     >
-      ${text("send")}
+      ${text(isSending ? "sending" : "send")}
     </button>
   `;
 }
+
+/** The second click of a double click would send a message whose gaps the first has just shown. */
+const sendOnce = ({ detail }) => detail > 1 || requests.send();
 
 function verdictLine({ verdict, outcome, model }) {
   if (outcome?.refused) {

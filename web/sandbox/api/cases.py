@@ -14,7 +14,9 @@ from validators.case.timeline import sentence_of
 from validators.documents import judge
 from validators.model import Text, find_node
 from web.sandbox.api.messages import may_read
+from web.sandbox.follow_ups import KnownCase, follow_ups
 from web.sandbox.messages.contents import title_of
+from web.sandbox.messages.known_cases import known_case, stored_exchange
 from web.sandbox.messages.lists import CASE_ROWS
 from web.sandbox.messages.rows import Copy, MessageRow
 from web.sandbox.state import Sandbox, sandbox_of
@@ -44,7 +46,8 @@ async def case(request: Request) -> Response:
 
     `sentences` has a one-line summary of each readable message, by id, and `contradictions` covers
     all exchanges. `unread` counts the exchange's delivered messages that the page cannot read.
-    `is_cut` says that older messages may be left out.
+    `is_cut` says that older messages may be left out. `follow_ups` are the messages that the client
+    can send next in the exchange, each as the parameters of its draft.
     """
     party = await party_of(request)
     sandbox = sandbox_of(request)
@@ -66,7 +69,34 @@ async def case(request: Request) -> Response:
     told = await off_loop(
         request, lambda: _tell(rows, copies, hidden, exchange, packs, party.vhost)
     )
+    told["follow_ups"] = await _follow_ups(request, party, chosen) if chosen else []
     return answer({"messages": rows, "is_cut": len(rows) == CASE_ROWS, **told})
+
+
+async def _follow_ups(request: Request, party: Party, chosen: MessageRow) -> list[dict[str, str]]:
+    partner = chosen.sender if chosen.recipient == party.client.id else chosen.recipient
+    known = await case_between(
+        request, party, chosen.case_id, partner, is_exercise=chosen.is_exercise
+    )
+    return [
+        {"action": each.action, "vhost": each.vhost, "request": each.request}
+        for each in follow_ups(known)
+    ]
+
+
+async def case_between(
+    request: Request, party: Party, case_id: str, partner: str, *, is_exercise: bool
+) -> KnownCase:
+    """Return what a party and its partner know of a case, as far as the page may show it."""
+    sandbox = sandbox_of(request)
+    history = sandbox.history
+    client = party.client.id
+    async with turn(guest_of(request)):
+        rows = history.lists.case_messages(party.vhost, client, case_id) if case_id else []
+        rows = [row for row in rows if may_read(sandbox, party, row)]
+        stored = stored_exchange(history.copies, rows, client, partner, is_exercise=is_exercise)
+    packs = dict(sandbox.parties.packs)
+    return await off_loop(request, lambda: known_case(case_id, client, partner, stored, packs))
 
 
 def _parties_of(row: MessageRow) -> Pair:

@@ -2,16 +2,20 @@
 
 from contextlib import suppress
 
+import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
 
 from clientlib.connect import ClientError
 from clientlib.send import fresh_body
-from web.sandbox import stories
+from validators.documents import format_of
+from web.sandbox import follow_ups, stories
+from web.sandbox.api.cases import case_between
 from web.sandbox.api.messages import row_or_404
 from web.sandbox.messages.contents import written_in
 from web.sandbox.specs.kit import robot_for
 from web.sandbox.state import sandbox_of
+from web.shared.parties import Party
 from web.shared.requests import ApiError, answer, off_loop, party_of, playable_of
 
 
@@ -44,11 +48,36 @@ async def peers(request: Request) -> Response:
 async def draft(request: Request) -> Response:
     """Return a JSON message for the page's text editor, with new ids and dates.
 
-    The query selects a template (`story`, which may continue a `case`), an empty message of a given
-    type (`root`), or a copy of an earlier message (`again`). A reply names the `status` of what
-    it answers. Any other new message is an exercise, unless it continues a real case.
+    The query selects a copy of an earlier message (`again`), a template (`story`), an empty message
+    of a given type (`root`), or what comes next in a case (`action`, with the id of a `request` to
+    cancel). The last three continue the `case` as the recipient `to` knows it. A reply names the
+    `status` of what it answers. Any other new message is an exercise, unless it continues a real
+    case.
     """
     party = await playable_of(request)
+    body = await (_again if request.query_params.get("again") else _new)(request, party)
+    if body is None:
+        raise ApiError(404, "Ce message n'est plus là.", "This message is no longer there.")
+    return Response(body, media_type="text/plain; charset=utf-8")
+
+
+async def _again(request: Request, party: Party) -> bytes | None:
+    sandbox = sandbox_of(request)
+    pack = sandbox.parties.packs[party.vhost]
+    recipient = request.query_params.get("to", "")
+    row = row_or_404(sandbox, party, request.query_params["again"])
+    old = sandbox.history.copies.body(row, party.client.id)
+    if old is None:
+        return None
+    with suppress(ClientError):
+        new = await off_loop(
+            request, lambda: fresh_body(written_in("json", pack, old), party.client.id, recipient)
+        )
+        return msgspec.json.format(new) if format_of(new) == "json" else new
+    return old  # without an envelope it stays as it was sent
+
+
+async def _new(request: Request, party: Party) -> bytes | None:
     sandbox = sandbox_of(request)
     asked = request.query_params
     pack = sandbox.parties.packs[party.vhost]
@@ -56,26 +85,28 @@ async def draft(request: Request) -> Response:
     case_id = asked.get("case", "")
     is_real = sandbox.history.lists.is_real_case(party.vhost, party.client.id, case_id)
     status = asked.get("status") or ("Actual" if is_real else "Exercise")
-    if identifier := asked.get("again", ""):
-        body = old = sandbox.history.copies.body(
-            row_or_404(sandbox, party, identifier), party.client.id
-        )
-        with suppress(ClientError):  # without an envelope it stays as it was sent
-            body = await off_loop(
-                request,
-                lambda: (
-                    old and fresh_body(written_in("json", pack, old), party.client.id, recipient)
-                ),
-            )
-    elif root := asked.get("root", ""):
-        body = stories.empty(root, pack, party.client.id, recipient, status=status)
+    case = await case_between(request, party, case_id, recipient, is_exercise=status == "Exercise")
+    if action := asked.get("action"):
+        new = _follow_up(case, (action, party.vhost, asked.get("request", "")))
+    elif root := asked.get("root"):
+        new = follow_ups.blank(root, pack, case)
+    elif asked.get("story") in stories.cards():
+        new = follow_ups.story(asked["story"], case)
     else:
-        body = stories.message(
-            asked.get("story", ""), pack, party.client.id, recipient, case_id, status=status
-        )
-    if body is None:
-        raise ApiError(404, "Ce message n'est plus là.", "This message is no longer there.")
-    return Response(body, media_type="text/plain; charset=utf-8")
+        return None
+    return stories.wrap(new.content, pack, party.client.id, recipient, new.kind, status)
+
+
+def _follow_up(case: follow_ups.KnownCase, wanted: tuple[str, str, str]) -> follow_ups.Draft:
+    """Return the draft with this action, vhost and request. Raises ApiError 409."""
+    for each in follow_ups.follow_ups(case):
+        if (each.action, each.vhost, each.request) == wanted:
+            return each.draft
+    raise ApiError(
+        409,
+        "Ce n'est plus possible : le dossier ou la demande est annulé, ou n'est plus gardé.",
+        "This is no longer possible: the case or the request is cancelled, or no longer kept.",
+    )
 
 
 async def all_stories(request: Request) -> Response:

@@ -13,7 +13,8 @@ from starlette.responses import Response
 from clientlib.acknowledge import RECEIVED, acknowledgement, answer_to
 from clientlib.connect import ClientError
 from clientlib.messages import summary
-from clientlib.send import kind_of_body, send
+from clientlib.send import send
+from router.names import MESSAGE
 from router.observe.audit import Audit
 from router.settings.strict import SettingsError
 from watch.state import State
@@ -74,8 +75,9 @@ async def _send_as_client(request: Request, party: Party, written: bytes, kind: 
     )
     state = State.UNKNOWN if sandbox.following.why else State.SENT
     row = msgspec.structs.replace(row, state=state)
+    # A body whose kind cannot be read is sent all the same, so that the hub says what is wrong.
+    kind = kind or (await off_loop(request, lambda: summary(body))).kind or MESSAGE
     try:
-        kind = kind_of_body(body, kind)
         Audit.of(sandbox.parties.config, guest.person).note(
             "ihm send", guest=guest.name, client=party.client.id, id=row.id
         )
