@@ -19,6 +19,8 @@ export async function show(main, { client, rest: [runId] }) {
     return render(html`<p>${ONLY_FOR_TESTS}</p>`, main);
   }
   state.client = client;
+  // After "Back", the browser would show the verdicts as they were when the page was left.
+  addEventListener("pageshow", (event) => event.persisted && location.reload());
   drawWith(() => render(runId ? runPage(state.run) : bookList(state), main));
   try {
     await (runId ? loadRun(runId) : loadBooks());
