@@ -13,7 +13,17 @@ from playwright.sync_api import Browser, BrowserContext, Page, expect
 from deploy.local import LocalCluster
 from tests.support.browser import look, window
 from tests.support.hub import A, B, S
-from tests.support.ihm import CLIENTS, NEW, ROBOTS, Site, enter, go_to, running_site, send_story
+from tests.support.ihm import (
+    CLIENTS,
+    NEW,
+    ROBOTS,
+    Site,
+    enter,
+    go_to,
+    running_site,
+    say,
+    send_story,
+)
 from tests.support.scale import Scale
 
 pytestmark = pytest.mark.long
@@ -126,7 +136,8 @@ def weight_bytes(context: BrowserContext, address: str, ready: str) -> int:
 
 def test_web_ui_pages_stay_within_their_download_size_limit(site: Site, browser: Browser) -> None:
     with window(browser) as context:
-        enter(context, site.invite(S)).close()
+        with enter(context, site.invite(S)) as page:
+            say(page, S, A)
         first = weight_bytes(context, f"{site.url}/c/{S}/", ".rows li")
         writing = weight_bytes(context, f"{site.url}/c/{S}/ecrire", ".cards button")
         print(f"first page {first / 1024:.0f} KB, Écrire {writing / 1024:.0f} KB")

@@ -11,7 +11,7 @@ from clientlib.send import fresh_body
 from validators.documents import format_of
 from web.sandbox import follow_ups, stories
 from web.sandbox.api.cases import case_between
-from web.sandbox.api.messages import row_or_404
+from web.sandbox.api.messages import party_for, row_or_404
 from web.sandbox.messages.contents import written_in
 from web.sandbox.specs.kit import robot_for
 from web.sandbox.state import sandbox_of
@@ -63,9 +63,10 @@ async def draft(request: Request) -> Response:
 
 async def _again(request: Request, party: Party) -> bytes | None:
     sandbox = sandbox_of(request)
-    pack = sandbox.parties.packs[party.vhost]
     recipient = request.query_params.get("to", "")
     row = row_or_404(sandbox, party, request.query_params["again"])
+    party = await party_for(sandbox, party, row)
+    pack = sandbox.parties.packs[party.vhost]
     old = sandbox.history.copies.body(row, party.client.id)
     if old is None:
         return None
