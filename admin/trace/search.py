@@ -14,6 +14,7 @@ from admin.trace.nameless import ENDS_OF_PARKING, histories
 from admin.trace.story import TracedMessage, describe, describe_messages, find_related_events
 from admin.trace.stretches import Search, search_in_stretches
 from router.conversions.context import own_id
+from router.names import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config
@@ -34,6 +35,10 @@ MOST_EVENTS: Final = 5000
 NOT_IN_WATCH: Final = "`hubex watch` has no event of it, and keeps none for more than 24 hours"
 NOT_HEARING: Final = "`hubex watch` runs, but is not up to date"
 MAY_BE_MISSING: Final = f"{NOT_HEARING}: the last events may be missing"
+OVER_QUOTA: Final = "over_quota"
+"""The state of a search for the messages that the quota has refused, other than answers."""
+UNREAD_ANSWERS: Final = "unread_answers"
+"""The state of a search for the acknowledgements and error reports that the quota has refused."""
 RESTARTS: Final = 2
 """How often a search starts again because another watch has taken over the address."""
 _BY_STATE: Final[dict[str, list[dict[str, Any]]]] = {
@@ -44,6 +49,7 @@ _BY_STATE: Final[dict[str, list[dict[str, Any]]]] = {
     State.EXPIRED: [{"outcome": Action.EXPIRED}, {"outcome": Action.REFUSED}],
     State.ACKNOWLEDGED: [{"outcome": Action.FORWARDED}],
     Action.UNREPORTED: [{"outcome": Action.UNREPORTED}],
+    **{state: [{"outcome": Action.REFUSED}] for state in (OVER_QUOTA, UNREAD_ANSWERS)},
     **{state: [{"state": str(state)}] for state in (OVERDUE, WAITING, State.FAILED)},
 }
 """For each state, the query filters with which the watch finds messages that may be in it."""
@@ -63,9 +69,9 @@ def by_filters(
 ) -> tuple[list[TracedMessage], str]:
     """Return the messages that match the query, oldest first, and a warning if the list was cut.
 
-    `state` is a `State`, `OVERDUE`, `WAITING`, "unreported" for messages whose error report could
-    not be delivered and was only logged, or "" for any state. A search by party or use case reads
-    no further back after `patience_seconds`. Raises EventsError.
+    `state` is a `State`, `OVERDUE`, `WAITING`, `OVER_QUOTA`, `UNREAD_ANSWERS`, "unreported" for
+    messages whose error report could not be delivered and was only logged, or "" for any state. A
+    search by party or use case reads no further back after `patience_seconds`. Raises EventsError.
     """
     queries = [replace(query, **filters) for filters in _BY_STATE.get(state, [{}])]
     deadline = time.monotonic() + patience_seconds
@@ -95,6 +101,9 @@ def has_state(message: TracedMessage, state: str) -> bool:
     """
     if state == Action.UNREPORTED:
         return bool(message.unreported)
+    if state in (OVER_QUOTA, UNREAD_ANSWERS):
+        is_answer = message.kind in ABOUT_ANOTHER
+        return message.was_over_quota and is_answer == (state == UNREAD_ANSWERS)
     if state in (OVERDUE, WAITING):
         return message.outcome is State.DELIVERED and not message.about
     return state in ("", message.outcome)

@@ -78,6 +78,8 @@ class TracedMessage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """
     unreported: str = ""
     """Which client did not get the last error report about this message, and why."""
+    was_over_quota: bool = False
+    """Whether the quota has refused the message, even if a later copy was delivered."""
     vhost: str = ""
     inbox_vhost: str = ""
     """The vhost of the recipient's inbox, if it differs from `vhost`."""
@@ -152,6 +154,7 @@ def describe(status: Status) -> TracedMessage:
         outcome=State.EXPIRED if has_expired_in_inbox else status.state,
         cause=(undeliverable or last).cause if has_cause else "",
         unreported=_undeliverable_text(undeliverable) if undeliverable else "",
+        was_over_quota=any(event.over_quota for event in status.events),
         vhost=subject.vhost,
         inbox_vhost=subject.inbox_vhost,
         sender=subject.sender,

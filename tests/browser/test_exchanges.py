@@ -1,5 +1,6 @@
 """The pages of exchanges and of the robot, on a history that the test fills, without a broker."""
 
+import re
 import socket
 import time
 from collections.abc import Iterator
@@ -126,6 +127,43 @@ def test_a_message_of_a_vhost_outside_the_sandbox_shows_no_content(
     assert page.request.get(f"{api}/messages/{hidden.distribution_id}").json()["content"] is None
     case = page.request.get(f"{api}/cases/{hidden.case_id}")
     assert len(case.json()["messages"]) == 2 and "VSAV" not in case.text()
+    assert page.request.get(f"{api}/draft?again={hidden.distribution_id}").status == 403
+
+
+@pytest.mark.parametrize(("sender", "link"), [(GUEST, "Renvoyer"), (ROBOT, "Répondre")])
+def test_a_message_of_another_vhost_is_sent_again_or_answered_there(
+    pages: Site, history: History, page: Page, sender: str, link: str
+) -> None:
+    first = deliver(history, "chest-case", sender, "there")
+    visit(page, pages)
+    page.get_by_role("link", name=link).click()
+    page.wait_for_url(re.compile("(@|%40)there/ecrire"))
+    if sender == ROBOT:
+        page.get_by_role("button", name="Demande d'un SMUR").click()
+    expect(page.locator(".form .usual").first).to_be_visible()
+    expect(page.get_by_label("À qui")).to_have_value(ROBOT)
+    written = page.locator("hub-editor").evaluate("editor => editor.value")
+    assert first.case_id in written and first.distribution_id not in written
+
+
+@pytest.mark.parametrize(("reason", "shown"), [("expired", "expiré"), ("rejected", "refusé")])
+def test_a_message_that_expired_in_its_inbox_is_not_called_refused(
+    pages: Site, history: History, page: Page, reason: str, shown: str
+) -> None:
+    first = deliver(history, "chest-case")
+    dead = replace(first, at=datetime.now(UTC), action="refused", status_code=500, dead_in="q")
+    history.take([replace(dead, reason=reason)])
+    visit(page, pages)
+    expect(page.locator(".timeline .badge")).to_contain_text(f"{shown} 500")
+
+
+def test_the_french_pages_say_in_french_why_they_are_not_connected(pages: Site, page: Page) -> None:
+    visit(page, pages, "robot")
+    # The robot has no login here, and the page has no translation of that cause.
+    expect(page.locator("main")).to_contain_text("la connexion au broker échoue")
+    translate = "async (s) => (await import('/pages/connection_trouble.js')).connectionTrouble(s)"
+    known = page.evaluate(translate, "the broker at localhost:1 does not answer")
+    assert known == "le broker ne répond pas à localhost:1"
 
 
 def test_the_refusal_of_a_reused_id_is_shown_above_the_first_message(

@@ -5,35 +5,50 @@ Invariant: a counter is the length of the list that it opens, because both come 
 
 import threading
 import time
+from collections.abc import Sequence
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from admin.trace.search import by_filters
+from admin.trace.search import OVER_QUOTA, UNREAD_ANSWERS, by_filters
 from router.settings.config import Config
+from watch import daily
 from watch.api import EventsError, Query
 from web.operators.overview import REST_FACTOR
+from web.operators.search import SEARCH_SECONDS
+from web.shared import causes
 
 LISTED_EVENTS: Final = 1000
 """How many events the search page reads for one list."""
+_DAY_SECONDS: Final = 86_400
 _PERIOD_SECONDS: Final = {
-    "overdue": 86_400,
+    "overdue": _DAY_SECONDS,
     "refused": 3600,
-    "parked": 86_400,
-    "unreported": 86_400,
+    "parked": _DAY_SECONDS,
+    "unreported": _DAY_SECONDS,
 }
+_SEARCH_OF_CALL: Final = {
+    causes.OVER_QUOTA: (OVER_QUOTA, "from"),
+    daily.UNREAD_ANSWERS: (UNREAD_ANSWERS, "to"),
+    causes.NOT_LISTENING: ("unreported", "id"),
+}
+"""For each reason to call a sender: the state to search, and the filter that names the client."""
 
 
 class Counter(Struct, frozen=True):
     """The number of messages in `state` from the last `since` seconds.
 
-    `count` is None if the watch does not answer. `is_cut` says that there may be more.
+    `count` is None if the watch does not answer. `is_cut` says that there may be more. The counter
+    of a sender's row has the row's `reason`, and the search's filter by its client as `party`.
     """
 
     state: str
     since: int
     count: int | None = None
     is_cut: bool = False
+    reason: str = ""
+    party: dict[str, str] = {}
 
 
 class Counters:
@@ -45,18 +60,32 @@ class Counters:
         self._kept: list[Counter] = []
         self._due_at = float("-inf")
 
-    def read(self) -> list[Counter]:
+    def read(self, calls: Sequence[causes.SenderCall]) -> list[Counter]:
         """Return the counters, and count again if the rest is over. Blocks meanwhile."""
         with self._lock:
             began = time.monotonic()
             if began >= self._due_at:
+                wanted = [Counter(*each) for each in _PERIOD_SECONDS.items()]
+                wanted += map(_counter_of, calls)
                 try:
-                    self._kept = [self._count(*each) for each in _PERIOD_SECONDS.items()]
+                    self._kept = [self._counted(each, began + SEARCH_SECONDS) for each in wanted]
                 except EventsError:
-                    self._kept = [Counter(*each) for each in _PERIOD_SECONDS.items()]
+                    self._kept = wanted
                 self._due_at = began + REST_FACTOR * (time.monotonic() - began)
             return self._kept
 
-    def _count(self, state: str, since: int) -> Counter:
-        messages, cut = by_filters(self._config, Query(since=since, most=LISTED_EVENTS), state)
-        return Counter(state, since, len(messages), is_cut=bool(cut))
+    def _counted(self, counter: Counter, deadline: float) -> Counter:
+        query = Query(
+            sender=counter.party.get("from", ""),
+            recipient=counter.party.get("to", ""),
+            client=counter.party.get("id", ""),
+            since=counter.since,
+            most=LISTED_EVENTS,
+        )
+        messages, cut = by_filters(self._config, query, counter.state, deadline - time.monotonic())
+        return replace(counter, count=len(messages), is_cut=bool(cut))
+
+
+def _counter_of(call: causes.SenderCall) -> Counter:
+    state, side = _SEARCH_OF_CALL[call.reason]
+    return Counter(state, _DAY_SECONDS, reason=call.reason, party={side: call.client})

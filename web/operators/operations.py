@@ -18,7 +18,7 @@ from watch.state import State
 from web.operators.counters import LISTED_EVENTS, Counters
 from web.operators.diagnosis import Rooms
 from web.operators.overview import Overview
-from web.operators.search import Found, search
+from web.operators.search import Found, on_vhosts, search
 from web.shared.requests import ApiError, answer, guest_of, hub_of, number_of
 
 _MAY_WAIT: Final = "confirmed messages may wait in the hub, without an event"
@@ -49,15 +49,17 @@ async def counters(request: Request) -> Response:
     """Return the overview's counters. They are apart so that no search delays its headline."""
     _require_operator(request)
     source: Counters = request.app.state.counters
-    return answer(await asyncio.to_thread(source.read))
+    hub: Overview = request.app.state.overview
+    figures = await asyncio.to_thread(hub.figures, hub_of(request).parties.content)
+    return answer(await asyncio.to_thread(source.read, figures.sender_calls))
 
 
 async def operations(request: Request) -> Response:
     """Search the messages of all clients as `hubex trace` does, for operators only.
 
-    The parameter `id` is a message's id, or a sender or recipient. `from`, `to`, `model` and
-    `state` filter the `since` seconds before `until` (epoch seconds). Only the newest `most` events
-    of that period are read. In the answer, `notes` say what the search could not cover.
+    The parameter `id` is a message's id, or a sender or recipient. `from`, `to`, `model`, `vhost`
+    and `state` filter the `since` seconds before `until` (epoch seconds). Only the newest `most`
+    events of that period are read. In the answer, `notes` say what the search could not cover.
     """
     _require_operator(request)
     asked = request.query_params
@@ -83,7 +85,8 @@ async def operations(request: Request) -> Response:
         notes.insert(0, HUB_NOTES[figures.rooms])
     # The watch's findings do not hold while the hub is at fault, and an answer may wait in the hub.
     overdue = set() if figures.rooms in HUB_NOTES else found.overdue
-    rows = [_row(each, overdue) for each in reversed(found.messages)]
+    messages = on_vhosts(found.messages, asked.get("vhost", ""))
+    rows = [_row(each, overdue) for each in reversed(messages)]
     return answer({"notes": notes, "messages": rows})
 
 

@@ -76,6 +76,15 @@ def search(config: Config, content: Content, query: Query, state: str) -> Found:
     return found
 
 
+def on_vhosts(messages: list[TracedMessage], vhosts: str) -> list[TracedMessage]:
+    """Return the messages whose recipient's inbox is on one of `vhosts`, or all if that is empty.
+
+    Commas or spaces separate the names. A message that reached no inbox is on its sender's vhost.
+    """
+    names = vhosts.replace(",", " ").split()
+    return [each for each in messages if not names or (each.inbox_vhost or each.vhost) in names]
+
+
 def _is_in_directory(words: str, content: Content) -> bool:
     is_meant = party_test(words, content)
     known = [each.id for each in content.clients] + [each.id for each in content.listings]

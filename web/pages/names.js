@@ -26,11 +26,14 @@ export const sign = (state) => SIGNS[state] ?? "?";
 /**
  * Returns the state that a message is shown in. Beyond the hub's own states, it is "overdue",
  * "partial" if the hub left a part out, or "resent" if the hub refused another body with the id of
- * an acknowledged message.
+ * an acknowledged message. One that expired in its inbox is "expired", as for the operators.
  */
 export function shownState({ state, reason, code, kind }) {
   if (state === "delivered" && reason === "overdue") {
     return "overdue";
+  }
+  if (state === "refused" && reason === "expired" && code === 500) {
+    return "expired";
   }
   // An error report has the code that it reports. 500 is about a spare copy of a message that has
   // arrived.

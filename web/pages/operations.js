@@ -19,6 +19,9 @@ addTexts({
   find: ["Chercher", "Search"],
   usualPeriod: ["10 min (id : tout)", "10 min (id: any)"],
   waitingState: ["en attente", "waiting"],
+  over_quota: ["refusé pour le quota", "refused for quota"],
+  unread_answers: ["réponse refusée pour le quota", "answer refused for quota"],
+  inboxVhost: ["Vhost du destinataire", "Recipient's vhost"],
   minutes: ["dix minutes", "ten minutes"],
   hour: ["une heure", "one hour"],
   day: ["un jour", "one day"],
@@ -29,6 +32,8 @@ const ROWS = 20;
 const STATES = [
   "overdue",
   "refused",
+  "over_quota",
+  "unread_answers",
   "parked",
   "unreported",
   "lost",
@@ -121,18 +126,18 @@ const page = ({ criteria, found, problem }) =>
     ${found ? results(found.messages) : ""} ${found || problem ? "" : loading()}
   </div>`;
 
-const searchForm = ({ from, to, model, until }) =>
+const searchForm = ({ from, to, model, vhost, until }) =>
   html`<form class="box stack" role="search" @submit=${submit}>
     <div class="criteria">
       ${input("id", "clientOrId", "search")}
       ${choice("state", "state", [["", "all"], ["waiting", "waitingState"], ...STATES.map((name) => [name, name])])}
       ${choice("since", "period", PERIODS)} <button class="main">${text("find")}</button>
     </div>
-    <details ?open=${from || to || model || until}>
+    <details ?open=${from || to || model || vhost || until}>
       <summary>${text("moreFilters")}</summary>
       <div class="criteria">
         ${input("from", "sender")} ${input("to", "recipient")} ${input("model", "model")}
-        ${input("until", "until", "datetime-local")}
+        ${input("vhost", "inboxVhost")} ${input("until", "until", "datetime-local")}
       </div>
     </details>
   </form>`;

@@ -2,6 +2,7 @@
 
 import { html, render } from "/vendor/lit-html.js";
 import { get, post } from "./api.js";
+import { connectionTrouble } from "./connection_trouble.js";
 import { drawWith, redraw, update } from "./drawing.js";
 import { command, empty } from "./parts.js";
 import { of } from "./shell.js";
@@ -151,7 +152,7 @@ function page({ client, robots, from, storyGroups }) {
     ${back}
     <h1>${say("Un partenaire qui répond", "A partner that answers")}</h1>
     <p class="quiet">${WORDS.writeToIt} ${robots.map(robotName)}</p>
-    ${robot.trouble ? html`<p class="note warn">${WORDS.away} ${robot.trouble}</p>` : ""}
+    ${robot.trouble ? html`<p class="note warn">${WORDS.away} ${connectionTrouble(robot.trouble)}</p>` : ""}
     <fieldset class="box cards">
       <legend>${say("Quand vous lui écrivez", "When you write to it")}</legend>
       ${Object.entries(BEHAVIOURS).map(behaviourOption)}

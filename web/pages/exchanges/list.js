@@ -1,6 +1,7 @@
 // The list of cases and its tools. Only the rows that are in sight are drawn.
 
 import { html, nothing, render, repeat } from "/vendor/lit-html.js";
+import { connectionTrouble } from "../connection_trouble.js";
 import { ago, badge, counted, exact, exerciseMark, short } from "../names.js";
 import { empty, inThisTab } from "../parts.js";
 import { main, of } from "../shell.js";
@@ -85,7 +86,7 @@ function notice() {
   if (reading?.is_in_use) {
     return note("warn", text("inUse"));
   }
-  return reading?.why ? note("warn", text("nobodyReads") + reading.why) : "";
+  return reading?.why ? note("warn", text("nobodyReads") + connectionTrouble(reading.why)) : "";
 }
 
 function row(listed) {

@@ -11,9 +11,9 @@ const CALLS_SHOWN = 5;
 export const recipientOf = (call) => (call.recipient ? short(call.recipient) : text("aRecipient"));
 
 /** Draws what the server has decided (`web/operators/diagnosis.py`). */
-export function whomToCall({ at, rooms, recipient_calls, sender_calls, idle }) {
+export function whomToCall({ at, rooms, recipient_calls, sender_calls, idle }, counters) {
   const recipients = recipient_calls.map((call) => recipientRow(call, at));
-  const senders = sender_calls.map((call) => senderRow(call, at));
+  const senders = sender_calls.map((call) => senderRow(call, at, counters));
   const colour = rooms === "none_cut_off" ? "good" : "";
   return html`<section id="calls" class="box">
     <h2>${text("toCall")}</h2>
@@ -64,7 +64,8 @@ function whatWaits(call, isCutOff) {
     !cases && overdue && counted(overdue, "overdueMessages"),
     messages && counted(messages, "inInbox"),
   ].filter(Boolean);
-  const traces = messagesAt({ to: call.client, state: "waiting", since: DAY_SECONDS });
+  const vhost = call.vhosts.join(", "); // a client may have another row, for its other vhosts
+  const traces = messagesAt({ to: call.client, vhost, state: "waiting", since: DAY_SECONDS });
   return html`<div>
     <b>${lead}</b>
     <p class="quiet">${more.join(" · ")}</p>
@@ -73,20 +74,28 @@ function whatWaits(call, isCutOff) {
 }
 
 /** Draws a client that is over a quota, or does not read its answers or its error reports. */
-function senderRow(call, now) {
-  const state = call.reason === "not_listening" ? "unreported" : "refused";
-  const side = { over_quota: "from", unread_answers: "to" }[call.reason] ?? "id";
-  const search = () => openSearch({ [side]: call.client, state, since: DAY_SECONDS });
+function senderRow(call, now, counters) {
+  const counter = counters.find(
+    ({ reason, party }) => reason === call.reason && Object.values(party).includes(call.client),
+  );
   const ago = text("ago").replace("{}", span(Math.max(0, now - call.last_at)));
   return html`<li class="late">
     <p>${who(call, "warn")}<br />${text("lastTime")} ${hour(call.last_at)} (${ago})</p>
     <div>
-      <b>${counted(call.count, `sent ${call.reason}`)}</b><br />
-      <button class="plain" @click=${search}>${text(`see ${state}`)}</button>
+      ${counter && counter.count !== null ? countAndList(counter) : ""}
       <p class="quiet">${text(`advice ${call.reason}`)}</p>
     </div>
     <p class="phone">${call.recipient ? bothPhones(call) : telephone(call.phone)}</p>
   </li>`;
+}
+
+/** Draws a counter of `web/operators/counters.py`, and opens the search that it has counted. */
+function countAndList({ reason, party, state, since, count, is_cut }) {
+  const search = () => openSearch({ ...party, state, since });
+  return html`<b>${is_cut ? "≥\u00a0" : ""}${counted(count, `sent ${reason}`)}</b><br />
+    <button class="plain" @click=${search}>
+      ${text(state === "unreported" ? "see unreported" : "see refused")}
+    </button>`;
 }
 
 const who = (call, colour) => html`

@@ -71,7 +71,7 @@ function partiesOf({ clients, calls, sender_calls }) {
 const overview = ({ figures, counters, problem }) => [
   alertLine(problem, "note bad"),
   headline(figures, !problem),
-  whomToCall(problem ? { ...figures, rooms: "stale" } : figures),
+  whomToCall(problem ? { ...figures, rooms: "stale" } : figures, counters ?? []),
   counters ? counterRow(counters, figures) : "",
   figures.minutes ? charts(figures.minutes, figures.at) : "",
   clientDays((problem ? unproven(figures) : figures).clients),

@@ -19,7 +19,7 @@ export function counterRow(counters, figures) {
   const hasUnlisted = figures.parked > counters.find((each) => each.state === "parked").count;
   return html`
     <section class="numbers" aria-label=${text("wrong")}>
-      ${counters.map((each) => counter(each, figures))}
+      ${counters.filter((each) => !each.reason).map((each) => counter(each, figures))}
     </section>
     ${hasUnlisted ? parkedNote(figures.parked) : ""}
   `;

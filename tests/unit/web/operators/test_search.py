@@ -22,7 +22,9 @@ from watch.listening import Listener
 from watch.metrics import Findings
 from watch.pages import WatchPages
 from watch.store import Store
-from web.operators.search import FILTERED_OUT, NO_SUCH_ID, Found, search
+from web.operators.counters import Counters
+from web.operators.search import FILTERED_OUT, NO_SUCH_ID, Found, on_vhosts, search
+from web.shared.causes import SenderCall
 
 GONE = "fr.health.gone"
 TO_SDIS = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": HUB.inbox("message")}
@@ -151,3 +153,38 @@ def test_words_are_tried_as_a_party_whatever_the_directory_says_and_as_an_id(sit
     assert (site.ids(client=GONE), site.ids(client=SDIS)) == (["old", GONE], ["far"])
     assert site.search(client=SDIS).notes == []
     assert site.search(client="nothing").notes == [NO_SUCH_ID]
+
+
+def test_a_senders_row_counts_its_own_list_which_has_only_its_kind_of_trouble(site: Site) -> None:
+    for age in (9, 8):
+        site.hears(event("twice", ago(age), "refused", over_quota=True, **TO_SDIS))
+    missed = {"unreported": "inbox_full", "unreported_to": SAMU.id}
+    site.hears(
+        event("later", ago(7), "refused", over_quota=True, **TO_SDIS),
+        event("later", ago(6), **TO_SDIS),
+        event("invalid", ago(5), "refused", **TO_SDIS, **missed),
+        event("to it", ago(4), "refused", over_quota=True),
+        event("answer", ago(3), "refused", over_quota=True, kind="Ack", references="x"),
+    )
+    lists = {
+        "over_quota": ["twice", "later"],
+        "unread_answers": ["answer"],
+        "not_listening": ["invalid"],
+    }
+    calls = [SenderCall(SAMU.id, "", False, reason, 99, 0.0) for reason in lists]
+    counters = [each for each in Counters(site.config).read(calls) if each.reason]
+    assert [each.reason for each in counters] == list(lists)
+    fields = {"from": "sender", "to": "recipient", "id": "client"}
+    for each in counters:
+        parties = {fields[name]: client for name, client in each.party.items()}
+        assert site.ids(each.state, since=each.since, **parties) == lists[each.reason]
+        assert each.count == len(lists[each.reason])
+
+
+def test_the_filter_by_vhost_is_about_the_recipients_inbox(site: Site) -> None:
+    site.hears(event("here", ago(9)), event("converted", ago(8), inbox_vhost="w"))
+    found = site.search(recipient=SAMU.id).messages
+    assert [
+        [each.distribution_id for each in on_vhosts(found, vhosts)]
+        for vhosts in ("v", "w", "v, w", "")
+    ] == [["here"], ["converted"], ["here", "converted"], ["here", "converted"]]
