@@ -11,6 +11,7 @@ from tests.support.hub import FENCE
 from tests.support.ihm import HEALTH_ROBOT, enter, running_site
 from tests.support.pages import Guest
 from tests.support.recette import PACK, upload_book
+from tests.support.waiting import wait_until
 from web.sandbox import stories
 
 VENDOR = "fr.health.samu940"
@@ -22,6 +23,7 @@ CASES = {
         ("send", "chest-answer"),
     ],
     "Deux étapes": [("send", "chest-case"), ("send", "chest-update")],
+    "Commenté": [("receive", "chest-case")],
     "Premier": [("send", "chest-case")],
     "Second": [("send", "chest-case")],
     "Abandonné": [("send", "chest-case"), ("send", "chest-update")],
@@ -157,3 +159,19 @@ def test_a_double_click_starts_one_run_which_is_given_up_only_after_a_question(s
     page.once("dialog", lambda question: question.accept())
     assert open_case(page, site, "Jouer Abandonné") != first
     assert stored(guest, first)["is_closed"]
+
+
+def test_a_typed_text_outlives_a_reload_and_is_stored_once_the_server_is_back(site, guest, page):
+    run_id = open_case(page, site, "Jouer Commenté")
+    page.get_by_role("button", name="faux").first.click()
+    comment = page.locator("input.comment")
+    page.route("**/runs/*", lambda route: route.abort() if route.request.post_data else route.fallback())
+    comment.fill("Affiche SNP")
+    page.get_by_label("Logiciel et version").fill("Régul 3")
+    page.reload()
+    expect(page.locator(".actions")).to_contain_text("ne répond pas")
+    expect(comment).to_have_value("Affiche SNP")
+
+    page.unroute("**/runs/*")
+    wait_until("the texts are stored", lambda: stored(guest, run_id)["software"] == "Régul 3")
+    assert stored(guest, run_id)["steps"][0]["values"][0]["comment"] == "Affiche SNP"

@@ -5,8 +5,10 @@ import { redraw, update } from "../drawing.js";
 import { main } from "../shell.js";
 import { language, say, text } from "../texts.js";
 import { api, isLive, pageAddress, shownIndex, state } from "./state.js";
+import { forgetTyped, unsavedActions } from "./typed.js";
 
 const AGAIN_MS = 3000;
+const CONFLICT = 409;
 const QUESTIONS = {
   giveUp: say(
     "Ce cas est déjà commencé. L'abandonner, et le jouer depuis le début ?",
@@ -78,6 +80,7 @@ export async function followSoftware() {
 export async function followRun() {
   while (!state.run.is_closed) {
     try {
+      saveTyped(); // also what was typed before a reload, or while the server was away
       take(await get(`${runAddress(state.run.id)}&after=${state.run.changed_at}`));
     } catch (error) {
       if (error instanceof Refused && error.status < 500) {
@@ -95,25 +98,52 @@ function take(run) {
   redraw();
 }
 
-/**
- * Sends an action on the shown step, and resolves to whether it was done. Actions go one after the
- * other, so that a comment is stored before its step is left. `lateFields` is called when the
- * action's turn has come.
- */
-export function act(fields, lateFields = () => ({})) {
-  const step = shownIndex();
-  const attempt = state.run.steps[step].number;
-  lastAction = lastAction.then(() => postAction({ step, attempt, ...fields, ...lateFields() }));
+/** Runs requests one after the other, so that a comment is stored before its step is left. */
+function inTurn(send) {
+  update(state, { pendingActions: state.pendingActions + 1 });
+  lastAction = lastAction
+    .then(send)
+    .then(() => true, showProblem)
+    .finally(() => update(state, { pendingActions: state.pendingActions - 1 }));
   return lastAction;
 }
 
 async function postAction(action) {
-  const run = await post(runAddress(state.run.id), JSON.stringify(action)).catch(showProblem);
-  if (run) {
-    state.problem = "";
-    take(run);
+  const run = await post(runAddress(state.run.id), JSON.stringify(action));
+  state.problem = "";
+  take(run);
+}
+
+async function postTyped() {
+  for (const action of unsavedActions()) {
+    await postAction(action).catch((error) => {
+      if (error.status !== CONFLICT) {
+        throw error;
+      }
+      showProblem(error); // its step has been played again, or the run is closed
+    });
+    forgetTyped(action);
   }
-  return Boolean(run);
+}
+
+export const saveTyped = () => unsavedActions().length && inTurn(postTyped);
+
+/** Returns the fields that name the shown attempt in an action. */
+export const shownAttempt = () => ({
+  step: shownIndex(),
+  attempt: state.run.steps[shownIndex()].number,
+});
+
+/**
+ * Sends an action on the shown step, and resolves to whether it was done. `lateFields` is called
+ * when the action's turn has come.
+ */
+export function act(fields, lateFields = () => ({})) {
+  const shown = shownAttempt();
+  return inTurn(async () => {
+    await postTyped();
+    await postAction({ ...shown, ...fields, ...lateFields() });
+  });
 }
 
 /** Shows a step, which changes nothing in the run. */
@@ -157,8 +187,9 @@ export async function markValue(value, mark) {
     const latest = state.run.steps[index].values.find((each) => each.path === path);
     return { text: (latest ?? value).comment };
   }
+  const pressed = document.activeElement;
   const isDone = await act({ action: "mark", path, mark }, latestComment);
-  if (isDone && mark !== "right") {
+  if (isDone && mark !== "right" && document.activeElement === pressed) {
     focus(`input[data-path="${CSS.escape(path)}"]`);
   }
 }

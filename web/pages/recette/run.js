@@ -5,8 +5,9 @@ import { clock, duration } from "../names.js";
 import { alertLine } from "../parts.js";
 import { say } from "../texts.js";
 import { absence, firstClick, verdict, VERDICTS, warning } from "./parts.js";
-import { act, goToNext, lookAt, markRest, repeatStep, startRun } from "./requests.js";
+import { act, goToNext, lookAt, markRest, repeatStep, saveTyped, startRun } from "./requests.js";
 import { isLive, pageAddress, reportAddress, shownIndex, state } from "./state.js";
+import { noteTyped, unsavedText } from "./typed.js";
 import { objections, work } from "./values.js";
 
 const WORDS = {
@@ -29,6 +30,7 @@ const WORDS = {
     "Ce cas est en pause : un autre a été joué depuis, ou il est resté une heure sans rien.",
     "This case is paused: another one was played since, or nothing has happened for an hour.",
   ),
+  pending: say("Envoi au hub…", "Sending to the hub…"),
   notBegun: say("Cette étape n'a pas commencé.", "This step has not begun."),
   rest: say("Tout le reste est juste", "All the rest is right"),
   report: say("Voir le rapport", "See the report"),
@@ -162,7 +164,8 @@ const failure = ({ label, path, received_text }) =>
 function wayOn(run, step) {
   const hasRest = isLive() && step.values.some((value) => value.kind === "shown" && !value.mark);
   return html`<div class="row actions">
-    ${alertLine(state.problem)} ${hasRest ? button(WORDS.rest, markRest, "main") : ""}
+    ${alertLine(state.problem)}
+    ${state.pendingActions ? html`<span class="quiet">${WORDS.pending}</span>` : ""} ${hasRest ? button(WORDS.rest, markRest, "main") : ""}
     ${nextButton(run, step)}
   </div>`;
 }
@@ -177,12 +180,18 @@ function nextButton(run, step) {
 }
 
 function footer({ software, book, vhost, pack, people }) {
-  const rename = (event) => act({ action: "software", text: event.target.value });
+  const action = { action: "software" };
   const facts = [book.origin, vhost, pack, people.join(", ")].join(" · ");
   return html`<p class="row foot">
     <label>
       ${say("Logiciel et version", "Software and version")}
-      <input maxlength="200" ?disabled=${!isLive()} .value=${software} @change=${rename} />
+      <input
+        maxlength="200"
+        ?disabled=${!isLive()}
+        .value=${unsavedText(action) ?? software}
+        @input=${(event) => noteTyped({ ...action, text: event.target.value })}
+        @change=${saveTyped}
+      />
     </label>
     <span class="hint">${say("Cahier", "Book")} ${facts}</span>
     <a class="push" download href=${reportAddress("json")}>JSON</a>

@@ -9,6 +9,7 @@ export const state = {
   run: null,
   viewedIndex: null, // the step that the person looks at, or null for the one that is played
   isStarting: false,
+  pendingActions: 0,
   connected: null, // the software's connections by vhost, or null if nobody knows
   problem: "",
 };

@@ -2,8 +2,10 @@
 
 import { html, repeat } from "/vendor/lit-html.js";
 import { say } from "../texts.js";
-import { act, markValue } from "./requests.js";
+import { firstClick } from "./parts.js";
+import { markValue, saveTyped, shownAttempt } from "./requests.js";
 import { isLive, shownIndex, state } from "./state.js";
+import { noteTyped, unsavedText } from "./typed.js";
 
 const MARKS = {
   right: { sign: "✓", label: say("juste", "right") },
@@ -173,7 +175,7 @@ function markButton(value, name) {
     ?disabled=${!isLive()}
     title=${label}
     aria-label=${label}
-    @click=${() => markValue(value, isPressed ? "" : name)}
+    @click=${firstClick(() => markValue(value, isPressed ? "" : name))}
   >
     ${sign}
   </button>`;
@@ -187,6 +189,7 @@ function comment(value) {
   if (!isLive()) {
     return html`<i class="comment">« ${value.comment} »</i>`;
   }
+  const action = { action: "mark", ...shownAttempt(), path, mark };
   return html`<input
     class="comment"
     data-path=${path}
@@ -194,7 +197,8 @@ function comment(value) {
     aria-label="${say("Commentaire", "Comment")} ${value.label}"
     aria-invalid=${value.needs_comment}
     placeholder=${value.kind === "shown" ? WORDS.whatIsShown : WORDS.whyAcceptable}
-    .value=${value.comment}
-    @change=${(event) => act({ action: "mark", path, mark, text: event.target.value })}
+    .value=${unsavedText(action) ?? value.comment}
+    @input=${(event) => noteTyped({ ...action, text: event.target.value })}
+    @change=${saveTyped}
   />`;
 }
