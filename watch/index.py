@@ -250,7 +250,7 @@ def is_named(name: str, party: str) -> bool:
     The term may be the id itself, or the first words of the id's last part or of its short name,
     such as "SAMU 01" or "samu". A term that has a dot must be the whole id.
     """
-    if name == party:
+    if name.lower() == party.lower():
         return True
     return "." not in name and any(
         _begins(name, whole) for whole in (party.rpartition(".")[2], short_name(party))

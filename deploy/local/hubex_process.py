@@ -71,6 +71,8 @@ class HubexProcess:
     def check(self) -> None:
         """Raise LocalClusterError if the process has exited."""
         if (code := self._process.poll()) is not None:
+            if code < 0:
+                raise LocalClusterError(f"the {self._name} was killed by signal {-code}")
             lines = self._output.read_text(encoding="utf-8", errors="replace").strip().splitlines()
             raise LocalClusterError(
                 f"the {self._name} ended with exit code {code}: "

@@ -165,7 +165,9 @@ def test_a_typed_text_outlives_a_reload_and_is_stored_once_the_server_is_back(si
     run_id = open_case(page, site, "Jouer Commenté")
     page.get_by_role("button", name="faux").first.click()
     comment = page.locator("input.comment")
-    page.route("**/runs/*", lambda route: route.abort() if route.request.post_data else route.fallback())
+    page.route(
+        "**/runs/*", lambda route: route.abort() if route.request.post_data else route.fallback()
+    )
     comment.fill("Affiche SNP")
     page.get_by_label("Logiciel et version").fill("Régul 3")
     page.reload()

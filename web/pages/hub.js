@@ -132,8 +132,9 @@ const FRENCH = [
     "`hubex watch` n'en a aucun événement, et n'en garde aucun plus de 24 heures",
   ],
   [
-    /^`hubex watch` has no message with this id, .*$/,
-    "`hubex watch` n'a aucun message de cet identifiant, et n'en garde aucun plus de 24 heures",
+    /^`hubex watch` has no message with this whole id, .*$/,
+    "`hubex watch` n'a aucun message de cet identifiant entier, et n'en garde aucun plus de " +
+      "24 heures",
   ],
   [
     /^`hubex watch` runs, but is not up to date: .*$/,

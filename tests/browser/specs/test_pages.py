@@ -402,3 +402,11 @@ def test_a_model_that_was_renamed_stays_shown_when_another_pack_is_chosen(tab: T
     page = tab.open("#/RS-RPIS")
     page.get_by_label("Version des modèles").select_option("v1")
     expect(page.locator("main h1")).to_have_text(re.compile(r"^RPIS "))
+
+
+@pytest.mark.long
+def test_a_model_that_a_version_lacks_leads_to_the_versions_that_have_it(tab: Tab) -> None:
+    page = tab.open("")
+    page.goto(page.url.partition("#")[0] + "#/RS-SAS-RDV?v1")
+    page.locator("main [role=alert]", has_text="n'existe que dans").get_by_text("v3").click()
+    expect(page.locator("main h1").first).to_contain_text("RS-SAS-RDV")

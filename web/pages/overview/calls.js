@@ -7,17 +7,20 @@ import { text } from "../texts.js";
 
 export const NAMES_SHOWN = 6;
 const CALLS_SHOWN = 5;
+const CONCERNS_ALL_ROOMS = ["broker_down", "broker_alarm", "no_router", "unproven", "held_up"];
 
 export const recipientOf = (call) => (call.recipient ? short(call.recipient) : text("aRecipient"));
 
 /** Draws what the server has decided (`web/operators/diagnosis.py`). */
-export function whomToCall({ at, rooms, recipient_calls, sender_calls, idle }, counters) {
+export function whomToCall({ at, rooms, recipient_calls, sender_calls, idle, clients }, counters) {
   const recipients = recipient_calls.map((call) => recipientRow(call, at));
   const senders = sender_calls.map((call) => senderRow(call, at, counters));
   const colour = rooms === "none_cut_off" ? "good" : "";
+  const pointsToNumbers = CONCERNS_ALL_ROOMS.includes(rooms) && clients.some(({ phone }) => phone);
   return html`<section id="calls" class="box">
     <h2>${text("toCall")}</h2>
     ${rooms === "listed" ? "" : html`<p class=${colour}>${text(`rooms ${rooms}`)}</p>`}
+    ${pointsToNumbers ? html`<p>${text("numbersBelow")}</p>` : ""}
     ${recipients.length ? foldedList(recipients) : ""} ${idle.length ? idleClients(idle) : ""}
     ${senders.length ? html`<div id="senders">${foldedList(senders)}</div>` : ""}
   </section>`;

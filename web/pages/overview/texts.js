@@ -35,32 +35,32 @@ addTexts({
   "toCall": ["Qui appeler", "Whom to call"],
   "rooms none_cut_off": ["Aucun centre n'est coupé.", "No control room is cut off."],
   "rooms broker_down": [
-    "Tous les centres sont coupés : le broker est arrêté. Leurs numéros sont en bas de cette page.",
-    "All control rooms are cut off: the broker is down. Their numbers are at the end of this page.",
+    "Tous les centres sont coupés : le broker est arrêté.",
+    "All control rooms are cut off: the broker is down.",
   ],
   "rooms broker_alarm": [
-    "Tous les centres sont coupés : le broker n'accepte aucun message. Leurs numéros sont en bas" +
-      " de cette page.",
-    "All control rooms are cut off: the broker takes no message. Their numbers are at the end of" +
-      " this page.",
+    "Tous les centres sont coupés : le broker n'accepte aucun message.",
+    "All control rooms are cut off: the broker takes no message.",
   ],
   "rooms no_router": [
     "Tous les centres sont coupés : aucun routeur ne fonctionne. Messages et acquittements" +
-      " attendent dans le hub. Les numéros des centres sont en bas de cette page.",
+      " attendent dans le hub.",
     "All control rooms are cut off: no router works. Messages and acknowledgements wait in the" +
-      " hub. The rooms' numbers are at the end of this page.",
+      " hub.",
   ],
   "rooms unproven": [
     "Tous les centres sont peut-être coupés : le routeur de cette machine ne fonctionne pas, et" +
-      " aucun autre n'est vu transmettre. Leurs numéros sont en bas de cette page.",
+      " aucun autre n'est vu transmettre.",
     "All control rooms may be cut off: this machine's router does not work, and no other is seen" +
-      " to forward. Their numbers are at the end of this page.",
+      " to forward.",
   ],
   "rooms held_up": [
-    "Le hub est en défaut, et des centres peuvent en être coupés : réparez-le d'abord. Leurs" +
-      " numéros sont en bas de cette page.",
-    "The hub is at fault, which may cut off control rooms: mend it first. Their numbers are at" +
-      " the end of this page.",
+    "Le hub est en défaut, et des centres peuvent en être coupés : réparez-le d'abord.",
+    "The hub is at fault, which may cut off control rooms: mend it first.",
+  ],
+  "numbersBelow": [
+    "Les numéros des centres sont en bas de cette page.",
+    "The rooms' numbers are at the end of this page.",
   ],
   "rooms none_known": [
     "Aucun centre n'est signalé, mais le défaut ci-dessus peut en couper.",

@@ -165,8 +165,8 @@ function wayOn(run, step) {
   const hasRest = isLive() && step.values.some((value) => value.kind === "shown" && !value.mark);
   return html`<div class="row actions">
     ${alertLine(state.problem)}
-    ${state.pendingActions ? html`<span class="quiet">${WORDS.pending}</span>` : ""} ${hasRest ? button(WORDS.rest, markRest, "main") : ""}
-    ${nextButton(run, step)}
+    ${state.pendingActions ? html`<span class="quiet">${WORDS.pending}</span>` : ""}
+    ${hasRest ? button(WORDS.rest, markRest, "main") : ""} ${nextButton(run, step)}
   </div>`;
 }
 

@@ -14,11 +14,13 @@ from functools import partial
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from clientlib.connect import ClientError, as_in_force, client_login, connected
 from clientlib.inboxes import Inboxes, InboxInUse, LongSilence, Received
 from router.settings.strict import SettingsError
 from router.tasks import RestartedParts, TaskScope, cancel_all
+from watch.state import State
 from web.sandbox.connection.players import Player, Players
 from web.sandbox.connection.software import PAGE_CONNECTION_NAME
 from web.sandbox.messages.contents import message_of
@@ -180,6 +182,8 @@ class Mailboxes:
         message = message_of(
             received.body, self._parties.packs[party.vhost], party.vhost, received.publisher
         )
+        if not received.publisher:  # the hub's own report, whose arrival no event will tell
+            message = replace(message, state=State.DELIVERED)
         self._history.keep_body(message, party.client.id, received.body)
 
     def _set_state(self, name: str, reading: ReaderState) -> None:

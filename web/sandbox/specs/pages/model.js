@@ -2,7 +2,7 @@
 // the page is narrow.
 
 import { html, nothing, render } from "./vendor/lit-html.js";
-import { inPack, load, modelNamed, pathsDownTo, to } from "./data.js";
+import { inPack, load, modelNamed, packNames, pathsDownTo, to } from "./data.js";
 import { details } from "./field.js";
 import { missing } from "./missing.js";
 import { options, plainButton } from "./pages/parts.js";
@@ -35,8 +35,12 @@ export async function show(main, here) {
   main.className = model ? "specs" : "page";
   if (!model) {
     const names = here.pack.models.map((each) => each.name);
+    const others = packNames(here).filter((name) => modelNamed(inPack(here, name), here.page));
+    const link = (name) => html` <a href=${to(inPack(here, name), here.page)}>${name}</a>`;
     return render(
-      missing(here.page, names, (name) => to(here, name)),
+      others.length
+        ? html`<p role="alert">${here.page} ${say("onlyIn")}${others.map(link)}</p>`
+        : missing(here.page, names, (name) => to(here, name)),
       main,
     );
   }

@@ -104,6 +104,7 @@ const WORDS = {
   programs: ["Un client entier", "A whole client"],
   copy: ["Copier", "Copy"],
   copied: ["Copié", "Copied"],
+  onlyIn: ["n'existe que dans :", "exists only in:"],
   missing: ["Rien à cette adresse.", "Nothing at this address."],
   near: ["Proches :", "Nearest:"],
   unused: [
