@@ -52,7 +52,7 @@ def software(site):
 
 @pytest.fixture
 def page(site, guest, browser):
-    with window(browser, bypass_csp=True) as context:
+    with window(browser, "ERR_FAILED", bypass_csp=True) as context:
         yield enter(context, site.invite(VENDOR))
 
 

@@ -47,7 +47,7 @@ def test_a_page_reads_and_acknowledges_a_message_that_arrives_on_the_other_vhost
     expect(row).to_contain_text("acquitté")
 
 
-def test_the_report_about_an_unreadable_body_is_listed_as_received(site, page):
+def test_the_report_about_an_unreadable_body_is_listed_as_delivered(site, page):
     Guest(site.invite(SAMU)).ask(f"/api/c/{SAMU}@{HEALTH}/messages", b"not json")
     report = page.locator(".rows a", has_text="UNRECOGNIZED_MESSAGE_FORMAT")
-    expect(report).to_contain_text("reçu")
+    expect(report).to_contain_text("déposé")

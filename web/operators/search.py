@@ -18,9 +18,7 @@ SEARCH_SECONDS: Final = 15.0
 """A search reads no further back after this long, because all pages share a few threads."""
 LIST_SECONDS: Final = 600.0
 """How far a search without a period looks back. It finds an id of any age, though."""
-NO_SUCH_ID: Final = (
-    "`hubex watch` has no message with this whole id, and keeps none beyond 24 hours"
-)
+NO_SUCH_ID: Final = "`hubex watch` has no message with this whole id, and keeps them for 24 hours"
 ONLY_IDS: Final = "without `hubex watch`, only ids are found, and no clients"
 FILTERED_OUT: Final = "messages with this id that the filters hide: {}"
 

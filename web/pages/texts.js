@@ -166,6 +166,7 @@ const TEXTS = {
   "part situation": ["situation", "situation"],
   "part requests": ["demandes", "requests"],
   "part vehicles": ["véhicules", "vehicles"],
+  "caseUpdate": ["Mise à jour :", "Update:"],
   "cancellation": ["Annulation :", "Cancellation:"],
   "cancelledVehicle": ["annulé", "cancelled"],
   "noStatus": ["statut inconnu", "status not known"],

@@ -75,14 +75,20 @@ function line({ message, sentence, isChosen, faults }) {
     <span class="hint" title=${exact(1000 * message.at)}>${hour(message.at, "medium")}</span>
     <span class="hint">${partner}</span>
     <a href=${addressOf(message.id)} title=${modelOf(message)} @click=${inThisTab(openMessage)}>
-      ${message.kind === "Cancel" ? cancellation(sentence) : sentence}
+      ${withKind(message, sentence)}
     </a>
     ${badge(message)} ${faults.map(contradiction)}
   </li>`;
 }
 
-const cancellation = (sentence) =>
-  html`<b class="bad">${text("cancellation")}</b> <s>${sentence}</s>`;
+/** Tells a cancellation, or a case that is sent again, from the message that it repeats. */
+function withKind({ kind, use_case }, sentence) {
+  if (kind === "Cancel") {
+    return html`<b class="bad">${text("cancellation")}</b> <s>${sentence}</s>`;
+  }
+  const isCaseAgain = kind === "Update" && ["RC-EDA", "RS-EDA"].includes(use_case);
+  return isCaseAgain ? `${text("caseUpdate")} ${sentence}` : sentence;
+}
 
 const contradiction = (fault) =>
   html`<p class="warn contradiction">
