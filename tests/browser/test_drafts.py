@@ -2,7 +2,9 @@
 
 import json
 import re
+import time
 from collections.abc import Iterator
+from datetime import datetime
 from typing import Any
 
 import pytest
@@ -238,3 +240,30 @@ def test_a_case_is_played_to_its_end_with_the_robot_by_buttons_alone(
     play("Annuler le dossier")
     expect(page.locator(".follow-ups")).to_have_count(0)
     expect(page.locator(".detail")).not_to_contain_text("Contradiction")
+
+
+def test_a_message_whose_answer_was_lost_leaves_as_the_same_bytes_after_a_reload(
+    page: Page,
+) -> None:
+    begin(page, "Dossier partagé")
+    page.route("**/messages", lambda route: route.abort(), times=1)
+    with page.expect_request("**/messages") as first:
+        page.get_by_role("button", name="Envoyer", exact=True).click()
+    expect(page.locator(".verdict")).to_contain_text("ne répond pas")
+    sent_at = datetime.fromisoformat(first.value.post_data_json["dateTimeSent"]).timestamp()
+    wait_until("a new date would differ", lambda: time.time() > sent_at + 1)
+    page.reload()
+    expect(page.locator(".verdict [role=status]")).to_have_text("Valide")
+    assert send(page) == first.value.post_data_buffer
+
+
+def test_going_back_after_a_request_leads_to_its_case_and_not_to_a_second_request(
+    site: Site, page: Page
+) -> None:
+    receive_case(site, page, A)
+    case_address = page.url
+    page.get_by_role("link", name="Demander des moyens").click()
+    expect(page.locator(".verdict [role=status]")).to_have_text("Valide")
+    send(page)
+    page.go_back()
+    expect(page).to_have_url(case_address)

@@ -300,7 +300,7 @@ def test_a_request_overtakes_most_earlier_requests_of_another_user_for_huge_acce
     for name in "ab":
         upload(greedy, name, ["send"], categories=20, cases=200)
     huge = f"/api/c/{BY_PAGE}/recette"
-    assert len(json.loads(greedy.ask(huge))["books"][-2]["cases"]) == 4000
+    assert max(len(book["cases"]) for book in json.loads(greedy.ask(huge))["books"]) == 4000
     requests = [(greedy, huge)] * 12 + [(other, f"/api/c/{OWN}/recette")]
     assert site.answers_before_the_last(requests) < 6
 

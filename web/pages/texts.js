@@ -173,10 +173,10 @@ const TEXTS = {
   "partial": ["remis en partie", "partly delivered"],
   "resent": ["renvoi refusé", "resend refused"],
   "unreadMessages": [
-    "message a été remis sans que la page sache ce qu'il dit.|messages ont été remis sans que" +
-      " la page sache ce qu'ils disent.",
-    "message was delivered, and the page does not know what it says.|messages were delivered," +
-      " and the page does not know what they say.",
+    "message a été remis sans que la page sache ce que son destinataire en a reçu.|messages ont" +
+      " été remis sans que la page sache ce que leur destinataire en a reçu.",
+    "message was delivered, and the page does not know what its recipient got of it.|messages" +
+      " were delivered, and the page does not know what their recipient got of them.",
   ],
   "undefinedMeaning": [
     "Une mise à jour ou une réponse est annulée, ou deux réponses ont la même heure : les " +

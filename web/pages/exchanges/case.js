@@ -38,7 +38,11 @@ function factsOf(state, label) {
     place: place(state.place),
     notes: notes.length && notes.map((each) => html`<p>${each.text}</p>`),
     victims: victims.length ? victims : state.victim_count.toLowerCase(),
-    requests: requests.length && requests.map((each) => request(each, label)),
+    requests:
+      requests.length &&
+      requests.map((each, index) =>
+        request(each, requests.length > 1 ? `${index + 1}. ` : "", label),
+      ),
     vehicles: vehicles.length && vehicles.map((each) => vehicle(each, label)),
   };
   return Object.entries(facts).filter(([, value]) => value);
@@ -96,8 +100,10 @@ function vehicle({ id, name, status, status_at, is_cancelled }, label) {
   </p>`;
 }
 
-const request = (asked, label) =>
-  html`<p>${label("purpose", asked.purpose) || lastPart(asked.id)} : ${outcome(asked)}</p>`;
+const request = (asked, number, label) =>
+  html`<p>
+    ${number}${label("purpose", asked.purpose) || lastPart(asked.id)} : ${outcome(asked)}
+  </p>`;
 
 function outcome({ is_cancelled, answers, at }) {
   if (is_cancelled) {

@@ -6,7 +6,7 @@ import { drawWith, redraw } from "../drawing.js";
 import { takeDroppedFiles } from "../open_file.js";
 import { keptDraft } from "./kept.js";
 import * as requests from "./requests.js";
-import { editor, hasText, isStillToFill, state } from "./state.js";
+import { editor, hasText, isDraftLink, isStillToFill, state } from "./state.js";
 import { beginnings, fields, tools, verdictBar } from "./views.js";
 
 const LEFT_MS = 600;
@@ -40,12 +40,13 @@ export async function show(main, { client }) {
   await beginOrResume(asked);
 }
 
-/** A link that makes a draft makes it anew, since its case may have changed, unless one was typed. */
+/**
+ * A link that makes a draft makes it anew, since its case may have changed. A draft that was typed,
+ * or that may have left, stays.
+ */
 async function beginOrResume(asked) {
   const kept = keptDraft();
-  const makesDraft = asked.has("again") || asked.has("action");
-  const isReturn = performance.getEntriesByType("navigation")[0]?.type !== "navigate";
-  if (kept?.stored && (!makesDraft || isReturn || kept.isTyped)) {
+  if (kept?.stored && (!isDraftLink() || kept.isTyped || kept.unconfirmed)) {
     await requests.resume(kept);
   } else if (asked.has("again")) {
     await requests.beginAgain(asked.get("again"));

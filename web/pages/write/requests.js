@@ -14,13 +14,21 @@ import { marks } from "../verdict.js";
 import { envelopeOf, isBareXml, withDates, withFields } from "./envelope.js";
 import { caseOfGroup, forgetDraft, keepCaseOfGroup, keepDraft } from "./kept.js";
 import { withModel } from "./preview.js";
-import { content, editor, hasText, isStillToFill, newDraft, shownFaults, state } from "./state.js";
+import {
+  content,
+  editor,
+  hasText,
+  isDraftLink,
+  isStillToFill,
+  newDraft,
+  shownFaults,
+  state,
+} from "./state.js";
 
 const PAUSE_MS = 250;
 
 let checkTimer = 0;
 let lastCheck = 0;
-let unconfirmed = ""; // the text of a sending that failed, and may have left all the same
 
 const api = (path) => `/api${of(state.client.name, path)}`;
 
@@ -154,6 +162,7 @@ export function formEdited() {
 
 /** Sets fields of envelope.js, in either format. */
 export function setFields(values) {
+  state.draft.isTyped = true;
   editor.value = withFields(editor.value, values);
   return readText();
 }
@@ -296,7 +305,7 @@ async function renewDates() {
   const { dates } = state.draft;
   const isAsGiven = () =>
     dates && state.envelope.sent === dates.sent && state.envelope.expires === dates.expires;
-  if (!isAsGiven() || editor.value === unconfirmed) {
+  if (!isAsGiven() || editor.value === state.draft.unconfirmed) {
     return;
   }
   const now = await get(draftAddress({ root: "reference", case: "" }), {});
@@ -311,11 +320,14 @@ async function renewDates() {
 async function publish() {
   const caseId = content()?.[state.root]?.caseId;
   const isRefused = state.verdict?.valid === false || Boolean(state.outcome?.refused);
-  unconfirmed = editor.value;
+  state.draft.unconfirmed = editor.value;
+  keepDraft();
   const { id } = await post(api("messages"), editor.bytes);
   forgetDraft();
   if (state.draft.group && caseId && !isRefused) {
     keepCaseOfGroup(state.draft.group, caseId);
   }
-  location.href = of(state.client.name, `m/${encodeURIComponent(id)}`);
+  const address = of(state.client.name, `m/${encodeURIComponent(id)}`);
+  // Back must not lead to a link that makes the same draft again.
+  return isDraftLink() ? location.replace(address) : location.assign(address);
 }

@@ -12,6 +12,7 @@ export const newDraft = () => ({
   isTyped: false, // a person has changed its text or its form
   group: "", // of its story
   dates: null, // {sent, expires} as the server wrote them; they are renewed when it is sent
+  unconfirmed: "", // the text of a sending that got no answer, and may have left all the same
 });
 
 export const state = {
@@ -37,6 +38,9 @@ export const state = {
 
 /** Returns the message's header and use case. */
 export const content = () => contentOf(state.message);
+/** Returns whether this page's address makes a draft: a copy, or what comes next in a case. */
+export const isDraftLink = () =>
+  ["again", "action"].some((name) => new URLSearchParams(location.search).has(name));
 export const hasText = () => Boolean(editor.value.trim());
 
 /** Returns whether a fault is only a field that the person has not reached yet. */
