@@ -13,7 +13,7 @@ from tests.support.pages import Guest
 from tests.support.recette import PACK
 from web.sandbox import stories
 
-SAMU, SDIS = "fr.health.samu940", "fr.fire.sdis94"
+SAMU, SDIS, CONVERTED = "fr.health.samu940", "fr.fire.sdis94", "fr.health.samu140"
 HEALTH, FIRE = "two", "two-fire"
 
 
@@ -22,6 +22,7 @@ def site(cluster, tmp_path_factory):
     clients = (
         Client(SAMU, test=True, vhosts=(HEALTH, FIRE)),
         Client(SDIS, test=True, vhosts=(FIRE,)),
+        Client(CONVERTED, test=True, vhosts=(HEALTH,)),
         Client(FENCE, test=True, vhosts=(HEALTH,)),
     )
     others = [{"name": FIRE, "pack": "v3", "perimeter": "15-18"}]
@@ -51,3 +52,16 @@ def test_the_report_about_an_unreadable_body_is_listed_as_delivered(site, page):
     Guest(site.invite(SAMU)).ask(f"/api/c/{SAMU}@{HEALTH}/messages", b"not json")
     report = page.locator(".rows a", has_text="UNRECOGNIZED_MESSAGE_FORMAT")
     expect(report).to_contain_text("déposé")
+
+
+def test_a_converted_case_shows_as_cancelled_although_its_notes_stay_in_the_health_service(
+    site, page
+):
+    body = stories.wrap(stories.content("fire-call", SDIS), PACK, SDIS, CONVERTED, "Report")
+    Guest(site.invite(SDIS)).ask(f"/api/c/{SDIS}/messages", body)
+    page = enter(page.context, site.invite(CONVERTED))
+    page.locator(".rows a").first.click()
+    page.get_by_role("link", name="Annuler le dossier").click()
+    expect(page.locator(".verdict [role=status]")).to_contain_text("Valide")
+    page.get_by_role("button", name="Envoyer", exact=True).click()
+    expect(page.locator(".case dl")).to_contain_text("annulé")

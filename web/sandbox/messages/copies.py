@@ -182,9 +182,12 @@ class Copies:
 
 
 def _arrived_in_part(forward: MessageEvent) -> bool:
-    """Return whether the hub reported a part as left out, or a conversion lost a medical field."""
+    """Return whether the hub reported a part as left out, or a conversion lost a medical field.
+
+    A cancellation says the same without its medical fields.
+    """
     is_medical = (field.startswith(_MEDICAL_FIELDS) for field in forward.lost.split(", "))
-    return bool(forward.status_code) or any(is_medical)
+    return bool(forward.status_code) or (forward.kind != "Cancel" and any(is_medical))
 
 
 def _receptions(status: Status | None) -> list[MessageEvent]:
