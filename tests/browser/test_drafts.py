@@ -267,3 +267,10 @@ def test_going_back_after_a_request_leads_to_its_case_and_not_to_a_second_reques
     send(page)
     page.go_back()
     expect(page).to_have_url(case_address)
+
+
+def test_the_text_of_the_field_that_has_the_cursor_outlives_a_reload(page: Page) -> None:
+    begin(page, "Demande d'un SMUR")
+    page.get_by_label("Texte libre").first.press_sequentially("Renfort")
+    page.reload()
+    expect(page.get_by_label("Texte libre").first).to_have_value(re.compile("Renfort"))

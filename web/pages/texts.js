@@ -71,7 +71,7 @@ const TEXTS = {
   ],
   "loading": ["Un instant…", "One moment…"],
   "back": ["← Liste", "← List"],
-  "search": ["id, dossier, texte…", "id, case, text…"],
+  "search": ["id, centre, motif, ville…", "id, party, reason, town…"],
   "all": ["Tous", "All"],
   "received": ["Entrants", "Incoming"],
   "sentOnes": ["Envoyés", "Sent"],

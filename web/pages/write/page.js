@@ -30,6 +30,8 @@ export async function show(main, { client }) {
   drawWith(() => draw(main));
   editor.addEventListener("input", requests.textEdited);
   addEventListener("keydown", onKey);
+  // A field's text reaches the kept draft only when the field is left.
+  addEventListener("beforeunload", () => document.activeElement?.blur());
   takeDroppedFiles(requests.openFile);
   // After Back, the browser would show a message that was sent as one that is being sent.
   addEventListener(

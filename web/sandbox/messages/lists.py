@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from clientlib.display import short_name
 from clientlib.folding import fold
 from router.conversions.context import PART_SUFFIX, own_id
 from router.core.protocol.message_ids import redact
@@ -55,7 +56,11 @@ _COLUMNS: Final = (
     " {state}, {code}, {reason}, {is_exercise}"
 ).format_map(_SEEN)
 _SEARCHED: Final = " || ' ' || ".join(
-    ("id", *map(_SEEN.__getitem__, ("case_id", "sender", "recipient", "use_case", "title")))
+    (
+        "id",
+        *(_SEEN[column] for column in ("case_id", "sender", "recipient", "use_case", "title")),
+        *(f"short_name(coalesce({_SEEN[party]}, ''))" for party in ("sender", "recipient")),
+    )
 )
 _OF_TWIN: Final = _OWN.replace("message.", "twin.")
 _LISTED_VHOST: Final = f"""SELECT vhost FROM message AS twin
@@ -90,6 +95,7 @@ class MessageLists:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
         database.create_function("fold", 1, fold, deterministic=True)
+        database.create_function("short_name", 1, short_name, deterministic=True)
 
     def messages(
         self, vhost: str, client: str, words: str = "", before: float = float("inf")
@@ -97,8 +103,8 @@ class MessageLists:
         """Return one page of a client's messages from before a time, newest first.
 
         Acknowledgements and error reports about known messages are left out. `words` must occur in
-        the message's id, case id, sender, recipient, message type or title, whatever their letter
-        case and accents.
+        the message's id, case id, type or title, or in the id or short name of a party, whatever
+        their letter case and accents.
         """
         asked = {"vhost": vhost, "client": client, "before": before, "words": fold(words)}
 

@@ -415,6 +415,14 @@ def test_a_search_of_the_history_ignores_letter_case_and_accents(
     assert [each.id for each in history.lists.messages("v", SENDER, words)] == ["1"]
 
 
+def test_a_search_of_the_history_finds_a_party_by_the_name_that_the_rows_show(
+    history: History,
+) -> None:
+    for identifier, recipient in (("1", "fr.fire.sdis-14"), ("2", "fr.fire.sdis-50")):
+        history.keep_body(replace(written(identifier, 1.0), recipient=recipient), SENDER, b"{}")
+    assert [each.id for each in history.lists.messages("v", SENDER, "SDIS 14")] == ["1"]
+
+
 @pytest.mark.parametrize("vhost", ("v", "w"))
 def test_a_case_on_two_vhosts_of_a_client_has_each_of_its_messages_once(
     history: History, vhost: str
