@@ -37,14 +37,19 @@ Their values come from the hub, its directory or the models, and never from a me
 """
 
 
+BrokenRule = tuple[str, str]
+"""A field, or "" if the fault is of no single field, and the rule that a message breaks there."""
+
+
 class Cause(str):
     """The `errorCause` text of an error report: French, then English after a slash.
 
     The text may quote what the sender wrote. The attribute `logged` is the same text without such
-    quotes, and is the only form that may be logged.
+    quotes, and is the only form that may be logged. `broken_rules` say the same to programs.
     """
 
     logged: str
+    broken_rules: tuple[BrokenRule, ...] = ()
 
     def __new__(cls, text: str, logged: str = "") -> Self:
         cause = super().__new__(cls, text)

@@ -89,7 +89,8 @@ class Daily:
                 at = event.at.timestamp()
                 latest[event.unreported_to, event.unreported] = at, ""
                 counts[_slot(at), event.unreported_to, _UNREPORTED, ""] += 1
-            if event.action not in (Action.FORWARDED, Action.REFUSED):
+            # A message that ended in its recipient's inbox was delivered, and is counted as that.
+            if event.action not in (Action.FORWARDED, Action.REFUSED) or event.dead_in:
                 continue
             at = event.at.timestamp()
             bound = _BOUNDS[bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9)]

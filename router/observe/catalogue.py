@@ -106,6 +106,13 @@ METRICS: Final = (
         " declined, over_quota, dead_letter, retried, parked, discarded, expired)",
     ),
     Metric(
+        "hubex_vendor_refusals_total",
+        _C,
+        ("editor", "code"),
+        "Refusals, by the vendor of the sender's software and the error code. A message that ends "
+        "in its recipient's inbox is not counted",
+    ),
+    Metric(
         "hubex_sender_bytes_total",
         _C,
         ("vhost", "sender"),

@@ -16,6 +16,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
+from router.cause import BrokenRule
 from router.core.protocol.reference import Reference
 from router.names import dispatch_queue
 
@@ -259,6 +260,13 @@ class MessageEvent(Event):
     """The machine's name. Set only in decoded events, because the log appends it to each line."""
     exercise: bool = False
     """Whether the distributionStatus is Exercise. Only outcomes have this field."""
+    faults: tuple[BrokenRule, ...] = ()
+    """Up to ten [field, rule] of a refusal, or of the warnings about a forwarded message.
+
+    A field is a dotted path in the model, without its root element and list indexes. It begins with
+    `envelope.` or `header.` outside the model. It is "other" if the sender invented its name, and
+    "" if the fault is of no single field.
+    """
 
     @property
     def ids(self) -> set[str]:

@@ -178,6 +178,12 @@ class MessageMetrics:
         self._sender(client, delivery.party, _traffic_label(delivery), outcome).n += 1
         self._use_case(decision.facts.use_case, outcome).n += 1
 
+    def refused(self, refusal: Refuse) -> None:
+        """Count a refusal for the vendor of the client that published the message."""
+        client = self._by_id.get(refusal.client_id)
+        editor = (client and client.editor) or OTHER
+        self._counts.cell("hubex_vendor_refusals_total", editor, str(int(refusal.code))).n += 1
+
     def unreported(self, delivery: Delivery, client_id: str) -> Cell | None:
         """Count a report that a client did not get, and return the counter for the alert.
 

@@ -24,6 +24,7 @@ from router import names
 from router.cause import Cause
 from router.core.directory.clients import Client
 from router.core.limits.quota import Use
+from router.core.message.invalid_bodies import warned_rules
 from router.core.protocol.error_codes import Code, cut
 from router.core.protocol.message_ids import redact
 from router.core.protocol.overdue import Reason
@@ -261,6 +262,8 @@ class Recorder:
             _traceparent(delivery),
             decision.expiration_ms or 0,
         )
+        if decision.warnings:
+            event.faults = warned_rules(decision.warnings)
         if facts.is_exercise:
             event.exercise = True
         if facts.more_references:
@@ -406,11 +409,15 @@ class Recorder:
             self._tallies.dead_letter(died_in)
             event.reason = cut(reason)
             event.dead_in = cut(died_in)
+        elif refusal.code is not Code.DEAD_LETTER_QUEUED:
+            self._tallies.refused(refusal)
         return event
 
     def _add_refusal(self, event: MessageEvent, refusal: Refuse) -> None:
-        """Add a refusal's code, cause and sharing rule to an event, and its `over_quota` flag."""
+        """Add a refusal's code, cause, faults and sharing rule to an event, and `over_quota`."""
         event.status_code = int(refusal.code)
+        if isinstance(refusal.cause, Cause) and refusal.code is not Code.DEAD_LETTER_QUEUED:
+            event.faults = refusal.cause.broken_rules
         event.cause = _loggable_cause(refusal)
         event.rule = refusal.rule
         event.over_quota = refusal.is_over_quota

@@ -72,6 +72,7 @@ def event_with_every_field(second: float, **fields: Any) -> MessageEvent:
         "over_quota": True,
         "unreported": "inbox_full",
         "unreported_to": "fr.health.samu140",
+        "faults": (("patient.detail.age", "pattern"),),
         "more_references": (Reference("second-reference", True, "INTEGRE", 300),),
         "host": "hub1.example",
         "exercise": True,

@@ -10,6 +10,9 @@ from msgspec import Meta, Struct
 
 from router import names
 
+PHONE_PATTERN: Final = r"^[0-9A-Za-z +().,/-]{0,64}$"
+EMAIL_PATTERN: Final = r"^(\w[\w.'+-]*@[\w-]+(\.[\w-]+)+)?$"
+
 
 class Naming(StrEnum):
     """The naming scheme of a client's inboxes and routing keys."""
@@ -79,7 +82,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     `fr.fire` covers every `fr.fire.…`. The partner hub publishes and receives for these parties,
     unless they are clients themselves.
     """
-    phone: Annotated[str, Meta(pattern=r"^[0-9A-Za-z +().,/-]{0,64}$")] = ""
+    phone: Annotated[str, Meta(pattern=PHONE_PATTERN)] = ""
     """The telephone number of the client's control room, for overdue notices and the web pages."""
     notices: bool = True
     """Whether the client gets overdue notices about the messages that it sends."""
@@ -108,6 +111,8 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     """
     declines: tuple[str, ...] = ()
     """The message types that the client does not want, checked before and after any conversion."""
+    email: Annotated[str, Meta(pattern=EMAIL_PATTERN, max_length=254)] = ""
+    """The address at which the hub's team writes to those who look after the client's software."""
 
     @property
     def users(self) -> tuple[str, ...]:

@@ -21,7 +21,9 @@ import msgspec
 import orjson
 from msgspec import Raw, Struct, structs
 
+from router.cause import Cause
 from router.core.directory.clients import Format
+from router.core.message.invalid_bodies import broken_rules, use_cases_in
 from router.core.protocol.error_codes import Code, cause, cause_of, cut
 from router.core.protocol.traffic import HARMLESS_USE_CASES, Traffic, traffic_of
 from router.names import KIND_OF_DISTRIBUTION, NO_REFERENCE
@@ -319,7 +321,7 @@ def quotes_a_position(error_report: bytes) -> bool:
 
 # ---- the whole message ---------------------------------------------------------------------------
 
-Explain = Callable[[Sequence[Fault]], str]
+Explain = Callable[[Sequence[Fault]], Cause]
 """A function that turns validation errors into the text of an error report."""
 
 
@@ -338,30 +340,35 @@ class ValidMessage(Struct, frozen=True):
 
 
 class Unread(Struct, frozen=True):
-    """A body that failed to parse or validate. `envelope` is set if that part was readable."""
+    """A body that failed to parse or validate. `envelope` is set if that part was readable.
+
+    `use_cases` are the models that the body claims to have, as far as that can be read.
+    """
 
     code: Code
     cause: str
     reference: str
     envelope: Envelope | None
+    use_cases: tuple[str, ...] = ()
 
 
 def read_xml(body: bytes, pack: Pack) -> ValidMessage | Unread:
     """Convert an XML body to JSON, then validate it like `read_json`."""
 
-    def explain(faults: Sequence[Fault]) -> str:
+    def explain(faults: Sequence[Fault]) -> Cause:
         return cause_of(in_elements(faults, pack.manifest.envelope.root))
 
     try:
         mapped = pack.xml.read_message(body)
     except ContentFaults as refused:
-        return Unread(Code.INVALID_MESSAGE, explain(refused.faults), scan_reference(body), None)
+        text = _explained(refused.faults, pack, explain)
+        return Unread(Code.INVALID_MESSAGE, text, scan_reference(body), None)
     if not mapped.faults:
         result = read_json(mapped.json, pack, explain)
         if isinstance(result, ValidMessage) and mapped.warnings:
             return structs.replace(result, warnings=(*mapped.warnings, *result.warnings))
         return result
-    return _refused(mapped.json, fast_read(mapped.json), pack.all_faults(mapped), explain)
+    return _refused(mapped.json, fast_read(mapped.json), pack.all_faults(mapped), pack, explain)
 
 
 def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope, float] | None:
@@ -387,7 +394,10 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMess
         quick = fast_read(text)
         reference = cut(quick[0].distributionID) if quick else scan_reference(text)
         return Unread(
-            Code.INVALID_MESSAGE, explain((CROWDED,)), reference, quick[0] if quick else None
+            Code.INVALID_MESSAGE,
+            _explained((CROWDED,), pack, explain),
+            reference,
+            quick[0] if quick else None,
         )
     faults: Sequence[Fault] = ()
     plain = plain_read(text)
@@ -406,7 +416,7 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMess
             faults = refused.faults
     faults = faults or pack.check_message(text)
     if faults:
-        return _refused(text, quick, faults, explain)
+        return _refused(text, quick, faults, pack, explain)
     slow = slow_read(text)
     if slow is None:
         return Unread(
@@ -416,11 +426,23 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMess
 
 
 def _refused(
-    text: bytes, quick: tuple[Envelope, float] | None, faults: Sequence[Fault], explain: Explain
+    text: bytes,
+    quick: tuple[Envelope, float] | None,
+    faults: Sequence[Fault],
+    pack: Pack,
+    explain: Explain,
 ) -> Unread:
     code = Code.UNRECOGNIZED_MESSAGE_FORMAT if faults[0].rule in _NO_JSON else Code.INVALID_MESSAGE
-    if quick is None:
-        return Unread(code, explain(faults), reference_id(text), None)
-    envelope = quick[0]
-    reference = cut(envelope.distributionID) or scan_reference(text)
-    return Unread(code, explain(faults), reference, envelope)
+    envelope = None if quick is None else quick[0]
+    if envelope is None:
+        reference = reference_id(text)
+    else:
+        reference = cut(envelope.distributionID) or scan_reference(text)
+    explained = _explained(faults, pack, explain)
+    return Unread(code, explained, reference, envelope, use_cases_in(text, pack))
+
+
+def _explained(faults: Sequence[Fault], pack: Pack, explain: Explain) -> Cause:
+    text = explain(faults)
+    text.broken_rules = broken_rules(faults, pack)
+    return text

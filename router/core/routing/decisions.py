@@ -117,7 +117,7 @@ def read_facts(
     `answers` lists the messages that an acknowledgement or an error report refers to.
     """
     if envelope is None:
-        return NO_FACTS
+        return Facts(use_case=use_case)
     first = answers[0] if answers else ABOUT_NONE
     content = bytes(envelope.content)
     identifier = envelope.distributionID

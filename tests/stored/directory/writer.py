@@ -42,6 +42,7 @@ FULL = {
     "force": "fr.cisu",
     "reports": False,
     "declines": ["GEO-POS", "RS-RI"],
+    "email": "support@example.org",
 }
 """A client with no field at its default."""
 LINK = {

@@ -54,6 +54,7 @@ FULL = {
     "unreported_to": SAMU,
     "more_references": (Reference(f"{SDIS}_2", True, "ERREUR", 300), Reference(f"{SDIS}_3")),
     "exercise": True,
+    "faults": (("patient.detail.age", "pattern"), ("other", "unknown")),
 }
 """A value for each optional field of an event."""
 

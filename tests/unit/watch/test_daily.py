@@ -84,6 +84,15 @@ def test_a_quota_refusal_is_counted_against_the_sender_or_for_a_reply_against_it
     )
 
 
+def test_a_case_that_expires_in_its_recipients_inbox_is_no_refusal_of_its_sender(
+    store: Store,
+) -> None:
+    dead = {"status_code": 500, "reason": "expired", "dead_in": SAMU.inbox("message")}
+    store.daily.count_events([event("1", NOW - 9), event("1", NOW - 2, "refused", **dead)])
+    assert [day.refused for day in days(store)] == [{}, {}]
+    assert sum(minute.refused for minute in store.daily.minutes()) == 0
+
+
 def test_a_client_is_found_by_its_display_name() -> None:
     assert all(
         is_named(name, SDIS)

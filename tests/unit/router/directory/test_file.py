@@ -97,7 +97,7 @@ def test_all_invalid_keys_and_values_of_the_directory_file_are_listed(tmp_path: 
         "client[0].editr: unknown key; allowed: "
         "id, editor, naming, format, test, ordering, vhosts, receives, groups, blocked, "
         "max_message_bytes, speaks_for, "
-        "phone, notices, acknowledges, real_peers, logins, key, force, reports, declines",
+        "phone, notices, acknowledges, real_peers, logins, key, force, reports, declines, email",
         "client[1].format: is text; allowed: json, xml",
         "client[1].id: is missing; allowed: text",
         "client[2].test: is text; allowed: true or false",
