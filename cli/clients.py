@@ -29,7 +29,7 @@ from cli.parts.authority import require_authority_machine
 from cli.parts.fail import fail, failing, interrupt_when_terminated, tell
 from cli.parts.kit import write_kit
 from cli.parts.settings import ConfigFile, settings_of
-from cli.parts.terminal import print_table, progress_bar, say
+from cli.parts.terminal import AsJson, print_json, print_table, progress_bar, say
 from clientlib.connect import ClientError, directory_in_force
 from router.broker.management import ManagementError, management_of
 from router.core.directory.clients import Format, Naming
@@ -327,8 +327,11 @@ def reject(
         reject_message(settings, management_of(settings), id, message, say)
 
 
-def list_(config: ConfigFile = None) -> None:
+def list_(json: AsJson = False, config: ConfigFile = None) -> None:
     """List the clients with the broker's figures about them, which are up to 10 s old.
+
+    --json adds each client's vendor and contacts. It has an object for each row, that is, for each
+    connection of a client, or for a client that is not connected to one of its vhosts.
 
     The column LIBRARY is empty for all clients while the broker cannot show what one of them has
     announced, such as a property whose key is not in UTF-8.
@@ -336,10 +339,11 @@ def list_(config: ConfigFile = None) -> None:
     with _failing():
         settings = settings_of(config)
         content = asyncio.run(directory_in_force(settings)).content
-        print_table(
-            [state.row() for state in read_states(management_of(settings), content, _now())],
-            HEADING,
-        )
+        states = read_states(management_of(settings), content, _now())
+    if json:
+        clients = {client.id: client for client in content.clients}
+        return print_json([state.as_json(clients[state.client_id]) for state in states])
+    print_table([state.row() for state in states], HEADING)
 
 
 def import_(

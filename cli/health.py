@@ -2,13 +2,12 @@
 
 from typing import Annotated, Final
 
-import msgspec
 import typer
 
 from admin.health import fetch_health, is_unanswered
 from cli.parts.fail import fail, failing
 from cli.parts.settings import NO_CONFIGURATION, ConfigFile, is_configured, settings_of
-from cli.parts.terminal import print_table, say
+from cli.parts.terminal import print_json, print_table, say
 from clientlib.display import printable
 from router.settings.config import Config
 from router.settings.strict import SettingsError
@@ -43,7 +42,7 @@ def health(
     if unseen := [part for part in secret_parts(settings) if part not in found.parts]:
         found = report((*found.parts, *unseen))
     if json:
-        typer.echo(msgspec.json.encode(found))
+        print_json(found)
     else:
         say(found.health)
         rows = [

@@ -15,7 +15,7 @@ import typer
 
 from cli.parts.fail import fail, failing, tell, unknown
 from cli.parts.settings import ConfigFile, settings_of
-from cli.parts.terminal import say
+from cli.parts.terminal import AsJson, print_json, say
 from clientlib.display import printable
 from router.settings.config import Config
 from router.settings.strict import SettingsError
@@ -23,7 +23,7 @@ from router.tls.contexts import PkiError
 
 if TYPE_CHECKING:
     from admin.downloads import Download
-    from web.shared.access import Access
+    from web.shared.access import Access, Guest
 
 
 def register(app: typer.Typer) -> None:
@@ -186,14 +186,26 @@ def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
         yield "Everybody else who uses such a key then needs the new kit."
 
 
-def guests(context: typer.Context, config: ConfigFile = None) -> None:
+def guests(context: typer.Context, json: AsJson = False, config: ConfigFile = None) -> None:
     """List the current guests and logins, and when they expire."""
     with _access(context, config) as (_, access):
         invited = access.guests()
+    if json:
+        return print_json([_as_json(guest) for guest in invited])
     for guest in invited:
         until = f"{datetime.fromtimestamp(guest.ends_at, UTC).astimezone():%d.%m. %H:%M %Z}"
         who = ", ".join((*guest.clients, *["operator"] * guest.is_operator))
         say(f"{printable(guest.name)}  until {until}  {who}")
+
+
+def _as_json(guest: "Guest") -> dict[str, object]:
+    """Return what a list may show of a guest, which has nothing of its token."""
+    return {
+        "name": guest.name,
+        "clients": guest.clients,
+        "is_operator": guest.is_operator,
+        "ends_at": datetime.fromtimestamp(guest.ends_at, UTC),
+    }
 
 
 @contextmanager

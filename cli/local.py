@@ -7,7 +7,7 @@ import typer
 
 from cli.app import add_group
 from cli.parts.fail import failing
-from cli.parts.terminal import say
+from cli.parts.terminal import print_json, say
 from demo.files import furnish
 from deploy.local import (
     BrokerNotFound,
@@ -92,14 +92,17 @@ def down(
     say(f"{name}: down" + (", and nothing is left of it" if wipe else ""))
 
 
-def status(name: Name = "default") -> None:
+def status(
+    name: Name = "default",
+    json: Annotated[bool, typer.Option("--json", help="Print one JSON object.")] = False,
+) -> None:
     """Show which parts of the local broker are running.
 
     The exit code is 1 if the broker does not serve.
     """
     with _failing():
         found = LocalCluster.open(state_root(), name).status()
-    _show(found)
+    (print_json if json else _show)(found)
     raise typer.Exit(0 if found.serving else 1)
 
 

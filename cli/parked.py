@@ -14,7 +14,7 @@ from admin.parked.store import Held, drop, opened
 from cli.app import add_group
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
-from cli.parts.terminal import print_table, say
+from cli.parts.terminal import AsJson, echo, print_json, print_table, say
 from clientlib.connect import ClientError, directory_in_force
 from clientlib.display import printable, printable_body
 from router.core.directory.version import Version
@@ -41,17 +41,21 @@ def register(app: typer.Typer) -> None:
     )
 
 
-def list_(reason: Reason = "", vhost: Vhost = "", config: ConfigFile = None) -> None:
+def list_(
+    reason: Reason = "", vhost: Vhost = "", json: AsJson = False, config: ConfigFile = None
+) -> None:
     """List the parked messages, oldest first, without their payloads."""
 
-    async def work(settings: Config) -> list[tuple[str, ...]]:
+    async def work(settings: Config) -> list[Parked]:
         found = (held.parked async for held in _look(settings, vhost))
-        return [formatting.row(parked) async for parked in found if reason in ("", parked.reason)]
+        return [parked async for parked in found if reason in ("", parked.reason)]
 
     with failing(ClientError):
-        rows = asyncio.run(work(settings_of(config)))
-    print_table(rows, formatting.HEADING)
-    say(f"{len(rows)} parked message{'' if len(rows) == 1 else 's'}")
+        messages = asyncio.run(work(settings_of(config)))
+    if json:
+        return print_json(messages)
+    print_table([formatting.row(parked) for parked in messages], formatting.HEADING)
+    say(f"{len(messages)} parked message{'' if len(messages) == 1 else 's'}")
 
 
 def show(
@@ -77,7 +81,7 @@ def show(
                 say(formatting.details(held.parked))
                 if body:
                     _note(Audit.of(settings), "parked show --body", held.parked)
-                    typer.echo(printable_body(held.delivery.body))
+                    echo(printable_body(held.delivery.body))
         return found
 
     with failing(ClientError):

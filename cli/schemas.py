@@ -2,11 +2,13 @@
 
 import re
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Annotated, Final, Literal
 
 import orjson
 import typer
+from msgspec import Struct
 
 from admin.models.compare import compare
 from admin.models.text import as_json, comparison, markdown
@@ -15,7 +17,7 @@ from cli.parts.fail import fail, failing, tell
 from cli.parts.files import Language
 from cli.parts.models import models_of, named_folder
 from cli.parts.settings import ConfigFile, settings_of
-from cli.parts.terminal import say
+from cli.parts.terminal import AsJson, print_json, say
 from clientlib.language import locale_language
 from router.conversions.convert import GENERATIONS
 from router.core.directory.vhosts import PACK_NAME
@@ -28,7 +30,7 @@ from validators import Pack, PackError, load_pack, sentence
 from validators.code_maps import CODE_MAPS, CodeMaps, ParsedCodeMap, find_unlisted_targets, read_csv
 from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
 from validators.input_files import input_files
-from validators.manifest import MANIFEST, Manifest, read_manifest
+from validators.manifest import MANIFEST, Manifest, UseCase, read_manifest
 from validators.release import XSD_SUFFIX, Options
 
 _RESOURCES: Final = Path("src/main/resources")
@@ -79,27 +81,48 @@ def register(app: typer.Typer) -> None:
     )
 
 
-def list_(config: ConfigFile = None) -> None:
+def list_(json: AsJson = False, config: ConfigFile = None) -> None:
     """List every pack with its version, location and use cases.
 
     The exit code is 1 if a pack is broken.
     """
-    broken = False
-    for name, folder in pack_folders(_load(config).packs.folder).items():
-        where = "shipped" if folder.parent == shipped_packs() else str(folder)
-        try:
-            manifest = load_pack(folder).manifest
-        except PackError as error:
-            say(
-                f"{name}  broken, {len(error.faults)} faults: "
-                f"see `hubex schemas check {name}`  {where}"
-            )
-            broken = True
-            continue
-        say(f"{name}  version {manifest.version}  {len(manifest.use_cases)} use cases  {where}")
-        for case in manifest.use_cases:
-            say(f"    {case.model}  {case.root}{'' if case.header else '  (no header)'}")
-    raise typer.Exit(1 if broken else 0)
+    folders = pack_folders(_load(config).packs.folder)
+    packs = [_listed(name, folder) for name, folder in folders.items()]
+    if json:
+        print_json(packs)
+    else:
+        for pack in packs:
+            _print_pack(pack)
+    raise typer.Exit(1 if any(pack.faults for pack in packs) else 0)
+
+
+class _ListedPack(Struct):
+    name: str
+    folder: Path
+    is_shipped: bool
+    faults: int = 0
+    version: str = ""
+    use_cases: Sequence[UseCase] = ()
+
+
+def _listed(name: str, folder: Path) -> _ListedPack:
+    is_shipped = folder.parent == shipped_packs()
+    try:
+        manifest = load_pack(folder).manifest
+    except PackError as error:
+        return _ListedPack(name, folder, is_shipped, faults=len(error.faults))
+    return _ListedPack(name, folder, is_shipped, 0, manifest.version, manifest.use_cases)
+
+
+def _print_pack(pack: _ListedPack) -> None:
+    name = pack.name
+    where = "shipped" if pack.is_shipped else pack.folder
+    if pack.faults:
+        say(f"{name}  broken, {pack.faults} faults: see `hubex schemas check {name}`  {where}")
+        return
+    say(f"{name}  version {pack.version}  {len(pack.use_cases)} use cases  {where}")
+    for case in pack.use_cases:
+        say(f"    {case.model}  {case.root}{'' if case.header else '  (no header)'}")
 
 
 def diff(
@@ -121,7 +144,7 @@ def diff(
     lang = lang or locale_language()
     changes = compare(models_of(old, config), models_of(new, config))
     if output == "json":
-        typer.echo(orjson.dumps(as_json(changes)).decode())
+        print_json(as_json(changes))
     else:
         for line in (comparison if output == "text" else markdown)(old, new, changes, lang):
             say(line)

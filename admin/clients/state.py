@@ -54,6 +54,26 @@ class ConnectionState(Struct, frozen=True):
     waiting: int | None = None
     days_left: int | None = None
     blocked: bool = False
+    certificate_ends_at: datetime | None = None
+
+    def as_json(self, client: Client) -> dict[str, object]:
+        """Return this state together with the vendor and the contacts of its client."""
+        return {
+            "client": client.id,
+            "vhost": self.vhost,
+            "vendor": client.editor,
+            "phone": client.phone,
+            "email": client.email,
+            "is_test": client.test,
+            "is_blocked": client.blocked,
+            "is_connected": bool(self.address),
+            "connected_at": self.connected_at,
+            "address": self.address,
+            "library": self.library,
+            "tls": self.tls,
+            "waiting": self.waiting,
+            "certificate_ends_at": self.certificate_ends_at,
+        }
 
     def row(self) -> tuple[str, ...]:
         """Return the cells of a row under `HEADING`."""
@@ -91,7 +111,7 @@ def read_states(api: Management, content: Content, now: datetime) -> list[Connec
 def _read_connections(api: Management) -> Any:
     """List all connections, with the clients' properties unless the API fails on some."""
     # List the connections of all vhosts: the list of a single vhost is empty if statistics are
-    # disabled (measured on 3.10).
+    # disabled.
     try:
         return api.get_long_list("connections", columns=f"{_CONNECTION_COLUMNS},client_properties")
     except UnusableAnswer:
@@ -158,6 +178,7 @@ def _state(
         tls=str(connection.get("ssl_protocol") or "") if connection.get("ssl") else "",
         waiting=waiting,
         days_left=None if end is None else (end - now).days,
+        certificate_ends_at=end,
     )
 
 

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from admin.national.findings import Findings
 from admin.national.published import SHORT_NAMES
+from router.core.directory.clients import EMAIL_MAX_CHARACTERS, EMAIL_PATTERN, PHONE_PATTERN
 from router.names import HEALTH_PREFIX
 from validators.java_classes import CLASSES
 
@@ -27,6 +28,8 @@ _FLAGS: Final = {
 }
 _VERSION: Final = re.compile(r"[A-Za-z0-9]+([.-][A-Za-z0-9]+)*")
 _PERIMETER_COLUMN: Final = re.compile(r"(?:p: *)?([0-9]+-[a-z0-9-]+)")
+_AS_A_NUMBER: Final = re.compile(r"(33)?[1-9]\d{8}|\d([.,]\d+)?E\+\d+")
+"""What a spreadsheet makes of 0233000015 or of +33233000015."""
 _HELM_VERSIONS: Final = re.compile(r"(.+)perimeterversions")
 
 
@@ -64,6 +67,27 @@ def texts(value: object) -> tuple[str, ...]:
         raise WrongValue("is not a list")
     items = value if isinstance(value, list) else text(value).split(",")
     return tuple(filter(None, map(text, items)))
+
+
+def phone(value: object) -> str:
+    """Return a telephone number with plain blanks. Raises WrongValue."""
+    number = " ".join(text(value).removeprefix("'").split())
+    if _AS_A_NUMBER.fullmatch(number):
+        raise WrongValue(
+            f"is {number!r}: a spreadsheet has taken it for a number, and dropped its 0 or +; "
+            "write it with blanks"
+        )
+    if not re.fullmatch(PHONE_PATTERN, number):
+        raise WrongValue(f"is {number!r}, not a telephone number")
+    return number
+
+
+def email(value: object) -> str:
+    """Return one email address, or "". Raises WrongValue."""
+    address = text(value).removeprefix("mailto:")
+    if not re.fullmatch(EMAIL_PATTERN, address) or len(address) > EMAIL_MAX_CHARACTERS:
+        raise WrongValue(f"is {address!r}, not one email address")
+    return address
 
 
 def use_cases(value: object) -> tuple[str, ...]:
@@ -132,6 +156,8 @@ _READERS: Final[Mapping[str, Callable[[object], object]]] = {
     "client_id": text,
     "common_name": text,
     "editor": text,
+    "phone": phone,
+    "email": email,
     "useXML": flag,
     "directCISU": flag,
     "isLinkedToNexsis": flag,
@@ -142,7 +168,10 @@ _READERS: Final[Mapping[str, Callable[[object], object]]] = {
     "client_type": text,
     "annuaire": _annuaire,
 }
-_KEYS: Final = {plain(key): key for key in (*_READERS, *_HARMLESS, "perimeters")}
+_KEYS: Final = {plain(key): key for key in (*_READERS, *_HARMLESS, "perimeters")} | {
+    **dict.fromkeys(("telephone", "téléphone"), "phone"),
+    **dict.fromkeys(("mail", "courriel"), "email"),
+}
 
 
 def absent(key: str) -> object:

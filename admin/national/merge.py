@@ -206,6 +206,8 @@ class _Clients:
         self.by_id[client_id] = replace(
             _with_users(client, (own, *others)),
             editor=facts.get("editor") or client.editor,
+            phone=facts.get("phone") or client.phone,
+            email=facts.get("email") or client.email,
             format=client.format if client.wire_format is form else form,
             declines=facts.get("inhibitedUseCases", client.declines),
         )

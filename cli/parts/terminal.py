@@ -4,17 +4,22 @@ Output to a pipe or a file is never wrapped. rich is imported only where it is n
 command in a pipe does not wait for the import.
 """
 
+import os
 import re
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
+import msgspec
 import typer
 
 if TYPE_CHECKING:
     from rich.console import Console
 
+AsJson = Annotated[bool, typer.Option("--json", help="Print the list as one JSON array.")]
+CLOSED_PIPE: Final = 141
+"""The exit code that a shell reports of a program which SIGPIPE has ended."""
 INDENT: Final = 4
 _UNWRAPPED_WIDTH: Final = 100_000
 _COPIED: Final = re.compile(r"\s*[{<]\S|\s+(\S*/|'.*/)?hubex'? ")
@@ -28,7 +33,22 @@ def is_terminal(err: bool = False) -> bool:
 
 def say(text: object = "", *, err: bool = False) -> None:
     """Print text. At a terminal, wrap long lines between words."""
-    typer.echo(fit(str(text), err=err), err=err)
+    echo(fit(str(text), err=err), err=err)
+
+
+def echo(text: str | bytes, *, err: bool = False) -> None:
+    """Print a line as it is. End the command quietly if its reader has gone, as `head` does."""
+    try:
+        typer.echo(text, err=err)
+    except BrokenPipeError:
+        # Python would try the buffered bytes again at exit, and complain.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), (sys.stderr if err else sys.stdout).fileno())
+        raise typer.Exit(CLOSED_PIPE) from None
+
+
+def print_json(value: object) -> None:
+    """Print one JSON document. Times are in ISO 8601, and paths are texts."""
+    echo(msgspec.json.encode(value, enc_hook=str))
 
 
 def fit(text: str, *, err: bool = False) -> str:
@@ -95,7 +115,7 @@ def print_table(
     for row in rows:
         table.add_row(*map(Text, row))
     for line in console.render_lines(table, pad=False):
-        typer.echo("".join(segment.text for segment in line).rstrip())
+        echo("".join(segment.text for segment in line).rstrip())
 
 
 @contextmanager

@@ -167,37 +167,40 @@ def monitoring(
 
 
 @contextmanager
-def silencing(folder: Path) -> Iterator[Callable[[list[dict[str, str]]], set[str]]]:
-    """A real Alertmanager with the deployed inhibitions, which tells nobody. Gives a function:
-    labels of alerts, all of which fire -> names of those that are silenced.
-    """
+def mute_alertmanager(folder: Path) -> Iterator[str]:
+    """Run a real Alertmanager with the deployed inhibitions, which tells nobody. Yield its URL."""
     settings: dict[str, Any] = load(ALERTMANAGER)
     settings["receivers"] = [{"name": receiver["name"]} for receiver in settings["receivers"]]
     _write(folder / "alertmanager.yml", settings)
     port = free_base_port("127.0.0.1")
-    url = f"http://127.0.0.1:{port}/api/v2/alerts"
-
-    def silenced(alerts: list[dict[str, str]]) -> set[str]:
-        body = json.dumps([{"labels": labels} for labels in alerts]).encode()
-        with opener().open(
-            urllib.request.Request(url, body, {"Content-Type": "application/json"}),
-            timeout=PATIENCE_SECONDS,
-        ):
-            pass
-        with opener().open(url, timeout=PATIENCE_SECONDS) as answer:
-            return {
-                each["labels"]["alertname"]
-                for each in json.load(answer)
-                if each["status"]["inhibitedBy"]
-            }
-
     process = _start(folder, "prometheus-alertmanager", port, "--cluster.listen-address=")
     try:
         wait_until("Alertmanager is ready", lambda: _ready(port))
-        yield silenced
+        yield f"http://127.0.0.1:{port}"
     finally:
         process.kill()
         process.wait()
+
+
+def fire(address: str, alerts: list[dict[str, str]]) -> list[dict[str, Any]]:
+    """Give an Alertmanager alerts with these labels, and return all that it has."""
+    url = f"{address}/api/v2/alerts"
+    body = json.dumps([{"labels": labels} for labels in alerts]).encode()
+    request = urllib.request.Request(url, body, {"Content-Type": "application/json"})
+    opener().open(request, timeout=PATIENCE_SECONDS).close()
+    with opener().open(url, timeout=PATIENCE_SECONDS) as answer:
+        return list(json.load(answer))
+
+
+@contextmanager
+def silencing(folder: Path) -> Iterator[Callable[[list[dict[str, str]]], set[str]]]:
+    """Give a function: labels of alerts, all of which fire -> names of those that are inhibited."""
+    with mute_alertmanager(folder) as address:
+        yield lambda alerts: {
+            each["labels"]["alertname"]
+            for each in fire(address, alerts)
+            if each["status"]["inhibitedBy"]
+        }
 
 
 def is_page_delivered(folder: Path, settings: dict[str, Any]) -> bool:

@@ -11,6 +11,7 @@ from msgspec import Meta, Struct
 from router import names
 
 PHONE_PATTERN: Final = r"^[0-9A-Za-z +().,/-]{0,64}$"
+EMAIL_MAX_CHARACTERS: Final = 254
 EMAIL_PATTERN: Final = r"^(\w[\w.'+-]*@[\w-]+(\.[\w-]+)+)?$"
 
 
@@ -111,7 +112,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     """
     declines: tuple[str, ...] = ()
     """The message types that the client does not want, checked before and after any conversion."""
-    email: Annotated[str, Meta(pattern=EMAIL_PATTERN, max_length=254)] = ""
+    email: Annotated[str, Meta(pattern=EMAIL_PATTERN, max_length=EMAIL_MAX_CHARACTERS)] = ""
     """The address at which the hub's team writes to those who look after the client's software."""
 
     @property

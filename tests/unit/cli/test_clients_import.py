@@ -660,3 +660,28 @@ def test_an_import_of_a_client_with_a_capital_in_its_force_is_refused(shell: She
     code, _, err = run(shell, file_of(entry("fr.Health.samu020", V3)))
     assert code == 2 and "fr.Health.samu020" in err and "capital" in err
     assert not shell.directory.exists()
+
+
+@pytest.mark.parametrize("titles", ["phone;email", "Téléphone;E-mail", "TELEPHONE;Courriel"])
+def test_contacts_are_imported_and_an_empty_cell_keeps_them(shell: Shell, titles: str) -> None:
+    header = f"client_id;15-15;{titles}\n"
+    imports(shell, f"{header}{A};2.1;02\N{NO-BREAK SPACE}35 00 00 15; si@samu76.example \n")
+    imports(shell, f"{header}{A};2.1;;\n")
+    found = client(shell, A)
+    assert (found.phone, found.email) == ("02 35 00 00 15", "si@samu76.example")
+
+
+@pytest.mark.parametrize(
+    ("cells", "said"),
+    [
+        ("235000015;", "dropped its 0"),
+        ("3,3235E+10;", "taken it for a number"),
+        ("=2+2;", "not a telephone number"),
+        (";a@b.example, c@d.example", "not one email address"),
+    ],
+)
+def test_a_spoilt_contact_is_named_and_nothing_is_written(
+    shell: Shell, cells: str, said: str
+) -> None:
+    code, out, err = run(shell, f"client_id;15-15;phone;email\n{A};2.1;{cells}\n")
+    assert code == 2 and said in "".join(out) + err and not shell.directory.exists()

@@ -1,5 +1,7 @@
 """What `hubex ihm revoke` says about the keys that a guest downloaded."""
 
+import json
+
 import pytest
 
 from admin.downloads import note_download
@@ -71,6 +73,12 @@ def test_an_invitation_for_an_unknown_client_is_refused_and_nothing_is_stored(sh
     assert shell("ihm", "guests")[1] == []
     code, (link,), error = shell("ihm", "invite", A, B, "--for", "marie")
     assert (code, error) == (0, "") and "/#" in link
+    (guest,) = json.loads(shell("ihm", "guests", "--json")[1][0])
+    assert guest.pop("ends_at") and guest == {
+        "name": "marie",
+        "clients": [A, B],
+        "is_operator": False,
+    }
 
 
 def test_a_machine_that_knows_no_client_invites_with_a_warning(shell: Shell) -> None:

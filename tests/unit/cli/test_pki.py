@@ -84,6 +84,10 @@ def test_certificate_commands_create_an_authority_then_issue_list_and_check_cert
         [A, "client"],
         ["broker", "server"],
     ]
+    as_json = json.loads(run("list", "--json")[1][0])
+    assert [[each["name"], each["use"]] for each in as_json] == [
+        each.split()[:2] for each in listed
+    ]
 
 
 def test_the_certificate_check_command_lists_every_problem_and_fails(

@@ -4,6 +4,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from admin.clients.state import HEADING, ConnectionState, states_of
 from router.core.directory.clients import Client, Naming
@@ -36,7 +37,11 @@ def test_the_client_list_shows_connection_tls_queue_depth_and_certificate_expiry
         tls="tlsv1.3",
         waiting=3,
         days_left=29,
+        certificate_ends_at=state.certificate_ends_at,
     )
+    listed = state.as_json(replace(A, editor="Acme", phone="15", email="si@example.org"))
+    assert [listed[key] for key in ("vendor", "phone", "email")] == ["Acme", "15", "si@example.org"]
+    assert (listed["certificate_ends_at"] - NOW).days == 29
     assert state.row() == (
         "fr.health.a",
         "v",
