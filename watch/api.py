@@ -195,7 +195,7 @@ class Summary(Struct, frozen=True):
     numbering: int = 0
 
 
-_Answer = TypeVar("_Answer", Events, Summary)
+_Answer = TypeVar("_Answer", bound=Struct)
 
 
 class WatchClient:
@@ -264,10 +264,11 @@ class SameWatchClient(WatchClient):
 
     def _get(self, page: str, shape: type[_Answer], wait_seconds: float = 0.0) -> _Answer:
         answer = super()._get(page, shape, wait_seconds)
-        if self._numbering not in (None, answer.numbering):
+        numbering = getattr(answer, "numbering", self._numbering)
+        if self._numbering not in (None, numbering):
             raise WatchChanged(
                 f"another `hubex watch` took over at {self._address} during the search: "
                 "search again"
             )
-        self._numbering = answer.numbering
+        self._numbering = numbering
         return answer

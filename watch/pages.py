@@ -36,6 +36,8 @@ from watch.api import (
     Query,
     Summary,
 )
+from watch.history.answers import answer
+from watch.history.api import HistoryAnswer, HistoryQuery
 from watch.index import PARTIES, party_test
 from watch.metrics import Findings
 from watch.store import FILE_ERRORS, Store, Unusable, is_damage
@@ -62,6 +64,7 @@ class WatchPages:
             metrics_route(self._findings.registry),
             Route("/events", self._events),
             Route("/summary", lambda _: json_response(self._read(self._summarise))),
+            Route("/history", self._history),
             Route("/livez", self._livez),
             Route("/readyz", self._readyz),
         ]
@@ -130,6 +133,25 @@ class WatchPages:
             day.latency(),
             store.index.numbering,
         )
+
+    def _history(self, request: Request) -> Response:
+        parameters = request.query_params
+        lists = {
+            key: parameters.getlist(key) for key in ("topics", "by", "clients") if key in parameters
+        }
+        try:
+            query = msgspec.convert({**parameters, **lists}, HistoryQuery, strict=False)
+        except msgspec.ValidationError as error:
+            return json_response({"error": str(error)}, 400)
+        content = self._findings.content
+        if content is None:
+            raise EventsError("it has not read the directory yet")
+
+        def read(store: Store) -> HistoryAnswer:
+            store.database.execute("BEGIN")  # or a day could be read both before and after a fold
+            return answer(store.history, query, content, time.time())
+
+        return json_response(self._read(read))
 
     async def _livez(self, request: Request) -> Response:
         return json_response({"alive": True})

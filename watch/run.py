@@ -37,6 +37,8 @@ from router.tasks import RestartedParts, until_one_ends
 from router.tls.contexts import file_ends, next_context
 from watch.client_status import ClientKey, ClientObservation, Judgement, judge
 from watch.database import transaction
+from watch.history.counting import NO_NAMES, Vocabulary
+from watch.history.field_names import field_names
 from watch.listening import Listener, StreamEntry, announce
 from watch.metrics import Findings
 from watch.notices import publish_requests
@@ -119,6 +121,8 @@ class Watch:
         self._readings = Readings(monitor) if (monitor := monitor_of(config)) else None
         self._store = open_store(config.watch.file, _print_status)
         self._client_of: ClientOf = str
+        self._packs_folder = config.packs.folder
+        self._vocabulary = NO_NAMES
         self._directory_origin: int | None = None
         self._trouble: dict[str, str] = {}
         self._parts = RestartedParts(
@@ -165,6 +169,7 @@ class Watch:
     def _take_directory(self, version: Version) -> None:
         self.findings.content = version.content
         self._client_of = client_finder(version.content.clients)
+        self._vocabulary = Vocabulary(version.content, field_names(self._packs_folder))
         self._directory_origin = version.first_number
         self._report_trouble("directory", "")
 
@@ -253,7 +258,7 @@ class Watch:
 
         Raises the errors of `Store`, and Unusable if an HTTP request has found the file damaged.
         """
-        taken = self._store.take(entries, self._client_of, self._directory_origin)
+        taken = self._store.take(entries, self._client_of, self._directory_origin, self._vocabulary)
         self._report_trouble("file", "")
         if taken.has_gap:
             _print_status(EVENTS_LOST)

@@ -19,6 +19,8 @@ from router.observe.events import MessageEvent, decode_events
 from watch import daily, index, waiting
 from watch.database import BUSY_SECONDS, connect, transaction
 from watch.event_time import EventTime, Stamp
+from watch.history.counting import NO_NAMES, Tally, Vocabulary
+from watch.history.tables import History
 from watch.listening import BARRIER_PREFIX, StreamEntry
 from watch.migrations import LaterFile
 from watch.rate_limit import RateLimiter
@@ -89,6 +91,7 @@ class Store:
         self.index = index.Index(self.database)
         self.daily = daily.Daily(self.database)
         self.waiting = waiting.WaitingTable(self.database)
+        self.history = History(self.database)
         self._limiter = RateLimiter()
         try:
             if MIGRATIONS.applied_to(self.database) != len(MIGRATIONS.steps):
@@ -114,18 +117,20 @@ class Store:
         entries: Iterable[StreamEntry],
         client_of: ClientOf = str,
         directory_origin: int | None = None,
+        vocabulary: Vocabulary = NO_NAMES,
     ) -> Taken:
         """Store the entries that are not yet stored, in one transaction.
 
         `client_of` maps a sender or recipient to the client that carries its messages. By default,
-        each is its own client.
+        each is its own client. `vocabulary` has the names that the history may hold.
         """
         with transaction(self.database):
             position = self.position()
             taken = Taken()
+            tally = Tally(vocabulary, self.history.coverage(), self.waiting.origin_of, time.time())
             for entry in entries:
                 if entry.offset > position.offset:
-                    self._take(entry, position, taken, client_of)
+                    self._take(entry, position, taken, client_of, tally)
                     position.offset = entry.offset
                     position.key = entry.key
             position.stored_at = time.time()
@@ -133,22 +138,35 @@ class Store:
                 position.directory_origin = directory_origin
             self.daily.count_events(taken.events, client_of)
             self.daily.count_acknowledgements(taken.waits)
+            self.history.append(tally.finish(), position.directory_origin or 0)
+            self.history.set_coverage(tally.coverage)
             self._set_position(position)
         return taken
 
     def _take(
-        self, entry: StreamEntry, position: StreamPosition, taken: Taken, client_of: ClientOf
+        self,
+        entry: StreamEntry,
+        position: StreamPosition,
+        taken: Taken,
+        client_of: ClientOf,
+        tally: Tally,
     ) -> None:
         step = 1
         events = []
+        is_uncounted = False
+        # The broker uses one offset for itself whenever it begins a segment of the stream.
+        has_skipped = entry.offset - 2 > position.offset >= 0
+        if has_skipped or position.offset < 0:
+            tally.coverage.may_have_gap = True
         try:
             if not entry.key.startswith(BARRIER_PREFIX):
                 events = decode_events(entry.body)
-                step = position.time.hear(Stamp.of(entry.key))
+                stamp = Stamp.of(entry.key)
+                step = position.time.hear(stamp)
+                is_uncounted = tally.count(stamp, events)
         except ValueError:  # msgspec's errors too
             taken.unreadable += 1
-        # The broker uses one offset for itself whenever it begins a segment of the stream.
-        if step > 1 or entry.offset - 2 > position.offset >= 0:
+        if step > 1 or has_skipped:
             taken.has_gap = True
             self.waiting.set_doubtful()
         if step and events:
@@ -158,6 +176,8 @@ class Store:
             )
             taken.kept += followed.kept
             taken.waits += followed.waits
+            if is_uncounted:
+                tally.count_waits(followed.waits)
             taken.untracked += followed.untracked
             if followed.kept:
                 self.index.add(followed.kept, time.time())
@@ -196,6 +216,7 @@ class Store:
                 aside.unlink()
         with transaction(self.database):
             self.daily.trim(now)
+            self.history.trim(now)
             forgotten = self.waiting.trim(self.position().time.now)
             self.index.trim(now)
         return forgotten

@@ -62,6 +62,14 @@ INSERT INTO event_layout VALUES (0, '
     over_quota unreported unreported_to more_references host exercise
 ');
 """,
+    """
+CREATE TABLE history_day (day, origin, messages, seen_seconds, PRIMARY KEY (day, origin));
+CREATE TABLE history_section (section, day, origin, columns, PRIMARY KEY (section, day, origin));
+CREATE TABLE history_key (number INTEGER PRIMARY KEY, key UNIQUE, last_day);
+CREATE TABLE history_journal (origin, additions);
+CREATE TABLE history_coverage (json);
+INSERT INTO history_coverage VALUES ('{}');
+""",
 )
 """The migration steps of the watch's file.
 
@@ -78,6 +86,8 @@ INSERT INTO event_layout VALUES (0, '
 - `key` is the id by which answers refer to a message. `waiting.resent_at` is when a later copy of
   the message reached the inbox, or 0. In `ended`, `id` is NULL as long as only the answer is known.
 - `acknowledged` has each client's last acknowledgement.
+- `history_section.columns` has two arrays in MessagePack: numbers of `history_key`, and their
+  values. `watch.history.days` lists the sections.
 """
 
 MIGRATIONS: Final = Migrations(STEPS, other_versions={360274533: 1, 970197837: 2})

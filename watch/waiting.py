@@ -193,6 +193,13 @@ class WaitingTable:
         )
         return followed
 
+    def origin_of(self, dead_letter: MessageEvent) -> tuple[str, str] | None:
+        """Return the use case and the sender's vhost of the waiting message of a dead letter."""
+        key = own_id(dead_letter.distribution_id), dead_letter.recipient, dead_letter.sender
+        query = f"SELECT use_case, vhost FROM waiting WHERE {_KEY}"  # noqa: S608
+        found: tuple[str, str] | None = self._execute(query, key).fetchone()
+        return found
+
     def _with_awaited_references(self, event: MessageEvent) -> MessageEvent:
         """Return the event with only those additional references that match a waiting message."""
         ids = msgspec.json.encode([each.about for each in event.more_references]).decode()

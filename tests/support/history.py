@@ -1,0 +1,124 @@
+"""Fills the history of a watch's file, and serves it, without a broker."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import closing, contextmanager
+from datetime import UTC, datetime
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from router.core.directory.version import Content
+from router.observe.events import MessageEvent, message_event
+from router.settings.sections import WatchConfig
+from router.status.http import HttpServer
+from tests.support.listening import free_port
+from watch.database import transaction
+from watch.history import days
+from watch.history.counting import Vocabulary, count_presence
+from watch.history.field_names import field_names
+from watch.listening import StreamEntry
+from watch.metrics import Findings
+from watch.pages import WatchPages, require_token
+from watch.store import Store
+
+ORIGIN = 1
+_IDS = count()
+_JOURNAL = "SELECT rowid, additions FROM history_journal"
+_REWRITE = "UPDATE history_journal SET additions = ? WHERE rowid = ?"
+
+
+def delivered(at: float, sender: str, recipient: str, vhost: str, **fields: Any) -> MessageEvent:
+    """Return the event of a case that reaches its inbox at an epoch time."""
+    usual = {
+        "action": "forwarded",
+        "at": datetime.fromtimestamp(at, UTC),
+        "distribution_id": f"{sender}_{next(_IDS)}",
+        "sender": sender,
+        "client": sender,
+        "recipient": recipient,
+        "queue": f"{recipient}.in.message",
+        "vhost": vhost,
+        "kind": "Report",
+        "use_case": "RS-EDA",
+        "duration_ns": 5_000_000,
+    }
+    return message_event(**usual | fields)
+
+
+def refused(at: float, sender: str, recipient: str, vhost: str, **fields: Any) -> MessageEvent:
+    """Return the event of a refusal. `faults` takes (field, rule) pairs."""
+    usual = {"action": "refused", "queue": f"{sender}.in.info", "status_code": 300}
+    return delivered(at, sender, recipient, vhost, **usual | fields)
+
+
+def expired(at: float, case: MessageEvent, reason: str = "expired") -> MessageEvent:
+    """Return the event of a delivered case that expires, or is "rejected", in its inbox."""
+    fields = {"distribution_id": case.distribution_id, "use_case": "", "status_code": 500}
+    route = case.sender, case.recipient, case.inbox_vhost or case.vhost
+    return refused(at, *route, dead_in=case.queue, reason=reason, **fields)
+
+
+def acknowledged(at: float, case: MessageEvent) -> MessageEvent:
+    fields = {"kind": "Ack", "use_case": "RC-REF", "references": case.distribution_id}
+    route = case.recipient, case.sender, case.inbox_vhost or case.vhost
+    return delivered(at, *route, queue=f"{case.sender}.in.ack", **fields)
+
+
+def entry(offset: int, events: Iterable[MessageEvent], worker: str = "hub/0.a") -> StreamEntry:
+    """Return an entry of the stream, with the batch of the same number."""
+    key = f"{worker}:{offset}:{1000 * offset}:{1000 * offset}"
+    return StreamEntry(offset, key, msgspec.json.Encoder().encode_lines(list(events)))
+
+
+def fill(
+    file: Path,
+    content: Content,
+    events: Iterable[MessageEvent] = (),
+    *,
+    seen: Iterable[tuple[float, float]] = (),
+    outages: Iterable[tuple[str, str, float, float]] = (),
+    presence: Iterable[tuple[float, float, Mapping[str, bool]]] = (),
+    certificates: Iterable[tuple[float, str, float]] = (),
+) -> None:
+    """Add to a watch's file. All times are epoch seconds.
+
+    `seen` has (since, until); every other time is missing. `outages` has (client, kind, since,
+    until), `presence` (at, seconds, whether each client is connected), and `certificates`
+    (at, client, the certificate's end).
+    """
+    vocabulary = Vocabulary(content, field_names(file.parent / "packs"))
+    with closing(Store(file, may_create=True)) as store, transaction(store.database):
+        store.history.fold()
+        store.take([entry(store.position().offset + 1, events)], str, ORIGIN, vocabulary)
+        for rowid, counted in store.database.execute(_JOURNAL).fetchall():
+            by_day = msgspec.msgpack.decode(counted)
+            for figures in by_day.values():
+                figures.pop(days.SEEN, None)  # the caller says what was seen
+            store.database.execute(_REWRITE, (msgspec.msgpack.encode(by_day), rowid))
+        additions = days.Additions()
+        for since, until in seen:
+            additions.extend(days.SEEN, (), since, since, until)
+        for client, kind, since, until in outages:
+            additions.extend(days.OUTAGES, (client, kind), since, since, until)
+        store.history.append(additions, ORIGIN)
+        for at, seconds, is_connected in presence:
+            store.history.append(count_presence(is_connected, {}, at, seconds), ORIGIN)
+        for at, client, ends in certificates:
+            store.history.append(count_presence({}, {client: ends}, at, 0), ORIGIN)
+        store.history.fold()
+
+
+@contextmanager
+def served(file: Path, content: Content, token_file: Path) -> Iterator[WatchConfig]:
+    """Serve a watch's file under the token in a file, and yield the settings of a client."""
+    settings = WatchConfig(host="127.0.0.1", port=free_port(), token_file=token_file, file=file)
+    findings = Findings()
+    findings.content = content
+    server = HttpServer(settings.host, settings.port)
+    server.serve(require_token(WatchPages(findings, file).routes(), settings))
+    try:
+        yield settings
+    finally:
+        server.stop()

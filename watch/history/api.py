@@ -1,0 +1,165 @@
+"""The request `/history` of `hubex watch`, and its client.
+
+Other programs read the response: add fields, never rename them. Times are epoch seconds. A name
+that the directory or the models do not know is `OTHER`, and one that the hub could not read is "".
+"""
+
+from datetime import date
+from typing import Final, Literal
+from urllib.parse import urlencode
+
+import msgspec
+from msgspec import Struct
+
+from watch.api import WatchClient
+
+OTHER: Final = "other"
+
+GroupKey = Literal["sender", "recipient", "model", "version", "recipient_version", "vendor", "day"]
+"""`version` is the sender's pack. `vendor` is today's `editor` of the client that published."""
+Topic = Literal["rows", "days", "lost_fields", "clients", "outages", "errors", "versions"]
+"""A field of `HistoryAnswer` that is filled only on request."""
+
+
+class HistoryQuery(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    """The parameters of `/history`. `since` and `until` are days of Paris, both included.
+
+    `clients` and `vendor` select clients; if both are given, a client must match both. `rows`,
+    `days` and `lost_fields` then count what these clients sent or were sent. All other topics are
+    only about these clients themselves. `by` groups `rows`.
+    """
+
+    since: date
+    until: date
+    topics: tuple[Topic, ...] = ("rows",)
+    by: tuple[GroupKey, ...] = ()
+    clients: tuple[str, ...] = ()
+    vendor: str = ""
+
+
+class Period(Struct, frozen=True):
+    since: float
+    until: float
+
+
+class Counts(Struct, gc=False):
+    """The messages of one group, acknowledgements included. `key` has the values of `by`.
+
+    `delivered` reached their inbox. Of these, `duplicates` were flagged as possible duplicates,
+    `expired` then expired there, and `rejected` were rejected by their reader; the last two count
+    on the day when that happened. `refused` and `parked` did not reach an inbox.
+    """
+
+    key: tuple[str, ...]
+    delivered: int = 0
+    refused: int = 0
+    expired: int = 0
+    rejected: int = 0
+    parked: int = 0
+    duplicates: int = 0
+
+
+class LostField(Struct, frozen=True):
+    """How many messages lost a field in their conversion from one pack to another."""
+
+    model: str
+    version: str
+    recipient_version: str
+    field: str
+    count: int
+
+
+class Times(Struct, frozen=True):
+    """The percentiles of `count` durations, in seconds and within 10 %; None without any."""
+
+    count: int = 0
+    p50: float | None = None
+    p95: float | None = None
+    p99: float | None = None
+
+
+class ClientHistory(Struct, frozen=True):
+    """One client in the period. Each client of today's directory has one, also a silent client.
+
+    `sent` and `received` count deliveries, without acknowledgements and error reports. `to_inbox`
+    is the time that messages for the client spent in the hub, and `to_acknowledgement` how long the
+    client took to answer. The client was connected for `connected_seconds` of `observed_seconds`.
+    `certificate_ends` is of the certificate that it last showed, at any time up to `until`.
+    """
+
+    client: str
+    vendor: str = ""
+    sent: int = 0
+    received: int = 0
+    to_inbox: Times = Times()
+    to_acknowledgement: Times = Times()
+    connected_seconds: float = 0.0
+    observed_seconds: float = 0.0
+    certificate_ends: float | None = None
+
+
+class PastOutage(Struct, frozen=True):
+    """An outage (docs/delivery.md#outages), cut to the period. `kind` is an `outages.Fault`."""
+
+    client: str
+    kind: str
+    since: float
+    until: float
+
+
+class ErrorCount(Struct, frozen=True):
+    """How often a client made one error. A message with several faults counts for each of them.
+
+    `code` is that of the refusal, or 0 for a warning about a message that was delivered.
+    `version` is the client's pack. `field` and `rule` are "" if the error is about no field.
+    """
+
+    client: str
+    vendor: str
+    model: str
+    version: str
+    code: int
+    field: str
+    rule: str
+    count: int
+    first_at: float
+    last_at: float
+
+
+class VersionUse(Struct, frozen=True):
+    """When a client last sent, and was last delivered, a message in a pack within the period."""
+
+    version: str
+    client: str
+    last_sent_at: float | None = None
+    last_received_at: float | None = None
+
+
+class HistoryAnswer(Struct):
+    """The response of `/history`.
+
+    `missing` are the past periods whose events no watch has counted in full. `rows` are sorted by
+    key; without `by` there is one, unless nothing was counted. `days` are the rows by day, whatever
+    `by` is. `errors` and `lost_fields` have the most frequent first. `to_inbox` and
+    `to_acknowledgement` are of all selected clients together, and come with the topic `clients`.
+    """
+
+    missing: list[Period] = []
+    rows: list[Counts] = []
+    days: list[Counts] = []
+    lost_fields: list[LostField] = []
+    clients: list[ClientHistory] = []
+    to_inbox: Times = Times()
+    to_acknowledgement: Times = Times()
+    outages: list[PastOutage] = []
+    errors: list[ErrorCount] = []
+    versions: list[VersionUse] = []
+
+
+class HistoryClient(WatchClient):
+    """A `WatchClient` that also reads the history."""
+
+    def history(self, query: HistoryQuery) -> HistoryAnswer:
+        """Return the figures of a period. Raises EventsError."""
+        parameters = urlencode(msgspec.to_builtins(query), doseq=True)
+        return self._get(f"history?{parameters}", HistoryAnswer, wait_seconds=25.0)
