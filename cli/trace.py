@@ -1,20 +1,22 @@
 """`hubex trace`: shows where a message is, and what happened to it."""
 
-import re
+import time
 from itertools import chain
+from math import inf
 from pathlib import Path
-from typing import Annotated, Final
+from typing import Annotated
 
 import msgspec
 import typer
+from msgspec.structs import replace
 
 from admin.trace.context import remarks
 from admin.trace.live import EventFilter, events_after
-from admin.trace.search import MOST_EVENTS, NOT_HEARING, by_filters, by_id, find_events
+from admin.trace.period import DAY_SECONDS, moment_of
+from admin.trace.search import MOST_EVENTS, NOT_HEARING, Traces, by_filters, by_id, during
 from admin.trace.story import (
     TracedMessage,
     client_status_text,
-    describe_messages,
     list_text,
     message_text,
     stage_of,
@@ -27,9 +29,6 @@ from clientlib.display import printable
 from router.core.protocol.overdue import Reason
 from router.settings.config import Config
 from watch.api import EventsError, Query, WatchClient
-from watch.index import KEPT_SECONDS
-
-_UNIT_SECONDS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
 
 
 def register(app: typer.Typer) -> None:
@@ -41,25 +40,29 @@ def trace(
         str,
         typer.Argument(
             metavar="ID",
-            help="A distributionID, messageId or caseId, or an id that a message refers to.",
+            help="A distributionID, messageId or caseId, or an id that a message refers to. "
+            "With --from, also the end of a caseId.",
         ),
     ] = "",
     sender: Annotated[
         str,
-        typer.Option(
-            "--from", metavar="CLIENT", help="Without ID: list the messages that this client sent."
-        ),
+        typer.Option("--from", metavar="CLIENT", help="The client that sent the message."),
     ] = "",
     recipient: Annotated[
         str,
-        typer.Option(
-            "--to", metavar="CLIENT", help="Without ID: list the messages for this client."
-        ),
+        typer.Option("--to", metavar="CLIENT", help="The client that the message is for."),
     ] = "",
     since: Annotated[
         str,
-        typer.Option(metavar="TIME", help="Without ID: how far to look back, such as 30m or 2h."),
-    ] = "24h",
+        typer.Option(
+            metavar="TIME",
+            help="The start: 2h or 7d ago, or 2026-12-01 or 2026-12-01T14:30 in Paris. "
+            "Without ID or --log, a day before the end.",
+        ),
+    ] = "",
+    until: Annotated[
+        str, typer.Option(metavar="TIME", help="The end, in the same forms. A day is included.")
+    ] = "",
     late: Annotated[
         bool,
         typer.Option(
@@ -74,69 +77,102 @@ def trace(
         bool, typer.Option("--follow", help="Keep showing new events, until interrupted.")
     ] = False,
     log: Annotated[
-        Path | None,
+        list[Path] | None,
         typer.Option(
-            help="Read this log file instead of asking `hubex watch`: for older days and gaps."
+            help="Read this log instead of asking `hubex watch`. Repeat it for each machine."
         ),
     ] = None,
     config: ConfigFile = None,
 ) -> None:
     """Show what happened to a message and to its answers, on any replica.
 
-    The command asks `hubex watch`, and reads this machine's log if the watch has nothing. The exit
-    code is 1 if nothing is found.
+    Without ID, list the messages. The command asks `hubex watch`, and says which period it has
+    searched. The exit code is 1 if nothing is found, and 2 if nothing of the period can be read.
     """
-    if log and (late or not id):
-        fail("--log needs an ID and no --late: only `hubex watch` can list messages and clients")
+    logs = log or []
+    if logs and late:
+        fail("--late takes no --log: only `hubex watch` knows what is late")
+    parties = Query(sender=sender.strip(), recipient=recipient.strip(), most=MOST_EVENTS)
+    start, end = _period(since, until)
     with failing(EventsError):
-        reads_only_log = log is not None and not follow
-        settings = settings_of(config, required=not reads_only_log)
+        reads_only_logs = bool(logs) and not (follow and id)
+        settings = settings_of(config, required=not reads_only_logs)
         if late:
             _list_late(settings, json)
-            return
-        if not id:
-            _list(settings, sender, recipient, since, json)
-            return
-        if follow:
-            _follow(settings, id, log, json)
-            return
+        elif not id:
+            if not (since or logs):
+                start = min(end, time.time()) - DAY_SECONDS
+            _list(settings, _during(parties, start, end), logs, json)
+        elif follow:
+            _follow(settings, id, logs, parties, json)
+        else:
+            _show_one(settings, id, logs, _during(parties, start, end), json)
+
+
+def _period(since: str, until: str) -> tuple[float, float]:
+    """Return the epoch times of both options, infinite if one is not given."""
+    now = time.time()
+
+    def moment(option: str, text: str) -> float:
         try:
-            messages = by_id(settings, id, tell, log)
-        except EventsError:
-            # A machine whose router has never run has no log.
-            for remark in remarks(settings, []):
-                tell(remark)
-            raise
-    for message in messages:
-        _show(message, json)
-    if not messages:
-        tell(f"no event has {printable(id)}")
-    for remark in remarks(settings, messages):
-        tell(remark)
-    if not messages:
-        raise typer.Exit(1)
+            return moment_of(text, now, is_end=option == "--until")
+        except ValueError as error:
+            fail(f"{option} {printable(text)}: {error}")
+
+    start = moment("--since", since) if since else -inf
+    end = moment("--until", until) if until else inf
+    if start > min(end, now):
+        fail(f"--since {printable(since)} is {'after --until' if start > end else 'in the future'}")
+    return start, end
 
 
-def _list(settings: Config, sender: str, recipient: str, since: str, json: bool) -> None:
-    time = re.fullmatch(r"(\d{1,6})([smhd])", since)
-    if time is None:
-        fail(f"--since {printable(since)}: say a number and s, m, h or d, such as 30m or 2h")
-    seconds = int(time[1]) * _UNIT_SECONDS[time[2]]
-    messages, cut = by_filters(
-        settings, Query(sender=sender, recipient=recipient, since=seconds, most=MOST_EVENTS)
-    )
-    for message in messages:
+def _during(query: Query, start: float, end: float) -> Query:
+    now = time.time()
+    return replace(query, since=now - start if start > -inf else 0.0, until=max(0.0, now - end))
+
+
+def _list(settings: Config, query: Query, logs: list[Path], json: bool) -> None:
+    traces = by_filters(settings, query, logs=logs)
+    for message in traces.messages:
         say(msgspec.json.encode(message).decode() if json else list_text(message))
-    if cut:
-        tell(cut)
-    if seconds > KEPT_SECONDS:
-        tell(
-            f"the search went back {KEPT_SECONDS / 3600:.0f} hours at most, because `hubex watch` "
-            "keeps no more: for an older message, give its id and --log FILE"
-        )
-    if not messages:
-        tell("no message was found")
+    _tell_limits(traces)
+    if not traces.messages:
+        _tell_none(traces, "no message was found")
         raise typer.Exit(1)
+
+
+def _show_one(
+    settings: Config, identifier: str, logs: list[Path], query: Query, json: bool
+) -> None:
+    try:
+        traces = during(by_id(settings, identifier, logs, query), query)
+    except EventsError:
+        # A machine whose router has never run has no log.
+        for remark in remarks(settings, []):
+            tell(remark)
+        raise
+    for message in traces.messages:
+        _show(message, json)
+    _tell_limits(traces)
+    if not traces.messages:
+        whose = " of these parties" if query.sender or query.recipient else ""
+        _tell_none(traces, f"no event{whose} has {printable(identifier)}")
+    for remark in remarks(settings, traces.messages):
+        tell(remark)
+    if not traces.messages:
+        raise typer.Exit(1)
+
+
+def _tell_limits(traces: Traces) -> None:
+    for line in (*traces.warnings, *(each.text() for each in traces.searched)):
+        tell(printable(line))
+
+
+def _tell_none(traces: Traces, text: str) -> None:
+    """Say that nothing was found, or fail if nothing was searched."""
+    if all(each.is_empty for each in traces.searched):
+        fail("nothing of that period could be searched: give a log that has it, with --log FILE")
+    tell(f"{text} in the period searched")
 
 
 def _list_late(settings: Config, json: bool) -> None:
@@ -160,15 +196,18 @@ def _show(message: TracedMessage, json: bool) -> None:
     say(msgspec.json.encode(message).decode() if json else message_text(message) + "\n")
 
 
-def _follow(settings: Config, identifier: str, log: Path | None, json: bool) -> None:
+def _follow(settings: Config, identifier: str, logs: list[Path], within: Query, json: bool) -> None:
     watch = WatchClient(settings.watch)
     # Before the search, so that no event falls between the two.
     start = watch.events(Query(most=1))
-    history = find_events(settings, identifier, tell, log)
-    for message in describe_messages(history):
+    history = by_id(settings, identifier, logs, within)
+    for message in history.messages:
         _show(message, json)
+    _tell_limits(history)
     tell(f"following {printable(identifier)}")
-    related = filter(EventFilter(identifier, history).accept, events_after(watch, start, tell))
+    related = filter(
+        EventFilter(identifier, history.events).accept, events_after(watch, start, tell)
+    )
     for event in chain.from_iterable(each.steps() for each in related):
         stage = stage_of(event)
         if json:

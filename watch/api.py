@@ -55,7 +55,8 @@ class Query(
       `recipient`, `client` (either side), `use_case`, `outcome` (an action), `since` and `until`
       (seconds ago) and `before` (an event number). A party is given by its id, or by its name as
       the pages show it ("SDIS 50"). A partner hub also stands for the parties behind it. The
-      outcome `unreported` finds every report that was logged as undeliverable.
+      outcome `unreported` finds every report that was logged as undeliverable. `ending` is the end
+      of a case's id, or any whole id.
     """
 
     id: list[str] = []
@@ -66,6 +67,7 @@ class Query(
     client: str = ""
     outcome: str = ""
     use_case: str = ""
+    ending: str = ""
     state: Literal["", "overdue", "waiting", "failed"] = ""
     since: float = 0.0
     until: float = 0.0
@@ -80,11 +82,32 @@ class IndexedEvent(Struct, frozen=True):
     event: MessageEvent
 
 
+class Gap(Struct, frozen=True):
+    """A period, in epoch seconds, of which events are missing: of one `client`, or else of any."""
+
+    since: float
+    until: float
+    client: str = ""
+
+
+class Coverage(Struct, frozen=True):
+    """The period, in epoch seconds, of which a watch has all events but those of its `gaps`.
+
+    It has the events of positions only for the last day.
+    """
+
+    since: float
+    until: float
+    is_up_to_date: bool
+    gaps: list[Gap] = []
+
+
 class Events(Struct, frozen=True):
     """The response of `/events`.
 
     To get the events that follow, ask again with `after=last`. `oldest` is the lowest number that
-    the watch still keeps: if it is above `after` + 1, the caller has missed events.
+    `after` still returns, that of about a day ago. If it is above `after` + 1, the caller has
+    missed events.
 
     Each watch has its own numbers, and so has a rebuilt file. Numbers can be compared only between
     responses with the same `numbering`.
@@ -94,6 +117,8 @@ class Events(Struct, frozen=True):
     last: int
     events: list[IndexedEvent]
     numbering: int = 0
+    coverage: Coverage | None = None
+    """What a search could find. An answer to `after` has none."""
 
 
 class ClientDay(Struct, frozen=True):
@@ -261,6 +286,17 @@ class SameWatchClient(WatchClient):
     """
 
     _numbering: int | None = None
+    coverage: Coverage
+    """That of the last answer."""
+    was_cut: bool = False
+    """Whether some ids had more events than one answer holds."""
+
+    def events(self, query: Query) -> Events:
+        answer = super().events(query)
+        if answer.coverage:
+            self.coverage = answer.coverage
+        self.was_cut |= len(answer.events) == MOST_EVENTS
+        return answer
 
     def _get(self, page: str, shape: type[_Answer], wait_seconds: float = 0.0) -> _Answer:
         answer = super()._get(page, shape, wait_seconds)

@@ -38,9 +38,10 @@ from watch.api import (
 )
 from watch.history.answers import answer
 from watch.history.api import HistoryAnswer, HistoryQuery
-from watch.index import PARTIES, party_test
+from watch.index import DAY_SECONDS
 from watch.metrics import Findings
 from watch.store import FILE_ERRORS, Store, Unusable, is_damage
+from watch.traces.parties import PARTIES, party_test
 
 MOST_CONNECTIONS: Final = 64
 REQUEST_SECONDS: Final = WAIT_SECONDS_MAX + 10.0
@@ -93,10 +94,12 @@ class WatchPages:
         now = time.time()
         content = self._findings.content or Content(())
         if query.state:
-            return self._in_state(store, query, _message_test(query, content, now))
-        if query.after is not None:
+            found = self._in_state(store, query, _message_test(query, content, now))
+        elif query.after is not None:
             return index.following(query.after, query.most)
-        return index.find(set(query.id)) if query.id else index.newest(query, now, content)
+        else:
+            found = index.find(set(query.id)) if query.id else index.newest(query, now, content)
+        return replace(found, coverage=index.coverage(now, self._findings.hears))
 
     def _in_state(self, store: Store, query: Query, passes: _MessageTest) -> Events:
         """Return the events of the messages in the query's state, and those of their answers."""
@@ -107,9 +110,12 @@ class WatchPages:
         )
         rows = judged if query.state in (OVERDUE, WAITING) else store.waiting.failed()
         messages = filter(passes, (dict(zip(_FIELDS, row, strict=True)) for row in rows))
-        keys = {(each["id"], each["recipient"]) for each in islice(messages, IDS_MAX)}
+        newest = list(islice(messages, IDS_MAX))
+        keys = {(each["id"], each["recipient"]) for each in newest}
         ids = {identifier for identifier, _ in keys}
-        found = store.index.find(ids)
+        # A message stays in the hub for a day at most, so it has no older events.
+        since = min((each["at"] for each in newest), default=inf) - DAY_SECONDS
+        found = store.index.find(ids, since)
         # One id may have gone to several recipients. An undecoded message's event names none.
         keys |= {(identifier, "") for identifier in ids}
         own = [

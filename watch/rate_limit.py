@@ -5,8 +5,8 @@ would evict those of other clients from the index, and the watch would fall behi
 takes a token from a few token buckets, and an event that finds one of them empty is only counted.
 The log has all events.
 
-One client can cause at most 4.9 million kept events a day, answers included. That is less than half
-of the index.
+One client can cause at most 4.9 million kept events a day, answers included. If that goes on until
+the file is full, `watch.index` drops that client's oldest events first.
 
 The senders behind a partner hub share its buckets fairly: a sender gets a token only while the
 bucket has more than half as many as that sender has taken in about the last hour. So senders that

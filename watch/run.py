@@ -277,7 +277,8 @@ class Watch:
         if findings.damage:
             raise Unusable(findings.damage)
         if time.monotonic() - self._trimmed_at > TRIM_SECONDS:
-            counts["hubex_watch_forgotten_total"] += self._store.trim(time.time())
+            forgotten = self._store.trim(time.time(), self._settings.trace_days)
+            counts["hubex_watch_forgotten_total"] += forgotten
             self._trimmed_at = time.monotonic()
 
     # ---- judging ---------------------------------------------------------------------------------

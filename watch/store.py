@@ -16,6 +16,7 @@ from msgspec import Struct
 
 from router.core.directory.clients import ClientOf
 from router.observe.events import MessageEvent, decode_events
+from router.settings.sections import TRACE_DAYS
 from watch import daily, index, waiting
 from watch.database import BUSY_SECONDS, connect, transaction
 from watch.event_time import EventTime, Stamp
@@ -97,7 +98,7 @@ class Store:
             if MIGRATIONS.applied_to(self.database) != len(MIGRATIONS.steps):
                 raise Unusable("it is of another version")
             if may_create:
-                self.index.note_layout()
+                self.index.convert_event_rows()
         except FILE_ERRORS:
             self.close()
             raise
@@ -169,6 +170,7 @@ class Store:
         if step > 1 or has_skipped:
             taken.has_gap = True
             self.waiting.set_doubtful()
+            self.index.note_lost(events[0].at.timestamp() if events else time.time())
         if step and events:
             taken.events += events
             followed = self.waiting.take(
@@ -181,6 +183,9 @@ class Store:
             taken.untracked += followed.untracked
             if followed.kept:
                 self.index.add(followed.kept, time.time())
+            if len(followed.kept) < len(events):
+                kept = set(map(id, followed.kept))
+                self.index.note_left_out(each for each in events if id(each) not in kept)
 
     def leave_stream(self, directory_origin: int) -> int | None:
         """Reset the position, because the stream no longer has the last stored entry.
@@ -191,6 +196,7 @@ class Store:
         """
         with transaction(self.database):
             before = self.position()
+            self.index.note_lost(time.time())
             is_lost = before.directory_origin not in (None, directory_origin)
             stored_at = 0.0 if is_lost else before.stored_at
             self._set_position(
@@ -203,7 +209,7 @@ class Store:
             self.waiting.set_doubtful()
             return None
 
-    def trim(self, now: float) -> int:
+    def trim(self, now: float, trace_days: int = TRACE_DAYS) -> int:
         """Apply the limits of age and size to all tables, at the epoch time `now`.
 
         Return how many waiting messages were dropped early to free space. Also delete a file that
@@ -218,7 +224,7 @@ class Store:
             self.daily.trim(now)
             self.history.trim(now)
             forgotten = self.waiting.trim(self.position().time.now)
-            self.index.trim(now)
+            self.index.trim(now, trace_days)
         return forgotten
 
 

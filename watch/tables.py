@@ -70,15 +70,27 @@ CREATE TABLE history_journal (origin, additions);
 CREATE TABLE history_coverage (json);
 INSERT INTO history_coverage VALUES ('{}');
 """,
+    """
+CREATE TABLE trace_batch (first_number INTEGER PRIMARY KEY, heard_at, lines);
+CREATE TABLE trace_pack (
+    first_number INTEGER PRIMARY KEY, last_number, heard_at, first_at, last_at
+);
+CREATE TABLE trace_block (number INTEGER PRIMARY KEY, pack, shelf, bytes, places, lines);
+CREATE INDEX trace_shelf ON trace_block (shelf, pack, bytes);
+CREATE TABLE trace_term (key INTEGER PRIMARY KEY, entries);
+CREATE TABLE trace_party (id PRIMARY KEY, pack) WITHOUT ROWID;
+CREATE TABLE trace_gap (client, until, since, PRIMARY KEY (client, until)) WITHOUT ROWID;
+ALTER TABLE newest ADD COLUMN heard_at DEFAULT 0;
+ALTER TABLE newest ADD COLUMN followed_from;
+ALTER TABLE newest ADD COLUMN covered_from;
+""",
 )
 """The migration steps of the watch's file.
 
-- `event.fields` has the values of an event's fields, as an array in MessagePack. `event_layout`
-  has their names, for the events from `first_number` on. So a new field needs no step.
-- The two indexes of `event` find a day's few refusals without reading all events.
-- `term` finds events by the CRC-32 of their ids. Its key begins with a slice of 2^14 events: an
-  index over a whole day would be written in a thousand places for a thousand events, whereas a
-  slice stays small and takes a third of the time (measured).
+- The tables `trace_…` have the events, as log lines (`watch.index`). So a new field needs no step.
+  `trace_block.places` has each line's number, counted from the pack's first.
+- `event`, `event_layout` and `term` have the events of an earlier format, until the watch opens the
+  file (`watch.traces.event_rows`).
 - `newest.number` is that of the last event. It starts at the epoch time in microseconds, so it
   exceeds any number that an API client remembers from an earlier file. `newest.numbering` is
   random, and tells this file's numbers from those of another watch.

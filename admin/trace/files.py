@@ -8,12 +8,15 @@ compressed during the search, and a line that cannot be read is counted aloud.
 import codecs
 import glob
 import gzip
+import os
 import re
 import zlib
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack, suppress
+from datetime import datetime
 from io import BufferedReader
 from itertools import chain
+from math import inf
 from pathlib import Path
 from typing import Final
 
@@ -27,7 +30,13 @@ CHUNK_BYTES: Final = 4 * 1024 * 1024
 """How many bytes are read from a file at once. A search needs memory for two such chunks."""
 _EVENT_START: Final = b'{"@timestamp":"'
 """How the hub begins each line. It cannot occur within an event, where quotes are escaped."""
+ALWAYS: Final = ((-inf, inf),)
+MOST_NEEDLES: Final = 20
+"""For more ids than this, decoding every line is faster than searching the bytes for each id."""
 _NULS: Final = re.compile(rb"\0+")
+
+_Test = Callable[[MessageEvent], bool]
+_Line = tuple[bytes, MessageEvent]
 
 
 def files_of(log: Path) -> list[Path]:
@@ -52,28 +61,45 @@ def files_of(log: Path) -> list[Path]:
 class LocalLogs:
     """Searches one log file and its rotated files on this machine."""
 
-    def __init__(self, log: Path, tell: Callable[[str], None] = lambda _: None) -> None:
-        """Remember the log's path. A damaged file is reported to `tell`, and read in part."""
+    def __init__(
+        self,
+        log: Path,
+        tell: Callable[[str], None] = lambda _: None,
+        periods: Sequence[tuple[float, float]] = ALWAYS,
+    ) -> None:
+        """Remember the log's path. A damaged file is reported to `tell`, and read in part.
+
+        Only files that reach into one of `periods` (epoch seconds) are read.
+        """
         self._log = log
         self._tell = tell
+        self._periods = periods
         self._told: set[str] = set()
+        self.period: tuple[float, float] | None = None
+        """The times of the first and the last line that were read."""
 
     def find(self, ids: Collection[str]) -> list[MessageEvent]:
-        """Return every event that has or references one of `ids`.
+        """Return every event that has or references one of `ids`. Raises EventsError."""
+        own = set(ids)
+        wanted = needles(own) if len(own) <= MOST_NEEDLES else None
+        # Drop repeated lines: a backup copy of the log in the same folder has the same lines.
+        return list(dict(self._lines(lambda event: not own.isdisjoint(event.ids), wanted)).values())
 
-        Raises EventsError if the log is missing or cannot be read.
-        """
+    def select(self, passes: _Test, wanted: list[bytes] | None) -> Iterator[MessageEvent]:
+        """Yield every event that passes. Its line must have one of `wanted`, if that is given."""
+        return (event for _, event in self._lines(passes, wanted))
+
+    def _lines(self, passes: _Test, wanted: list[bytes] | None) -> Iterator[_Line]:
+        """Yield the lines that pass. Raises EventsError if the log is missing or cannot be read."""
         try:
             with ExitStack() as stack:
                 files = self._open_all(stack)
                 if not files:
                     raise EventsError(f"no log at {self._log}")
-                texts = [text for path, file in files for text in self._matching(path, file, ids)]
+                for path, file in files:
+                    yield from self._matching(path, file, passes, wanted)
         except OSError as error:
             raise EventsError(f"{self._log}: {error.strerror or error}") from None
-        # Drop repeated lines: a backup copy of the log in the same folder has the same lines.
-        events = map(_event_of, dict.fromkeys(texts))
-        return [event for event in events if event is not None]
 
     def _open_all(self, stack: ExitStack) -> list[tuple[Path, BufferedReader]]:
         """Open all files now, so that each stays readable even if log rotation removes it."""
@@ -85,20 +111,33 @@ class LocalLogs:
             except FileNotFoundError:  # removed since it was listed
                 stack.close()
 
-    def _matching(self, path: Path, file: BufferedReader, ids: Collection[str]) -> Iterator[bytes]:
-        """Yield the text of each event of a file that may have one of `ids`."""
-        wanted = needles(ids)
+    def _matching(
+        self, path: Path, file: BufferedReader, passes: _Test, wanted: list[bytes] | None
+    ) -> Iterator[_Line]:
+        written_at = os.fstat(file.fileno()).st_mtime
+        ends = [until for since, until in self._periods if since <= written_at]
+        if not ends:
+            return
         unreadable = 0
         try:
-            for lines in _whole_lines(gzip.open(file) if path.suffix == PACKED else file):
+            chunks = _whole_lines(gzip.open(file) if path.suffix == PACKED else file)
+            for number, lines in enumerate(chunks):
+                if times := _outer_times(lines):
+                    if number == 0 and min(times) >= max(ends):
+                        return
+                    self._has_read(*times)
                 # Decoding every line takes several times longer than searching the bytes.
-                suspects = _with_any(lines, wanted) if _look_whole(lines) else lines.splitlines()
+                if wanted is not None and _look_whole(lines):
+                    suspects = list(_with_any(lines, wanted))
+                else:
+                    suspects = lines.splitlines()
                 for text in chain.from_iterable(map(_event_texts, suspects)):
                     event = _event_of(text)
                     if event is None:
                         unreadable += 1
-                    elif not event.ids.isdisjoint(ids):
-                        yield text
+                    elif passes(event):
+                        self._has_read(event.at.timestamp())
+                        yield text, event
         except (EOFError, zlib.error, gzip.BadGzipFile):
             self._tell_once(f"{path} is damaged: not all of it can be read")
         if unreadable:
@@ -106,6 +145,10 @@ class LocalLogs:
                 f"{path}: {unreadable} {'line' if unreadable == 1 else 'lines'} could not be read "
                 "(cut, damaged or not the hub's): events may be missing"
             )
+
+    def _has_read(self, *times: float) -> None:
+        times += self.period or ()
+        self.period = min(times), max(times)
 
     def _tell_once(self, text: str) -> None:
         if text not in self._told:
@@ -134,6 +177,16 @@ def _whole_lines(file: BufferedReader | gzip.GzipFile) -> Iterator[bytes]:
             yield rest + b"\n"
             rest = b""
     yield rest + b"\n"
+
+
+def _outer_times(lines: bytes) -> list[float]:
+    """Return the times of the first and the last event of some lines, if they can be read."""
+    times = []
+    for start in (lines.find(_EVENT_START), lines.rfind(_EVENT_START)):
+        text = lines[start + len(_EVENT_START) :][:40].partition(b'"')[0] if start >= 0 else b""
+        with suppress(ValueError, OverflowError):
+            times.append(datetime.fromisoformat(text.decode()).timestamp())
+    return times
 
 
 def _look_whole(lines: bytes) -> bool:

@@ -9,6 +9,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from clientlib.display import printable
 from clientlib.language import translate_cause
@@ -22,6 +23,8 @@ from watch.api import ClientStatus
 from watch.state import State, Status, statuses
 
 IN_INBOX: Final = "put into its inbox; no acknowledgement"
+IN_INBOX_BY_LOG: Final = "put into its inbox; an answer may be in another machine's log"
+IN_INBOX_BY_GAP: Final = "put into its inbox; an answer may be among the events that are missing"
 CLIENT_STATUS_TEXTS: Final[dict[str, str]] = {
     Reason.SERVED: "is served",
     Reason.BLOCKED: "is blocked by an operator",
@@ -168,6 +171,13 @@ def describe(status: Status) -> TracedMessage:
         about=subject.references,
         stages=[stage_of(step) for event in status.events for step in event.steps()],
     )
+
+
+def with_unknown_answer(message: TracedMessage, in_inbox: str) -> TracedMessage:
+    """Take back the claim that no answer has come, for a source that would not know of one."""
+    if message.state == IN_INBOX:
+        return replace(message, state=in_inbox)
+    return replace(message, state=message.state.removeprefix("no acknowledgement, and "))
 
 
 def _state_text(status: Status) -> str:
@@ -384,7 +394,7 @@ def message_text(message: TracedMessage) -> str:
 
 
 def list_text(message: TracedMessage) -> str:
-    """Format a message as a list entry: its time and id, then its parties and state.
+    """Format a message as a list entry: its time and id, its parties and state, and its case.
 
     Lines fit in 80 columns unless an id is longer.
     """
@@ -396,8 +406,12 @@ def list_text(message: TracedMessage) -> str:
     # The message was refused before it was decoded, so only the cause says anything about it.
     if not (message.sender or message.recipient):
         about = f"{state}: {translate_cause(message.cause)}".removesuffix(": ")
-    heading = f"{message.stages[0].at:%d %H:%M:%S}Z  {printable(message.distribution_id)}"
-    return "\n".join([heading, *_indented(about), *_indented(message.unreported)])
+    at = f"{message.stages[0].at:%Y-%m-%d %H:%M:%S}Z"
+    heading = f"{at}  {printable(message.distribution_id)}"
+    if len(heading) > LIST_COLUMNS:
+        heading = f"{at}\n  {printable(message.distribution_id)}"
+    case = _filled([f"case {message.case_id}"] if message.case_id else [], "", "  ")
+    return "\n".join([heading, *_indented(about), *case, *_indented(message.unreported)])
 
 
 def _indented(text: str) -> list[str]:

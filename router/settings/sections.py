@@ -428,6 +428,9 @@ class LogConfig(_Section, frozen=True):
     ] = ""
 
 
+TRACE_DAYS: Final = 30
+
+
 class WatchConfig(_Section, frozen=True):
     """`[watch]`: the broker login, the SQLite file and the HTTP API of `hubex watch`."""
 
@@ -445,9 +448,14 @@ class WatchConfig(_Section, frozen=True):
         str, Meta(description="TLS: its certificate with its key, PEM.", extra=_IS_FILE)
     ] = ""
     # Beside the configuration file.
-    file: Annotated[
-        Path, Meta(description="Where `hubex watch` keeps a day's events, 6 GB at most.")
-    ] = Path("watch.sqlite")
+    file: Annotated[Path, Meta(description="Where `hubex watch` keeps its data, 6 GB at most.")] = (
+        Path("watch.sqlite")
+    )
+    # As long as the logs keep them (docs/concepts/data-protection.md).
+    trace_days: Annotated[
+        int,
+        Meta(ge=1, le=400, description="Days for which it keeps traces; those of positions, one."),
+    ] = TRACE_DAYS
     # The default is loopback, because the API is plain HTTP and reveals who wrote to whom.
     host: Annotated[
         str,

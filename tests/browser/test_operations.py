@@ -34,10 +34,13 @@ SAID = {
     "this machine only: `hubex watch` does not answer at localhost:1 (refused)": (
         "cette machine seulement : `hubex watch` ne répond pas à localhost:1"
     ),
-    "the search ran out of time, and covers only the last 4 h 30 min of the period: "
-    "search again with an earlier end": (
-        "la recherche a manqué de temps, et ne couvre que les dernières 4 h 30 min de la période : "
-        "relancez-la en reculant « Jusqu'à »"
+    "searched `hubex watch` from 2026-12-01 10:00:00Z to 2026-12-03 10:00:00Z; "
+    "it has nothing older; positions are kept for a day": (
+        "recherche dans `hubex watch` du 2026-12-01 10:00:00Z au 2026-12-03 10:00:00Z ; "
+        "rien de plus ancien n'y est gardé ; les positions sont gardées un jour"
+    ),
+    story.IN_INBOX_BY_LOG: (
+        "déposé dans sa file ; une réponse peut être dans le journal d'une autre machine"
     ),
 }
 """Sentences of `hubex trace`, each with the French text that the pages must show."""
@@ -75,6 +78,10 @@ def test_message_stages_and_states_are_shown_in_the_language_of_the_page(
         page.goto(f"{site.url}/exploitation?id={identifier}")
         page.locator("#search td button").first.click()
         expect(page.locator("#search table")).to_contain_text("transmis et confirmé")
+        expect(page.locator(".searched").first).to_contain_text("recherche dans `hubex watch` du ")
+        page.goto(f"{site.url}/exploitation?start=2020-01-01T00:00&until=2020-01-02T00:00")
+        expect(page.locator(".searched")).to_contain_text("n'a rien de cette période")
+        expect(page.locator("#search")).not_to_contain_text("Rien ne correspond")
 
         assert page.evaluate(SCRIPT, list(SAID)) == list(SAID.values())
         unchanged = [

@@ -16,7 +16,6 @@ from router.settings.config import Config
 from watch import daily
 from watch.api import EventsError, Query
 from web.operators.overview import REST_FACTOR
-from web.operators.search import SEARCH_SECONDS
 from web.shared import causes
 
 LISTED_EVENTS: Final = 1000
@@ -68,13 +67,13 @@ class Counters:
                 wanted = [Counter(*each) for each in _PERIOD_SECONDS.items()]
                 wanted += map(_counter_of, calls)
                 try:
-                    self._kept = [self._counted(each, began + SEARCH_SECONDS) for each in wanted]
+                    self._kept = [self._counted(each) for each in wanted]
                 except EventsError:
                     self._kept = wanted
                 self._due_at = began + REST_FACTOR * (time.monotonic() - began)
             return self._kept
 
-    def _counted(self, counter: Counter, deadline: float) -> Counter:
+    def _counted(self, counter: Counter) -> Counter:
         query = Query(
             sender=counter.party.get("from", ""),
             recipient=counter.party.get("to", ""),
@@ -82,8 +81,8 @@ class Counters:
             since=counter.since,
             most=LISTED_EVENTS,
         )
-        messages, cut = by_filters(self._config, query, counter.state, deadline - time.monotonic())
-        return replace(counter, count=len(messages), is_cut=bool(cut))
+        traces = by_filters(self._config, query, counter.state)
+        return replace(counter, count=len(traces.messages), is_cut=traces.is_cut)
 
 
 def _counter_of(call: causes.SenderCall) -> Counter:

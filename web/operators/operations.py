@@ -58,14 +58,19 @@ async def operations(request: Request) -> Response:
     """Search the messages of all clients as `hubex trace` does, for operators only.
 
     The parameter `id` is a message's id, or a sender or recipient. `from`, `to`, `model`, `vhost`
-    and `state` filter the `since` seconds before `until` (epoch seconds). Only the newest `most`
-    events of that period are read. In the answer, `notes` say what the search could not cover.
+    and `state` filter the `since` seconds before `until` (epoch seconds). `start` (epoch seconds)
+    replaces `since`. Only the newest `most` events of that period are read. In the answer,
+    `searched` says which period was read, and `notes` what the search could not cover.
     """
     _require_operator(request)
     asked = request.query_params
     parties = hub_of(request).parties
     until_seconds = max(0.0, time.time() - number_of(request, "until", float("inf")))
     since_seconds = number_of(request, "since", 0)
+    if start := number_of(request, "start", 0):
+        since_seconds = time.time() - until_seconds - start
+        if since_seconds <= 0:
+            raise ApiError(400, "Le début est après la fin.", "The start is after the end.")
     query = Query(
         sender=asked.get("from", "").strip(),
         recipient=asked.get("to", "").strip(),
@@ -87,7 +92,11 @@ async def operations(request: Request) -> Response:
     overdue = set() if figures.rooms in HUB_NOTES else found.overdue
     messages = on_vhosts(found.messages, asked.get("vhost", ""))
     rows = [_row(each, overdue) for each in reversed(messages)]
-    return answer({"notes": notes, "messages": rows})
+    searched = [each.text() for each in found.searched]
+    has_searched = not all(each.is_empty for each in found.searched)
+    return answer(
+        {"notes": notes, "searched": searched, "has_searched": has_searched, "messages": rows}
+    )
 
 
 def _find(config: Config, content: Content, query: Query, state: str) -> Found:

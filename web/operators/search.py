@@ -7,20 +7,19 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from admin.trace.search import NOT_IN_WATCH, by_filters, by_id, has_state
-from admin.trace.story import TracedMessage, describe_messages, find_related_events
+from admin.trace.period import Searched
+from admin.trace.search import FILTERED_OUT, Traces, by_filters, by_id, has_state
+from admin.trace.story import TracedMessage
 from router.core.directory.version import Content
 from router.settings.config import Config
 from watch.api import IDS_AT_ONCE, OVERDUE, WAITING, EventsError, Query, WatchClient
-from watch.index import party_test
+from watch.traces.filters import period_of
+from watch.traces.parties import party_test
 
-SEARCH_SECONDS: Final = 15.0
-"""A search reads no further back after this long, because all pages share a few threads."""
 LIST_SECONDS: Final = 600.0
 """How far a search without a period looks back. It finds an id of any age, though."""
-NO_SUCH_ID: Final = "`hubex watch` has no message with this whole id, and keeps them for 24 hours"
+NO_SUCH_ID: Final = "no message has this whole id; for the end of a case's id, give its sender too"
 ONLY_IDS: Final = "without `hubex watch`, only ids are found, and no clients"
-FILTERED_OUT: Final = "messages with this id that the filters hide: {}"
 
 MessageKey = tuple[str, str]
 """A message's id and its recipient."""
@@ -31,6 +30,7 @@ class Found(Struct):
 
     messages: list[TracedMessage] = []
     notes: list[str] = []
+    searched: list[Searched] = []
     overdue: set[MessageKey] = set()
 
 
@@ -44,8 +44,8 @@ def search(config: Config, content: Content, query: Query, state: str) -> Found:
     found = Found()
     has_watch = True
     try:
-        found.messages, cut = by_filters(config, listing, state, SEARCH_SECONDS)
-        found.notes += filter(None, [cut])
+        listed = by_filters(config, listing, state)
+        found = Found(listed.messages, listed.warnings, listed.searched)
         found.overdue = _judged(config, listing, OVERDUE)
     except EventsError:
         if not words:
@@ -54,12 +54,17 @@ def search(config: Config, content: Content, query: Query, state: str) -> Found:
     if not words:
         return found
 
-    if has_watch and (found.messages or _is_in_directory(words, content)):
-        # The log is slow to read, and is only for an id that the watch does not know.
-        with_id = describe_messages(find_related_events(WatchClient(config.watch).find, words))
-    else:
-        with_id = by_id(config, words, found.notes.append)
-        found.notes = [note.replace(NOT_IN_WATCH, NO_SUCH_ID) for note in found.notes]
+    is_party = has_watch and (bool(found.messages) or _is_in_directory(words, content))
+    traces = _with_id(config, query, is_party)
+    with_id = traces.messages
+    if not is_party or (with_id and not found.messages):
+        since, until = period_of(query, time.time())
+        found.notes = traces.warnings
+        found.searched = [
+            replace(each, wanted_since=since, wanted_until=until) for each in traces.searched
+        ]
+    if has_watch and not (is_party or with_id or query.sender):
+        found.notes.append(NO_SUCH_ID)
     if not (has_watch or with_id):
         found.notes.append(ONLY_IDS)
 
@@ -74,6 +79,18 @@ def search(config: Config, content: Content, query: Query, state: str) -> Found:
     found.messages += [each for each in passing if each not in found.messages]
     found.messages.sort(key=lambda message: message.stages[0].at)
     return found
+
+
+def _with_id(config: Config, query: Query, is_party: bool) -> Traces:
+    """Return the messages that have the search's words as an id, or as the end of a case's id."""
+    # The log is slow to read, and is not for the name of a party.
+    may_read_log = not is_party
+    if query.sender:
+        within = Query(sender=query.sender)
+        traces = by_id(config, query.client, within=within, may_read_log=may_read_log)
+        if traces.messages:
+            return traces
+    return by_id(config, query.client, may_read_log=may_read_log)
 
 
 def on_vhosts(messages: list[TracedMessage], vhosts: str) -> list[TracedMessage]:

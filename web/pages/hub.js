@@ -77,6 +77,7 @@ const FRENCH = [
     /^no acknowledgement, and the broker has lost data: its sender (.*)$/,
     "pas d'acquittement, et le broker a perdu des données : son émetteur $1",
   ],
+  [/^the broker has lost data: its sender (.*)$/, "le broker a perdu des données : son émetteur $1"],
   [/^was told to send it again \(500\)$/, "a été prié de le renvoyer (500)"],
   [/^was not told$/, "n'a pas été prévenu"],
   [/^only recorded, put into no inbox$/, "seulement consigné, déposé dans aucune file"],
@@ -128,14 +129,35 @@ const FRENCH = [
   ],
   [/^this machine only: (.*)$/, "cette machine seulement : $1"],
   [
-    /^`hubex watch` has no event of it, .*$/,
-    "`hubex watch` n'en a aucun événement, et n'en garde aucun plus de 24 heures",
+    /^some of these events are in its log, .*$/,
+    "certains de ces événements sont dans son journal, et pas dans `hubex watch`",
   ],
   [
-    /^`hubex watch` has no message with this whole id, .*$/,
-    "`hubex watch` n'a aucun message de cet identifiant entier, et n'en garde aucun plus de " +
-      "24 heures",
+    /^no message has this whole id; .*$/,
+    "aucun message n'a cet identifiant entier ; pour la fin de celui d'un dossier, donnez aussi " +
+      "son émetteur",
   ],
+  [/^searched (.*) from (\S+ \S+Z) to (\S+ \S+Z)$/, "recherche dans $1 du $2 au $3"],
+  [/^it has nothing older$/, "rien de plus ancien n'y est gardé"],
+  [/^positions are kept for a day$/, "les positions sont gardées un jour"],
+  [
+    /^(.*) has nothing of that period, only from (.*) to (.*)$/,
+    "$1 n'a rien de cette période, seulement du $2 au $3",
+  ],
+  [
+    /^`hubex watch` may lack events of (\S+) from (.*) to (.*)$/,
+    "des événements de $1 peuvent manquer à `hubex watch` du $2 au $3",
+  ],
+  [
+    /^`hubex watch` may lack events from (.*) to (.*)$/,
+    "des événements peuvent manquer à `hubex watch` du $1 au $2",
+  ],
+  [
+    /^there are more events than one answer holds: .*$/,
+    "il y a trop d'événements pour une réponse : les plus anciens manquent",
+  ],
+  [/^an answer may be in another machine's log$/, "une réponse peut être dans le journal d'une autre machine"],
+  [/^an answer may be among the events that are missing$/, "une réponse peut être parmi les événements qui manquent"],
   [
     /^`hubex watch` runs, but is not up to date: .*$/,
     "`hubex watch` n'est pas à jour : les derniers événements peuvent manquer",
@@ -148,11 +170,6 @@ const FRENCH = [
   [
     /^these are the last (\d+) events only: ask for a shorter time$/,
     "seulement les $1 derniers événements : demandez une durée plus courte",
-  ],
-  [
-    /^the search ran out of time, and covers only the last (\d+ h \d+ min) of the period: .*$/,
-    "la recherche a manqué de temps, et ne couvre que les dernières $1 de la période : " +
-      "relancez-la en reculant « Jusqu'à »",
   ],
   [/^(.*) is damaged: not all of it can be read$/, "$1 est abîmé : tout n'a pas pu être lu"],
 ];

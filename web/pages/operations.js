@@ -15,6 +15,7 @@ addTexts({
   clientOrId: ["Client ou identifiant", "Client or id"],
   period: ["Pendant", "During"],
   sixHours: ["six heures", "six hours"],
+  start: ["Depuis (sinon « Pendant »)", "From (else “During”)"],
   until: ["Jusqu'à (sinon maintenant)", "Until (else now)"],
   find: ["Chercher", "Search"],
   usualPeriod: ["10 min (id : tout)", "10 min (id: any)"],
@@ -25,6 +26,8 @@ addTexts({
   minutes: ["dix minutes", "ten minutes"],
   hour: ["une heure", "one hour"],
   day: ["un jour", "one day"],
+  sevenDays: ["sept jours", "seven days"],
+  thirtyDays: ["trente jours", "thirty days"],
 });
 
 export const DAY_SECONDS = 86400;
@@ -50,6 +53,8 @@ const PERIODS = [
   ["3600", "hour"],
   ["21600", "sixHours"],
   ["86400", "day"],
+  ["604800", "sevenDays"],
+  ["2592000", "thirtyDays"],
 ];
 
 const state = {
@@ -85,7 +90,7 @@ function submit(event) {
 }
 
 async function search(criteria) {
-  // A search may take 15 s, during which the last one's rows must not pass for its answer.
+  // While a search runs, the last one's rows must not pass for its answer.
   update(state, { criteria, found: null, problem: "" });
   const given = Object.fromEntries(Object.entries(criteria).filter(([, value]) => value));
   history.replaceState(null, "", messagesAt(given));
@@ -104,6 +109,9 @@ async function search(criteria) {
 
 async function find(criteria) {
   const query = new URLSearchParams(criteria);
+  if (criteria.start) {
+    query.set("start", new Date(criteria.start) / 1000);
+  }
   if (criteria.until) {
     query.set("until", new Date(criteria.until) / 1000 + 60); // to the end of that minute
   }
@@ -122,22 +130,26 @@ const page = ({ criteria, found, problem }) =>
   html`<div id="search" class="stack">
     <h1>${text("operations")}</h1>
     ${searchForm(criteria)} ${alertLine(problem, "note warn")}
-    ${found?.notes.map((note) => html`<p class="note warn">${said(note)}</p>`)}
-    ${found ? results(found.messages) : ""} ${found || problem ? "" : loading()}
+    ${found?.notes.map((note) => html`<p class="note warn">${inLocalTime(note)}</p>`)}
+    ${found?.searched.map((line) => html`<p class="quiet searched">${inLocalTime(line)}</p>`)}
+    ${found ? results(found) : ""} ${found || problem ? "" : loading()}
   </div>`;
 
-const searchForm = ({ from, to, model, vhost, until }) =>
+const inLocalTime = (sentence) =>
+  said(sentence).replace(/(\d{4}-\d\d-\d\d) ([\d:]{8}Z)/g, (_, day, at) => exact(`${day}T${at}`));
+
+const searchForm = ({ from, to, model, vhost, start, until }) =>
   html`<form class="box stack" role="search" @submit=${submit}>
     <div class="criteria">
       ${input("id", "clientOrId", "search")}
       ${choice("state", "state", [["", "all"], ["waiting", "waitingState"], ...STATES.map((name) => [name, name])])}
       ${choice("since", "period", PERIODS)} <button class="main">${text("find")}</button>
     </div>
-    <details ?open=${from || to || model || vhost || until}>
+    <details ?open=${from || to || model || vhost || start || until}>
       <summary>${text("moreFilters")}</summary>
       <div class="criteria">
         ${input("from", "sender")} ${input("to", "recipient")} ${input("model", "model")}
-        ${input("vhost", "inboxVhost")} ${input("until", "until", "datetime-local")}
+        ${input("vhost", "inboxVhost")} ${input("start", "start", "datetime-local")} ${input("until", "until", "datetime-local")}
       </div>
     </details>
   </form>`;
@@ -160,9 +172,9 @@ const otherOption = (value, options) =>
     ? html`<option value=${value}>${Number(value) > 0 ? span(Number(value)) : value}</option>`
     : "";
 
-function results(messages) {
+function results({ messages, has_searched }) {
   if (!messages.length) {
-    return empty(text("noMatch"), text("widen"));
+    return has_searched ? empty(text("noMatch"), text("widen")) : "";
   }
   const further = messages.length - state.rowCount;
   const showMore = () => update(state, { rowCount: state.rowCount + ROWS });
@@ -194,6 +206,7 @@ function row(message) {
         <button class="plain" aria-expanded=${isUnfolded} @click=${toggle}>
           ${short(sender ?? client ?? "?")} → ${short(recipient ?? "?")}
         </button>
+        ${message.case_id ? html`<br /><span class="quiet code">${message.case_id}</span>` : ""}
       </td>
       <td>${message.use_case} ${exerciseMark(message)}</td>
       <td>

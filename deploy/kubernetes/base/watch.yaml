@@ -58,7 +58,7 @@ spec:
             - {name: site, mountPath: /etc/hubex, readOnly: true}
             - {name: data, mountPath: /var/lib/hubex}
       volumes:
-        # A day's events, 6 GB at most (watch.file). A new pod builds its file again from the broker's stream.
+        # The traces, 6 GB at most (watch.file). A new pod has only the last day, from the broker's stream.
         - {name: data, emptyDir: {sizeLimit: 10Gi}}
         - name: site
           projected:

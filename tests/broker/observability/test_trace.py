@@ -85,8 +85,9 @@ def test_the_trace_command_shows_the_cause_of_a_refusal_and_explains_an_unknown_
     assert message["stages"][-1]["queue"] == hub.party(S).inbox("info")
     assert "createCase.qualification: required field missing" in message["cause"]
     unknown = hub.hubex("trace", "fr.health.nobody_1", "--config", str(hub.config))
-    alone, nothing = unknown.stderr.splitlines()
-    assert (unknown.returncode, nothing) == (1, "hubex: no event has fr.health.nobody_1")
+    alone, period, nothing = unknown.stderr.splitlines()
+    assert unknown.returncode == 1 and period.startswith(f"hubex: searched {hub.log} from ")
+    assert nothing == "hubex: no event has fr.health.nobody_1 in the period searched"
     assert alone.startswith("hubex: this machine only: `hubex watch` does not answer at ")
 
 

@@ -54,17 +54,3 @@ def test_the_late_option_of_trace_says_when_the_broker_cannot_be_queried(late: L
         [ClientStatus("fr.health.a", Reason.UNKNOWN, ("v",), 90.0, messages=None)]
     )
     assert code == 1 and "the broker cannot be asked" in error and "nothing is late" not in error
-
-
-@pytest.mark.parametrize(("since", "is_said"), [("7d", True), ("25h", True), ("24h", False)])
-def test_trace_says_how_far_back_it_looked_if_the_watch_keeps_less_than_was_asked(
-    shell: Shell, monkeypatch: pytest.MonkeyPatch, since: str, is_said: bool
-) -> None:
-    monkeypatch.setattr("cli.trace.by_filters", lambda *_: ([], ""))
-    code, _, error = shell("trace", "--from", "a", "--since", since)
-    assert code == 1 and ("went back 24 hours" in error) is is_said
-
-
-def test_trace_does_not_pass_over_a_log_that_it_cannot_list(shell: Shell) -> None:
-    code, _, error = shell("trace", "--from", "a", "--log", "hub.log")
-    assert code == 2 and "--log needs an ID" in error

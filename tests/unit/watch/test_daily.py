@@ -10,8 +10,8 @@ from router.core.directory.clients import client_finder
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take
 from watch.api import ClientDay
 from watch.daily import DAY_SECONDS, SLOT_SECONDS
-from watch.index import is_named
 from watch.store import Store
+from watch.traces.parties import is_named
 
 
 def days(store: Store) -> list[ClientDay]:

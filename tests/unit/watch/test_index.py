@@ -16,10 +16,11 @@ from tests.support.pages import WATCH_TOKEN, page, served
 from tests.support.secret_files import secret_file
 from watch import index as index_module
 from watch.api import Events, IndexedEvent, Query, WatchClient
-from watch.index import KEPT_SECONDS, Index, listed_ids
+from watch.index import Index
 from watch.metrics import Findings
 from watch.pages import WatchPages
 from watch.store import Store
+from watch.traces.parties import listed_ids
 
 T0 = 1_791_000_000.0
 A, B = "fr.health.a", "fr.fire.b"
@@ -41,8 +42,9 @@ def batch(*events: MessageEvent) -> list[MessageEvent]:
     return list(events)
 
 
-@pytest.fixture
-def index(store: Store) -> Index:
+@pytest.fixture(params=[1, 3, 4096], ids="packs of {}".format)
+def index(store: Store, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Index:
+    monkeypatch.setattr(index_module, "PACK_EVENTS", request.param)
     return store.index
 
 
@@ -68,7 +70,7 @@ def test_the_event_index_returns_events_unchanged_with_consecutive_numbers(index
 def test_the_event_index_finds_a_message_and_its_replies_by_any_id(
     index: Index, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(index_module, "SLICE_BITS", 2)
+    monkeypatch.setattr("watch.traces.terms.ERA_BITS", 3)
     for number in range(50):
         index.add(batch(event(number, case_id=f"case_{number // 2}", message_id=f"m_{number}")), T0)
     answer = event(7, sender=B, recipient=A, kind="Ack", references=f"{A}_7")
@@ -101,26 +103,6 @@ def test_event_search_filters_by_party_time_and_outcome_and_pages_with_the_newes
     assert newest(outcome="refused") == [f"{A}_2"]
     found = index.newest(Query(), T0)
     assert newest(before=found.events[1].number) == [f"{A}_2", f"{A}_1"]
-
-
-def test_the_event_index_deletes_events_beyond_its_limits_of_age_count_and_size(
-    index: Index, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    for seconds in range(10):
-        index.add(batch(event(seconds, at=datetime.fromtimestamp(T0 + seconds, UTC))), T0 + 99)
-    index.trim(T0 + KEPT_SECONDS + 2.5)
-    assert ids(index.following(0, 100))[0] == f"{A}_3"
-    monkeypatch.setattr(index_module, "EVENTS_MAX", 4)
-    index.trim(T0 + KEPT_SECONDS + 2.5)
-    assert ids(index.following(0, 100))[0] == f"{A}_6"
-    monkeypatch.setattr(index_module, "BYTES_MAX", 1)
-    index.trim(T0)
-    assert index.oldest == index.last + 1
-    last = index.last
-    index.add(batch(event(11)), T0)
-    assert index.following(last, 9).events[0].number == last + 1, (
-        "numbers go on when nothing is kept"
-    )
 
 
 def test_an_event_reader_sees_a_gap_after_the_event_database_is_recreated(

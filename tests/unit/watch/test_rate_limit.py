@@ -8,7 +8,6 @@ from router.core.directory.clients import Client, client_finder
 from router.core.protocol.traffic import Traffic
 from router.observe.events import MessageEvent
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, waiting_ids
-from watch.index import EVENTS_MAX
 from watch.rate_limit import (
     EVENTS_PER_HOUR,
     PRUNE_SECONDS,
@@ -30,10 +29,6 @@ def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
 def admitted(limiter: RateLimiter, events: Iterable[MessageEvent]) -> int:
     client_of = client_finder((SAMU, HUB))
     return sum(limiter.admit(each, client_of) for each in events)
-
-
-def test_one_client_and_the_replies_to_it_fill_less_than_half_of_the_event_index_in_a_day() -> None:
-    assert 24 * (sum(EVENTS_PER_HOUR.values()) + EVENTS_PER_HOUR[Traffic.ANSWER]) < EVENTS_MAX / 2
 
 
 def test_the_rate_limit_drops_no_case_event_of_a_large_ambulance_service_or_partner_hub() -> None:

@@ -499,4 +499,4 @@ def test_the_trace_command_says_that_the_recipient_of_a_message_over_quota_does_
 
 def test_the_list_of_the_trace_command_shows_that_its_times_are_utc() -> None:
     event = recorded("forwarded", 0)
-    assert list_text(only(event)).startswith(f"{event.at:%d %H:%M:%S}Z  ")
+    assert list_text(only(event)).startswith(f"{event.at:%Y-%m-%d %H:%M:%S}Z  ")

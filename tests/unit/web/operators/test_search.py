@@ -155,6 +155,15 @@ def test_words_are_tried_as_a_party_whatever_the_directory_says_and_as_an_id(sit
     assert site.search(client="nothing").notes == [NO_SUCH_ID]
 
 
+def test_the_end_of_a_cases_id_is_found_within_its_sender_weeks_later(site: Site) -> None:
+    site.hears(event("in", ago(20 * 86_400), case_id="sdis.1234"))
+    site.hears(event("out", ago(9), case_id="samu.1234", **TO_SDIS))
+    assert site.ids(client="1234", sender="SDIS 50") == ["in"]
+    found = site.search(client="1234")
+    assert (found.messages, found.notes) == ([], [NO_SUCH_ID])
+    assert "it has nothing older" in found.searched[0].text()
+
+
 def test_a_senders_row_counts_its_own_list_which_has_only_its_kind_of_trouble(site: Site) -> None:
     for age in (9, 8):
         site.hears(event("twice", ago(age), "refused", over_quota=True, **TO_SDIS))

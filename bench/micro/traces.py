@@ -1,0 +1,121 @@
+"""The size of the watch's traces, and the time of `hubex trace` with its start, without a broker.
+
+    python -m bench.micro.traces 1000000 10000000
+
+The traces are 29 days of cases among 300 clients: five messages each, with their acknowledgements.
+"""
+
+import random
+import subprocess
+import sys
+import time
+import uuid
+from collections.abc import Iterator
+from contextlib import closing
+from datetime import UTC, datetime
+from itertools import islice
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from router.observe.events import Action, MessageEvent, message_event
+from router.status.http import HttpServer
+from watch.database import transaction
+from watch.metrics import Findings
+from watch.pages import WatchPages
+from watch.store import Store
+
+CLIENTS: Final = [f"fr.health.samu{number}" for number in range(100, 400)]
+SECONDS: Final = 29 * 86_400
+CASE_MESSAGES: Final = 5
+OPEN_CASES: Final = 1000
+"""So many cases go on at once, so that the messages of one lie apart."""
+
+
+def make_events(count: int) -> Iterator[MessageEvent]:
+    """Yield `count` events, in which all that is random in real ones is random too."""
+    chance = random.Random(1)  # noqa: S311
+    began = time.time() - SECONDS
+
+    def event(number: int, sender: str, recipient: str, **fields: str) -> MessageEvent:
+        return message_event(
+            Action.FORWARDED,
+            at=datetime.fromtimestamp(began + SECONDS * number / count, UTC),
+            worker=chance.randrange(2),
+            host=f"hub-{chance.randrange(3)}",
+            vhost="15-15_v2.1",
+            distribution_id=f"{sender}_{uuid.UUID(int=chance.getrandbits(128))}",
+            sender=sender,
+            client=sender,
+            recipient=recipient,
+            queue=f"{recipient}.{'ack' if 'references' in fields else 'message'}",
+            body_sha256=chance.randbytes(32).hex(),
+            body_bytes=chance.randrange(1000, 9000),
+            duration_ns=chance.randrange(2_000_000, 30_000_000),
+            **fields,
+        )
+
+    for number in range(count // 2):
+        case = number // (CASE_MESSAGES * OPEN_CASES) * OPEN_CASES + number % OPEN_CASES
+        sender = CLIENTS[case % len(CLIENTS)]
+        recipient = chance.choice(CLIENTS)
+        about = {"kind": "Report", "use_case": "RC-EDA", "case_id": f"{sender}.DRFR{case:09}"}
+        message = event(2 * number, sender, recipient, **about)
+        yield message
+        about = {"kind": "Ack", "use_case": "RC-REF", "references": message.distribution_id}
+        yield event(2 * number + 1, recipient, sender, **about)
+
+
+def fill(file: Path, count: int) -> MessageEvent:
+    """Store `count` events, and return the first."""
+    events = make_events(count)
+    with closing(Store(file, may_create=True)) as store:
+        while batch := list(islice(events, 1024)):
+            with transaction(store.database):
+                store.index.add(batch, time.time())
+        return store.index.following(0, 1).events[0].event
+
+
+def time_trace(config: Path, words: list[str]) -> str:
+    """Run the command three times, and describe its fastest run."""
+    command = [sys.executable, "-m", "cli", "trace", "--json", "--config", str(config), *words]
+    times = []
+    for _ in range(3):
+        began = time.monotonic()
+        done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
+        times.append(time.monotonic() - began)
+        if done.returncode > 1:
+            raise SystemExit(done.stderr)
+    return f"{min(times):.2f} s for {len(done.stdout.splitlines())} messages"
+
+
+def measure(count: int, folder: Path) -> None:
+    file = folder / "watch.sqlite"
+    first = fill(file, count)
+    print(f"{count} traces: {file.stat().st_size / count:.0f} bytes each")
+    server = HttpServer("127.0.0.1", 0, most_connections=8, request_seconds=60)
+    token = folder / "token"
+    token.touch(0o600)
+    token.write_text(uuid.uuid4().hex)
+    config = folder / "hubex.toml"
+    config.write_text(f'[watch]\nport = {server.port}\ntoken_file = "{token}"\n')
+    searches = {
+        "id": [first.distribution_id],
+        "case": [first.case_id],
+        "end of a case": [first.case_id[-4:], "--from", first.sender],
+        "silent client": ["--from", "fr.health.samu999", "--since", "30d"],
+        "pair of clients": ["--from", CLIENTS[0], "--to", CLIENTS[1], "--since", "30d"],
+        "usual client": ["--from", first.sender, "--since", "30d"],
+    }
+    server.serve(WatchPages(Findings(), file).routes())
+    try:
+        for name, words in searches.items():
+            print(f"  {name}: {time_trace(config, words)}", flush=True)
+    finally:
+        server.stop()
+
+
+if __name__ == "__main__":
+    for size in sys.argv[1:]:
+        with TemporaryDirectory() as temporary:
+            measure(int(size), Path(temporary))

@@ -1,0 +1,1 @@
+"""The parts of `watch.index`: compressed blocks of events, and what finds an event among them."""

@@ -1,0 +1,100 @@
+"""The index from terms, such as an id or a sender, to the blocks that may have them.
+
+A term is stored as its CRC-32, so the index may name a block too many, but never one too few.
+
+An entry has 8 bytes: the term, and the block's place in its era. An era is a range of event
+numbers, and only the newest era is written to. A row has all entries of one era whose terms begin
+with the same bits. A row for each entry would take several times the space and the time.
+"""
+
+import sqlite3
+import struct
+from bisect import bisect_left
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from enum import IntEnum
+from itertools import repeat
+from typing import Final
+from zlib import crc32
+
+ERA_BITS: Final = 17
+_ROW_BITS: Final = 8
+_ENTRY: Final = struct.Struct(">II")
+_APPEND: Final = """INSERT INTO trace_term VALUES (?, ?)
+    ON CONFLICT DO UPDATE SET entries = CAST(entries || excluded.entries AS BLOB)"""
+
+
+class Kind(IntEnum):
+    """What a term is. The values are stored, as the start values of the checksums."""
+
+    ID = 0
+    CASE_END = 1
+    SENDER = 2
+    RECIPIENT = 3
+    USE_CASE = 4
+    OUTCOME = 5
+
+
+def terms_of(kind: Kind, values: Iterable[str]) -> set[int]:
+    """Return the terms of some values. An empty value has none."""
+    return set(map(crc32, map(str.encode, filter(None, values)), repeat(kind.value)))
+
+
+def era_of(pack: int) -> int:
+    """Return the era of all blocks of the pack that begins with this event number."""
+    return pack >> ERA_BITS
+
+
+class Terms:
+    """The table `trace_term`. Call the writing methods inside a transaction."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+
+    def add(self, era: int, terms_by_block: Mapping[int, set[int]]) -> None:
+        entries: list[int] = []
+        for block, terms in terms_by_block.items():
+            place = block - (era << ERA_BITS)
+            entries += [term << 32 | place for term in terms]
+        entries.sort()
+        data = struct.pack(f">{len(entries)}Q", *entries)
+        rows = []
+        start = 0
+        for row in range(1 << _ROW_BITS):
+            end = bisect_left(entries, (row + 1) << (64 - _ROW_BITS), start)
+            if end > start:
+                rows.append((era << _ROW_BITS | row, data[start * _ENTRY.size : end * _ENTRY.size]))
+            start = end
+        self._database.executemany(_APPEND, rows)
+
+    def blocks(self, era: int, terms: Iterable[int]) -> set[int]:
+        """Return the blocks of an era that may have any of `terms`."""
+        found = set()
+        for term in terms:
+            key = era << _ROW_BITS | term >> (32 - _ROW_BITS)
+            row = self._database.execute(
+                "SELECT entries FROM trace_term WHERE key = ?", (key,)
+            ).fetchone()
+            if row:
+                found |= {(era << ERA_BITS) + place for place in _places(row[0], term)}
+        return found
+
+    def keep_only(self, era: int, blocks: Collection[int]) -> None:
+        """Delete the entries of an era's other blocks."""
+        keys = (era << _ROW_BITS, (era + 1) << _ROW_BITS)
+        of_era = "FROM trace_term WHERE key >= ? AND key < ?"
+        places = {block - (era << ERA_BITS) for block in blocks}
+        rows = self._database.execute(f"SELECT * {of_era}", keys).fetchall() if places else []
+        self._database.execute(f"DELETE {of_era}", keys)
+        for key, data in rows:
+            entries = struct.unpack(f">{len(data) // _ENTRY.size}Q", data)
+            if kept := [entry for entry in entries if entry & 0xFFFF_FFFF in places]:
+                self._database.execute(_APPEND, (key, struct.pack(f">{len(kept)}Q", *kept)))
+
+
+def _places(entries: bytes, term: int) -> Iterator[int]:
+    wanted = term.to_bytes(4, "big")
+    at = entries.find(wanted)
+    while at >= 0:
+        if at % _ENTRY.size == 0:
+            yield _ENTRY.unpack_from(entries, at)[1]
+        at = entries.find(wanted, at + 1)
