@@ -26,6 +26,7 @@ from watch.pages import WatchPages
 from watch.store import Store
 
 CLIENTS: Final = [f"fr.health.samu{number}" for number in range(100, 400)]
+HUBEX: Final = (sys.executable, "-c", "from cli.app import main; main()")
 SECONDS: Final = 29 * 86_400
 CASE_MESSAGES: Final = 5
 OPEN_CASES: Final = 1000
@@ -78,7 +79,7 @@ def fill(file: Path, count: int) -> MessageEvent:
 
 def time_trace(config: Path, words: list[str]) -> str:
     """Run the command three times, and describe its fastest run."""
-    command = [sys.executable, "-m", "cli", "trace", "--json", "--config", str(config), *words]
+    command = [*HUBEX, "trace", "--json", "--config", str(config), *words]
     times = []
     for _ in range(3):
         began = time.monotonic()

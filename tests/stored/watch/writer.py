@@ -6,6 +6,7 @@ from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, get_type_hints
+from unittest import mock
 
 import msgspec
 
@@ -48,6 +49,16 @@ def fill(file: Path) -> None:
         with transaction(store.database):
             store.daily.count_presence({SAMU: True, HUB: False}, NOW - 900, 30.0)
             store.daily.count_presence({SAMU: False, HUB: True}, NOW, 12.5)
+            if hasattr(store.index, "coverage"):
+                _fill_packs(store)
+
+
+def _fill_packs(store: Store) -> None:
+    """Pack all events so far, and leave one more waiting."""
+    with mock.patch("watch.index.PACK_EVENTS", 1):
+        store.index.add([event("position", 1003, use_case="GEO-POS")], NOW)
+    store.index.add([event("unpacked", 1004)], NOW)
+    store.index.note_left_out([event("left-out", 1005)])
 
 
 def _replace_chance(store: Store) -> None:
@@ -141,6 +152,6 @@ DATABASE = Database(
     (MessageEvent, get_type_hints(Store.position)["return"]),
     fill,
     read,
-    always_empty=frozenset({"event_layout.first_number"}),
+    always_empty=frozenset({"event", "term", "event_layout.first_number"}),
 )
 write = DATABASE.write

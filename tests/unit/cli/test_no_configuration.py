@@ -74,7 +74,7 @@ def test_commands_that_need_no_hub_work_without_a_configuration(shell: Shell) ->
     ):
         assert shell(*command.split())[0] == 0, command
     (shell.folder / "old.log").touch()
-    assert "no event has a_1" in shell("trace", "a_1", "--log", "old.log")[2]
+    assert "could be searched" in shell("trace", "a_1", "--log", "old.log")[2]
 
 
 @pytest.mark.parametrize(

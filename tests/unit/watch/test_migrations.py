@@ -15,26 +15,21 @@ from msgspec import msgpack
 
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
+from tests.stored import STORED, sql
 from tests.support.seeds import chance
-from tests.unit.watch.making import NOW, answer, event, take, waiting_ids
+from tests.unit.watch.making import event, waiting_ids
+from watch.index import Index
 from watch.migrations import Migrations
 from watch.run import Watch
-from watch.store import ASIDE, Store, open_store
+from watch.store import ASIDE, open_store
 from watch.tables import MIGRATIONS
 
-UNDO = {
-    2: "ALTER TABLE newest DROP COLUMN numbering; DROP TABLE event_layout;",
-    1: "DROP TABLE failure; ALTER TABLE waiting DROP COLUMN is_exercise;",
-}
-"""What takes a file back to so many steps. tests/stored has the files that releases wrote."""
-VERSIONS = {steps: version for version, steps in MIGRATIONS.other_versions.items()}
+FIXTURES = {1: "fd7d7514", 2: "3f884dc5", 3: "9f6c0383"}
+"""A file with so many steps, as a release wrote it."""
 
 
 def write_old_file(file, steps):
-    with closing(open_store(file, pytest.fail)) as store:
-        take(store, *map(event, "123"), answer("2"))
-        undo = "".join(script for left, script in UNDO.items() if left >= steps)
-        store.database.executescript(f"{undo} PRAGMA user_version = {VERSIONS[steps]};")
+    sql.restore((STORED / "watch" / FIXTURES[steps] / "dump.sql").read_text("utf-8"), file)
 
 
 def columns_of(file):
@@ -45,11 +40,15 @@ def columns_of(file):
 
 
 def rows_of(file, columns):
+    """Return the rows of each table. The events move to other tables, so only count them."""
     with closing(sqlite3.connect(file)) as database:
-        return {
+        rows = {
             table: database.execute(f"SELECT {names} FROM {table}").fetchall()
             for table, names in columns.items()
+            if table != "term"
         }
+        count = len(rows["event"]) or len(Index(database).following(0, 100).events)
+        return rows | {"event": count}
 
 
 def start_watch(file):
@@ -63,15 +62,16 @@ def in_a_process(work, *arguments):
     return process.exitcode
 
 
-@pytest.mark.parametrize("steps", VERSIONS)
-def test_a_file_with_a_checksum_as_its_version_is_migrated_whole(file, steps):
+@pytest.mark.parametrize("steps", FIXTURES)
+def test_an_old_file_is_migrated_whole(file, steps, monkeypatch):
+    monkeypatch.setattr("watch.index.PACK_EVENTS", 5)
     write_old_file(file, steps)
     columns = columns_of(file)
     before = rows_of(file, columns)
     with closing(open_store(file, pytest.fail)) as store:
         assert rows_of(file, columns) == before
-        assert waiting_ids(store) == ["1", "3"] and store.index.numbering
-        assert len(store.index.following(0, 9).events) == 4
+        assert "waits" in waiting_ids(store) and store.index.numbering
+        assert len(store.index.find({"acknowledged"}).events) == 2
 
 
 def die_at(moment):
@@ -197,14 +197,13 @@ def test_a_file_with_a_damaged_format_number_in_its_header_is_set_aside(file):
 
 
 def test_events_that_were_stored_with_other_fields_are_read_by_their_names(file):
-    with closing(Store(file, may_create=True)) as store:
-        take(store, event("1"))
-        old = store.index.following(0, 1).events[0].event
+    write_old_file(file, 3)
+    old = event("1")
+    with closing(sqlite3.connect(file, isolation_level=None)) as database:
         values = msgpack.encode(["a value", old.sender, old.at, old.distribution_id])
-        store.database.execute("UPDATE event SET fields = ?", (values,))
-        store.database.execute("UPDATE event_layout SET names = 'gone sender at distribution_id'")
+        database.execute("UPDATE event SET fields = ?", (values,))
+        database.execute("UPDATE event_layout SET names = 'gone sender at distribution_id'")
     with closing(open_store(file, pytest.fail)) as store:
-        take(store, event("2", NOW + 1))
-        first, second = (each.event for each in store.index.following(0, 9).events)
+        first = store.index.following(0, 1).events[0].event
     assert (first.distribution_id, first.sender, first.at) == ("1", old.sender, old.at)
-    assert (first.recipient, second.recipient) == ("", old.recipient)
+    assert first.recipient == ""

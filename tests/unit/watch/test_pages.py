@@ -126,7 +126,7 @@ def test_a_delivery_watch_that_receives_no_events_publishes_no_client_status(
 def test_a_damaged_database_gives_http_503_and_is_flagged_while_metrics_are_still_served(
     port: int, findings: Findings, store: Store
 ) -> None:
-    store.database.execute("UPDATE event SET fields = x'c1'")
+    store.database.execute("UPDATE trace_batch SET lines = x'c1'")
     assert page(port, "/events?id=late", WATCH_TOKEN)[0] == 503 and findings.damage
     store.database.execute("PRAGMA user_version = 1")
     assert "hubex_client_waiting{" in page(port, "/metrics")[1]

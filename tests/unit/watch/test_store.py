@@ -134,10 +134,12 @@ def test_corruption_of_an_open_event_database_is_recognised_as_damage(
         take(store, event("1"))
         if damage == "position":
             store.database.execute("UPDATE position SET json = 'x'")
+        query = "SELECT rootpage FROM sqlite_schema WHERE name = 'trace_batch'"
+        (page,) = store.database.execute(query).fetchone()
     if damage == "pages":
         with file.open("r+b") as opened:
-            opened.seek(4096 * 2)
-            opened.write(bytes(4096 * 3))
+            opened.seek(4096 * (page - 1))
+            opened.write(bytes(4096))
     with closing(Store(file)) as store, pytest.raises(Exception) as raised:  # noqa: PT011, PT012
         if damage == "removed":
             file.unlink()
