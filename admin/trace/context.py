@@ -2,8 +2,6 @@
 
 from collections.abc import Iterator, Sequence
 
-from admin.directory.writer import DirectoryWriter
-from admin.topology.apply import version_in_force
 from admin.trace.story import TracedMessage
 from router.broker.management import ManagementError, management_of
 from router.core.directory.clients import client_finder
@@ -23,6 +21,9 @@ def remarks(config: Config, messages: Sequence[TracedMessage]) -> list[str]:
     unanswered = [message for message in messages if message.outcome == State.DELIVERED]
     if messages and not unanswered:
         return []
+    # These modules take a third of a search's time to load, and most searches need no remark.
+    from admin.topology.apply import version_in_force
+
     try:
         version = version_in_force(config, management_of(config))
         if version is None:
@@ -47,6 +48,8 @@ def _unrouted_messages(config: Config, content: Content) -> Iterator[str]:
 
     A message that still waits in its dispatch queue has no event, so a trace cannot find it.
     """
+    from admin.directory.writer import DirectoryWriter
+
     with DirectoryWriter(config, print, alone=False) as writer:
         for vhost in (each.name for each in content.vhosts):
             queues = (client.dispatch_queue for client in content.clients if client.is_on(vhost))

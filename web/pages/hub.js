@@ -77,7 +77,10 @@ const FRENCH = [
     /^no acknowledgement, and the broker has lost data: its sender (.*)$/,
     "pas d'acquittement, et le broker a perdu des données : son émetteur $1",
   ],
-  [/^the broker has lost data: its sender (.*)$/, "le broker a perdu des données : son émetteur $1"],
+  [
+    /^the broker has lost data: its sender (.*)$/,
+    "le broker a perdu des données : son émetteur $1",
+  ],
   [/^was told to send it again \(500\)$/, "a été prié de le renvoyer (500)"],
   [/^was not told$/, "n'a pas été prévenu"],
   [/^only recorded, put into no inbox$/, "seulement consigné, déposé dans aucune file"],
@@ -156,8 +159,14 @@ const FRENCH = [
     /^there are more events than one answer holds: .*$/,
     "il y a trop d'événements pour une réponse : les plus anciens manquent",
   ],
-  [/^an answer may be in another machine's log$/, "une réponse peut être dans le journal d'une autre machine"],
-  [/^an answer may be among the events that are missing$/, "une réponse peut être parmi les événements qui manquent"],
+  [
+    /^an answer may be in another machine's log$/,
+    "une réponse peut être dans le journal d'une autre machine",
+  ],
+  [
+    /^an answer may be among the events that are missing$/,
+    "une réponse peut être parmi les événements qui manquent",
+  ],
   [
     /^`hubex watch` runs, but is not up to date: .*$/,
     "`hubex watch` n'est pas à jour : les derniers événements peuvent manquer",

@@ -149,7 +149,8 @@ const searchForm = ({ from, to, model, vhost, start, until }) =>
       <summary>${text("moreFilters")}</summary>
       <div class="criteria">
         ${input("from", "sender")} ${input("to", "recipient")} ${input("model", "model")}
-        ${input("vhost", "inboxVhost")} ${input("start", "start", "datetime-local")} ${input("until", "until", "datetime-local")}
+        ${input("vhost", "inboxVhost")} ${input("start", "start", "datetime-local")}
+        ${input("until", "until", "datetime-local")}
       </div>
     </details>
   </form>`;
