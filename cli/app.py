@@ -29,7 +29,7 @@ COMMANDS: Final = {
         "asyncapi",
     ),
     "For operators: run the hub": ("run", "watch", "ihm", "topology", "clients", "pki", "schemas"),
-    "For operators: find out what happens": ("health", "trace", "route", "parked"),
+    "For operators: find out what happens": ("health", "trace", "report", "route", "parked"),
     "For developers of hubex": ("test", "bench"),
 }
 """The commands, grouped by audience, as `hubex --help` shows them."""

@@ -33,7 +33,7 @@ from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
 from router.settings.packs import Packs
 from router.tasks import RestartedParts, TaskScope
-from web.operators import operations
+from web.operators import operations, report
 from web.operators.counters import Counters
 from web.operators.overview import Overview
 from web.public.serving import Public, is_public
@@ -186,6 +186,7 @@ def application(config: Config) -> Starlette:
             Route("/livez", partial(_alive, parts)),
             *client_api.ROUTES,
             *operations.ROUTES,
+            *report.ROUTES,
             *robot_api.ROUTES,
             *LoginRoutes(config).routes(),
             *public.routes(),
@@ -199,6 +200,7 @@ def application(config: Config) -> Starlette:
             ),
             *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/exploitation")),
             *(Route(path, _page) for path in ("/exploitation/messages", "/recette/{rest:path}")),
+            Route("/exploitation/rapport", _page),
         ],
         middleware=[
             Middleware(ClientPaths),

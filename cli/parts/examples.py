@@ -55,6 +55,7 @@ EXAMPLES: Final = {
     "hubex schemas codes": "hubex schemas codes codes.csv --name v3-nexsis",
     "hubex health": "hubex health --json",
     "hubex trace": "hubex trace --from fr.health.samu500 --since 2h",
+    "hubex report": "hubex report --month 2026-12",
     "hubex route": "hubex route --from fr.fire.sdis50 --to fr.health.samu500 case.json",
     "hubex parked": "hubex parked list",
     "hubex parked list": "hubex parked list --vhost 15-15_v2.1",

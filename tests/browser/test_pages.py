@@ -437,7 +437,7 @@ def test_the_onboarding_page_ticks_off_each_step_that_the_client_software_comple
 
 
 @pytest.mark.long
-def test_the_guest_navigation_has_four_sections_and_old_urls_lead_to_them(
+def test_the_guest_navigation_has_five_sections_and_old_urls_lead_to_them(
     site: Site, browser: Browser
 ) -> None:
     with window(browser) as context:
@@ -449,7 +449,7 @@ def test_the_guest_navigation_has_four_sections_and_old_urls_lead_to_them(
         ).items():
             page.goto(f"{site.url}/{address}")
             expect(page.locator("header > nav a")).to_have_text(
-                ["Démarrer", "Échanges", "Recette", "Référence"]
+                ["Démarrer", "Échanges", "Erreurs", "Recette", "Référence"]
             )
             expect(page.locator("header > nav [aria-current]")).to_have_text(place)
         page.goto(f"{site.url}/exploitation")  # the operators' alone

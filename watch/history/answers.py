@@ -65,6 +65,7 @@ class _Period:
         self._history = history
         self._query = query
         self._vendors = {client.id: client.editor for client in content.clients}
+        self._contacts = {client.id: (client.phone, client.email) for client in content.clients}
         self._journal = history.journal()
 
     def _selects(self, client: str) -> bool:
@@ -197,6 +198,7 @@ class _Period:
                 presence.get((client, "connected"), 0) / 1000,
                 presence.get((client, "observed"), 0) / 1000,
                 ends.get(client),
+                *self._contacts.get(client, ()),
             )
             for client in sorted(filter(self._selects, ids))
         ]

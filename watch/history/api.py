@@ -96,6 +96,8 @@ class ClientHistory(Struct, frozen=True):
     connected_seconds: float = 0.0
     observed_seconds: float = 0.0
     certificate_ends: float | None = None
+    phone: str = ""
+    email: str = ""
 
 
 class PastOutage(Struct, frozen=True):

@@ -32,14 +32,14 @@ HUB_NOTES: Final = {
 """What each fault of the hub means for a search."""
 
 
-def _require_operator(request: Request) -> None:
+def require_operator(request: Request) -> None:
     if not guest_of(request).is_operator:
         raise ApiError(404, "Cette page est celle des exploitants.", "This page is for operators.")
 
 
 async def overview(request: Request) -> Response:
     """Return the figures of the whole hub, to operators only."""
-    _require_operator(request)
+    require_operator(request)
     source: Overview = request.app.state.overview
     directory = await hub_of(request).parties.newest_content()
     return answer(await asyncio.to_thread(source.figures, directory))
@@ -47,7 +47,7 @@ async def overview(request: Request) -> Response:
 
 async def counters(request: Request) -> Response:
     """Return the overview's counters. They are apart so that no search delays its headline."""
-    _require_operator(request)
+    require_operator(request)
     source: Counters = request.app.state.counters
     hub: Overview = request.app.state.overview
     figures = await asyncio.to_thread(hub.figures, hub_of(request).parties.content)
@@ -62,7 +62,7 @@ async def operations(request: Request) -> Response:
     replaces `since`. Only the newest `most` events of that period are read. In the answer,
     `searched` says which period was read, and `notes` what the search could not cover.
     """
-    _require_operator(request)
+    require_operator(request)
     asked = request.query_params
     parties = hub_of(request).parties
     until_seconds = max(0.0, time.time() - number_of(request, "until", float("inf")))

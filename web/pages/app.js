@@ -9,12 +9,13 @@ import { main, of, openShell, OPERATOR_PLACES, partsOf } from "./shell.js";
 import { text } from "./texts.js";
 
 const AGAIN_MS = 3000;
-const PAGES_IN_FOLDERS = ["exchanges", "overview", "recette", "write"];
+const PAGES_IN_FOLDERS = ["exchanges", "overview", "recette", "report", "write"];
 const CLIENT_PAGES = new Map([
   ["", "exchanges"],
   ["m", "exchanges"],
   ["demarrer", "start"],
   ["ecrire", "write"],
+  ["erreurs", "faults"],
   ["robot", "robot"],
 ]);
 
@@ -28,6 +29,9 @@ function place() {
   }
   if (first === "recette") {
     return { page: first, name, rest: [third] };
+  }
+  if (first === "exploitation" && name === "rapport") {
+    return { page: "report" };
   }
   if (first === "exploitation") {
     return { page: name || location.search ? "operations" : "overview" };

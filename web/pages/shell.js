@@ -1,4 +1,4 @@
-// The frame of every page, also of the specifications: one row with the vendor's four places, or
+// The frame of every page, also of the specifications: one row with the vendor's places, or
 // with the operator's.
 
 import { html, nothing, render } from "../vendor/lit-html.js";
@@ -8,7 +8,11 @@ import { alertLine, loading, plainButton } from "./parts.js";
 import { language, otherLanguage, text } from "./texts.js";
 
 export const SPECIFICATIONS = ["codes", "comparer", "protocole"];
-export const OPERATOR_PLACES = { overview: "/exploitation", operations: "/exploitation/messages" };
+export const OPERATOR_PLACES = {
+  overview: "/exploitation",
+  operations: "/exploitation/messages",
+  report: "/exploitation/rapport",
+};
 const PLACE_OF_PAGE = { write: "exchanges", robot: "exchanges", check: "reference" };
 
 export const of = (client, page = "") => `/c/${encodeURIComponent(client)}/${page}`;
@@ -110,7 +114,11 @@ export const referenceLinks = (current, address) =>
   </nav>`;
 
 const vendorPlaces = (own) => ({
-  ...(own && { start: of(own.name, "demarrer"), exchanges: of(own.name) }),
+  ...(own && {
+    start: of(own.name, "demarrer"),
+    exchanges: of(own.name),
+    faults: of(own.name, "erreurs"),
+  }),
   ...(own?.playable && { recette: `/recette/${encodeURIComponent(own.name)}/` }),
   reference: hasHub ? "/specs/" : "#/",
 });
@@ -170,6 +178,7 @@ const menu = (own) =>
     <div>
       ${own ? html`<nav aria-label=${text("client")}>${guest.clients.map(clientLink)}</nav>` : ""}
       ${own?.playable ? playerChoice() : ""}
+      ${own ? html`<p class="folded">${link("faults", of(own.name, "erreurs"), place)}</p>` : ""}
       <div class="extras narrow-only">${extras()}</div>
     </div>
   </details>`;

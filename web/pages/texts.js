@@ -12,6 +12,8 @@ const TEXTS = {
   "operating": ["Exploitation", "Operations"],
   "overview": ["État", "Status"],
   "operations": ["Messages", "Messages"],
+  "report": ["Rapport", "Report"],
+  "faults": ["Erreurs", "Errors"],
   "editors": ["Pages de l'éditeur", "Vendor's pages"],
   "welcome": ["Bienvenue", "Welcome"],
   "retry": ["Réessayer", "Try again"],

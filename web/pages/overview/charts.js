@@ -4,10 +4,10 @@ import { html, svg } from "/vendor/lit-html.js";
 import { clock, number } from "../names.js";
 import { locale, text } from "../texts.js";
 
-const LEFT = 48;
-const RIGHT = 396;
-const TOP = 10;
-const BOTTOM = 100;
+export const LEFT = 48;
+export const RIGHT = 396;
+export const TOP = 10;
+export const BOTTOM = 100;
 const PERIODS = [
   { name: "hour", stepSeconds: 60, count: 60 },
   { name: "day", stepSeconds: 1800, count: 48 },
@@ -40,14 +40,14 @@ function barsOf(minutes, now, { stepSeconds, count }) {
 }
 
 /** Returns the round number at which the vertical axis ends. */
-function axisEnd(bars) {
-  const highest = Math.max(2, ...bars.map((bar) => bar.forwarded + bar.refused));
+export function axisEnd(values) {
+  const highest = Math.max(2, ...values);
   const power = 10 ** Math.floor(Math.log10(highest));
   return [1, 2, 4, 6, 8, 10].find((step) => step * power >= highest) * power;
 }
 
 function chart(name, bars) {
-  const end = axisEnd(bars);
+  const end = axisEnd(bars.map((bar) => bar.forwarded + bar.refused));
   const heightOf = (value) => (value / end) * (BOTTOM - TOP);
   const quarters = [0, 1, 2, 3].map((part) => bars[(part * bars.length) / 4]);
   return html`<section class="box" id="chart-${name}">
@@ -66,7 +66,7 @@ function legend(kind, bars) {
   return html`<span class=${kind}>■ ${text(`${kind}Ones`)} ${number(total)}</span>`;
 }
 
-function gridLine(level, y) {
+export function gridLine(level, y) {
   const label = level.toLocaleString(locale(), { notation: "compact" });
   return svg`<line x1=${LEFT} x2=${RIGHT} y1=${y} y2=${y}></line>
     <text x=${LEFT - 6} y=${y + 4} text-anchor="end">${label}</text>`;

@@ -9,6 +9,7 @@ from web.sandbox.api.changes import stream
 from web.sandbox.api.checking import check, convert, packs
 from web.sandbox.api.connection import choose_player, sheet
 from web.sandbox.api.drafts import all_stories, draft, peers
+from web.sandbox.api.errors import errors
 from web.sandbox.api.guest import me, names
 from web.sandbox.api.messages import message, messages
 from web.sandbox.api.preview import preview
@@ -16,6 +17,7 @@ from web.sandbox.api.sending import acknowledge, publish
 
 ROUTES: Final = [
     Route("/api/me", me),
+    Route("/api/errors", errors),
     Route("/api/names", names, methods=["POST"]),
     Route("/api/c/{client}/messages", messages),
     Route("/api/c/{client}/messages", publish, methods=["POST"]),

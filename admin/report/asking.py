@@ -1,0 +1,123 @@
+"""Asks the watch's history for the counts and the errors of a period, of all clients or of some."""
+
+from collections.abc import Iterable, Sequence
+from datetime import datetime
+from difflib import get_close_matches
+from typing import Final, get_args
+
+from msgspec.structs import replace
+
+from admin.report.figures import COUNTS, CountsReport, ErrorRow, ErrorsReport, Row, Span
+from admin.report.period import Period, ReportError
+from watch.history.api import (
+    Counts,
+    ErrorCount,
+    GroupKey,
+    HistoryAnswer,
+    HistoryClient,
+    HistoryQuery,
+)
+from watch.history.calendar import PARIS
+
+KEYS: Final[tuple[GroupKey, ...]] = get_args(GroupKey)
+
+
+def query_of(
+    watch: HistoryClient, period: Period, clients: Sequence[str] = (), vendor: str | None = None
+) -> HistoryQuery:
+    """Return the query for a period, and for clients and a vendor as somebody typed them.
+
+    Raises EventsError, or ReportError for a name that neither the directory nor the period has:
+    an empty report would pass for good news.
+    """
+    query = HistoryQuery(*period)
+    if not clients and vendor is None:
+        return query
+    # One day is quick to read, and has all of today's directory.
+    known = watch.history(HistoryQuery(period.until, period.until, ("clients",))).clients
+    if {each.strip() for each in clients} - {each.client for each in known}:
+        known = watch.history(replace(query, topics=("clients",))).clients
+    vendors = {each.client: each.vendor for each in known}
+    ids = tuple(_meant("client", "client", each, vendors) for each in clients)
+    if vendor is None:
+        return replace(query, clients=ids)
+    vendor = _meant("éditeur", "vendor", vendor, filter(None, vendors.values()))
+    for client in ids:
+        if vendors[client] != vendor:
+            raise ReportError(
+                f"{client} n'est pas un client de {vendor}.", f"{client} is no client of {vendor}"
+            )
+    return replace(query, clients=ids, vendor=vendor)
+
+
+def _meant(french: str, english: str, typed: str, known: Iterable[str]) -> str:
+    """Return the one known name that was typed, in whichever case. Raises ReportError."""
+    names = sorted(set(known))
+    if typed in names:
+        return typed
+    alike = [name for name in names if name.strip().casefold() == typed.strip().casefold()]
+    if len(alike) == 1:
+        return alike[0]
+    near = ", ".join(alike or get_close_matches(typed, names, cutoff=0.4))
+    raise ReportError(
+        f"Aucun {french} ne s'appelle « {typed} »" + (f" : {near} ?" if near else "."),
+        f"no {english} is named {typed!r}" + (f": {near}?" if near else ""),
+    )
+
+
+def keys_of(typed: Iterable[str]) -> tuple[GroupKey, ...]:
+    """Return the keys in texts such as "sender, model", each once. Raises ReportError."""
+    known: dict[str, GroupKey] = {key: key for key in KEYS}
+    words = ",".join(typed).lower().replace(",", " ").split() or [""]
+    for word in words:
+        if word not in known:
+            listed = ", ".join(KEYS)
+            raise ReportError(f"Groupez par {listed}.", f"--by {word!r}: choose among {listed}")
+    return tuple(known[word] for word in dict.fromkeys(words))
+
+
+def counts_report(watch: HistoryClient, query: HistoryQuery) -> CountsReport:
+    """Return the messages, grouped by `query.by`. Raises EventsError."""
+    answer = watch.history(replace(query, topics=("rows",)))
+    rows = [row_of(query.by, each) for each in answer.rows]
+    return CountsReport(query.since, query.until, missing_of(answer), rows)
+
+
+def errors_report(watch: HistoryClient, query: HistoryQuery) -> ErrorsReport:
+    """Return each client's errors, whatever pack it made them in. Raises EventsError."""
+    answer = watch.history(replace(query, topics=("errors",)))
+    merged: dict[tuple[str, str, int, str, str], ErrorCount] = {}
+    for error in answer.errors:
+        key = (error.client, error.model, error.code, error.field, error.rule)
+        merged[key] = _together(merged[key], error) if key in merged else error
+    rows = [
+        ErrorRow(*key, each.count, moment(each.first_at), moment(each.last_at))
+        for key, each in merged.items()
+    ]
+    rows.sort(key=lambda row: -row.count)
+    return ErrorsReport(query.since, query.until, missing_of(answer), rows)
+
+
+def _together(one: ErrorCount, other: ErrorCount) -> ErrorCount:
+    return replace(
+        one,
+        count=one.count + other.count,
+        first_at=min(one.first_at, other.first_at),
+        last_at=max(one.last_at, other.last_at),
+    )
+
+
+def row_of(by: Sequence[str], counts: Counts) -> Row:
+    row: Row = dict(zip(by, counts.key, strict=True))
+    for name in COUNTS:
+        row[name] = getattr(counts, name)
+    return row
+
+
+def missing_of(answer: HistoryAnswer) -> list[Span]:
+    return [Span(moment(each.since), moment(each.until)) for each in answer.missing]
+
+
+def moment(epoch_seconds: float) -> datetime:
+    """Return a time in Paris, to the second."""
+    return datetime.fromtimestamp(int(epoch_seconds), PARIS)

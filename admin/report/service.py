@@ -1,0 +1,163 @@
+"""Makes the service report from the watch's history."""
+
+from collections import defaultdict
+from datetime import datetime, timedelta
+from math import ceil
+from typing import Final
+
+from msgspec.structs import replace
+
+from admin.report.asking import missing_of, moment, row_of
+from admin.report.figures import (
+    CERTIFICATE_DAYS,
+    COUNTS,
+    Certificate,
+    ClientRow,
+    Contact,
+    Outage,
+    OutageTotal,
+    Row,
+    ServiceReport,
+    Span,
+    VersionRow,
+)
+from admin.report.period import Period
+from watch.history.api import (
+    ClientHistory,
+    HistoryAnswer,
+    HistoryClient,
+    HistoryQuery,
+    PastOutage,
+    Topic,
+    VersionUse,
+)
+from watch.history.calendar import day_of, end_of, start_of
+
+_TOPICS: Final[tuple[Topic, ...]] = (
+    "rows",
+    "days",
+    "lost_fields",
+    "clients",
+    "outages",
+    "versions",
+)
+_LEAST_SEEN_SECONDS: Final = 60.0
+"""A day without a message is shown as zero only if the watch has seen this much of it."""
+
+
+def service_report(watch: HistoryClient, query: HistoryQuery, now: datetime) -> ServiceReport:
+    """Return the service report of the query's period and clients. Raises EventsError."""
+    answer = watch.history(replace(query, topics=_TOPICS, by=("model",)))
+    today = day_of(now.timestamp())
+    present = answer
+    if query.until < today:
+        # A certificate may have been renewed since the period.
+        present = watch.history(replace(query, since=today, until=today, topics=("clients",)))
+
+    days = _days(Period(query.since, query.until), answer, now)
+    is_known = any(day["delivered"] is not None for day in days)
+    totals = {name: sum(getattr(each, name) for each in answer.days) for name in COUNTS}
+    handled = totals["delivered"] + totals["refused"] + totals["parked"]
+    clients = answer.clients if is_known else []
+    models = sorted(answer.rows, key=lambda each: -each.delivered - each.refused)
+    return ServiceReport(
+        since=query.since,
+        until=query.until,
+        missing=missing_of(answer),
+        rows=[{**totals}] if is_known else [],
+        refused_share=totals["refused"] / handled if handled else None,
+        days=days,
+        models=[row_of(["model"], each) for each in models],
+        to_inbox=answer.to_inbox,
+        to_acknowledgement=answer.to_acknowledgement,
+        outages=[
+            Outage(moment(each.since), moment(each.until), each.client, each.kind)
+            for each in answer.outages
+        ],
+        outage_totals=_outage_totals(answer.outages),
+        silent=[Contact(*_contact(each)) for each in clients if not each.sent],
+        versions=_versions(answer.versions),
+        certificates=_ending_certificates(present.clients, now),
+        lost_fields=answer.lost_fields,
+        clients=[*map(_client_row, clients)],
+    )
+
+
+def _days(period: Period, answer: HistoryAnswer, now: datetime) -> list[Row]:
+    counted = {each.key[0]: each for each in answer.days}
+    rows = []
+    for day in period.days():
+        start = start_of(day)
+        end = min(end_of(day), now.timestamp())
+        missing_seconds = sum(
+            min(end, each.until) - max(start, each.since)
+            for each in answer.missing
+            if each.since < end and each.until > start
+        )
+        if str(day) in counted:
+            row = row_of(["day"], counted[str(day)])
+        else:
+            is_unseen = missing_seconds and end - start - missing_seconds < _LEAST_SEEN_SECONDS
+            row = {"day": str(day), **dict.fromkeys(COUNTS, None if is_unseen else 0)}
+        row["missing_minutes"] = ceil(missing_seconds / 60)
+        rows.append(row)
+    return rows
+
+
+def _outage_totals(outages: list[PastOutage]) -> list[OutageTotal]:
+    """Sum the outages by client and kind. The longest total comes first."""
+    groups = defaultdict[tuple[str, str], list[PastOutage]](list)
+    for outage in outages:
+        groups[outage.client, outage.kind].append(outage)
+    totals = []
+    for (client, kind), own in groups.items():
+        longest = max(own, key=lambda each: each.until - each.since)
+        seconds = round(sum(each.until - each.since for each in own))
+        span = Span(moment(longest.since), moment(longest.until))
+        totals.append(OutageTotal(client, kind, len(own), seconds, span))
+    return sorted(totals, key=lambda total: -total.seconds)
+
+
+def _versions(uses: list[VersionUse]) -> list[VersionRow]:
+    """Return the uses by version, and within a version the latest first."""
+
+    def order(use: VersionUse) -> tuple[str, float, float]:
+        sent_at = use.last_sent_at or 0
+        return use.version, -max(sent_at, use.last_received_at or 0), -sent_at
+
+    return [
+        VersionRow(
+            use.version,
+            use.client,
+            moment(use.last_sent_at) if use.last_sent_at else None,
+            moment(use.last_received_at) if use.last_received_at else None,
+        )
+        for use in sorted(uses, key=order)
+    ]
+
+
+def _ending_certificates(clients: list[ClientHistory], now: datetime) -> list[Certificate]:
+    limit = (now + timedelta(days=CERTIFICATE_DAYS)).timestamp()
+    ending = [
+        Certificate(*_contact(each), moment(each.certificate_ends))
+        for each in clients
+        if each.certificate_ends is not None and each.certificate_ends <= limit
+    ]
+    return sorted(ending, key=lambda each: each.ends_at)
+
+
+def _contact(client: ClientHistory) -> tuple[str, str, str, str]:
+    return client.client, client.vendor, client.phone, client.email
+
+
+def _client_row(client: ClientHistory) -> ClientRow:
+    observed = client.observed_seconds
+    return ClientRow(
+        client.client,
+        client.vendor,
+        client.sent,
+        client.received,
+        client.connected_seconds / observed if observed else None,
+        client.to_inbox,
+        client.to_acknowledgement,
+    )

@@ -1,0 +1,152 @@
+"""Tests `hubex report` against a watch that serves a filled file."""
+
+import json
+import subprocess
+import sys
+from collections.abc import Iterator
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.support.reported_hub import (
+    FIELD_OF_A,
+    FORMULA,
+    SILENT,
+    A,
+    B,
+    day,
+    noon,
+    watch_with_history,
+)
+from tests.support.shell import in_process
+from tests.support.web_server import config_without_hub
+from watch.history.calendar import start_of
+
+WEEK = ("--since", str(day(6)), "--until", str(day(1)))
+
+
+@pytest.fixture(scope="module")
+def config(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    folder = tmp_path_factory.mktemp("report")
+    with watch_with_history(folder) as watch:
+        config_without_hub(folder, watch=watch)
+        yield f"--config={folder / 'hubex.toml'}"
+
+
+def report(*arguments: str) -> Any:
+    done = in_process("report", "--json", *arguments)
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def epoch(text: str) -> float:
+    return datetime.fromisoformat(text).timestamp()
+
+
+def test_rows_have_the_keys_of_by_and_the_answer_says_what_is_missing(config: str) -> None:
+    found = report(config, *WEEK, "--by", "Sender, model")
+    assert list(found) == ["since", "until", "missing", "rows"]
+    assert (found["since"], found["until"]) == WEEK[1::2]
+    missing = [(epoch(each["since"]), epoch(each["until"])) for each in found["missing"]]
+    assert missing == [(start_of(day(4)), start_of(day(3)) + 7200)]
+    keys = ("sender", "model", "delivered", "refused", "expired")
+    assert [[row[key] for key in keys] for row in found["rows"]] == [
+        [A, "RS-EDA", 20, 4, 1],
+        [B, "RC-REF", 1, 0, 0],
+        [B, "RS-EDA", 1, 1, 0],
+    ]
+
+
+def test_the_service_report_has_each_part(config: str) -> None:
+    found = report(config, *WEEK)
+    assert [(row["delivered"], row["refused"]) for row in found["rows"]] == [(22, 5)]
+    assert found["refused_share"] == 5 / 27
+    assert found["to_acknowledgement"]["p50"] == pytest.approx(2, rel=0.1)
+    totals = [(each["client"], each["count"], each["seconds"]) for each in found["outage_totals"]]
+    assert totals == [(B, 2, 4200)]
+    assert [(each["client"], each["phone"]) for each in found["silent"]] == [
+        (SILENT, "+33 2 31 00 00 14")
+    ]
+    sent = [each for each in found["versions"] if each["version"] == "v2" and each["last_sent_at"]]
+    assert (B, noon(5)) in [(each["client"], epoch(each["last_sent_at"])) for each in sent]
+    text = in_process("report", config, *WEEK).stdout
+    for words in ("missing, because", "18.52%", "1 h 10", SILENT, "si@samu50.example", "90.0%"):
+        assert words in text
+
+
+def test_a_missing_day_has_no_count_and_a_quiet_day_has_zero(config: str) -> None:
+    days = report(config, *WEEK)["days"]
+    assert [each["delivered"] for each in days] == [6, 6, None, 5, 0, 5]
+    assert [each["missing_minutes"] for each in days[3:]] == [120, 0, 0]
+
+
+def test_a_period_that_nobody_saw_has_no_totals_and_no_silent_rooms(config: str) -> None:
+    period = ("--since", str(day(4)), "--until", str(day(4)))
+    found = report(config, *period)
+    assert (found["rows"], found["silent"], found["refused_share"]) == ([], [], None)
+    assert "Nothing is known" in in_process("report", config, *period).stdout
+
+
+def test_a_certificate_that_was_renewed_after_the_period_is_not_listed(config: str) -> None:
+    found = report(config, "--since", str(day(6)), "--until", str(day(5)))
+    assert [(each["client"], each["email"]) for each in found["certificates"]] == [
+        (A, "si@samu50.example")
+    ]
+
+
+def test_a_vendors_errors_come_most_frequent_first_whatever_their_pack(config: str) -> None:
+    first, *others = report("errors", config, *WEEK, "--vendor", " acme")["rows"]
+    assert (epoch(first.pop("first_at")), epoch(first.pop("last_at"))) == (noon(5), noon(1))
+    assert first == {
+        "client": A,
+        "model": "RS-EDA",
+        "code": 300,
+        "field": FIELD_OF_A,
+        "rule": "required",
+        "count": 3,
+    }
+    assert {(row["client"], row["field"]) for row in others} == {(A, "other"), (A, "header.sentAt")}
+    assert report("errors", config, *WEEK, "--client", SILENT)["rows"] == []
+
+
+def test_the_csv_is_for_a_french_excel_and_has_no_formula(config: str) -> None:
+    arguments = ["report", config, *WEEK, "--by", "vendor", "--csv"]
+    done = subprocess.run(
+        [sys.executable, "-c", "from cli.app import main; main()", *arguments],
+        capture_output=True,
+        check=True,
+    )
+    assert done.stdout.startswith(b"\xef\xbb\xbfvendor;delivered;refused;expired;")
+    assert f"\r\n'{FORMULA};2;1;0;".encode() in done.stdout
+    assert b"missing, because" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        (["--client", "fr.health.samu50"], f"no client is named 'fr.health.samu50': {A}"),
+        (["errors", "--vendor", "Acne"], "no vendor is named 'Acne': Acme?"),
+        (["errors", "--vendor", ""], "no vendor is named ''"),
+        (["--client", ""], "no client is named ''"),
+        (["--client", B, "--vendor", "Acme"], "is no client of Acme"),
+        (["--vendor", FORMULA, "--vendor", "Acme"], "give one --vendor"),
+        (["--by", "sender,modle"], "'modle': choose among sender"),
+        (["errors", "--by", "day"], "takes no --by"),
+        (["--month", ""], "is empty"),
+        (["--month", "12/2026"], "such as 2026-12"),
+        (["--json", "--csv"], "either --json or --csv"),
+    ],
+)
+def test_a_mistake_is_an_error_and_no_report(config: str, arguments: list[str], words: str) -> None:
+    done = in_process("report", config, *arguments)
+    assert (done.returncode, done.stdout) == (2, "")
+    assert words in done.stderr
+
+
+def test_without_a_watch_there_is_an_error_and_no_report(tmp_path: Path) -> None:
+    config_without_hub(tmp_path)
+    done = in_process("report", "--config", str(tmp_path / "hubex.toml"))
+    assert (done.returncode, done.stdout) == (2, "")
+    assert "`hubex watch` does not answer" in done.stderr
