@@ -8,7 +8,6 @@ others.
 import sys
 from collections.abc import Callable, Iterable
 from importlib import import_module
-from importlib.metadata import version as installed
 from io import TextIOWrapper
 from typing import Annotated, Final
 
@@ -87,6 +86,8 @@ def add_group(
 
 def _print_version(asked: bool) -> None:
     if asked:
+        from importlib.metadata import version as installed  # slow to import
+
         say(f"hubex {installed('hubex')}")
         raise typer.Exit
 

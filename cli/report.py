@@ -15,7 +15,7 @@ from admin.report.period import ReportError, period_of
 from admin.report.service import service_report
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
-from watch.api import EventsError
+from watch.asking import EventsError
 from watch.history.api import HistoryClient
 
 

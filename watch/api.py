@@ -11,12 +11,11 @@ from urllib.parse import urlencode
 import msgspec
 from msgspec import Meta, Struct
 
-from router import http_client
 from router.core.protocol.overdue import Reason
 from router.observe.events import MessageEvent
-from router.settings.sections import ConfigError, WatchConfig, host_and_port
+from watch.asking import EventsError as EventsError
+from watch.asking import WatchHttp
 
-TIMEOUT_SECONDS: Final = 5.0
 WAIT_SECONDS_MAX: Final = 20.0
 MOST_EVENTS: Final = 10_000
 IDS_AT_ONCE: Final = 50
@@ -26,10 +25,6 @@ IDS_MAX: Final = 500
 OVERDUE: Final = "overdue"
 WAITING: Final = "waiting"
 """The messages that a `ClientStatus` counts: they are in an inbox, or lack an acknowledgement."""
-
-
-class EventsError(Exception):
-    """Events cannot be read from the watch or from a log file. The error text is one line."""
 
 
 class WatchChanged(EventsError):
@@ -223,16 +218,11 @@ class Summary(Struct, frozen=True):
 _Answer = TypeVar("_Answer", bound=Struct)
 
 
-class WatchClient:
+class WatchClient(WatchHttp):
     """An HTTP client for the API of `hubex watch`.
 
     Every method blocks, is thread-safe, and raises EventsError if the watch does not answer.
     """
-
-    def __init__(self, watch: WatchConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> None:
-        self._watch = watch
-        self._address = host_and_port(watch.host, watch.port)
-        self._timeout_seconds = timeout_seconds
 
     def find(self, ids: Collection[str]) -> list[MessageEvent]:
         """Return the events that have or reference one of `ids`.
@@ -261,22 +251,6 @@ class WatchClient:
     def summary(self) -> Summary:
         """Return the statistics of the last day, and the status of each client."""
         return self._get("summary", Summary)
-
-    def _get(self, page: str, shape: type[_Answer], wait_seconds: float = 0.0) -> _Answer:
-        try:
-            answer = http_client.request(
-                "GET",
-                f"http://{self._address}/{page}",
-                headers={"Authorization": f"Bearer {self._watch.pages_secret()}"},
-                timeout_seconds=self._timeout_seconds + wait_seconds,
-            )
-            if answer.is_success:
-                return msgspec.json.decode(answer.body, type=shape)
-            is_unauthorized = answer.status == 401
-            reason = "it has another watch.token, or none" if is_unauthorized else answer.reason
-        except (ConfigError, http_client.HttpError, msgspec.MsgspecError) as error:
-            reason = str(error)
-        raise EventsError(f"`hubex watch` does not answer at {self._address} ({reason})")
 
 
 class SameWatchClient(WatchClient):

@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 import msgspec
 from msgspec import Struct
 
-from watch.api import WatchClient
+from watch.asking import WatchHttp
 
 OTHER: Final = "other"
 
@@ -158,8 +158,8 @@ class HistoryAnswer(Struct):
     versions: list[VersionUse] = []
 
 
-class HistoryClient(WatchClient):
-    """A `WatchClient` that also reads the history."""
+class HistoryClient(WatchHttp):
+    """An HTTP client that reads the history from `hubex watch`."""
 
     def history(self, query: HistoryQuery) -> HistoryAnswer:
         """Return the figures of a period. Raises EventsError."""
