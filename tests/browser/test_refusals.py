@@ -13,6 +13,7 @@ from tests.support.browser import look, window
 from tests.support.hub import A, S
 from tests.support.ihm import NEW, REAL, Site, enter, say
 from tests.support.messages import encoded, inner
+from tests.support.waiting import wait_until
 
 
 @pytest.fixture(scope="module")
@@ -126,3 +127,20 @@ def test_the_compose_page_shows_why_the_hub_would_refuse_a_message_instead_of_ca
         warnings = page.request.post(f"{site.url}/check", data=encoded(message)).json()["warnings"]
         assert cause in warnings[-1]["message"]
     look(page, "would-be-refused", "light")
+
+
+def test_a_real_refusal_appears_among_the_errors_of_its_senders_guest_only(
+    site: Site, page: Page, browser: Browser
+) -> None:
+    wrong = draft(site, page, A, S)
+    inner(wrong)["createCase"]["creation"] = "hier"
+    open_sent(site, page, wrong)
+
+    def fields(guest: Page) -> list[str]:
+        return [row["field"] for row in guest.request.get(f"{site.url}/api/errors").json()["rows"]]
+
+    wait_until("the watch has counted the refusal", lambda: "creation" in fields(page))
+    page.goto(f"{site.url}/c/{A}/erreurs")
+    expect(page.get_by_role("link", name="creation").first).to_be_visible()
+    with window(browser) as context:
+        assert "creation" not in fields(enter(context, site.invite(S, name="other")))
