@@ -5,6 +5,8 @@ file of the command that is called is loaded, so that no command waits for the i
 others.
 """
 
+import atexit
+import gc
 import sys
 from collections.abc import Callable, Iterable
 from importlib import import_module
@@ -111,4 +113,8 @@ def main() -> None:
     # A character that the terminal lacks must not end a command.
     if isinstance(sys.stdout, TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")
+    if sys.argv[1:2] == ["report"]:
+        # This short command has 0.5 s, a quarter of which would go into scanning imported modules.
+        gc.disable()
+        atexit.register(gc.freeze)
     assemble(sys.argv[1:])()
