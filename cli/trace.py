@@ -203,8 +203,8 @@ def _follow(settings: Config, identifier: str, logs: list[Path], within: Query, 
     history = by_id(settings, identifier, logs, within)
     for message in history.messages:
         _show(message, json)
-    _tell_limits(history)
     tell(f"following {printable(identifier)}")
+    _tell_limits(history)
     related = filter(
         EventFilter(identifier, history.events).accept, events_after(watch, start, tell)
     )

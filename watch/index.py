@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import chain, islice
 from math import inf
+from operator import attrgetter
 from typing import Any, Final
 
 import msgspec
@@ -26,6 +27,7 @@ from watch.traces.filters import event_test, period_of
 from watch.traces.gaps import Gaps
 from watch.traces.packs import (
     CASE_END_LENGTH,
+    ID_FIELDS,
     POSITION_USE_CASES,
     POSITIONS,
     Condition,
@@ -51,6 +53,7 @@ GAP_MARGIN_SECONDS: Final = 60.0
 """Lost events of one worker may be older than the last stored event, which is another worker's."""
 
 _KIND_OF_FIELD: Final = {"sender": Kind.SENDER, "client": Kind.SENDER, "recipient": Kind.RECIPIENT}
+_main_ids: Final = attrgetter(*ID_FIELDS)
 _encode_lines: Final = msgspec.json.Encoder().encode_lines
 
 
@@ -200,7 +203,9 @@ class Index:
         """
 
         def has_id(event: MessageEvent) -> bool:
-            return not ids.isdisjoint(event.ids)
+            # `event.ids` builds a set, which costs as much as decoding the event.
+            may_have = event.more_references or not ids.isdisjoint(_main_ids(event))
+            return bool(may_have) and not ids.isdisjoint(event.ids)
 
         with self._snapshot():
             packed = self._packs.newest_first([terms_of(Kind.ID, ids)], since, inf, self.last + 1)

@@ -37,7 +37,7 @@ Numbered = tuple[int, MessageEvent]
 Condition = set[int]
 """Terms, of which a block must have at least one."""
 
-_ID_FIELDS: Final = ("distribution_id", "message_id", "case_id", "references")
+ID_FIELDS: Final = ("distribution_id", "message_id", "case_id", "references")
 
 
 class Packs:
@@ -223,7 +223,7 @@ def _terms(events: Sequence[MessageEvent], parties: set[str]) -> set[int]:
     def values(*fields: str) -> set[str]:
         return set().union(*(map(attrgetter(field), events) for field in fields))
 
-    ids = values(*_ID_FIELDS)
+    ids = values(*ID_FIELDS)
     ids.update(answer.about for event in events for answer in event.more_references)
     outcomes = values("action")
     if any(values("unreported")):

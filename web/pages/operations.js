@@ -15,7 +15,7 @@ addTexts({
   clientOrId: ["Client ou identifiant", "Client or id"],
   period: ["Pendant", "During"],
   sixHours: ["six heures", "six hours"],
-  start: ["Depuis (sinon « Pendant »)", "From (else “During”)"],
+  start: ["Depuis", "Since"],
   until: ["Jusqu'à (sinon maintenant)", "Until (else now)"],
   find: ["Chercher", "Search"],
   usualPeriod: ["10 min (id : tout)", "10 min (id: any)"],

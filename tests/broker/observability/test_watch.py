@@ -121,7 +121,8 @@ def test_the_delivery_watch_tracks_a_message_that_was_rejected_and_then_sent_aga
 
     def stages() -> int:
         done = hub.hubex("trace", body["distributionID"], "--json", "--config", str(hub.config))
-        return len(json.loads(done.stdout)["stages"]) if done.stdout and not done.stderr else 0
+        is_from_watch = done.stdout and len(done.stderr.splitlines()) == 1  # only the period
+        return len(json.loads(done.stdout)["stages"]) if is_from_watch else 0
 
     wait_until("the watch has all its events", lambda: stages() == 6)
     watch.wait_verdict(A, cases=1)

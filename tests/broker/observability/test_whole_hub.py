@@ -156,7 +156,9 @@ def sent(hub: Hub, second: Replica, watch: Watch) -> list[str]:
 
 def traced(hub: Hub, config: Any, identifier: str) -> list[dict[str, Any]]:
     done = hub.hubex("trace", identifier, "--json", "--config", str(config))
-    assert done.returncode == 0 and done.stderr == "", done.stderr
+    assert done.returncode == 0, done.stderr
+    (period,) = done.stderr.splitlines()
+    assert period.startswith("hubex: searched `hubex watch` from ")
     return [json.loads(line) for line in done.stdout.splitlines()]
 
 
