@@ -70,10 +70,10 @@ class StreamEntry(Struct, frozen=True, gc=False):
     body: bytes
 
 
-async def _subscribe(
-    channel: AbstractChannel, offset: int | str | datetime
+async def subscribe(
+    channel: AbstractChannel, offset: int | str | datetime, stream: str = EVENTS
 ) -> Callable[[], Awaitable[list[StreamEntry]]]:
-    """Start consuming the stream at an offset, and return a function that reads entries.
+    """Start consuming a stream at an offset, and return a function that reads entries.
 
     That function waits for one entry, and returns it together with the entries that have already
     arrived, up to about `BATCH_MAX_BYTES`.
@@ -83,7 +83,7 @@ async def _subscribe(
     channel.on_consumer_cancel_callbacks.add(lambda _: arrived.put_nowait(None))
     await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
     await channel.basic_consume(
-        EVENTS, arrived.put, arguments={_OFFSET: offset}, timeout=RPC_TIMEOUT_SECONDS
+        stream, arrived.put, arguments={_OFFSET: offset}, timeout=RPC_TIMEOUT_SECONDS
     )
 
     async def read() -> list[StreamEntry]:
@@ -164,7 +164,7 @@ class Listener:
         found with a new barrier, because the replica on this node may be behind.
         """
         async with asyncio.timeout(SILENT_SECONDS):
-            read = await _subscribe(channel := await self._new_channel(), "next")
+            read = await subscribe(channel := await self._new_channel(), "next")
             entries = list[StreamEntry]()
             barrier = await self._write_barrier()
             while not (end := [entry for entry in entries if entry.key == barrier]):
@@ -174,7 +174,7 @@ class Listener:
                 return False
             # Start one entry earlier: if this is another stream, the broker may have used this very
             # offset to begin a new segment.
-            read = await _subscribe(channel := await self._new_channel(), max(offset - 1, 0))
+            read = await subscribe(channel := await self._new_channel(), max(offset - 1, 0))
             entries = []
             while not entries or entries[-1].offset < offset:
                 entries += await read()
@@ -204,7 +204,7 @@ class Listener:
         since = (
             datetime.fromtimestamp(stored_at - CLOCK_MARGIN_SECONDS, UTC) if stored_at else "first"
         )
-        read = await _subscribe(await self._new_channel(), since if offset < 0 else offset)
+        read = await subscribe(await self._new_channel(), since if offset < 0 else offset)
         while True:
             entries = await read()
             self._heard_at = time.monotonic()

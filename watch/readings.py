@@ -1,13 +1,15 @@
 """Asks the management API which clients are connected and consuming, and how full inboxes are."""
 
 import time
+from collections.abc import Sequence
 from typing import Final
 
 from router import names
-from router.broker.listings import QueueFlow
+from router.broker.listings import Connection, QueueFlow
 from router.broker.monitor import Monitor
 from router.core.directory.version import Content
 from router.http_client import reused_connections
+from router.status.certificates import latest_ends
 from router.status.links import link_states
 from watch.client_status import ClientKey, ClientObservation
 
@@ -15,10 +17,12 @@ GAP_SECONDS: Final = 30.0
 """If two readings are further apart than this, all durations start again from zero."""
 
 
-def observe_clients(monitor: Monitor, content: Content) -> dict[ClientKey, ClientObservation]:
+def observe_clients(
+    monitor: Monitor, content: Content, connections: Sequence[Connection] | None = None
+) -> dict[ClientKey, ClientObservation]:
     """Return what the broker reports about each client in each of its vhosts.
 
-    Blocks. Raises ManagementError.
+    Pass `connections` if they have just been listed. Blocks. Raises ManagementError.
     """
     vhosts = [vhost.name for vhost in content.vhosts]
     inboxes = {(vhost, each.name): each for vhost in vhosts for each in monitor.inboxes(vhost)}
@@ -28,7 +32,9 @@ def observe_clients(monitor: Monitor, content: Content) -> dict[ClientKey, Clien
         for consumer in monitor.consumers(vhost):
             if consumer.channel_details.user:
                 consumed_queues.add((vhost, consumer.queue.name))
-    logged_in = {(each.vhost, each.user) for each in monitor.connections()}
+    if connections is None:
+        connections = monitor.connections()
+    logged_in = {(each.vhost, each.user) for each in connections}
     links = list(link_states(content.shovels, monitor))
     is_sending = {
         (each.link.vhost, each.link.client): each.is_sending for each in links if each.link.sends
@@ -64,6 +70,8 @@ class Readings:
         self.read_at = float("-inf")
         self.seen: dict[ClientKey, ClientObservation] = {}
         self.clock_ahead_seconds = 0
+        self.certificate_ends: dict[str, float] = {}
+        """The end of the certificate of each connected client; with several logins, the first."""
 
     @reused_connections()
     def renew(self, content: Content) -> float:
@@ -75,7 +83,14 @@ class Readings:
         # A smaller change is measurement error, and not worth announcing as a new state.
         if abs(ahead_seconds - self.clock_ahead_seconds) > 2:
             self.clock_ahead_seconds = ahead_seconds
-        observations = observe_clients(self._monitor, content)
+        connections = self._monitor.connections()
+        observations = observe_clients(self._monitor, content, connections)
+        ends = latest_ends(connections)
+        self.certificate_ends = {
+            client.id: min(ends[login] for login in client.users if login in ends)
+            for client in content.clients
+            if ends.keys() & client.users
+        }
         before = self.seen
         now = time.monotonic()
         if (seconds := now - self.read_at) > GAP_SECONDS:

@@ -37,8 +37,9 @@ from router.tasks import RestartedParts, until_one_ends
 from router.tls.contexts import file_ends, next_context
 from watch.client_status import ClientKey, ClientObservation, Judgement, judge
 from watch.database import transaction
-from watch.history.counting import NO_NAMES, Vocabulary
+from watch.history.counting import NO_NAMES, OutageLog, Vocabulary, count_presence
 from watch.history.field_names import field_names
+from watch.history.sharing import Sharing
 from watch.listening import Listener, StreamEntry, announce
 from watch.metrics import Findings
 from watch.notices import publish_requests
@@ -76,6 +77,8 @@ STAND_IN_SECONDS: Final = 30.0
 The active watch may have lost its file together with the broker's data.
 """
 TRIM_SECONDS: Final = 10.0
+DIRECTORY_SECONDS: Final = 10.0
+"""How long the first event waits for the directory, without which the history knows no name."""
 EVENTS_LOST: Final = (
     "events were lost: a message that waited until now is late only while it lies in its inbox"
 )
@@ -123,6 +126,8 @@ class Watch:
         self._client_of: ClientOf = str
         self._packs_folder = config.packs.folder
         self._vocabulary = NO_NAMES
+        self._has_directory = asyncio.Event()
+        self._outage_log = OutageLog()
         self._directory_origin: int | None = None
         self._trouble: dict[str, str] = {}
         self._parts = RestartedParts(
@@ -171,7 +176,12 @@ class Watch:
         self._client_of = client_finder(version.content.clients)
         self._vocabulary = Vocabulary(version.content, field_names(self._packs_folder))
         self._directory_origin = version.first_number
+        self._has_directory.set()
         self._report_trouble("directory", "")
+
+    @property
+    def _origin(self) -> int:
+        return self._directory_origin or 0
 
     def _report_trouble(self, part: str, reason: str) -> None:
         """Print the error of a part of the watch if it has changed; "" means that it works."""
@@ -222,7 +232,11 @@ class Watch:
                     findings.judgement = Judgement()
                     findings.heard_at = -inf
                 async with connected(self._login) as connection, refusals(self._login):
-                    await self._work(Listener(connection))
+                    report = partial(self._report_trouble, "history")
+                    sharing = Sharing(
+                        connection, partial(refusals, self._login), self._store, report
+                    )
+                    await self._work(Listener(connection), sharing)
             except BrokerRefusal as error:
                 self._report_trouble("events", str(error))
             except FILE_ERRORS as error:
@@ -232,7 +246,7 @@ class Watch:
                 findings.listener = None
             await asyncio.sleep(backoff.seconds())
 
-    async def _work(self, listener: Listener) -> None:
+    async def _work(self, listener: Listener, sharing: Sharing) -> None:
         """Check whether the broker has lost the stream, then read and judge until an error."""
         position = self._store.position()
         has_read_before = position.offset >= 0
@@ -245,12 +259,16 @@ class Watch:
                 else f"{DATA_LOST}: the senders of {lost} messages will be told"
             )
             position = self._store.position()
+        await sharing.look()
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._has_directory.wait(), DIRECTORY_SECONDS)
         self.findings.listener = listener
         self._sends_from = inf
         self._report_trouble("events", "")
         await until_one_ends(
             listener.read(position.offset, self.take, position.stored_at),
-            self._judge_forever(listener),
+            self._judge_forever(listener, sharing),
+            sharing.run(),
         )
 
     def take(self, entries: list[StreamEntry]) -> None:
@@ -283,11 +301,16 @@ class Watch:
 
     # ---- judging ---------------------------------------------------------------------------------
 
-    async def _judge_forever(self, listener: Listener) -> None:
+    async def _judge_forever(self, listener: Listener, sharing: Sharing) -> None:
         was_active = None
         while True:
+            asked_at = time.time()
+            asked_monotonic = time.monotonic()
             await listener.catch_up()
+            with transaction(self._store.database):
+                self._store.history.catch_up(asked_at, time.time(), self._origin)
             await listener.try_lock()
+            sharing.note_round(asked_monotonic, listener.is_active)
             if listener.is_active != was_active:
                 was_active = listener.is_active
                 _print_status("sends the notices" if listener.is_active else "stands by")
@@ -328,6 +351,8 @@ class Watch:
         with transaction(self._store.database):
             is_connected = {client.id: client.id in present for client in content.clients}
             self._store.daily.count_presence(is_connected, time.time(), seconds)
+            presence = count_presence(is_connected, readings.certificate_ends, time.time(), seconds)
+            self._store.history.append(presence, self._origin)
         return readings.seen
 
     async def _judge(
@@ -363,6 +388,8 @@ class Watch:
         self._report_trouble("workers", "" if findings.hears else "none that is ready is heard")
         with transaction(self._store.database):
             table.drop(judgement.gone, now)
+            outages = self._outage_log.count(findings.outages, time.time())
+            self._store.history.append(outages, self._origin)
         left_over = [
             (message, overdue)
             for message, overdue in judgement.requests

@@ -32,6 +32,7 @@ class Watch:
         own = own if name else {}
         settings = load_config(hub.config, own).watch
         self.port, self.token, self.file = settings.port, settings.pages_secret(), settings.file
+        self.settings = settings
         self.api = WatchClient(settings)
         program = (
             (sys.executable, "-m", "tests.support.sabotage.watch", sabotage) if sabotage else HUBEX

@@ -18,6 +18,7 @@ from watch.history.api import OTHER
 from watch.history.calendar import day_of
 from watch.history.coverage import Coverage
 from watch.history.days import Additions, bucket_of
+from watch.outages import STUCK_SECONDS, Outage
 from watch.waiting import AcknowledgementWait
 
 ANSWERED: Final = "answered"
@@ -193,6 +194,25 @@ class Tally:
             self.additions.put(day, days.ERRORS, key, 1)
             self.additions.put(day, days.FIRST_ERROR, key, int(1000 * at))
             self.additions.put(day, days.LAST_ERROR, key, int(1000 * at))
+
+
+class OutageLog:
+    """Turns the outages that each round finds into periods."""
+
+    def __init__(self) -> None:
+        self._began_at: dict[tuple[str, str], float] = {}
+        self._round_at = 0.0
+
+    def count(self, outages: Iterable[Outage], now: float) -> Additions:
+        """Return the figures of a round. An outage is found `STUCK_SECONDS` after it began."""
+        additions = Additions()
+        before = self._began_at if 0 <= now - self._round_at < STUCK_SECONDS else {}
+        keys = {(outage.client.id, outage.blame.fault.value) for outage in outages}
+        self._began_at = {key: before.get(key, now - STUCK_SECONDS) for key in keys}
+        self._round_at = now
+        for key, began_at in self._began_at.items():
+            additions.extend(days.OUTAGES, key, began_at, now - STUCK_SECONDS, now)
+        return additions
 
 
 def count_presence(

@@ -8,11 +8,14 @@ from typing import Final
 
 from msgspec import Struct
 
+from router.observe.stream import ENDED
 from watch.event_time import Stamp
 from watch.history.days import SEEN, UNSENT, Additions
 
 REMEMBERED_SECONDS: Final = 30 * 86_400
 """How long a silent worker is remembered: far longer than the stream keeps its batches."""
+SILENT_ROUNDS: Final = 20
+"""A worker that is not heard in so many rounds of the watch has died with its last events."""
 
 
 class _Counted(Struct, array_like=True):
@@ -20,6 +23,8 @@ class _Counted(Struct, array_like=True):
 
     number: int
     at: float
+    is_running: bool
+    silent_rounds: int = 0
 
 
 class Coverage(Struct):
@@ -39,17 +44,28 @@ class Coverage(Struct):
     def hear(self, stamp: Stamp) -> bool:
         """Note a batch, and return whether it is yet to be counted."""
         last = self.workers.get(stamp.stream)
-        follows = last is not None and stamp.number <= last.number + 1
-        if self.may_have_gap and not follows:
+        if self.may_have_gap and (last is None or stamp.number > last.number + 1):
             self.seen_since = 0.0
-        elif last is not None and not follows and self.seen_since:
+        self.may_have_gap = False
+        if last is None:
+            last = _Counted(0, self.known_at, is_running=True)
+            place = stamp.stream.rpartition(".")[0]
+            for worker, replaced in self.workers.items():
+                if replaced.is_running and worker.rpartition(".")[0] == place:
+                    self._lose_events_after(replaced)
+        elif stamp.number <= last.number:
+            return False
+        if stamp.number > last.number + 1:
+            self._lose_events_after(last)
+        is_running = stamp.complete_until != ENDED
+        self.workers[stamp.stream] = _Counted(stamp.number, self.known_at, is_running)
+        return True
+
+    def _lose_events_after(self, last: _Counted) -> None:
+        last.is_running = False
+        if self.seen_since:  # otherwise the time is missing anyway
             since = max(last.at, self.seen_since)
             self.unsent_since = min(since, self.unsent_since or since)
-        self.may_have_gap = False
-        if last is not None and stamp.number <= last.number:
-            return False
-        self.workers[stamp.stream] = _Counted(stamp.number, self.known_at)
-        return True
 
     def reach(self, at: float, additions: Additions) -> None:
         """Note that the stream has been read up to a time."""
@@ -64,6 +80,17 @@ class Coverage(Struct):
             additions.extend(UNSENT, (), self.unsent_since, self.unsent_since, at)
             self.unsent_since = 0.0
         self.known_at = at
+
+    def catch_up(self, at: float, now: float, additions: Additions) -> None:
+        """Note a round of the watch, which has read all that the stream had at the time `at`."""
+        if self.known_at > now:  # the clock has been set back
+            self.known_at = at
+            self.seen_since = min(self.seen_since, at)
+        for last in self.workers.values():
+            last.silent_rounds += last.is_running
+            if last.is_running and last.silent_rounds > SILENT_ROUNDS:
+                self._lose_events_after(last)
+        self.reach(at, additions)
 
     def is_ahead_of(self, other: "Coverage") -> bool:
         """Return whether this covers a batch that the other does not."""

@@ -61,11 +61,11 @@ class History:
             row = origin, msgpack.encode(dict(additions))
             self._execute("INSERT INTO history_journal VALUES (?, ?)", row)
 
-    def reach(self, at: float, origin: int) -> None:
-        """Note that every event which was in the stream at this epoch time has been counted."""
+    def catch_up(self, at: float, now: float, origin: int) -> None:
+        """Note that every event which was in the stream at the epoch time `at` has been counted."""
         coverage = self.coverage()
         additions = Additions()
-        coverage.reach(at, additions)
+        coverage.catch_up(at, now, additions)
         self.append(additions, origin)
         self.set_coverage(coverage)
 

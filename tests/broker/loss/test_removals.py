@@ -25,6 +25,8 @@ COPIES: Final = {
     names.DIRECTORY,
     names.DIRECTORY_COPY,
     names.EVENTS,
+    names.HISTORY,
+    names.HISTORY_TODAY,
     names.SANDBOX,
     names.PROBE,
     names.OVERDUE,

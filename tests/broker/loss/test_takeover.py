@@ -52,7 +52,7 @@ NEXSIS_KEY, FAR_VHOST, FAR_QUEUE, FAR_USER = "fr.fire.sga", "sga", "to-health", 
 ALL_RIGHTS = dict.fromkeys(("configure", "write", "read"), ".*")
 PERSISTENT_JSON = Properties(content_type="application/json", delivery_mode=2)
 PAUSE_SECONDS = 0.1
-NEVER_EMPTY = ("hub.cases", "hub.probe", "hub.events")
+NEVER_EMPTY = ("hub.cases", "hub.probe", "hub.events", "hub.history", "hub.history.today")
 NUMBERED_ID = re.compile(rb"([\w.-]+)_rehearsal-(\d+)")
 
 

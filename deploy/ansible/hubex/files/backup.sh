@@ -1,5 +1,5 @@
 #!/bin/sh
-# backup.sh [--scheduled]: saves /etc/hubex and the directory in force with restic (docs/how-to/back-up.md). Runs as hubex-admin.
+# backup.sh [--scheduled]: saves /etc/hubex, the directory in force and the history with restic (docs/how-to/back-up.md). Runs as hubex-admin.
 #
 # Without --scheduled, the run is the first set-up, which may make the repository. With HUBEX_BACKUP_PRUNES=yes, the first run of
 # each day also removes old backups.
@@ -97,6 +97,7 @@ save() {
     [ ! -e tls/books.json ] || tag=authority
     # A machine that is cut off still has an old export, which a restore must not take for the newest.
     ! $is_complete || tag=$tag,directory
+    if $is_complete && hubex topology export --history >.export; then mv .export history-backup.jsonl; else is_complete=false; fi
     # A prune that was interrupted leaves a lock that stops every backup. restic removes only the locks of processes that have ended.
     restic unlock --quiet
     status=0

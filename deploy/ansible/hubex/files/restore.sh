@@ -107,6 +107,11 @@ directory=$(echo "$with_directory" | sed -n 1p)
 trap 'rm -rf .restored .earlier' EXIT
 unpack "${keys%% *}" .restored
 read_backup dump "${directory%% *}" /etc/hubex/directory-backup.toml >.restored/clients.toml
+# The history comes with the directory. A backup that lacks it is of a hub that had none.
+saved=$(read_backup ls "${directory%% *}" /etc/hubex)
+if echo "$saved" | grep -qx /etc/hubex/history-backup.jsonl; then
+    read_backup dump "${directory%% *}" /etc/hubex/history-backup.jsonl >.restored/history-restored.jsonl
+fi
 filled=
 if [ -e .restored/.contents ]; then
     filled=$(echo "$with_keys" | sed 1d | fill_gaps)

@@ -8,7 +8,10 @@
       umask 027
       hubex topology export >playbook.toml
       export HUBEX_DIRECTORY__FILE=$PWD/playbook.toml
-      hubex topology apply 2>&1
+      # Only a restore leaves this file.
+      [ ! -e history-restored.jsonl ] || set -- --history history-restored.jsonl
+      hubex topology apply "$@" 2>&1
+      rm -f history-restored.jsonl
       if [ -e clients.toml ]; then rm playbook.toml; else mv playbook.toml clients.toml; fi
     chdir: /etc/hubex
   throttle: 1

@@ -254,10 +254,12 @@ def test_the_internal_vhost_has_its_four_queues_with_their_limits_and_minimal_pe
         names.DIRECTORY_COPY,
         names.EVENTS,
         names.SANDBOX,
+        names.HISTORY,
+        names.HISTORY_TODAY,
     ]
     admin, router, watch = own.rights
     events, directory = (
-        names.exactly(names.EVENTS),
+        names.exactly(names.EVENTS, names.HISTORY, names.HISTORY_TODAY),
         names.exactly(names.DIRECTORY, names.DIRECTORY_COPY, names.SANDBOX),
     )
     assert (admin.user, router.user, watch.user) == ("hubex-admin", "hubex-router", "hubex-watch")

@@ -1,0 +1,75 @@
+"""The history counts each event once, whatever happens to the watches and to the broker."""
+
+import time
+from pathlib import Path
+
+import pytest
+
+from deploy.local import LocalCluster, state_root, temporary_cluster
+from router import names
+from tests.support.history_site import SENDER, HistorySite
+from tests.support.needs import RABBITMQ
+from tests.support.waiting import wait_until
+from tests.support.watch import Watch
+
+
+def test_each_message_counts_once_across_a_kill_a_take_over_and_a_deleted_file(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
+    with HistorySite.on(cluster, tmp_path) as site, Watch(site.hub, "second") as second:
+        first = site.watch
+        second.start()
+        began = time.time()
+        site.send(3, refused=1)
+        site.expect(first, second)
+        first.kill()
+        site.send(2)
+        wait_until("the standby has taken over", lambda: second.is_active)
+        first.start()
+        site.send(1, refused=1)
+        site.expect(first, second)
+        site.wait_shared()
+
+        second.kill()
+        second.remove_file()
+        site.send(4)
+        second.start()
+        site.expect(first, second)
+        for watch in (first, second):
+            found = site.ask(watch, "clients")
+            assert all(period.until < began + 2 for period in found.missing)
+            (sender,) = (each for each in found.clients if each.client == SENDER)
+            assert sender.connected_seconds > 0 and sender.certificate_ends > began
+
+
+def test_a_watch_works_without_the_streams_and_shares_once_they_are_made(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
+    with HistorySite.on(cluster, tmp_path) as site:
+        site.watch.kill()
+        for name in (names.HISTORY, names.HISTORY_TODAY):
+            site.hub.management.delete("queues", site.hub.bench.config.hub.vhost, name)
+        site.watch.start()
+        site.send(2)
+        site.expect(site.watch)
+        assert site.export() == ""
+        site.hub.apply()
+        site.wait_shared()
+
+
+@pytest.mark.long
+@pytest.mark.needs(RABBITMQ)
+def test_a_new_broker_gets_the_history_from_a_watch_that_has_survived(tmp_path: Path) -> None:
+    with (
+        temporary_cluster(state_root(), "test-history") as cluster,
+        HistorySite.on(cluster, tmp_path, old_days=3) as site,
+    ):
+        site.send(2)
+        site.expect(site.watch)
+        site.lose_broker()
+        site.send(1)
+        site.watch.start()
+        site.wait_shared()
+        with Watch(site.hub, "new") as new:
+            new.start()
+            site.expect(site.watch, new)
