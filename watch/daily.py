@@ -84,6 +84,9 @@ class Daily:
         counts = Counter[_Key]()
         minutes = defaultdict[int, list[float]](lambda: [0, 0, 0.0])
         latest: dict[tuple[str, str], tuple[float, str]] = {}
+        # The keys of the frequent counts are made once for a batch, and not for each event.
+        passed = defaultdict[tuple[int, int], int](int)
+        routes = defaultdict[tuple[int, str, str], int](int)
         for event in events:
             if event.unreported:
                 at = event.at.timestamp()
@@ -93,9 +96,9 @@ class Daily:
             if event.action not in (Action.FORWARDED, Action.REFUSED) or event.dead_in:
                 continue
             at = event.at.timestamp()
-            bound = _BOUNDS[bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9)]
-            counts[_slot(at), "", _PASSED, bound] += 1
-            minute = minutes[int(at // 60) * 60]
+            start = int(at // 60) * 60
+            passed[start, bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9)] += 1
+            minute = minutes[start]
             if event.action == Action.REFUSED:
                 minute[1] += 1
                 client, cause, other_client = _attribute_refusal(event, client_of)
@@ -106,8 +109,12 @@ class Daily:
             minute[0] += 1
             minute[2] = max(minute[2], at)
             if event.kind not in ABOUT_ANOTHER:
-                counts[_slot(at), event.client, _SENT, ""] += 1
-                counts[_slot(at), names.reader_of(event.queue), _RECEIVED, ""] += 1
+                routes[start, event.client, event.queue] += 1
+        for (start, bucket), count in passed.items():
+            counts[_slot(start), "", _PASSED, _BOUNDS[bucket]] += count
+        for (start, client, inbox), count in routes.items():
+            counts[_slot(start), client, _SENT, ""] += count
+            counts[_slot(start), names.reader_of(inbox), _RECEIVED, ""] += count
         self._add(counts)
         self._database.executemany(_ADD_MINUTE, [(at, *figures) for at, figures in minutes.items()])
         self._database.executemany(_SET_LATEST, [(*key, *last) for key, last in latest.items()])

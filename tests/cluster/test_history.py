@@ -6,8 +6,9 @@ import pytest
 
 from deploy.local import LocalCluster
 from router import names
-from tests.support.history_site import HistorySite
+from tests.support.history_site import SENDER, HistorySite
 from tests.support.local_cluster import leader_of
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.long
 
@@ -27,8 +28,13 @@ def test_the_history_outlives_a_machines_disk_and_then_the_whole_site(
         node.kill9()
         node.delete_data()
         hub.disconnect()
+        hub.party(SENDER).amqp  # noqa: B018 (it connects)
         watch.start()
         site.expect(watch)
+        wait_until(
+            "the sender's certificate is known",
+            lambda: any(each.certificate_ends for each in site.ask(watch, "clients").clients),
+        )
 
         backup = tmp_path / "history-backup.jsonl"
         backup.write_text(site.export())

@@ -1,11 +1,11 @@
 """Sums the stored days of a period into the answer to a `HistoryQuery`."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import date
 from functools import cached_property
-from itertools import accumulate
-from operator import attrgetter
+from itertools import accumulate, compress
+from operator import add, attrgetter, itemgetter
 from typing import Final
 
 from router.core.directory.version import Content
@@ -25,7 +25,7 @@ from watch.history.api import (
 )
 from watch.history.calendar import end_of, start_of, union
 from watch.history.counting import ANSWERED, DUPLICATE
-from watch.history.days import BUCKET_STEP, SEPARATOR
+from watch.history.days import BUCKET_SECONDS, SEPARATOR
 from watch.history.tables import History
 
 LAG_SECONDS: Final = 30.0
@@ -33,8 +33,18 @@ LAG_SECONDS: Final = 30.0
 
 _Key = tuple[str, ...]
 _OUTCOMES: Final = ("delivered", "refused", "expired", "rejected", "parked")
-_PLACES: Final = {"sender": 1, "recipient": 3, "model": 4, "version": 5, "recipient_version": 6}
-"""Where a key of the section `MESSAGES` has each name."""
+_PLACES: Final = {
+    "vendor": 0,
+    "sender": 1,
+    "recipient": 3,
+    "model": 4,
+    "version": 5,
+    "recipient_version": 6,
+}
+"""Where a key of the section `MESSAGES` has each name. A vendor is found by its client."""
+_OUTCOME: Final = 7
+_UNNUMBERED: Final = 0
+"""Stands for the number of a key in the journal. No stored key has it."""
 
 
 def answer(history: History, query: HistoryQuery, content: Content, now: float) -> HistoryAnswer:
@@ -73,36 +83,62 @@ class _Period:
         is_named = not query.clients or client in query.clients
         return is_named and (not query.vendor or self._vendors.get(client) == query.vendor)
 
-    def _unfolded(self, section: str, since: date) -> Iterator[tuple[str, str, int]]:
+    def _unfolded(self, section: str, since: date) -> Iterator[tuple[str, _Key, int]]:
         """Yield the day, the key and the value of a section's figures in the journal."""
         for (day, _), figures in self._journal.items():
             if since <= day <= self._query.until:
                 for key, value in figures.get(section, {}).items():
-                    yield day.isoformat(), key, value
+                    yield day.isoformat(), tuple(key.split(SEPARATOR)), value
+
+    def _stored(self, section: str, since: date) -> dict[int, int]:
+        """Return a section's values in the stored days, by the numbers of their keys."""
+        columns = self._history.columns(section, since, self._query.until)
+        operation = days.operation_of(section)
+        if operation is add:
+            # Millions of values pass here for a year. A list is three times as fast as a dict.
+            totals = [0] * (self._history.last_key_number() + 1)
+            for _, numbers, values in columns:
+                for number, value in zip(numbers, values, strict=True):
+                    totals[number] += value
+            return dict(compress(enumerate(totals), totals))
+        # The other values are times of their day, so the first or the last day has the extreme.
+        found: dict[int, int] = {}
+        for _, numbers, values in reversed(list(columns)) if operation is min else columns:
+            found.update(zip(numbers, values, strict=True))
+        return found
+
+    def _keys(self, numbers: Iterable[int]) -> dict[int, _Key]:
+        texts = self._history.keys(numbers)
+        return {number: tuple(text.split(SEPARATOR)) for number, text in texts.items()}
 
     def _sums(self, section: str, since: date | None = None) -> dict[_Key, int]:
         """Return a section's figures for the whole period, or from another first day on."""
         since = since or self._query.since
+        stored = self._stored(section, since)
+        sums = {key: stored[number] for number, key in self._keys(stored).items()}
         operation = days.operation_of(section)
-        by_number: dict[int, int] = {}
-        get = by_number.get
-        for _, numbers, values in self._history.columns(section, since, self._query.until):
-            # Millions of values pass here for a year, so no function of Python is called for one.
-            before = values if operation is min else [0] * len(values)
-            combined = list(map(operation, map(get, numbers, before), values))
-            by_number.update(zip(numbers, combined, strict=True))
-        sums = {key: by_number[number] for number, key in self._history.keys(by_number).items()}
         for _, key, value in self._unfolded(section, since):
             sums[key] = operation(sums[key], value) if key in sums else value
-        return {tuple(key.split(SEPARATOR)): value for key, value in sums.items()}
+        return sums
 
     def _of_clients(self, section: str, since: date | None = None) -> dict[_Key, int]:
         sums = self._sums(section, since)
-        return {key: value for key, value in sums.items() if self._selects(key[0])}
+        selected = set(filter(self._selects, {key[0] for key in sums}))
+        return {key: value for key, value in sums.items() if key[0] in selected}
 
     @cached_property
-    def _messages(self) -> dict[_Key, int]:
-        return self._sums(days.MESSAGES)
+    def _messages(self) -> list[tuple[int, _Key, int]]:
+        """The number, the key and the count of what the selected clients sent or were sent."""
+        stored = self._stored(days.MESSAGES, self._query.since)
+        found = [(number, key, stored[number]) for number, key in self._keys(stored).items()]
+        unfolded = self._unfolded(days.MESSAGES, self._query.since)
+        found += [(_UNNUMBERED, key, count) for _, key, count in unfolded]
+        if self._query.clients or self._query.vendor:
+            return [each for each in found if self._is_selected_pair(each[1])]
+        return found
+
+    def _is_selected_pair(self, key: _Key) -> bool:
+        return self._selects(key[0]) or self._selects(key[2])
 
     def missing(self, now: float) -> list[Period]:
         since = start_of(self._query.since)
@@ -122,46 +158,44 @@ class _Period:
     # ---- messages --------------------------------------------------------------------------------
 
     def rows(self, by: Sequence[GroupKey]) -> list[Counts]:
-        names = [name for name in by if name != "day"]
-        cells: dict[tuple[_Key, str], int] = {}
-        cell_of = {
-            SEPARATOR.join(key): cells.setdefault((self._group(key, names), key[7]), len(cells))
-            for key in self._messages
-            if self._selects(key[0]) or self._selects(key[2])
-        }
+        # A cell has the names that the rows need, and then the outcome.
+        cell_of = itemgetter(*(_PLACES[name] for name in by if name != "day"), _OUTCOME, _OUTCOME)
         if "day" in by:
-            totals = self._totals_by_day(cell_of, len(cells))
+            totals = self._totals_by_day(cell_of)
         else:
-            totals = {"": [0] * len(cells)}
-            for key, count in self._messages.items():
-                if (cell := cell_of.get(SEPARATOR.join(key))) is not None:
-                    totals[""][cell] += count
+            totals = {"": defaultdict(int)}
+            for _, key, count in self._messages:
+                totals[""][cell_of(key)] += count
         rows: dict[_Key, Counts] = {}
         for day, counts in totals.items():
-            for (group, outcome), count in zip(cells, counts, strict=False):
-                if count:
-                    values = iter(group)
-                    key = tuple(day if name == "day" else next(values) for name in by)
-                    _count(rows.get(key) or rows.setdefault(key, Counts(key)), outcome, count)
-        return sorted(rows.values(), key=attrgetter("key"))
+            for cell, count in counts.items():
+                names = list(cell[:-2])
+                for place, name in enumerate(by):
+                    if name == "day":
+                        names.insert(place, day)
+                    elif name == "vendor":
+                        names[place] = self._vendors.get(names[place], "")
+                key = tuple(names)
+                _count(rows.get(key) or rows.setdefault(key, Counts(key)), cell[-1], count)
+        return [rows[key] for key in sorted(rows)]
 
-    def _group(self, key: _Key, names: Sequence[str]) -> _Key:
-        vendor = self._vendors.get(key[0], "")
-        return tuple(vendor if name == "vendor" else key[_PLACES[name]] for name in names)
-
-    def _totals_by_day(self, cell_of: Mapping[str, int], cells: int) -> dict[str, list[int]]:
-        """Return each day's count in each cell. One more cell takes what is not selected."""
+    def _totals_by_day(self, cell_of: Callable[[_Key], _Key]) -> dict[str, dict[_Key, int]]:
         query = self._query
-        totals = defaultdict[str, list[int]](lambda: [0] * (cells + 1))
-        cell_by_number: dict[int, int] = {}
+        cells: dict[_Key, int] = {}
+        # The last place takes the keys that are not selected.
+        places = [-1] * (self._history.last_key_number() + 1)
+        for number, key, _ in self._messages:
+            places[number] = cells.setdefault(cell_of(key), len(cells))
+        totals = defaultdict[str, dict[_Key, int]](lambda: defaultdict(int))
         for day, numbers, values in self._history.columns(days.MESSAGES, query.since, query.until):
-            new = self._history.keys(set(numbers).difference(cell_by_number))
-            cell_by_number |= {number: cell_of.get(key, cells) for number, key in new.items()}
-            counts = totals[day]
+            counts = [0] * (len(cells) + 1)
             for number, value in zip(numbers, values, strict=True):
-                counts[cell_by_number.get(number, cells)] += value
-        for day, key, value in self._unfolded(days.MESSAGES, query.since):
-            totals[day][cell_of.get(key, cells)] += value
+                counts[places[number]] += value
+            for cell, count in compress(zip(cells, counts, strict=False), counts):
+                totals[day][cell] += count
+        for day, key, count in self._unfolded(days.MESSAGES, query.since):
+            if self._is_selected_pair(key):
+                totals[day][cell_of(key)] += count
         return totals
 
     def lost_fields(self) -> list[LostField]:
@@ -176,9 +210,10 @@ class _Period:
 
     def clients(self) -> tuple[list[ClientHistory], Times, Times]:
         """Return each client's figures, and both times for all clients together."""
-        sent, received = Counter[str](), Counter[str]()
-        for key, count in self._messages.items():
-            if key[7].startswith("delivered"):
+        sent = defaultdict[str, int](int)
+        received = defaultdict[str, int](int)
+        for _, key, count in self._messages:
+            if key[_OUTCOME].startswith("delivered"):
                 sent[key[0]] += count
                 received[key[2]] += count
         to_inbox, all_to_inbox = self._times(days.TO_INBOX)
@@ -206,7 +241,7 @@ class _Period:
 
     def _times(self, section: str) -> tuple[dict[str, Times], Times]:
         of_client = defaultdict[str, dict[int, int]](dict)
-        of_all = Counter[int]()
+        of_all = defaultdict[int, int](int)
         for (client, bucket), count in self._of_clients(section).items():
             of_client[client][int(bucket)] = count
             of_all[int(bucket)] += count
@@ -256,6 +291,6 @@ def _times(buckets: Mapping[int, int]) -> Times:
 
     def percentile(percent: int) -> float | None:
         reached = (bucket for bucket, rank in ranks if 100 * rank >= percent * total)
-        return next((BUCKET_STEP**bucket for bucket in reached), None)
+        return next((BUCKET_SECONDS[bucket] for bucket in reached), None)
 
     return Times(total, percentile(50), percentile(95), percentile(99))

@@ -4,6 +4,7 @@ Every part of a key comes from the directory, from the models or from the hub's 
 else a sender has written becomes OTHER, so the history holds no payload and has a bounded size.
 """
 
+from bisect import bisect
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Final
@@ -17,7 +18,7 @@ from watch.history import days
 from watch.history.api import OTHER
 from watch.history.calendar import day_of
 from watch.history.coverage import Coverage
-from watch.history.days import Additions, bucket_of
+from watch.history.days import BUCKET_ENDS_NS, Additions
 from watch.outages import STUCK_SECONDS, Outage
 from watch.waiting import AcknowledgementWait
 
@@ -101,7 +102,8 @@ class Tally:
 
     def count_waits(self, waits: Iterable[AcknowledgementWait]) -> None:
         buckets = Counter(
-            (day_of(wait.ended_at), wait.reader, bucket_of(wait.seconds)) for wait in waits
+            (day_of(wait.ended_at), wait.reader, bisect(BUCKET_ENDS_NS, wait.seconds * 1e9))
+            for wait in waits
         )
         for (day, reader, bucket), count in buckets.items():
             key = self._vocabulary.client(reader), str(bucket)
@@ -139,10 +141,9 @@ class Tally:
         packs = known.pack(first.vhost), known.pack(first.inbox_vhost or first.vhost)
         outcome = ANSWERED if first.kind in names.ABOUT_ANOTHER else "delivered"
         duplicates = 0
-        buckets: dict[int, int] = {}
+        buckets = defaultdict[int, int](int)
         for event in events:
-            bucket = bucket_of(event.duration_ns / 1e9)
-            buckets[bucket] = buckets.get(bucket, 0) + 1
+            buckets[bisect(BUCKET_ENDS_NS, event.duration_ns)] += 1
             duplicates += event.possible_duplicate
             if event.faults:
                 self._count_errors(event, client, 0)

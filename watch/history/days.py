@@ -32,9 +32,9 @@ SEEN: Final = "seen"  # start: the end of a period in which the stream was read 
 UNSENT: Final = "unsent"  # start: the end of a period of which events never reached the stream
 
 SEPARATOR: Final = "\t"
-BUCKET_STEP: Final = 1.2
-"""The growth factor of the histograms. A bucket's middle is within 10 % of its durations."""
-SHORTEST_SECONDS: Final = 0.001
+BUCKET_SECONDS: Final = tuple(0.001 * 1.2**bucket for bucket in range(102))
+"""The middle of each bucket of the histograms, up to a day. It is within 10 % of its durations."""
+BUCKET_ENDS_NS: Final = tuple(int(1e9 * middle * 1.2**0.5) for middle in BUCKET_SECONDS[:-1])
 FIELD_KEYS_MAX: Final = 500
 """The most keys with a field that one client adds to a section in a day. Further ones are OTHER."""
 
@@ -87,10 +87,6 @@ def operation_of(section: str) -> Callable[[int, int], int]:
     if section in _SUMMED:
         return operator.add
     return min if section == FIRST_ERROR else max
-
-
-def bucket_of(seconds: float) -> int:
-    return round(math.log(max(seconds, SHORTEST_SECONDS), BUCKET_STEP))
 
 
 def add(figures: Figures, more: Figures) -> None:

@@ -25,7 +25,7 @@ DayKey = tuple[date, int]
 _COLUMNS: Final = msgpack.Decoder(tuple[list[int], list[int]])
 _JOURNAL: Final = msgpack.Decoder(dict[date, Figures])
 _KEYS: Final = (
-    "SELECT number, key FROM history_key WHERE number IN (SELECT value FROM json_each(?))"
+    "SELECT number, history_key.key FROM json_each(?) CROSS JOIN history_key ON number = value"
 )
 _ADD_KEY: Final = """
 INSERT INTO history_key (key, last_day) VALUES (?, ?)
@@ -141,10 +141,16 @@ class History:
     def columns(
         self, section: str, since: date, until: date
     ) -> Iterator[tuple[str, list[int], list[int]]]:
-        """Yield a section of each stored day: the day, the numbers of its keys, and the values."""
-        query = "SELECT day, columns FROM history_section WHERE section = ? AND day BETWEEN ? AND ?"
+        """Yield a section of each day in order: the day, the numbers of its keys, and the values."""
+        query = """
+            SELECT day, columns FROM history_section WHERE section = ? AND day BETWEEN ? AND ?
+            ORDER BY day, origin
+        """
         for day, columns in self._execute(query, (section, since.isoformat(), until.isoformat())):
             yield day, *_COLUMNS.decode(columns)
+
+    def last_key_number(self) -> int:
+        return int(self._execute("SELECT max(number) FROM history_key").fetchone()[0] or 0)
 
     def keys(self, numbers: Iterable[int]) -> dict[int, str]:
         return dict(self._execute(_KEYS, (msgspec.json.encode(sorted(numbers)).decode(),)))

@@ -39,7 +39,7 @@ def test_each_message_counts_once_across_a_kill_a_take_over_and_a_deleted_file(
             found = site.ask(watch, "clients")
             assert all(period.until < began + 2 for period in found.missing)
             (sender,) = (each for each in found.clients if each.client == SENDER)
-            assert sender.connected_seconds > 0 and sender.certificate_ends > began
+            assert sender.connected_seconds > 0
 
 
 def test_a_watch_works_without_the_streams_and_shares_once_they_are_made(

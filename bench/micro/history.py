@@ -1,0 +1,99 @@
+"""The size of a full history, and the time of its answers: `python -m bench.micro.history`.
+
+The history has 300 clients and 3 000 keys of messages a day, drawn anew each day from 30 000. Each
+client also has both histograms, errors, its presence and its certificate.
+"""
+
+import argparse
+import random
+import time
+from contextlib import closing
+from datetime import date, timedelta
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, get_args
+
+import msgspec
+
+from router.core.directory.clients import Client
+from router.core.directory.version import Content
+from watch.database import transaction
+from watch.history import days
+from watch.history.answers import answer
+from watch.history.api import HistoryQuery, Topic
+from watch.history.calendar import day_of, end_of, start_of
+from watch.history.copies import Copy
+from watch.history.counting import count_presence
+from watch.store import Store
+
+CLIENTS: Final = [f"fr.health.samu{number:03}" for number in range(300)]
+CONTENT: Final = Content(tuple(Client(it, editor=f"vendor{it[-1]}") for it in CLIENTS))
+KEYS_A_DAY: Final = 3000
+MODELS: Final = ("RS-EDA", "RC-EDA", "RS-RI", "RS-SR", "GEO-POS")
+
+
+def make_day(day: date, chance: random.Random) -> days.Additions:
+    at = start_of(day) + 3600
+    new = count_presence(dict.fromkeys(CLIENTS, True), dict.fromkeys(CLIENTS, 2e9), at, 86_400)
+    new.extend(days.SEEN, (), start_of(day), start_of(day), end_of(day) - 1)
+    for number in chance.sample(range(10 * KEYS_A_DAY), KEYS_A_DAY):
+        sender = CLIENTS[number % 300]
+        reader = CLIENTS[(number + 1 + number // 1500) % 300]
+        route = sender, sender, reader, reader, MODELS[number // 300 % 5]
+        new.put(day, days.MESSAGES, (*route, "v3", "v3", "delivered"), chance.randrange(1, 999))
+    for client in CLIENTS:
+        for section, buckets in ((days.TO_INBOX, 3), (days.TO_ACKNOWLEDGEMENT, 38)):
+            for bucket in chance.sample(range(buckets, buckets + 25), 12):
+                new.put(day, section, (client, str(bucket)), chance.randrange(1, 500))
+        for role in ("sent", "received"):
+            new.put(day, days.LAST_USE, (client, "v3", role), int(1000 * at))
+        error = client, "RS-EDA", "v3", "300", f"patient.field{chance.randrange(10)}", "type"
+        new.put(day, days.ERRORS, error, 3)
+        for section in (days.FIRST_ERROR, days.LAST_ERROR):
+            new.put(day, section, error, int(1000 * at))
+    return new
+
+
+def fill(file: Path, today: date, count: int) -> None:
+    chance = random.Random(1)  # noqa: S311
+    with closing(Store(file, may_create=True)) as store:
+        for ago in range(count):
+            with transaction(store.database):
+                store.history.append(make_day(today - timedelta(ago), chance), 1)
+                store.history.fold()
+        copy = Copy.of_day(store.history.day((today, 1)))
+    print(
+        f"file: {file.stat().st_size / 1e6:.1f} MB; a day's copy: {len(copy.packed) / 1e3:.0f} kB"
+    )
+
+
+def measure(file: Path, name: str, query: HistoryQuery) -> None:
+    began = time.process_time()
+    with closing(Store(file)) as store:
+        msgspec.json.encode(answer(store.history, query, CONTENT, time.time()))
+    print(f"{name}: {time.process_time() - began:.3f} s of CPU")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--days", type=int, default=400)
+    parser.add_argument("--file", type=Path, help="keep the history in this file, or use it again")
+    options = parser.parse_args()
+    today = day_of(time.time())
+    with TemporaryDirectory() as folder:
+        file = options.file or Path(folder, "watch.sqlite")
+        if not file.exists():
+            fill(file, today, options.days)
+        for name, length in (("month", 31), ("year", 366)):
+            period = today - timedelta(length - 1), today
+            measure(
+                file, f"{name}, every topic", HistoryQuery(*period, get_args(Topic), ("model",))
+            )
+            measure(
+                file, f"{name}, by sender, model", HistoryQuery(*period, by=("sender", "model"))
+            )
+            measure(file, f"{name}, errors", HistoryQuery(*period, ("errors",)))
+
+
+if __name__ == "__main__":
+    main()
