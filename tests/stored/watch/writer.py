@@ -51,6 +51,9 @@ def fill(file: Path) -> None:
             store.daily.count_presence({SAMU: False, HUB: True}, NOW, 12.5)
             if hasattr(store.index, "coverage"):
                 _fill_packs(store)
+            if hasattr(store, "history"):
+                store.history.fold()
+                store.history.catch_up(NOW, NOW, 7)  # leaves a row in the journal
 
 
 def _fill_packs(store: Store) -> None:
@@ -136,6 +139,11 @@ def read(file: Path) -> dict[str, list[Any]]:
         }
         if hasattr(store.waiting, "failures"):
             readings["failures"] = store.waiting.failures.all()
+        if hasattr(store, "history"):
+            history = store.history
+            readings["history"] = list(map(history.day, sorted(history.weights())))
+            readings["history's journal"] = list(history.journal().values())
+            readings["history's coverage"] = [history.coverage()]
         if hasattr(index, "numbering"):
             readings["numbering"] = [index.numbering]
         return readings

@@ -202,6 +202,14 @@ def test_a_running_backup_saves_a_change_of_the_authority_even_without_the_broke
     assert machine.restic("dump", "latest", str(machine.books)) == "changed"
 
 
+def test_a_restore_brings_the_history_of_the_newest_directory_back(machine: Machine) -> None:
+    assert machine.back_up('"$@"') == 0  # so each export is its own command line
+    shutil.rmtree(machine.etc)
+    machine.etc.mkdir()
+    assert machine.run("restore.sh") == 0
+    assert (machine.etc / "history-restored.jsonl").read_text() == "topology export --history\n"
+
+
 def test_a_restore_prints_the_times_of_the_keys_and_of_the_directory(
     machine: Machine, capfd: pytest.CaptureFixture[str]
 ) -> None:
