@@ -64,6 +64,7 @@ _CONNECTED: Final = "connected_ms"
 _OBSERVED: Final = "observed_ms"
 _PASSED: Final = "passed"
 
+_LOG_STEP: Final = math.log(STEP)
 _BOUNDS: Final = (*map(str, LATENCY_BOUNDS_SECONDS), "+Inf")
 
 _Key = tuple[int, str, str, str]
@@ -107,7 +108,8 @@ class Daily:
                     latest[client, cause] = at, other_client
                 continue
             minute[0] += 1
-            minute[2] = max(minute[2], at)
+            if at > minute[2]:
+                minute[2] = at
             if event.kind not in ABOUT_ANOTHER:
                 routes[start, event.client, event.queue] += 1
         for (start, bucket), count in passed.items():
@@ -121,12 +123,17 @@ class Daily:
 
     def count_acknowledgements(self, waits: Iterable[AcknowledgementWait]) -> None:
         """Add the times that recipients took to acknowledge to their histograms."""
-
-        def key(wait: AcknowledgementWait) -> _Key:
-            bucket = round(math.log(max(wait.seconds, SHORTEST_SECONDS), STEP))
-            return _slot(wait.ended_at), wait.reader, _WAITED, str(bucket)
-
-        self._add(Counter(map(key, waits)))
+        counts = defaultdict[tuple[float, str, int], int](int)
+        for wait in waits:
+            seconds = wait.seconds if wait.seconds > SHORTEST_SECONDS else SHORTEST_SECONDS
+            bucket = round(math.log(seconds) / _LOG_STEP)
+            counts[wait.ended_at // SLOT_SECONDS, wait.reader, bucket] += 1
+        self._add(
+            {
+                (int(slot) * SLOT_SECONDS, reader, _WAITED, str(bucket)): count
+                for (slot, reader, bucket), count in counts.items()
+            }
+        )
 
     def count_presence(self, is_connected: Mapping[str, bool], now: float, seconds: float) -> None:
         """Add `seconds` to each client's observed time, and to its connected time if connected."""

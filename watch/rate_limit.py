@@ -100,7 +100,8 @@ class RateLimiter:
         for key, share in _bucket_shares(event, traffic, client_of):
             size = share * EVENTS_PER_HOUR[traffic]
             bucket = buckets[key] = self._buckets.get(key) or _Bucket(size, size, now)
-            bucket.refill(now)
+            if now != bucket.filled_at:
+                bucket.refill(now)
             if bucket.tokens < 1 + reserve * size:
                 return False
         if event.sender != event.client:

@@ -65,7 +65,10 @@ HISTORY_STREAMS: Final = (
     Queue(names.HISTORY, stream_max_bytes=128 * MIB, stream_max_age="400D"),
     Queue(names.HISTORY_TODAY, stream_max_bytes=8 * MIB, stream_max_age="1D"),
 )
-"""The history's copy. A day of 300 clients takes about 0.1 MiB; only the last checkpoint counts."""
+"""The history's copy. A day of 300 clients takes about 0.1 MiB; only the last checkpoint counts.
+
+These two are outside `topology.disk_budget_bytes` (docs/delivery.md#queue-limits).
+"""
 SANDBOX_MAX_BYTES: Final = 16 * MIB
 SANDBOX_MAX_MESSAGES: Final = 8192
 SANDBOX_TTL_MS: Final = 600_000
@@ -153,7 +156,6 @@ def own_max_bytes(dispatch_bytes: int, vhosts: int) -> int:
     fixed_bytes = OVERDUE_MAX_BYTES + PROBE_MAX_BYTES + CASES_MAX_BYTES + CASES_COPY_MAX_BYTES
     # The directory has a copy.
     own_vhost_bytes = 2 * DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES + SANDBOX_MAX_BYTES
-    own_vhost_bytes += sum(stream.stream_max_bytes for stream in HISTORY_STREAMS)
     return vhosts * (ceil(_shares() * dispatch_bytes) + fixed_bytes) + own_vhost_bytes
 
 

@@ -28,7 +28,7 @@ _MADE: Final = re.compile(rf"{PART_SUFFIX}\d+\Z").search
 
 def own_id(identifier: str) -> str:
     """Return the id that the sender gave its message, without the hub's `:hub-<number>` suffix."""
-    found = _MADE(identifier)
+    found = PART_SUFFIX in identifier and _MADE(identifier)
     return identifier[: found.start()] if found else identifier
 
 

@@ -5,8 +5,10 @@ else a sender has written becomes OTHER, so the history holds no payload and has
 """
 
 from bisect import bisect
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from datetime import timedelta
+from operator import attrgetter
 from typing import Final
 
 from router import names
@@ -27,6 +29,8 @@ ANSWERED: Final = "answered"
 DUPLICATE: Final = " duplicate"
 """The suffix of the outcome of a delivery that was flagged as a possible duplicate."""
 RECENT_DELIVERIES: Final = 256
+_TIME_OF: Final = attrgetter("at")
+_HOUR: Final = timedelta(hours=1)
 
 OriginOf = Callable[[MessageEvent], tuple[str, str] | None]
 """Finds the model and the sender's vhost of a dead letter, which its event does not have."""
@@ -101,19 +105,20 @@ class Tally:
         return True
 
     def count_waits(self, waits: Iterable[AcknowledgementWait]) -> None:
-        buckets = Counter(
-            (day_of(wait.ended_at), wait.reader, bisect(BUCKET_ENDS_NS, wait.seconds * 1e9))
-            for wait in waits
-        )
-        for (day, reader, bucket), count in buckets.items():
+        counts = defaultdict[tuple[float, str, int], int](int)
+        for wait in waits:
+            bucket = bisect(BUCKET_ENDS_NS, int(wait.seconds * 1e9))
+            counts[wait.ended_at // 3600, wait.reader, bucket] += 1
+        for (hour, reader, bucket), count in counts.items():
+            day = day_of(3600 * hour)
             key = self._vocabulary.client(reader), str(bucket)
             self.additions.put(day, days.TO_ACKNOWLEDGEMENT, key, count)
 
     def finish(self) -> Additions:
         for events in self._deliveries.values():
-            times = [event.at for event in events]
-            last_at = max(times).timestamp()
-            if day_of(min(times).timestamp()) == day_of(last_at):
+            times = sorted(map(_TIME_OF, events))
+            last_at = times[-1].timestamp()
+            if times[0].hour == times[-1].hour and times[-1] - times[0] < _HOUR:  # so on one day
                 self._count_deliveries(events, last_at)
             else:
                 for event in events:

@@ -69,7 +69,10 @@ class Additions(dict[date, Figures]):
     """New figures, by their day."""
 
     def put(self, day: date, section: str, key: tuple[str, ...], value: int) -> None:
-        values = self.setdefault(day, {}).setdefault(section, {})
+        try:
+            values = self[day][section]
+        except KeyError:
+            values = self.setdefault(day, {})[section] = {}
         text = SEPARATOR.join(key)
         values[text] = operation_of(section)(values[text], value) if text in values else value
 

@@ -141,7 +141,7 @@ class History:
     def columns(
         self, section: str, since: date, until: date
     ) -> Iterator[tuple[str, list[int], list[int]]]:
-        """Yield a section of each day in order: the day, the numbers of its keys, and the values."""
+        """Yield a section of each day in order: the day, its keys' numbers, and their values."""
         query = """
             SELECT day, columns FROM history_section WHERE section = ? AND day BETWEEN ? AND ?
             ORDER BY day, origin

@@ -141,7 +141,9 @@ def read(file: Path) -> dict[str, list[Any]]:
             readings["failures"] = store.waiting.failures.all()
         if hasattr(store, "history"):
             history = store.history
-            readings["history"] = list(map(history.day, sorted(history.weights())))
+            readings["history"] = [
+                msgspec.to_builtins(history.day(key)) for key in sorted(history.weights())
+            ]
             readings["history's journal"] = list(history.journal().values())
             readings["history's coverage"] = [history.coverage()]
         if hasattr(index, "numbering"):

@@ -3,7 +3,7 @@
 import asyncio
 from contextlib import closing
 from pathlib import Path
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from aiormq.exceptions import ChannelLockedResource
@@ -67,7 +67,7 @@ def test_a_standby_delivery_watch_logs_its_role_once_after_connecting(
     monkeypatch.setattr(run, "ROUND_SECONDS", 0.0)
     listener = AsyncMock(is_active=False, catch_up=AsyncMock(side_effect=[None, None, EOFError]))
     with started(file) as watch, pytest.raises(EOFError):
-        asyncio.run(watch._judge_forever(listener))
+        asyncio.run(watch._judge_forever(listener, Mock()))
     assert capsys.readouterr().err == "hubex watch: stands by\n"
 
 
@@ -76,7 +76,7 @@ def test_the_last_stored_stream_entry_is_not_processed_again_after_resubscribing
 ) -> None:
     """That entry needs no write, so a watch with a full disk would report a working file."""
     read = AsyncMock(side_effect=[[entry(7)], [entry(8)], EOFError])
-    monkeypatch.setattr(listening, "_subscribe", AsyncMock(return_value=read))
+    monkeypatch.setattr(listening, "subscribe", AsyncMock(return_value=read))
     taken: list[StreamEntry] = []
     with pytest.raises(EOFError):
         asyncio.run(Listener(AsyncMock()).read(7, taken.extend))
@@ -89,7 +89,7 @@ def test_a_standby_watch_takes_over_from_a_silent_lock_holder_until_an_active_wa
     """The broker does not free the lock while the node of its holder is down."""
     monkeypatch.setattr(listening, "TAKE_OVER_SECONDS", 0.0)
     read = AsyncMock(side_effect=[[StreamEntry(0, "mark/active/other", b"")], EOFError])
-    monkeypatch.setattr(listening, "_subscribe", AsyncMock(return_value=read))
+    monkeypatch.setattr(listening, "subscribe", AsyncMock(return_value=read))
     channel = AsyncMock(queue_declare=AsyncMock(side_effect=ChannelLockedResource))
     listener = Listener(AsyncMock(channel=AsyncMock(return_value=channel)))
 

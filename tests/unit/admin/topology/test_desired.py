@@ -246,7 +246,7 @@ def test_router_permissions_cover_only_the_internal_queues_and_exchanges(
     assert rights.configure == "^$"
 
 
-def test_the_internal_vhost_has_its_four_queues_with_their_limits_and_minimal_permissions() -> None:
+def test_the_internal_vhost_has_its_queues_with_their_limits_and_minimal_permissions() -> None:
     own, other = desired_vhosts(config_in(), version(A, B))
     assert own.name == names.HUB_VHOST
     assert [queue.name for queue in own.queues] == [
@@ -271,7 +271,8 @@ def test_the_internal_vhost_has_its_four_queues_with_their_limits_and_minimal_pe
     assert (watch.configure, watch.write, watch.read) == (
         r"^hub\.events\.lock$",
         events,
-        r"^(hub\.events|hub\.directory|hub\.directory\.copy|hub\.sandbox)$",
+        r"^(hub\.events|hub\.history|hub\.history\.today|"
+        r"hub\.directory|hub\.directory\.copy|hub\.sandbox)$",
     )
     (elsewhere,) = (rights for rights in other.rights if rights.user == watch.user)
     assert (elsewhere.configure, elsewhere.write, elsewhere.read) == ("^$", r"^hub\.overdue$", "^$")
