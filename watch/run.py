@@ -39,7 +39,7 @@ from watch.client_status import ClientKey, ClientObservation, Judgement, judge
 from watch.database import transaction
 from watch.history.counting import NO_NAMES, OutageLog, Vocabulary, count_presence
 from watch.history.field_names import field_names
-from watch.history.sharing import Sharing
+from watch.history_sharing import Sharing
 from watch.listening import Listener, StreamEntry, announce
 from watch.metrics import Findings
 from watch.notices import publish_requests

@@ -7,9 +7,10 @@ import pytest
 
 from deploy.local import LocalCluster, state_root, temporary_cluster
 from router import names
+from tests.support.bench_load import wait_more
 from tests.support.history_site import SENDER, HistorySite
 from tests.support.needs import RABBITMQ
-from tests.support.waiting import wait_until
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch
 
 
@@ -40,6 +41,37 @@ def test_each_message_counts_once_across_a_kill_a_take_over_and_a_deleted_file(
             assert all(period.until < began + 2 for period in found.missing)
             (sender,) = (each for each in found.clients if each.client == SENDER)
             assert sender.connected_seconds > 0
+
+
+@pytest.mark.parametrize("victim", ["watch", "router"])
+def test_under_load_the_history_has_the_ledgers_count_unless_it_says_what_is_missing(
+    cluster: LocalCluster, tmp_path: Path, victim: str
+) -> None:
+    with HistorySite.on(cluster, tmp_path) as site, site.hub.load(rate=200) as load:
+        hub, watch = site.hub, site.watch
+        began = time.time()
+        load.start()
+        for _ in range(2):
+            wait_more(load, 500)
+            if victim == "watch":
+                watch.kill()
+                watch.remove_file()
+                watch.start()
+            else:
+                hub.kill()
+                hub.start()
+        wait_more(load, 200)
+        assert load.stop_sending(PATIENCE_SECONDS)
+        ledger = load.finish()
+        assert ledger.ok, ledger
+        if victim == "watch":
+            site.delivered = ledger.delivered
+            site.expect(watch)
+        found = site.ask(watch, "rows")
+        (row,) = found.rows
+        assert row.delivered <= ledger.delivered + ledger.marked_duplicates
+        gaps = [period for period in found.missing if period.until > began + 2]
+        assert len(gaps) == (2 if victim == "router" else 0), (gaps, row, ledger)
 
 
 def test_a_watch_works_without_the_streams_and_shares_once_they_are_made(

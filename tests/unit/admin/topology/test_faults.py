@@ -7,6 +7,7 @@ from admin.topology.desired import desired_vhosts
 from admin.topology.faults import budget_faults, needed_bytes
 from router import names
 from router.broker.foreign_policies import find_strongest
+from router.broker.queues import HISTORY_STREAMS
 from router.core.directory.clients import Client
 from router.settings.config import Config
 from tests.unit.admin.topology.support import config_in, content, version
@@ -71,6 +72,7 @@ def test_the_limits_of_the_hubs_own_queues_add_up_to_the_budget(budget: int, vho
         for queue in (queue for queue in vhost.queues if not names.is_inbox(queue.name)):
             policies = find_strongest(vhost.policies, queue.name)
             total += queue.stream_max_bytes or int(policies[0].definition["max-length-bytes"])
+    total -= sum(stream.stream_max_bytes for stream in HISTORY_STREAMS)
     assert budget - 1024 < total <= budget
 
 
