@@ -42,9 +42,12 @@ class HistorySite:
             hub.apply()
             hub.start()
             watch.start()
-            yield site
-            watch.kill()
-            hub.remove()
+            try:
+                yield site
+            finally:
+                watch.kill()
+                hub.cluster.up()
+                hub.remove()
 
     def send(self, messages: int, refused: int = 0) -> None:
         sender, reader = self.hub.party(SENDER), self.hub.party(READER)

@@ -144,6 +144,8 @@ class _Period:
         since = start_of(self._query.since)
         until = min(end_of(self._query.until), now)
         gaps = self._periods(days.UNSENT)
+        if doubted := self._history.coverage().in_doubt_since():
+            gaps.append((max(since, doubted), until))
         seen = self._periods(days.SEEN)
         for start, end in seen:
             gaps.append((since, min(start, until)))

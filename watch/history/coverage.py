@@ -14,6 +14,7 @@ from watch.history.days import SEEN, UNSENT, Additions
 
 REMEMBERED_SECONDS: Final = 30 * 86_400
 """How long a silent worker is remembered: far longer than the stream keeps its batches."""
+LATE_ROUNDS: Final = 2
 SILENT_ROUNDS: Final = 20
 """A worker that is not heard in so many rounds of the watch has died with its last events."""
 
@@ -91,6 +92,15 @@ class Coverage(Struct):
             if last.is_running and last.silent_rounds > SILENT_ROUNDS:
                 self._lose_events_after(last)
         self.reach(at, additions)
+
+    def in_doubt_since(self) -> float | None:
+        """Return since when a worker has been silent, which may have died with its last events."""
+        silent = (
+            max(last.at, self.seen_since)
+            for last in self.workers.values()
+            if last.is_running and last.silent_rounds > LATE_ROUNDS
+        )
+        return min(silent, default=self.unsent_since or None)
 
     def is_ahead_of(self, other: "Coverage") -> bool:
         """Return whether this covers a batch that the other does not."""

@@ -12,6 +12,7 @@ from tests.support.history_site import SENDER, HistorySite
 from tests.support.needs import RABBITMQ
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch
+from watch.history.api import Period
 
 
 def test_each_message_counts_once_across_a_kill_a_take_over_and_a_deleted_file(
@@ -67,11 +68,13 @@ def test_under_load_the_history_has_the_ledgers_count_unless_it_says_what_is_mis
         if victim == "watch":
             site.delivered = ledger.delivered
             site.expect(watch)
-        found = site.ask(watch, "rows")
-        (row,) = found.rows
+
+        def gaps() -> list[Period]:
+            return [period for period in site.ask(watch).missing if period.until > began + 2]
+
+        assert wait_until("it says what is missing", gaps) if victim == "router" else not gaps()
+        (row,) = site.ask(watch, "rows").rows
         assert row.delivered <= ledger.delivered + ledger.marked_duplicates
-        gaps = [period for period in found.missing if period.until > began + 2]
-        assert len(gaps) == (2 if victim == "router" else 0), (gaps, row, ledger)
 
 
 def test_a_watch_works_without_the_streams_and_shares_once_they_are_made(

@@ -126,6 +126,19 @@ def test_an_idle_hub_is_seen_but_dropped_batches_and_a_killed_workers_end_are_mi
     ]
 
 
+@pytest.mark.parametrize("comes_back", [True, False])
+def test_a_silent_workers_time_is_missing_unless_it_comes_back_with_its_events(stores, comes_back):
+    store, _ = stores
+    read(store, STREAM[:2])
+    for second in range(201, 205):
+        store.history.catch_up(START + second, START + second, 1)
+    assert ask(store, START + 205).missing == [Period(START, START + 205)]
+    for number in range(3, 40):
+        read(store, [entry(number, [])] if comes_back else [])
+        store.history.catch_up(START + 202 + number, START + 202 + number, 1)
+    assert ask(store, START + 242).missing == [Period(START, START + (100 if comes_back else 221))]
+
+
 def test_events_beyond_the_rate_limit_count_and_no_marker_is_in_the_tables(stores, monkeypatch):
     store, _ = stores
     marked = {"client": A, "distribution_id": "MARK", "case_id": "MARK", "cause": "MARK"}
