@@ -3,6 +3,7 @@
 import time
 from pathlib import Path
 
+import psutil
 import pytest
 
 from deploy.local import LocalCluster, state_root, temporary_cluster
@@ -59,6 +60,9 @@ def test_under_load_the_history_has_the_ledgers_count_unless_it_says_what_is_mis
                 watch.remove_file()
                 watch.start()
             else:
+                workers = psutil.Process(hub.running_pid).children()
+                for worker in workers:  # a worker that outlives its supervisor ends in order
+                    worker.kill()
                 hub.kill()
                 hub.start()
         wait_more(load, 200)
