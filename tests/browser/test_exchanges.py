@@ -18,10 +18,10 @@ from router.core.directory.version import Content, Version, completed
 from router.core.directory.vhosts import HEALTH, Vhost
 from router.observe.events import MessageEvent
 from router.settings.config import load_config
-from tests.browser.test_login import Site, served
 from tests.support.browser import look, window
 from tests.support.ihm import enter
 from tests.support.listening import free_port
+from tests.support.lone_site import Site, served
 from tests.unit.validators.support import pack
 from web.sandbox import stories
 from web.sandbox.messages.contents import message_of

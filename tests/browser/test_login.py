@@ -9,9 +9,9 @@ import re
 import sqlite3
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 import pytest
 from joserfc import jws, jwt
@@ -23,9 +23,10 @@ from playwright.sync_api import Browser, Page, expect
 from router.settings.config import Config
 from tests.support.browser import look, window
 from tests.support.listening import closed_port, free_port
+from tests.support.lone_site import Site, served
 from tests.support.provider import CLIENT_SECRET, running_provider
 from tests.support.secret_files import secret_file
-from tests.support.web_server import config_without_hub, pages_served
+from tests.support.web_server import config_without_hub
 from web.shared import login
 from web.shared.access import Access
 from web.shared.provider import Provider
@@ -33,21 +34,6 @@ from web.shared.provider import Provider
 KEY: Final = RSAKey.generate_key(2048, {"kid": "one"})
 HEADER: Final = {"alg": "RS256", "kid": "one"}
 Forgery = Callable[[dict[str, Any]], str]
-
-
-class Site(NamedTuple):
-    config: Config
-
-    @property
-    def url(self) -> str:
-        return self.config.ihm.address
-
-    @property
-    def audit(self) -> Path:
-        return self.config.directory.file.with_name("audit.log")
-
-    def audited(self) -> list[dict[str, Any]]:
-        return [json.loads(line) for line in self.audit.read_text().splitlines()]
 
 
 def configured(folder: Path, issuer: str) -> Config:
@@ -58,13 +44,6 @@ def configured(folder: Path, issuer: str) -> Config:
         "scopes": ["profile", "groups"],
     }
     return config_without_hub(folder, login=settings)
-
-
-@contextmanager
-def served(config: Config) -> Iterator[Site]:
-    """Run `hubex ihm` in this process, so that a test can alter the provider's answers."""
-    with pages_served(config):
-        yield Site(config)
 
 
 @pytest.fixture(scope="module")

@@ -3,7 +3,6 @@
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
-from datetime import UTC, datetime
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
@@ -12,6 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from router.observe.events import MessageEvent
+from tests.support.sandbox_events import RECIPIENT, SENDER, line
 from watch.state import State
 from web.sandbox.messages import retention
 from web.sandbox.messages.history import History
@@ -20,7 +20,7 @@ from web.sandbox.messages.recent import EVENTS_MAX
 from web.sandbox.messages.retention import KEPT_SECONDS
 from web.sandbox.messages.rows import Copy, MessageRow, Software, id_of_digest
 
-SENDER, RECIPIENT, STRANGER = "fr.health.samu050", "fr.fire.sdis50", "fr.health.samu330"
+STRANGER = "fr.health.samu330"
 
 
 @pytest.fixture
@@ -32,19 +32,6 @@ def history(tmp_path: Path) -> Iterator[History]:
 
 def written(identifier: str, at: float, publisher: str = SENDER) -> MessageRow:
     return MessageRow("v", identifier, 0, at, publisher, RECIPIENT, publisher)
-
-
-def line(
-    identifier: str, action: str, client: str = SENDER, at: float = 1.0, **more: Any
-) -> MessageEvent:
-    """Build one of the hub's events. Its `sender` is the sender that the body claims."""
-    facts = {
-        "vhost": "v",
-        "distribution_id": identifier,
-        "sender": SENDER,
-        "recipient": RECIPIENT,
-    } | more
-    return MessageEvent(at=datetime.fromtimestamp(at, UTC), action=action, client=client, **facts)
 
 
 def actions(history: History, message: MessageRow, client: str = "") -> list[str]:

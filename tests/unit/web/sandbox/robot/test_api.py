@@ -10,8 +10,8 @@ import pytest
 
 from router.core.directory.clients import Client
 from router.tasks import RestartedParts
+from tests.support.sandbox_events import line
 from tests.unit.validators.support import pack
-from tests.unit.web.sandbox.messages.test_history import line
 from web.sandbox import stories
 from web.sandbox.messages.contents import message_of
 from web.sandbox.messages.history import History

@@ -11,8 +11,8 @@ import pytest
 from clientlib.inboxes import Received
 from clientlib.messages import summary, use_case_of
 from router.core.directory.clients import Client
+from tests.support.robot import FLOODS, OTHER, ROBOT, answers_to, received
 from tests.unit.validators.support import pack
-from tests.unit.web.sandbox.robot.test_partner import FLOODS, OTHER, ROBOT, answers_to, received
 from web.sandbox import stories
 from web.sandbox.messages.history import History
 

@@ -1,0 +1,32 @@
+"""The pages' server without a broker, a router or a watch."""
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from router.settings.config import Config
+from tests.support.web_server import pages_served
+
+
+class Site(NamedTuple):
+    config: Config
+
+    @property
+    def url(self) -> str:
+        return self.config.ihm.address
+
+    @property
+    def audit(self) -> Path:
+        return self.config.directory.file.with_name("audit.log")
+
+    def audited(self) -> list[dict[str, Any]]:
+        return [json.loads(line) for line in self.audit.read_text().splitlines()]
+
+
+@contextmanager
+def served(config: Config) -> Iterator[Site]:
+    """Run `hubex ihm` in this process, so that a test can alter the provider's answers."""
+    with pages_served(config):
+        yield Site(config)
