@@ -647,6 +647,11 @@ class TestLifeOfASiteOfTheLastRelease:
     def test_three_empty_machines_are_restored_from_the_automatic_backup(
         self, hub: Machines, wheels: dict[str, str]
     ) -> None:
+        def delivered() -> int:
+            report = json.loads(hub.on("mq1", "hubex report --since 1d --json 2>/dev/null"))
+            return sum(row["delivered"] or 0 for row in report["rows"])
+
+        assert delivered() > 0
         hub.on("mq1", f"hubex pki revoke {STOLEN}; hubex clients unblock {STOLEN}")
         hub.on("mq1", "systemctl start --no-block hubex-backup; hubex pki issue fr.health.last")
         state = "sleep 1; systemctl show --value --property ActiveState hubex-backup"
@@ -660,6 +665,7 @@ class TestLifeOfASiteOfTheLastRelease:
         assert "NEW hub" not in last_lines
         assert re.search(r"mq1 has restored .* \d{4}-\d\d-\d\d [\d:]+ UTC", last_lines)
         assert "fr.health.last" in hub.on("mq1", "hubex pki list")
+        wait_until("the restored hub has the history", lambda: delivered() > 0, 120)
         with ledger(hub):
             assert [connects(hub, name, f"tls/clients/{STOLEN}.pem") for name in NAMES] == [
                 False
