@@ -15,7 +15,7 @@ from admin.clients.changes import Wanted, with_client, without_clients
 from admin.clients.move import move as move_client
 from admin.clients.reject import reject_message
 from admin.clients.sheet import sheet_with_sample
-from admin.clients.state import HEADING, read_states
+from admin.clients.state import HEADING, read_states, with_last_certificates
 from admin.national.choices import Choices
 from admin.national.importing import import_files
 from admin.topology.apply import change
@@ -37,6 +37,8 @@ from router.core.directory.version import Content, NotPossible, Version, complet
 from router.observe.audit import AuditFact
 from router.settings.packs import pack_of
 from router.tls.contexts import PkiError
+from watch.asking import EventsError
+from watch.history.api import HistoryClient
 
 NationalFiles = Annotated[
     list[Path],
@@ -331,7 +333,8 @@ def list_(json: AsJson = False, config: ConfigFile = None) -> None:
     """List the clients with the broker's figures about them, which are up to 10 s old.
 
     --json adds each client's vendor and contacts. It has an object for each row, that is, for each
-    connection of a client, or for a client that is not connected to one of its vhosts.
+    connection of a client, or for a client that is not connected to one of its vhosts. The latter
+    has the end of the certificate that the client last showed to `hubex watch`.
 
     The column LIBRARY is empty for all clients while the broker cannot show what one of them has
     announced, such as a property whose key is not in UTF-8.
@@ -341,6 +344,10 @@ def list_(json: AsJson = False, config: ConfigFile = None) -> None:
         content = asyncio.run(directory_in_force(settings)).content
         states = read_states(management_of(settings), content, _now())
     if json:
+        try:
+            states = with_last_certificates(states, HistoryClient(settings.watch), _now())
+        except EventsError as error:
+            tell(f"{error}: the certificate of a client that is not connected is unknown")
         clients = {client.id: client for client in content.clients}
         return print_json([state.as_json(clients[state.client_id]) for state in states])
     print_table([state.row() for state in states], HEADING)

@@ -20,6 +20,8 @@ from router.core.directory.version import Content
 from router.http_client import reused_connections
 from router.settings.sections import host_and_port
 from router.status.links import LinkState, link_states
+from watch.history.api import HistoryClient, HistoryQuery
+from watch.history.calendar import day_of
 
 UNKNOWN: Final = "-"
 HEADING: Final = (
@@ -106,6 +108,22 @@ def read_states(api: Management, content: Content, now: datetime) -> list[Connec
         queues = api.get_long_list("queues", vhost.name, columns="name,messages")
         states += states_of(vhost.name, content.clients, connections, queues, now, links)
     return states
+
+
+def with_last_certificates(
+    states: Sequence[ConnectionState], watch: HistoryClient, now: datetime
+) -> list[ConnectionState]:
+    """Give each absent client the end of its last shown certificate. Raises EventsError."""
+    today = day_of(now.timestamp())
+    ends = {
+        each.client: datetime.fromtimestamp(each.certificate_ends, UTC)
+        for each in watch.history(HistoryQuery(today, today, ("clients",))).clients
+        if each.certificate_ends is not None
+    }
+    return [
+        each if each.address else replace(each, certificate_ends_at=ends.get(each.client_id))
+        for each in states
+    ]
 
 
 def _read_connections(api: Management) -> Any:

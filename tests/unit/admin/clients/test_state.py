@@ -1,14 +1,19 @@
 """Tests how the broker's lists of connections and queues become the rows of the client list."""
 
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
-from admin.clients.state import HEADING, ConnectionState, states_of
+from admin.clients.state import HEADING, ConnectionState, states_of, with_last_certificates
 from router.core.directory.clients import Client, Naming
+from router.settings.sections import WatchConfig
+from tests.support import reported_hub
 from tests.support.connections import NOW, OVER_TLS
+from watch.history.api import HistoryClient
 
 A, B = Client("fr.health.a"), Client("fr.health.b", naming=Naming.FLAT, vhosts=("v",))
 QUEUES = [
@@ -52,6 +57,19 @@ def test_the_client_list_shows_connection_tls_queue_depth_and_certificate_expiry
         "3",
         "29 days",
     )
+
+
+def test_only_an_absent_client_has_the_certificate_that_it_last_showed(tmp_path: Path) -> None:
+    states = [
+        ConnectionState(reported_hub.A, "new"),
+        ConnectionState(reported_hub.B, "new", address="10.0.0.7:4711", certificate_ends_at=NOW),
+        ConnectionState(reported_hub.SILENT, "new"),
+    ]
+    with reported_hub.watch_with_history(tmp_path) as section:
+        settings = msgspec.convert(section, WatchConfig, dec_hook=lambda kind, text: kind(text))
+        listed = with_last_certificates(states, HistoryClient(settings), datetime.now(UTC))
+    last_shown = datetime.fromtimestamp(reported_hub.noon(-20), UTC)
+    assert [each.certificate_ends_at for each in listed] == [last_shown, NOW, None]
 
 
 def test_the_client_list_shows_a_disconnected_client_and_leaves_an_unknown_depth_blank() -> None:
