@@ -4,7 +4,6 @@ from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Annotated
 
-import msgspec
 import typer
 from msgspec.structs import replace
 
@@ -15,6 +14,7 @@ from admin.report.period import ReportError, period_of
 from admin.report.service import service_report
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
+from cli.parts.terminal import echo, print_json
 from watch.asking import EventsError
 from watch.history.api import HistoryClient
 
@@ -95,17 +95,21 @@ def report(
             made = service_report(watch, query, now)
             table = text.table_of(text.DAY_COLUMNS, made.days)
     if json:
-        typer.echo(msgspec.json.encode(made).decode())
+        print_json(made)
     elif csv:
         _print_csv(made, table)
     else:
-        body = text.service_text(made) if isinstance(made, ServiceReport) else text.aligned(table)
-        typer.echo("\n".join([*text.coverage(made), "", body]))
+        body = (
+            text.service_text(made)
+            if isinstance(made, ServiceReport)
+            else text.table_text(made, table)
+        )
+        echo("\n".join([*text.coverage(made), "", body]))
 
 
 def _print_csv(made: Report, table: text.Table) -> None:
     from validators.spreadsheets import write_csv  # its package is slow to import
 
-    typer.echo(write_csv([*map(text.cell, row)] for row in table), nl=False)
+    echo(write_csv([*map(text.cell, row)] for row in table), nl=False)
     for line in text.coverage(made):
         tell(line)

@@ -24,7 +24,7 @@ from admin.trace.story import (
 )
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
-from cli.parts.terminal import say
+from cli.parts.terminal import echo, say
 from clientlib.display import printable
 from router.core.protocol.overdue import Reason
 from router.settings.config import Config
@@ -211,7 +211,7 @@ def _follow(settings: Config, identifier: str, logs: list[Path], within: Query, 
     for event in chain.from_iterable(each.steps() for each in related):
         stage = stage_of(event)
         if json:
-            typer.echo(
+            echo(
                 msgspec.json.encode(
                     {"distribution_id": event.distribution_id, **msgspec.to_builtins(stage)}
                 )

@@ -59,6 +59,8 @@ def service_report(watch: HistoryClient, query: HistoryQuery, now: datetime) -> 
     totals = {name: sum(getattr(each, name) for each in answer.days) for name in COUNTS}
     handled = totals["delivered"] + totals["refused"] + totals["parked"]
     clients = answer.clients if is_known else []
+    if query.until < today:
+        clients = _of_their_time(clients)
     models = sorted(answer.rows, key=lambda each: -each.delivered - each.refused)
     return ServiceReport(
         since=query.since,
@@ -81,6 +83,16 @@ def service_report(watch: HistoryClient, query: HistoryQuery, now: datetime) -> 
         lost_fields=answer.lost_fields,
         clients=[*map(_client_row, clients)],
     )
+
+
+def _of_their_time(clients: list[ClientHistory]) -> list[ClientHistory]:
+    """Leave out the clients that have joined since the period, which would pass for silent.
+
+    A watch observes each client of the directory, unless it cannot ask the broker about any.
+    """
+    if not any(each.observed_seconds for each in clients):
+        return clients
+    return [each for each in clients if each.observed_seconds or each.sent or each.received]
 
 
 def _days(period: Period, answer: HistoryAnswer, now: datetime) -> list[Row]:

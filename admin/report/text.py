@@ -71,6 +71,13 @@ def coverage(report: Report) -> list[str]:
     return lines
 
 
+def table_text(report: Report, table: Table) -> str:
+    """Return a report's one table. An empty one is no good news if hours are missing."""
+    if len(table) == 1 and report.missing:
+        return "Nothing was counted, and nothing is known of the missing hours."
+    return aligned(table)
+
+
 def service_text(report: ServiceReport) -> str:
     sections = _period_sections(report) if report.rows else {}
     sections[f"Certificates that end within {CERTIFICATE_DAYS} days from now"] = [
@@ -101,9 +108,9 @@ def _period_sections(report: ServiceReport) -> dict[str, Table]:
         ],
         "By day": table_of(DAY_COLUMNS, report.days),
         "By model": table_of(("model", *COUNTS), report.models),
-        "By client": _clients(report),
+        "By client, without acknowledgements and error reports": _clients(report),
         "Outages": _outages(report),
-        "Silent rooms, of which no message was delivered": [
+        "Silent rooms, of which no message was delivered, apart from acknowledgements": [
             ("client", "vendor", "phone", "email"),
             *map(astuple, report.silent),
         ],

@@ -36,10 +36,10 @@ def say(text: object = "", *, err: bool = False) -> None:
     echo(fit(str(text), err=err), err=err)
 
 
-def echo(text: str | bytes, *, err: bool = False) -> None:
+def echo(text: str | bytes, *, err: bool = False, nl: bool = True) -> None:
     """Print a line as it is. End the command quietly if its reader has gone, as `head` does."""
     try:
-        typer.echo(text, err=err)
+        typer.echo(text, err=err, nl=nl)
     except BrokenPipeError:
         # Python would try the buffered bytes again at exit, and complain.
         os.dup2(os.open(os.devnull, os.O_WRONLY), (sys.stderr if err else sys.stdout).fileno())
@@ -48,7 +48,7 @@ def echo(text: str | bytes, *, err: bool = False) -> None:
 
 def print_json(value: object) -> None:
     """Print one JSON document. Times are in ISO 8601, and paths are texts."""
-    echo(msgspec.json.encode(value, enc_hook=str))
+    echo(msgspec.json.encode(value, enc_hook=str).decode())
 
 
 def fit(text: str, *, err: bool = False) -> str:

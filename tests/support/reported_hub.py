@@ -69,7 +69,11 @@ def watch_with_history(folder: Path) -> Iterator[dict[str, Any]]:
         sorted(events, key=lambda event: event.at),
         seen=[(start_of(day(6)), start_of(day(4))), (start_of(day(3)) + 7200, time.time())],
         outages=[(B, "unread", noon(1), noon(1) + 600), (B, "unread", noon(3), noon(3) + 3600)],
-        presence=[(noon(1), 90, {A: True, B: True}), (noon(1) + 90, 10, {A: True, B: False})],
+        presence=[
+            (noon(1), 90, {A: True, B: True, SILENT: False}),
+            (noon(1) + 90, 10, {A: True, B: False}),
+            (noon(5), 10, {A: True}),
+        ],
         certificates=[(noon(6), A, noon(-20)), (noon(6), B, noon(-10)), (noon(1), B, noon(-400))],
     )
     token_file = Path(secret_file(folder, "the-token-of-these-tests"))

@@ -1,6 +1,7 @@
 """Tests `hubex report` against a watch that serves a filled file."""
 
 import json
+import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -10,6 +11,8 @@ from typing import Any
 
 import pytest
 
+from cli.parts.terminal import CLOSED_PIPE
+from deploy.local.hubex_process import HUBEX
 from tests.support.reported_hub import (
     FIELD_OF_A,
     FORMULA,
@@ -87,6 +90,38 @@ def test_a_period_that_nobody_saw_has_no_totals_and_no_silent_rooms(config: str)
     found = report(config, *period)
     assert (found["rows"], found["silent"], found["refused_share"]) == ([], [], None)
     assert "Nothing is known" in in_process("report", config, *period).stdout
+
+
+@pytest.mark.parametrize("words", [("errors",), ("--by", "sender")])
+def test_an_empty_table_says_none_only_if_no_hour_is_missing(
+    config: str, words: tuple[str, ...]
+) -> None:
+    def last_line(ago: int) -> str:
+        period = ("--since", str(day(ago)), "--until", str(day(ago)))
+        return in_process("report", *words, config, *period).stdout.splitlines()[-1]
+
+    assert "nothing is known" in last_line(4)
+    assert last_line(2) == "none"
+
+
+def test_a_client_that_joined_after_the_period_was_not_silent_in_it(config: str) -> None:
+    def silent(first: int, last: int) -> list[str]:
+        found = report(config, "--since", str(day(first)), "--until", str(day(last)))
+        return [each["client"] for each in found["silent"]]
+
+    assert silent(6, 5) == []  # the watch observed other clients, but not this one
+    assert SILENT in silent(6, 6)  # it observed none
+    assert silent(6, 1) == [SILENT]
+
+
+@pytest.mark.parametrize("words", [(), ("--json",), ("--csv",)])
+def test_a_closed_pipe_ends_a_report_as_it_ends_a_list(config: str, words: tuple[str, ...]) -> None:
+    reading, writing = os.pipe()
+    os.close(reading)
+    with open(writing, "wb") as pipe:
+        command = [*HUBEX, "report", config, *words]
+        done = subprocess.run(command, stdout=pipe, stderr=subprocess.PIPE)
+    assert (done.returncode, done.stderr) == (CLOSED_PIPE, b"")
 
 
 def test_a_certificate_that_was_renewed_after_the_period_is_not_listed(config: str) -> None:
