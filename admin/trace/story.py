@@ -20,7 +20,7 @@ from router.core.protocol.overdue import Reason
 from router.core.routing.delivery import UndeliverableReason
 from router.observe.events import Action, MessageEvent
 from watch.api import ClientStatus
-from watch.state import State, Status, statuses
+from watch.state import State, Status
 
 IN_INBOX: Final = "put into its inbox; no acknowledgement"
 IN_INBOX_BY_LOG: Final = "put into its inbox; an answer may be in another machine's log"
@@ -126,11 +126,6 @@ def find_related_events(
     if not missing:
         return events
     return [*events, *(event for event in find(ids | missing) if event.ids.isdisjoint(asked))]
-
-
-def describe_messages(events: Iterable[MessageEvent]) -> list[TracedMessage]:
-    """Describe each message that the events are about, oldest first."""
-    return [describe(status) for status in statuses(events)]
 
 
 def describe(status: Status) -> TracedMessage:

@@ -9,10 +9,11 @@ import pytest
 
 from admin.trace import files
 from admin.trace.files import LocalLogs, files_of
-from admin.trace.story import describe_messages, find_related_events
+from admin.trace.story import describe, find_related_events
 from tests.support.scale import Scale
 from tests.unit.admin.trace.making import acknowledged, common, passed, write
 from watch.api import EventsError
+from watch.state import statuses
 
 
 def ids(logs: LocalLogs, *wanted: str) -> list[tuple[str, str]]:
@@ -198,7 +199,7 @@ def test_log_search_finds_a_message_among_tens_of_thousands_of_lines(
     )
     write(log, acknowledged("fr.fire.nexsis.sdis-50_first"))
     for wanted in ("fr.fire.nexsis.sdis-50_first", "the-case"):
-        messages = describe_messages(find_related_events(LocalLogs(log).find, wanted))
+        messages = [*map(describe, statuses(find_related_events(LocalLogs(log).find, wanted)))]
         assert [len(message.stages) for message in messages] == [
             2,
             2,

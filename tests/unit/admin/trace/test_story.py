@@ -11,7 +11,7 @@ from admin.trace.story import (
     UNDELIVERABLE_TEXTS,
     TracedMessage,
     client_status_text,
-    describe_messages,
+    describe,
     find_related_events,
     list_text,
     message_text,
@@ -31,12 +31,13 @@ from tests.unit.admin.trace.making import (
     passed,
 )
 from watch.api import ClientStatus
+from watch.state import statuses
 
 INBOX = f"{SAMU}.in.message"
 
 
 def story(identifier: str, *events: MessageEvent) -> list[TracedMessage]:
-    return describe_messages(find_related_events(Remembered(*events).find, identifier))
+    return [*map(describe, statuses(find_related_events(Remembered(*events).find, identifier)))]
 
 
 def only(*events: MessageEvent) -> TracedMessage:
@@ -293,7 +294,9 @@ def test_trace_shows_the_code_and_cause_reported_for_a_message_forwarded_with_pa
     None
 ):
     told = {"status_code": 600, "cause": "Sans lui. / Without it.", "queue": INBOX}
-    (message,) = describe_messages([message_event("forwarded", at=at(9), **common("a_1") | told)])
+    (message,) = [
+        *map(describe, statuses([message_event("forwarded", at=at(9), **common("a_1") | told)]))
+    ]
     assert (message.cause, message.unreported, message.stages[0].detail) == (
         told["cause"],
         "",
