@@ -18,6 +18,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from deploy.local.hubex_process import HUBEX
 from router.observe.events import Action, MessageEvent, message_event
 from router.status.http import HttpServer
 from watch.database import transaction
@@ -26,7 +27,6 @@ from watch.pages import WatchPages
 from watch.store import Store
 
 CLIENTS: Final = [f"fr.health.samu{number}" for number in range(100, 400)]
-HUBEX: Final = (sys.executable, "-c", "from cli.app import main; main()")
 SECONDS: Final = 29 * 86_400
 CASE_MESSAGES: Final = 5
 OPEN_CASES: Final = 1000
