@@ -5,7 +5,6 @@ file of the command that is called is loaded, so that no command waits for the i
 others.
 """
 
-import atexit
 import gc
 import sys
 from collections.abc import Callable, Iterable
@@ -113,8 +112,9 @@ def main() -> None:
     # A character that the terminal lacks must not end a command.
     if isinstance(sys.stdout, TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")
-    if sys.argv[1:2] == ["report"]:
-        # This short command has 0.5 s, a quarter of which would go into scanning imported modules.
-        gc.disable()
-        atexit.register(gc.freeze)
-    assemble(sys.argv[1:])()
+    # Modules are never garbage, and scanning them would take a quarter of a short command's time.
+    gc.disable()
+    app = assemble(sys.argv[1:])
+    gc.freeze()
+    gc.enable()
+    app()

@@ -1,4 +1,4 @@
-"""The size of a full history, and the time of its answers: `python -m bench.micro.history`.
+"""The size of a full history, and the time of its reports: `python -m bench.micro.history`.
 
 The history has 300 clients and 3 000 keys of messages a day, drawn anew each day from 30 000. Each
 client also has both histograms, errors, its presence and its certificate.
@@ -11,16 +11,13 @@ from contextlib import closing
 from datetime import date, timedelta
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, get_args
+from typing import Final
 
-import msgspec
-
+from bench.micro.served import served
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from watch.database import transaction
 from watch.history import days
-from watch.history.answers import answer
-from watch.history.api import HistoryQuery, Topic
 from watch.history.calendar import day_of, end_of, start_of
 from watch.history.copies import Copy
 from watch.history.counting import count_presence
@@ -67,13 +64,6 @@ def fill(file: Path, today: date, count: int) -> None:
     )
 
 
-def measure(file: Path, name: str, query: HistoryQuery) -> None:
-    began = time.process_time()
-    with closing(Store(file)) as store:
-        msgspec.json.encode(answer(store.history, query, CONTENT, time.time()))
-    print(f"{name}: {time.process_time() - began:.3f} s of CPU")
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--days", type=int, default=400)
@@ -84,15 +74,12 @@ def main() -> None:
         file = options.file or Path(folder, "watch.sqlite")
         if not file.exists():
             fill(file, today, options.days)
-        for name, length in (("month", 31), ("year", 366)):
-            period = today - timedelta(length - 1), today
-            measure(
-                file, f"{name}, every topic", HistoryQuery(*period, get_args(Topic), ("model",))
-            )
-            measure(
-                file, f"{name}, by sender, model", HistoryQuery(*period, by=("sender", "model"))
-            )
-            measure(file, f"{name}, errors", HistoryQuery(*period, ("errors",)))
+        with served(file, Path(folder), CONTENT) as timed:
+            last_month = f"{today.replace(day=1) - timedelta(1):%Y-%m}"
+            for period in (("--month", last_month), ("--since", "365d")):
+                for kind in ((), ("--by", "sender,model"), ("errors",)):
+                    seconds, _ = timed("report", *kind, *period, "--json")
+                    print(f"hubex report {' '.join((*kind, *period))}: {seconds:.2f} s")
 
 
 if __name__ == "__main__":

@@ -6,7 +6,6 @@ The traces are 29 days of cases among 300 clients: five messages each, with thei
 """
 
 import random
-import subprocess
 import sys
 import time
 import uuid
@@ -18,12 +17,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from deploy.local.hubex_process import HUBEX
+from bench.micro.served import served
 from router.observe.events import Action, MessageEvent, message_event
-from router.status.http import HttpServer
 from watch.database import transaction
-from watch.metrics import Findings
-from watch.pages import WatchPages
 from watch.store import Store
 
 CLIENTS: Final = [f"fr.health.samu{number}" for number in range(100, 400)]
@@ -77,29 +73,10 @@ def fill(file: Path, count: int) -> MessageEvent:
         return store.index.following(0, 1).events[0].event
 
 
-def time_trace(config: Path, words: list[str]) -> str:
-    """Run the command three times, and describe its fastest run."""
-    command = [*HUBEX, "trace", "--json", "--config", str(config), *words]
-    times = []
-    for _ in range(3):
-        began = time.monotonic()
-        done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
-        times.append(time.monotonic() - began)
-        if done.returncode > 1:
-            raise SystemExit(done.stderr)
-    return f"{min(times):.2f} s for {len(done.stdout.splitlines())} messages"
-
-
 def measure(count: int, folder: Path) -> None:
     file = folder / "watch.sqlite"
     first = fill(file, count)
     print(f"{count} traces: {file.stat().st_size / count:.0f} bytes each")
-    server = HttpServer("127.0.0.1", 0, most_connections=8, request_seconds=60)
-    token = folder / "token"
-    token.touch(0o600)
-    token.write_text(uuid.uuid4().hex)
-    config = folder / "hubex.toml"
-    config.write_text(f'[watch]\nport = {server.port}\ntoken_file = "{token}"\n')
     searches = {
         "id": [first.distribution_id],
         "case": [first.case_id],
@@ -108,12 +85,10 @@ def measure(count: int, folder: Path) -> None:
         "pair of clients": ["--from", CLIENTS[0], "--to", CLIENTS[1], "--since", "30d"],
         "usual client": ["--from", first.sender, "--since", "30d"],
     }
-    server.serve(WatchPages(Findings(), file).routes())
-    try:
+    with served(file, folder) as timed:
         for name, words in searches.items():
-            print(f"  {name}: {time_trace(config, words)}", flush=True)
-    finally:
-        server.stop()
+            seconds, output = timed("trace", "--json", *words)
+            print(f"  {name}: {seconds:.2f} s for {len(output.splitlines())} messages", flush=True)
 
 
 if __name__ == "__main__":
