@@ -157,6 +157,8 @@ def _show_one(
     if not traces.messages:
         whose = " of these parties" if query.sender or query.recipient else ""
         _tell_none(traces, f"no event{whose} has {printable(identifier)}")
+        if not query.sender and "." not in identifier:
+            tell("if this is the end of a case's id, give its sender with --from")
     for remark in remarks(settings, traces.messages):
         tell(remark)
     if not traces.messages:

@@ -128,6 +128,7 @@ def test_a_case_is_found_by_the_end_of_its_id_within_its_sender(
     found = site.trace("--from", SDIS, *source, "--", ending)
     assert found == (0, ["opens", "ack-opens", "replies"])
     assert site.trace(*source, "--", ending) == (1, [])
+    assert "give its sender with --from" in site.said
 
 
 def test_a_list_shows_the_case(site: Site) -> None:
