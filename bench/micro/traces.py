@@ -1,6 +1,6 @@
 """The size of the watch's traces, and the time of `hubex trace` with its start, without a broker.
 
-    python -m bench.micro.traces 1000000 10000000
+The arguments are numbers of traces: `python -m bench.micro.traces 1000000 10000000`.
 
 The traces are 29 days of cases among 300 clients: five messages each, with their acknowledgements.
 """
