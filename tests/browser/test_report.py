@@ -146,6 +146,7 @@ def test_a_guest_sees_only_its_own_errors_with_links_into_the_reference(
         assert {row["client"] for row in answer.json()["rows"]} == {A}
         assert B not in answer.text()
         assert page.request.get("/api/report").status == 404
+        page.goto("about:blank")  # or the page would still be asking when its cookie goes
         page.context.clear_cookies()
         assert [page.request.get(f"/api/{each}").status for each in ("errors", "report")] == [
             401
