@@ -102,7 +102,10 @@ def status(
     """
     with _failing():
         found = LocalCluster.open(state_root(), name).status()
-    (print_json if json else _show)(found)
+    if json:
+        print_json(found)
+    else:
+        _show(found)
     raise typer.Exit(0 if found.serving else 1)
 
 

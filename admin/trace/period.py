@@ -7,11 +7,11 @@ import re
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Final
-from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 
 from watch.api import Gap
+from watch.history.calendar import PARIS
 
 WATCH: Final = "`hubex watch`"
 DAY_SECONDS: Final = 86_400
@@ -33,7 +33,7 @@ def moment_of(text: str, now: float, *, is_end: bool = False) -> float:
             moment = datetime.fromisoformat(text)
             if is_end and re.fullmatch(_DAY, text):
                 moment += timedelta(days=1)
-            return moment.replace(tzinfo=moment.tzinfo or ZoneInfo("Europe/Paris")).timestamp()
+            return moment.replace(tzinfo=moment.tzinfo or PARIS).timestamp()
     raise ValueError(
         "say a number and s, m, h or d, such as 2h, or a date, such as 2026-12-31 or "
         "2026-12-31T14:30"

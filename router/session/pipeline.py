@@ -235,6 +235,7 @@ class Pipeline:
         """Note a delivery's kind of traffic, and the party that it counts against."""
         rules = self._shared.rules
         facts = decision.facts
+        # A refused body may name its model although its envelope, and so its kind, is unreadable.
         if facts.use_case and facts.kind:
             delivery.traffic = traffic_of(facts.kind, facts.use_case)
             delivery.is_harmless = facts.is_exercise or facts.use_case in HARMLESS_USE_CASES
