@@ -350,9 +350,7 @@ class LoadRun:
         reading.send(FENCE)
         if not reading.wait_done(FENCE_SECONDS):
             fenced = f"{reading.counts['fenced']} of {len(self._inboxes)} inboxes"
-            raise BenchFailure(
-                f"only {fenced} could be read to their end: {reading.why or 'no reason'}"
-            )
+            raise BenchFailure(f"{fenced} could be read to their end: {reading.why or 'no reason'}")
         self._feed()
         return self._ledger.verdict()
 

@@ -56,6 +56,7 @@ class Recipients:
         self._connected: set[str] = set()
         self._connecting = asyncio.Semaphore(CONNECTING_AT_ONCE)
         self._why = "not connected yet"
+        self._why_parked_unread = ""
 
     async def run(self, commands: Commands) -> None:
         """Read the inboxes until END, or after FENCE until each is read to its end."""
@@ -76,8 +77,7 @@ class Recipients:
                 is_fencing = True
                 for vhost, unfenced in self._by_vhost().items():
                     tasks.spawn(self._put_fences(vhost, unfenced))
-            if len(self._fenced) == len(self.job.inboxes):
-                await self._look_at_parked()
+            if len(self._fenced) == len(self.job.inboxes) and await self._read_parked():
                 return True
             await commands.wait(STATUS_SECONDS)
         return False
@@ -214,14 +214,20 @@ class Recipients:
     def _fencing_lost(self, reason: str) -> None:
         self._why = reason
 
-    async def _look_at_parked(self) -> None:
-        """Write this run's parked messages to the journal. Raises BrokerError.
+    async def _read_parked(self) -> bool:
+        """Write this run's parked messages to the journal, and return whether they could be read.
 
-        At most `parked_max` messages are looked at, and only on the target's vhost.
+        At most `parked_max` messages are looked at, and only on the target's vhost. After the loss
+        of a node, the parking queue may get its new leader later than the inboxes.
         """
         target = self.job.target
         url = target.address.url(target.router_user, target.router_password)
-        for body in await peek(url, PARKED, self.job.parked_max):
+        try:
+            bodies = await peek(url, PARKED, self.job.parked_max)
+        except BrokerError as error:
+            self._why_parked_unread = f"{PARKED} could not be read: {error.what}"
+            return False
+        for body in bodies:
             arrival = read(b"", body)
             if (
                 arrival is not None
@@ -229,16 +235,18 @@ class Recipients:
                 and arrival.number in self._numbers
             ):
                 self._note(RecordKind.PARKED, self._clients[arrival.client], arrival.number, 0)
+        return True
 
     def _report(self, done: bool = False) -> None:
         self._journal.flush()
+        is_connected = len(self._connected) == len(self.job.mailboxes)
         report(
             {
                 **self._counts,
                 "flushed_ns": time.monotonic_ns(),
                 "connected": len(self._connected),
                 "fenced": len(self._fenced),
-                "why": self._why if len(self._connected) < len(self.job.mailboxes) else "",
+                "why": self._why_parked_unread if is_connected else self._why,
                 "last_cause": self._last_cause,
                 "done": done,
             }

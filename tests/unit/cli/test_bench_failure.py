@@ -22,7 +22,7 @@ TARGET = Target(amqp.Address("127.0.0.1", 1, "v"), "", "", "")
 @pytest.mark.parametrize(
     ("error", "expected_code", "text"),
     [
-        (None, 4, "the bench itself failed: only 3 of 6 inboxes"),
+        (None, 4, "the bench itself failed: 3 of 6 inboxes"),
         (KeyError(), 4, "the bench itself failed: KeyError (at bench/generator/load_run.py:"),
         (LoadError("hubex run ended"), 2, "bench run: hubex run ended"),
     ],
