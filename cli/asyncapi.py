@@ -26,9 +26,7 @@ def asyncapi(
     ] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Print the hub's interface as an AsyncAPI 3 document.
-
-    The document has the servers, queues and routing keys, every message with its schema and an
+    """The document has the servers, queues and routing keys, every message with its schema and an
     example, and the error codes.
     """
     with failing(ClientError):

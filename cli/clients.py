@@ -69,12 +69,8 @@ Force = Annotated[
 
 
 def register(app: typer.Typer) -> None:
-    about = (
-        "Add, move, block and remove clients. Each change is logged in `audit.log`, "
-        "beside the directory's file (`directory.file`)."
-    )
     commands = (add, move, remove, block, unblock, reject, list_, import_)
-    add_group(app, "clients", about, commands)
+    add_group(app, "clients", commands)
 
 
 def add(

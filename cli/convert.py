@@ -69,9 +69,7 @@ def convert(
     model: ModelName = None,
     config: ConfigFile = None,
 ) -> None:
-    """Convert messages to another format, model version or perimeter.
-
-    One file goes to standard output; several go to the folder of --out. A file holds a whole
+    """One file goes to standard output; several go to the folder of --out. A file holds a whole
     message or a bare use case. A file that is already in the wanted format keeps its bytes. A bare
     use case has no sender and no recipient, so it gets example values where the result needs them.
 

@@ -57,9 +57,7 @@ def demo(
         Path | None, typer.Option(help="Where the demo keeps its folder; by default .hubex.")
     ] = None,
 ) -> None:
-    """Start a private hub, and show a case on its way from a fire service to a SAMU.
-
-    A SAMU is a medical emergency control room. The demo first follows one message and its
+    """A SAMU is a medical emergency control room. The demo first follows one message and its
     acknowledgement, in ten steps. It then plays a whole rescue between control rooms that use
     different message models. The demo speaks French if the locale does.
 

@@ -26,9 +26,7 @@ def health(
     json: Annotated[bool, typer.Option("--json", help="Print one JSON object.")] = False,
     config: ConfigFile = None,
 ) -> None:
-    """Show whether the hub and each of its dependencies is UP, DEGRADED or DOWN, and why.
-
-    The exit code is 0 when messages pass (UP or DEGRADED), and 1 when they do not (DOWN), as the
+    """The exit code is 0 when messages pass (UP or DEGRADED), and 1 when they do not (DOWN), as the
     health checks of Docker and Kubernetes expect.
     """
     with failing():

@@ -35,9 +35,7 @@ def register(app: typer.Typer) -> None:
 
 
 def run(context: typer.Context, config: ConfigFile = None) -> None:
-    """Serve the web pages: the operators' overview and search, and the test interface.
-
-    Without a subcommand, the pages are served until Ctrl-C. Guests enter by invitation. So do
+    """Without a subcommand, the pages are served until Ctrl-C. Guests enter by invitation. So do
     operators, unless `login.issuer` names their identity provider.
     """
     context.obj = config

@@ -23,12 +23,7 @@ Name = Annotated[str, typer.Option(help="Which local cluster; each has its own f
 
 
 def register(app: typer.Typer) -> None:
-    add_group(
-        app,
-        "local",
-        "Run a private RabbitMQ that only this machine can reach.",
-        commands=[up, down, status],
-    )
+    add_group(app, "local", [up, down, status])
 
 
 def up(

@@ -33,12 +33,7 @@ Ids = Annotated[list[str], typer.Argument(metavar="ID...", help="Ids from `hubex
 
 
 def register(app: typer.Typer) -> None:
-    add_group(
-        app,
-        "parked",
-        "Inspect, replay or drop the messages that the hub could not deliver.",
-        commands=[list_, show, replay_, drop_],
-    )
+    add_group(app, "parked", [list_, show, replay_, drop_])
 
 
 def list_(

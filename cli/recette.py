@@ -58,12 +58,7 @@ Invitation = Annotated[
 
 
 def register(app: typer.Typer) -> None:
-    add_group(
-        app,
-        "recette",
-        "Test a vendor's software against the acceptance book.",
-        commands=[import_, run, play],
-    )
+    add_group(app, "recette", [import_, run, play])
 
 
 def import_(

@@ -43,10 +43,8 @@ def run(
     ] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Print the messages that arrive for a test client, and acknowledge them.
-
-    The command refuses to read an inbox that has another consumer. It reconnects if the connection
-    is lost. The exit code is 1 if the timeout passes before N messages have arrived.
+    """The command refuses to read an inbox that has another consumer. It reconnects if the
+    connection is lost. The exit code is 1 if the timeout passes before N messages have arrived.
     """
     with failing(ClientError):
         work = receive(

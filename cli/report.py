@@ -65,10 +65,8 @@ def report(
     csv: Annotated[bool, typer.Option("--csv", help="Print CSV for a French Excel.")] = False,
     config: ConfigFile = None,
 ) -> None:
-    """Report on the service, or on the clients' errors, for a period within the last 400 days.
-
-    The command asks `hubex watch`. Days are those of Paris. Hours that no watch has seen are listed
-    as missing.
+    """The command asks `hubex watch`. Days are those of Paris. Hours that no watch has seen are
+    listed as missing.
     """
     if json and csv:
         fail("give either --json or --csv")

@@ -47,11 +47,9 @@ def route(
     model: ModelName = None,
     config: ConfigFile = None,
 ) -> None:
-    """Show where a message would go, without sending it.
-
-    The answer is the inbox, with the conversion and the fields that it loses, or else the refusal
-    and the rule behind it. For this check the message gets a new id, new dates, and the given
-    sender and recipient.
+    """The answer is the inbox, with the conversion and the fields that it loses, or else the
+    refusal and the rule behind it. For this check the message gets a new id, new dates, and the
+    given sender and recipient.
 
     The exit code is 0 if the message would be delivered from at least one vhost, and otherwise 1.
     """

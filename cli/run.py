@@ -30,10 +30,8 @@ def register(app: typer.Typer) -> None:
 
 
 def run(config: ConfigFile = None) -> None:
-    """Run the hub's router.
-
-    SIGTERM stops the router after it has finished the messages in progress. A second SIGTERM stops
-    it at once. SIGHUP reloads the model packs.
+    """SIGTERM stops the router after it has finished the messages in progress. A second SIGTERM
+    stops it at once. SIGHUP reloads the model packs.
     """
     try:
         path = find_config(config, os.environ)

@@ -73,12 +73,7 @@ Generation = Annotated[
 
 
 def register(app: typer.Typer) -> None:
-    add_group(
-        app,
-        "schemas",
-        "List, check, compare and import model packs.",
-        commands=[list_, diff, check, import_, codes],
-    )
+    add_group(app, "schemas", [list_, diff, check, import_, codes])
 
 
 def list_(json: AsJson = False, config: ConfigFile = None) -> None:

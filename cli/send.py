@@ -56,11 +56,9 @@ def run(
     model: ModelName = None,
     config: ConfigFile = None,
 ) -> None:
-    """Publish a message as a client, and wait for the broker's confirm.
-
-    The message is published with the client's own routing key. Without --to, --fresh and --model,
-    the file is sent as it is. A bare use case, such as a national sample, needs --to. It gets a new
-    envelope with the status Actual.
+    """The message is published with the client's own routing key. Without --to, --fresh and
+    --model, the file is sent as it is. A bare use case, such as a national sample, needs --to. It
+    gets a new envelope with the status Actual.
 
     The hub may still refuse a confirmed message: `hubex trace ID` shows what became of it.
     """

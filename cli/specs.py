@@ -15,12 +15,7 @@ from web.sandbox.specs.site import Site
 
 
 def register(app: typer.Typer) -> None:
-    add_group(
-        app,
-        "specs",
-        "Publish the specifications: models, codes, comparison, protocol.",
-        commands=[build],
-    )
+    add_group(app, "specs", [build])
 
 
 def build(

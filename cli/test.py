@@ -47,10 +47,8 @@ def test(
         bool, typer.Option("--nightly", help="Use new random seeds and larger numbers.")
     ] = False,
 ) -> None:
-    """Run the quick tests, or all tests in the given paths.
-
-    Further arguments go to pytest. Ctrl-C stops the tests, and a second Ctrl-C kills them at once.
-    No broker or router that the tests started is left running.
+    """Further arguments go to pytest. Ctrl-C stops the tests, and a second Ctrl-C kills them at
+    once. No broker or router that the tests started is left running.
     """
     folder = checkout()
     if folder is None:

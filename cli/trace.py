@@ -84,9 +84,7 @@ def trace(
     ] = None,
     config: ConfigFile = None,
 ) -> None:
-    """Show what happened to a message and to its answers, on any replica.
-
-    Without ID, list the messages. The command asks `hubex watch`, and says which period it has
+    """Without ID, list the messages. The command asks `hubex watch`, and says which period it has
     searched. The exit code is 1 if nothing is found, and 2 if nothing of the period can be read.
     """
     logs = log or []

@@ -54,11 +54,9 @@ def validate(
     model: ModelName = None,
     config: ConfigFile = None,
 ) -> None:
-    """Check message files against a model pack.
-
-    A file holds a whole message, or only the body of a use case ({"createCase": …}, or a bare XML
-    root). Every error is listed. Codes that are not in their code list, and fields that contradict
-    each other, are only warnings. A file above the hub's size limit is refused unread.
+    """A file holds a whole message, or only the body of a use case ({"createCase": …}, or a bare
+    XML root). Every error is listed. Codes that are not in their code list, and fields that
+    contradict each other, are only warnings. A file above the hub's size limit is refused unread.
 
     The exit code is 0 if all files are valid, and 1 if one is not. It is 2 for a usage error or an
     unreadable file; the other files are still checked.

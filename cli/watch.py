@@ -14,9 +14,7 @@ def register(app: typer.Typer) -> None:
 
 
 def run(config: ConfigFile = None) -> None:
-    """Run the watch, which tracks every message and its acknowledgement.
-
-    The watch keeps the events of all router replicas for 30 days, for `hubex trace` and the
+    """The watch keeps the events of all router replicas for 30 days, for `hubex trace` and the
     overview page. It also works out whether each client receives its messages, and has senders
     notified of overdue cases. Its HTTP pages need a token.
 

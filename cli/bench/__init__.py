@@ -8,8 +8,5 @@ from cli.bench import chaos, compare, micro, run, soak, sweep
 
 def register(app: typer.Typer) -> None:
     add_group(
-        app,
-        "bench",
-        "Measure the hub on a private broker, or load-test a running hub.",
-        commands=[run.run, compare.compare, sweep.sweep, soak.soak, chaos.chaos, micro.micro],
+        app, "bench", [run.run, compare.compare, sweep.sweep, soak.soak, chaos.chaos, micro.micro]
     )

@@ -1,8 +1,8 @@
 """Prints `--help` as plain text that reads well at 80 columns.
 
 typer's own help shows Python types (`<bool>`) and the line breaks of the docstrings. Here the first
-paragraph of a command's docstring is its summary, every paragraph is wrapped anew, and the help
-ends with the command's example from `examples.py`.
+paragraph of a command's help is its summary, every paragraph is wrapped anew, and the help ends
+with the command's example from `examples.py`.
 """
 
 import shutil

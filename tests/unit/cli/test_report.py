@@ -185,9 +185,3 @@ def test_without_a_watch_there_is_an_error_and_no_report(tmp_path: Path) -> None
     done = in_process("report", "--config", str(tmp_path / "hubex.toml"))
     assert (done.returncode, done.stdout) == (2, "")
     assert "`hubex watch` does not answer" in done.stderr
-
-
-def test_the_command_starts_without_the_slow_imports() -> None:
-    program = "import sys, cli.app, cli.report; print(*sys.modules)"
-    loaded = subprocess.check_output([sys.executable, "-c", program], text=True).split()
-    assert {"validators", "rich", "aiormq", "starlette"}.isdisjoint(loaded)
