@@ -10,7 +10,6 @@ from typing import Any, Final, Literal
 
 import msgspec
 import orjson
-from lxml import etree
 
 from validators.faults import ContentFaults, Fault
 from validators.manifest import UseCase
@@ -18,7 +17,6 @@ from validators.packs import Pack
 from validators.reading import BYTE_ORDER_MARK, CROWDED, is_crowded_json, json_of, parse
 from validators.sentences import Lang, explanation
 from validators.xml import in_elements
-from validators.xml.parsing import parse as parse_xml
 
 Format = Literal["json", "xml"]
 _BLANKS: Final = b" \t\r\n"
@@ -38,10 +36,6 @@ class Document(msgspec.Struct, frozen=True):
     faults: tuple[Fault, ...]
     warnings: tuple[Fault, ...]
     json: bytes | None
-
-
-class _Content(msgspec.Struct):
-    content: msgspec.Raw
 
 
 class UnknownModel(Exception):
@@ -132,11 +126,7 @@ def _json(pack: Pack, text: bytes, value: Any) -> Document:
             return Document(
                 "json", False, (), (Fault("$", "use_case", ", ".join(cases), "none"),), (), text
             )
-    faults = pack.check_message(text)
-    if faults:
-        return Document("json", True, pack.models_in(value), faults, (), text)
-    models, warnings = pack.judge(msgspec.json.decode(text, type=_Content).content)
-    return Document("json", True, models, (), warnings, text)
+    return Document("json", True, *pack.judge_message(text, value), text)
 
 
 def _case(pack: Pack, case: UseCase, body: Any, text: bytes, path: str) -> Document:
@@ -146,18 +136,9 @@ def _case(pack: Pack, case: UseCase, body: Any, text: bytes, path: str) -> Docum
 
 
 def _xml(pack: Pack, body: bytes) -> Document:
-    whole = _root_name(body) in (pack.manifest.envelope.root, None)
-    reading = pack.xml.read_message(body) if whole else pack.xml.read_case(body)
+    reading, whole = pack.xml.read_file(body)
     found = _json(pack, reading.json, orjson.loads(reading.json))
     root = pack.manifest.envelope.root if whole else ""
     faults = in_elements(reading.all_faults(found.faults), root)
     warnings = () if faults else in_elements((*reading.warnings, *found.warnings), root)
     return msgspec.structs.replace(found, format="xml", faults=faults, warnings=warnings)
-
-
-def _root_name(body: bytes) -> str | None:
-    """Return the root element's local name, or None for malformed XML, which is reported later."""
-    try:
-        return etree.QName(parse_xml(body).root).localname
-    except ContentFaults:
-        return None

@@ -8,8 +8,9 @@ fields are accepted where the models allow them: beside the use case in `message
 `message`.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from functools import cached_property
 from typing import Any, NamedTuple
 
 import msgspec
@@ -35,8 +36,26 @@ class Model(NamedTuple):
     valid: ModelValidator
 
 
+class Verdict(NamedTuple):
+    """The result of validating a whole message. With `faults`, the `models` are a guess."""
+
+    models: tuple[str, ...]
+    faults: tuple[Fault, ...] = ()
+    warnings: tuple[Fault, ...] = ()
+
+
+class _Content(msgspec.Struct):
+    content: msgspec.Raw
+
+
+_Accept = Callable[[bytes | msgspec.Raw], tuple[str, ...] | None]
+
+
 class Pack:
-    """Validates messages against one model pack. Bad input raises only `ContentFaults`."""
+    """Validates messages against one model pack. Bad input raises only `ContentFaults`.
+
+    Decoders, validators and XML tables are built when they are first needed, or by `compile`.
+    """
 
     def __init__(
         self,
@@ -64,20 +83,35 @@ class Pack:
         self._header = header
         self._use_cases = use_cases
         self._headed = frozenset(case.root for case in manifest.use_cases if case.header)
-        roots = {
-            root: (model.name, root in self._headed, model.node)
-            for root, model in use_cases.items()
-        }
-        self._accept = Acceptor(header.node, roots).accept
-        self._accept_listed = Acceptor(header.node, roots, listed=True).accept
-        self._watch = NomenclatureIndex(
-            [header.node, *(model.node for model in use_cases.values())]
-        )
-        self.xml = XmlForm(manifest, *self.classes())
+        self._accept_by_root: dict[str, _Accept] = {}
+
+    @cached_property
+    def xml(self) -> XmlForm:
         """Converts this pack's messages and use cases between XML and JSON."""
+        return XmlForm(self.manifest, *self.classes())
+
+    @cached_property
+    def _accept(self) -> _Accept:
+        return self._fast_path(self._use_cases, listed=False)
+
+    @cached_property
+    def _accept_listed(self) -> _Accept:
+        return self._fast_path(self._use_cases, listed=True)
+
+    @cached_property
+    def _watch(self) -> NomenclatureIndex:
+        return NomenclatureIndex(model.node for model in (self._header, *self._use_cases.values()))
+
+    def _fast_path(self, roots: Iterable[str], *, listed: bool) -> _Accept:
+        cases = {
+            root: (self._use_cases[root].name, root in self._headed, self._use_cases[root].node)
+            for root in roots
+        }
+        return Acceptor(self._header.node, cases, listed).accept
 
     def compile(self) -> None:
-        """Compile the slow-path validators now (0.2 s), instead of when each is first needed."""
+        """Build now all that the router uses (0.3 s), so that no message waits for it."""
+        _ = self._accept, self._accept_listed, self._watch, self.xml
         for model in (self._envelope, self._content, self._header, *self._use_cases.values()):
             _ = model.valid.function
 
@@ -88,6 +122,11 @@ class Pack:
         """
         cases = {root: model.node for root, model in self._use_cases.items()}
         return self._envelope.node, self._header.node, cases
+
+    def class_of(self, root: str) -> Object | None:
+        """Return the schema tree of the content with this root element, if the pack has one."""
+        model = self._use_cases.get(root)
+        return None if model is None else model.node
 
     def check(self, content: bytes | msgspec.Raw) -> tuple[str, ...]:
         """Validate the content, and return each element's type, such as "RC-EDA" (a case).
@@ -105,6 +144,35 @@ class Pack:
         models = self._accept_listed(content)
         return (models, ()) if models is not None else (self.check(content), self.warnings(content))
 
+    def judge_message(self, body: bytes, value: Any) -> Verdict:
+        """Validate a whole message, given as its text and as the `value` that `parse` made of it.
+
+        The faults are those of `check_message`. Only what this message's type needs is built.
+        """
+        try:
+            duplicates = self._repeats(mark_duplicates(body, value))
+            models = None if duplicates else self._accept_message(body, value)
+            if models is not None:
+                return Verdict(models)
+            models = self._models_of(value, self._envelope, duplicates)
+        except ContentFaults as refused:
+            return Verdict(self.models_in(value), refused.faults)
+        return Verdict(models, warnings=self._warnings_in(value))
+
+    def _accept_message(self, body: bytes, value: Any) -> tuple[str, ...] | None:
+        """Return the models of a valid message without warnings, or None if that is not certain."""
+        roots = {root for _, message in _messages(value) for root in self._cases_in(message)}
+        if len(roots) != 1 or not self._envelope.valid(value):
+            return None
+        (root,) = roots
+        if root not in self._accept_by_root:
+            self._accept_by_root[root] = self._fast_path(roots, listed=True)
+        try:
+            content = msgspec.json.decode(body, type=_Content).content
+        except RecursionError:
+            return None
+        return self._accept_by_root[root](content)
+
     def check_message(self, body: bytes) -> tuple[Fault, ...]:
         """Return all faults of a whole message, the envelope's first."""
         try:
@@ -119,11 +187,13 @@ class Pack:
 
         `content` and the paths are as in `check`. Unparsable content has no warnings.
         """
-        found: list[Fault] = []
         try:
-            value = {"content": parse(content)}
+            return self._warnings_in({"content": parse(content)})
         except ContentFaults:
             return ()
+
+    def _warnings_in(self, value: Any) -> tuple[Fault, ...]:
+        found: list[Fault] = []
         for path, message in _messages(value):
             self._watch.warnings(message, self._header.node, path, found)
             for root, model in self._cases_in(message).items():

@@ -50,6 +50,9 @@ _TERRITORIES: Final = {
     "Saint-Pierre-et-Miquelon": (46.7, 47.2, -56.5, -56.1),
 }
 _EARLIEST_MIDNIGHT: Final = "T00:00:00+14:00"
+_CHECKED_FIELDS: Final = frozenset((*_PAST_TIMES, "birthDate", "lat", "LAT", "code"))
+"""`check_use_case` finds no contradiction in an object that has none of these fields."""
+_NOT_ALPHANUMERIC: Final = re.compile(r"[\W_]+")
 
 
 def check_envelope(
@@ -108,9 +111,9 @@ def check_use_case(
 
     They are times in the future, impossible positions, and labels that belong to another code.
     """
-    for dotted, found in body.objects():
-        for name in _PAST_TIMES:
-            if name in found.value and _is_future(found.get(name), now_seconds):
+    for dotted, found in body.objects_with(_CHECKED_FIELDS):
+        for name in filter(found.value.__contains__, _PAST_TIMES):
+            if _is_future(found.get(name), now_seconds):
                 yield contradiction(message_id, found.get(name).path, "future_time")
         if "birthDate" in found.value and _is_future_day(found.get("birthDate"), now_seconds):
             yield contradiction(message_id, found.get("birthDate").path, "future_time")
@@ -129,12 +132,10 @@ def check_use_case(
 def position_of(coordinates: JsonField) -> Position | None:
     """Return the position in an object with a latitude and a longitude; None for other values."""
     lat = coordinates.get("lat", "LAT").value
+    if not isinstance(lat, int | float):
+        return None
     lon = coordinates.get("lon", "LONG").value
-    return (
-        Position(lat, lon)
-        if isinstance(lat, int | float) and isinstance(lon, int | float)
-        else None
-    )
+    return Position(lat, lon) if isinstance(lon, int | float) else None
 
 
 def _client_id(party: JsonField) -> str:
@@ -169,14 +170,13 @@ def _nomenclature_against(coded: JsonField, root: str, dotted: str, packs: Seque
     nothing.
     """
     code = coded.text("code")
-    label = _plain(coded.text("label"))
+    label = coded.text("label")
     against = ""
     for pack in packs:
-        _, _, use_cases = pack.classes()
-        node = find_node(use_cases.get(root), f"{dotted}.code")
+        node = find_node(pack.class_of(root), f"{dotted}.code")
         if not isinstance(node, Text) or node.nomenclature is None:
             continue
-        owners = _codes_by_label(pack, node.nomenclature).get(label, ())
+        owners = _codes_by_label(pack, node.nomenclature).get(_plain(label), ())
         if code in owners:
             return ""
         if any(not _is_within(code, owner) for owner in owners):
@@ -203,9 +203,7 @@ def _codes_by_label(pack: Pack, nomenclature: str) -> dict[str, list[str]]:
 
 def _plain(label: str) -> str:
     """Normalise a label for comparison: remove case, accents, spaces and punctuation."""
-    return "".join(
-        letter for letter in unicodedata.normalize("NFKD", label.casefold()) if letter.isalnum()
-    )
+    return _NOT_ALPHANUMERIC.sub("", unicodedata.normalize("NFKD", label.casefold()))
 
 
 def is_age_possible(

@@ -1,15 +1,17 @@
 """Reads parsed JSON of any shape: a field that is absent or of the wrong type reads as empty."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final
+
+from msgspec import Struct
 
 from validators import parse_date_time
 from validators.faults import field_path
 
+_CONTAINERS: Final = frozenset((dict, list))
 
-@dataclass(frozen=True, slots=True)
-class JsonField:
+
+class JsonField(Struct, frozen=True, gc=False):
     """A value of a message, with its JSON path. The value of an absent field is None."""
 
     value: Any
@@ -22,17 +24,18 @@ class JsonField:
         """
         found = self
         for spelling in spellings:
-            found = self
-            for name in spelling.split("."):
-                value = found.value.get(name) if isinstance(found.value, dict) else None
-                found = JsonField(value, f"{found.path}.{name}")
+            found = JsonField(_value_at(self.value, spelling), f"{self.path}.{spelling}")
             if found.value is not None:
                 break
         return found
 
     def text(self, *spellings: str) -> str:
         """Return the text at a dotted path, or this field's own text if no path is given."""
-        value = self.get(*spellings).value
+        value = self.value
+        for spelling in spellings:
+            value = _value_at(self.value, spelling)
+            if value is not None:
+                break
         return value if isinstance(value, str) else ""
 
     def seconds(self, *spellings: str) -> float | None:
@@ -55,20 +58,30 @@ class JsonField:
             ]
         return [found] if isinstance(found.value, dict) else []
 
-    def objects(self) -> Iterator[tuple[str, "JsonField"]]:
-        """Yield this object and every nested object, each with its dotted path without indices."""
-        waiting = [("", self)]
+    def objects_with(self, names: frozenset[str]) -> Iterator[tuple[str, "JsonField"]]:
+        """Yield each object at any depth, this one included, that has one of these fields.
+
+        Each comes with its dotted path without indices.
+        """
+        waiting = [("", self.path, self.value)]
         while waiting:
-            dotted, field = waiting.pop()
-            if isinstance(field.value, list):
-                waiting += [(dotted, item) for item in reversed(field.each())]
-            elif isinstance(field.value, dict):
-                yield dotted, field
-                for name, value in reversed(field.value.items()):
-                    if isinstance(value, dict | list):
-                        waiting.append(
-                            (
-                                f"{dotted}.{name}".lstrip("."),
-                                JsonField(value, field_path(field.path, name)),
-                            )
-                        )
+            dotted, path, value = waiting.pop()
+            if isinstance(value, dict):
+                if not names.isdisjoint(value):
+                    yield dotted.lstrip("."), JsonField(value, path)
+                for name, inner in reversed(value.items()):
+                    if type(inner) in _CONTAINERS:
+                        waiting.append((f"{dotted}.{name}", field_path(path, name), inner))
+            elif isinstance(value, list):
+                for index in reversed(range(len(value))):
+                    waiting.append((dotted, f"{path}[{index}]", value[index]))
+
+
+def _value_at(value: Any, dotted: str) -> Any:
+    if "." not in dotted:
+        return value.get(dotted) if isinstance(value, dict) else None
+    for name in dotted.split("."):
+        if not isinstance(value, dict):
+            return None
+        value = value.get(name)
+    return value

@@ -63,7 +63,20 @@ class XmlForm:
 
         Raises like `read_message`.
         """
-        parsed = parse(body)
+        return self._read_case(parse(body))
+
+    def read_file(self, body: bytes) -> tuple[XmlReading, bool]:
+        """Read a whole message or bare content, and return also whether it is a whole message.
+
+        Raises like `read_message`.
+        """
+        parsed = parse(body, self._root.namespace)
+        if etree.QName(parsed.root).localname == self._root.element:
+            return self._read(parsed, self._root, "$"), True
+        # Whether CDATA tears a text depends on the envelope, which bare content lacks.
+        return (self.read_case(body) if b"<![CDATA[" in body else self._read_case(parsed)), False
+
+    def _read_case(self, parsed: Parsed) -> XmlReading:
         slot = self._known(parsed.root, self._cases)
         reading = self._read(parsed, slot, f"$.{slot.name}")
         return msgspec.structs.replace(
