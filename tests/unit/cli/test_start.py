@@ -42,7 +42,7 @@ def test_a_call_without_a_command_loads_none(arguments: tuple[str, ...], words: 
     shown, modules = started(*arguments)
     assert words in shown
     assert commands_among(modules) == []
-    assert len(modules) < 400
+    assert len(modules) < (500 if "rich" in modules else 250), "typer shows errors with rich"
 
 
 @pytest.mark.parametrize("arguments", [("help", "watch"), ("--", "watch", "-h", "run")])
