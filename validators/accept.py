@@ -95,13 +95,13 @@ class StructMaker:
 
     def binds(self, node: Text) -> bool:
         """Return whether a string needs a check beyond its type: a pattern, a date or a length."""
-        return node.codes is None and not self._takes_its_list(node) and _is_restricted(node)
+        return node.codes is None and not self._takes_its_list(node) and node.is_restricted
 
     def _text(self, node: Text) -> Any:
         if self._takes_its_list(node):
             return _literal(sorted(node.nomenclature_codes or ()), node)
         if node.codes is not None:
-            return _literal(node.codes, node) if _is_restricted(node) else Literal[node.codes]
+            return _literal(node.codes, node) if node.is_restricted else Literal[node.codes]
         return (
             None
             if node.date_time and node.pattern is not None and not _is_model_date_time(node)
@@ -128,10 +128,6 @@ class StructMaker:
             for at, (name, (_, required)) in enumerate(fields.items())
         ]
         return make_struct(node.name, fields)
-
-
-def _is_restricted(node: Text) -> bool:
-    return node.pattern is not None or node.date_time or node.date or bool(node.limits)
 
 
 def _literal(codes: Iterable[str], node: Text) -> Any:

@@ -6,7 +6,6 @@ length; digits beyond the microsecond are dropped.
 """
 
 import re
-from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from functools import lru_cache
 from typing import Final
@@ -23,6 +22,7 @@ STRICT_WITHOUT_FRACTION: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9]{_OFFSET}\Z"
 STRICT: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9](?:\.[0-9]+)?(?:Z|{_OFFSET})\Z"
 """Matches valid date-times, except those of 29 February or in lower case."""
 
+_is_strict: Final = re.compile(STRICT).match
 # It bounds the hour, because `fromisoformat` takes 24:00 since Python 3.14.
 _SHAPE: Final = re.compile(
     rf"[0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}[Tt]{_CLOCK}:[0-9]{{2}}(?:\.[0-9]+)?(?:[Zz]|{_OFFSET})"
@@ -65,6 +65,8 @@ _parsed_once: Final = lru_cache(REMEMBERED)(_parsed)
 
 def is_date_time(text: str) -> bool:
     """Return whether the text is an RFC 3339 date-time."""
+    if _is_strict(text):  # a quarter of the cost of parsing
+        return True
     try:
         parse_date_time(text)
     except ValueError:
@@ -83,8 +85,8 @@ def is_date(text: str) -> bool:
     return True
 
 
-FORMATS: Final[Mapping[str, Callable[[str], bool]]] = {"date-time": is_date_time, "date": is_date}
-"""The values of `format` that a model may use, each with its check."""
+FORMATS: Final = ("date-time", "date")
+"""The values of `format` that a model may use."""
 
 
 def to_the_second(text: str) -> str:

@@ -1,16 +1,26 @@
-"""Lists every fault of an invalid value by walking it along the model's nodes.
+"""The slow path of validation, which lists every fault of a value by walking the model's nodes.
 
-It finds a fault exactly when `ModelValidator` refuses the value; tests check this.
+A value without faults is valid. Tests compare this verdict with that of the library jsonschema.
+Each level of a value takes one stack frame, so that `reading.SAFE_JSON_LEVELS` fit.
 """
 
-from collections.abc import Callable
-from functools import cache
+from collections.abc import Callable, Container
+from contextlib import suppress
+from functools import lru_cache
 from typing import Any, Final
 
 from validators.dates import is_date, is_date_time
-from validators.faults import Findings, field_path, kind_of
+from validators.faults import EnoughFaults, Fault, Findings, field_path, kind_of
 from validators.model import Array, Boolean, Node, Number, Object, Text
 from validators.patterns import matcher
+
+_Collect = Callable[[Any, Any, str, Findings], None]
+_Field = tuple[str, Container[str] | None, str, _Collect, Node]
+"""How to check one field.
+
+The items are: its name, the result of `_sure_texts`, its segment of a JSON path, the function that
+checks it, and its node.
+"""
 
 
 def collect(value: Any, node: Node, path: str, findings: Findings) -> None:
@@ -19,6 +29,14 @@ def collect(value: Any, node: Node, path: str, findings: Findings) -> None:
     Raises EnoughFaults once `findings` has counted its maximum.
     """
     _COLLECTORS[type(node)](value, node, path, findings)
+
+
+def find_faults(value: Any, node: Node, path: str = "$") -> tuple[Fault, ...]:
+    """Return the faults of `value`, which lies at the JSON path `path`."""
+    findings = Findings()
+    with suppress(EnoughFaults):
+        collect(value, node, path, findings)
+    return findings.faults()
 
 
 def is_valid_text(text: str, node: Text) -> bool:
@@ -42,22 +60,39 @@ def expected_kind(node: Node) -> str:
     return "boolean"
 
 
-@cache
-def _step_to(name: str) -> str:
-    """Return a field's JSON path segment. Pass only a model's names: the cache is unbounded."""
-    return field_path("", name)
+@lru_cache(maxsize=4096)
+def _fields_of(node: Object) -> tuple[_Field, ...]:
+    return tuple(
+        (name, _sure_texts(inner), field_path("", name), _COLLECTORS[type(inner)], inner)
+        for name, inner in node.fields.items()
+    )
+
+
+def _sure_texts(node: Node) -> Container[str] | None:
+    """Return the strings that are valid for a node without any check, or None if all are."""
+    if not isinstance(node, Text) or node.is_restricted:
+        return ()
+    return None if node.codes is None else frozenset(node.codes)
 
 
 def _object(value: Any, node: Object, path: str, findings: Findings) -> None:
     if not isinstance(value, dict):
         findings.add(path, "type", "object", kind_of(value))
         return
-    for name, inner in node.fields.items():
+    required = node.required
+    known = 0
+    for field in _fields_of(node):
+        name = field[0]
         if name in value:
-            collect(value[name], inner, path + _step_to(name), findings)
-        elif name in node.required:
-            findings.add(field_path(path, name), "required", expected_kind(inner), "missing")
-    if node.closed and not value.keys() <= node.fields.keys():
+            known += 1
+            item = value[name]
+            _, sure, step, collect_item, inner = field
+            if type(item) is not str or (sure is not None and item not in sure):
+                collect_item(item, inner, path + step, findings)
+        elif name in required:
+            _, _, step, _, inner = field
+            findings.add(path + step, "required", expected_kind(inner), "missing")
+    if known < len(value) and node.closed:
         allowed = ", ".join(node.fields)
         for name in value:
             if name not in node.fields:
@@ -73,8 +108,9 @@ def _array(value: Any, node: Array, path: str, findings: Findings) -> None:
         findings.add(path, "min_items", str(node.min_items), "array")
     if node.max_items is not None and len(value) > node.max_items:
         findings.add(path, "max_items", str(node.max_items), "array")
+    collect_item = _COLLECTORS[type(node.items)]
     for index, item in enumerate(value):
-        collect(item, node.items, f"{path}[{index}]", findings)
+        collect_item(item, node.items, f"{path}[{index}]", findings)
 
 
 def _text(value: Any, node: Text, path: str, findings: Findings) -> None:
@@ -110,7 +146,7 @@ def _boolean(value: Any, node: Boolean, path: str, findings: Findings) -> None:
         findings.add(path, "type", "boolean", kind_of(value))
 
 
-_COLLECTORS: Final[dict[type, Callable[[Any, Any, str, Findings], None]]] = {
+_COLLECTORS: Final[dict[type, _Collect]] = {
     Object: _object,
     Array: _array,
     Text: _text,

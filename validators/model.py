@@ -26,6 +26,11 @@ class Text:
     """Whether the string is a date without a time."""
     limits: tuple[Limit, ...] = ()
 
+    @property
+    def is_restricted(self) -> bool:
+        """Whether the field has a pattern, a format or a limit."""
+        return self.pattern is not None or self.date_time or self.date or bool(self.limits)
+
 
 @dataclass(frozen=True, eq=False)
 class Number:

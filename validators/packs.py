@@ -17,11 +17,10 @@ import msgspec
 
 from validators.accept import Acceptor
 from validators.code_maps import CodeMaps
-from validators.explain import collect
+from validators.explain import collect, find_faults
 from validators.faults import ContentFaults, EnoughFaults, Fault, Findings, field_path
 from validators.manifest import Manifest
 from validators.model import Object
-from validators.model_validator import ModelValidator
 from validators.nomenclatures import ListedCode, NomenclatureIndex
 from validators.reading import parse
 from validators.repeats import PATH_TO_MESSAGE, mark_duplicates, repeats
@@ -29,11 +28,10 @@ from validators.xml import XmlForm, XmlReading
 
 
 class Model(NamedTuple):
-    """One model: its name, its tree of nodes, and its slow-path validator."""
+    """One model: its name and its tree of nodes."""
 
     name: str
     node: Object
-    valid: ModelValidator
 
 
 class Verdict(NamedTuple):
@@ -54,7 +52,7 @@ _Accept = Callable[[bytes | msgspec.Raw], tuple[str, ...] | None]
 class Pack:
     """Validates messages against one model pack. Bad input raises only `ContentFaults`.
 
-    Decoders, validators and XML tables are built when they are first needed, or by `compile`.
+    Decoders and XML tables are built when they are first needed, or by `compile`.
     """
 
     def __init__(
@@ -110,10 +108,8 @@ class Pack:
         return Acceptor(self._header.node, cases, listed).accept
 
     def compile(self) -> None:
-        """Build now all that the router uses (0.3 s), so that no message waits for it."""
+        """Build now all that the router uses, so that no message waits for it."""
         _ = self._accept, self._accept_listed, self._watch, self.xml
-        for model in (self._envelope, self._content, self._header, *self._use_cases.values()):
-            _ = model.valid.function
 
     def classes(self) -> tuple[Object, Object, dict[str, Object]]:
         """Return the schema trees of the envelope, the header, and each type of content.
@@ -162,7 +158,7 @@ class Pack:
     def _accept_message(self, body: bytes, value: Any) -> tuple[str, ...] | None:
         """Return the models of a valid message without warnings, or None if that is not certain."""
         roots = {root for _, message in _messages(value) for root in self._cases_in(message)}
-        if len(roots) != 1 or not self._envelope.valid(value):
+        if len(roots) != 1 or find_faults(value, self._envelope.node):
             return None
         (root,) = roots
         if root not in self._accept_by_root:
@@ -202,13 +198,7 @@ class Pack:
 
     def check_case(self, root: str, body: Any, path: str) -> tuple[Fault, ...]:
         """Return all validation errors of a parsed content of the type `root`, found at `path`."""
-        model = self._use_cases[root]
-        if model.valid(body):
-            return ()
-        findings = Findings()
-        with suppress(EnoughFaults):
-            collect(body, model.node, path, findings)
-        return findings.faults() or (Fault(path, "model", model.name, "object"),)
+        return find_faults(body, self._use_cases[root].node, path)
 
     def warnings_of_case(self, root: str, body: Any, path: str) -> tuple[Fault, ...]:
         """Return a warning for each code in one parsed content that is not in its code list."""
@@ -243,26 +233,12 @@ class Pack:
 
         Raises ContentFaults if the value is invalid or has duplicate fields.
         """
-        if not duplicates and outline.valid(value):
-            models = [self._model_of(message) for _, message in _messages(value)]
-            if None not in models:
-                return tuple(model for model in models if model is not None)
-        raise ContentFaults(self._faults(value, outline, duplicates))
+        if faults := self._faults(value, outline, duplicates):
+            raise ContentFaults(faults)
+        return self.models_in(value)
 
     def _cases_in(self, message: dict[str, Any]) -> dict[str, Model]:
         return {root: model for root, model in self._use_cases.items() if root in message}
-
-    def _model_of(self, message: dict[str, Any]) -> str | None:
-        """Return the model of a valid message's content, or None for an invalid message."""
-        present = self._cases_in(message)
-        if len(present) != 1:
-            return None
-        ((root, model),) = present.items()
-        if (root in self._headed and not self._header.valid(message)) or not model.valid(
-            message[root]
-        ):
-            return None
-        return model.name
 
     def _faults(
         self, value: Any, outline: Model, duplicates: tuple[Fault, ...]
@@ -274,8 +250,7 @@ class Pack:
             collect(value, outline.node, "$", findings)
             for path, message in _messages(value):
                 self._collect_message(message, path, findings)
-        # The message is refused even if no fault can be named; the tests know of no such case.
-        return findings.faults() or (Fault("$", "model", outline.name, "object"),)
+        return findings.faults()
 
     def _collect_message(self, message: dict[str, Any], path: str, findings: Findings) -> None:
         present = self._cases_in(message)

@@ -83,8 +83,9 @@ def _in(
         for name in value.twice:
             if counted is None or name in counted:
                 yield Fault(field_path(path, name), "repeated", "1", "several")
+    folded = _folded(judged)
     for name in value if isinstance(value, dict) else ():
-        if name not in judged and name.casefold() in _folded(judged):
+        if name not in judged and name.casefold() in folded:
             yield Fault(field_path(path, name), "repeated", "1", "several")
 
 
