@@ -1,8 +1,8 @@
 """Searches the hub's event log and its rotated files, plain or gzip, for the events of a message.
 
-The raw bytes are searched for the ids, and only matching lines are decoded, so the search is as
-fast as the disk. Invariant: no line is missed or returned twice, even if files are rotated or
-compressed during the search, and a line that cannot be read is counted aloud.
+Only the lines that may match are decoded whole, so a search costs about as much for a thousand ids
+as for ten. Invariant: no line is missed or returned twice, even if files are rotated or compressed
+during the search, and a line that cannot be read is counted aloud.
 """
 
 import codecs
@@ -11,9 +11,10 @@ import gzip
 import os
 import re
 import zlib
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from datetime import datetime
+from functools import partial
 from io import BufferedReader
 from itertools import chain
 from math import inf
@@ -22,7 +23,8 @@ from typing import Final
 
 import msgspec
 
-from router.observe.events import MessageEvent, read_line
+from router.core.protocol.reference import Reference
+from router.observe.events import MessageEvent, field_name, read_line
 from watch.api import EventsError
 
 PACKED: Final = ".gz"
@@ -31,12 +33,27 @@ CHUNK_BYTES: Final = 4 * 1024 * 1024
 _EVENT_START: Final = b'{"@timestamp":"'
 """How the hub begins each line. It cannot occur within an event, where quotes are escaped."""
 ALWAYS: Final = ((-inf, inf),)
-MOST_NEEDLES: Final = 20
-"""For more ids than this, decoding every line is faster than searching the bytes for each id."""
+MOST_NEEDLES: Final = 5
+"""For more ids than this, decoding the ids of each line is faster than searching for each id."""
 _NULS: Final = re.compile(rb"\0+")
 
 _Test = Callable[[MessageEvent], bool]
 _Line = tuple[bytes, MessageEvent]
+_Sieve = Callable[[bytes], Iterable[bytes]]
+"""Returns those of some lines that may match, or that may be damaged."""
+
+
+class _Ids(msgspec.Struct, rename=field_name, gc=False):
+    """The fields of `MessageEvent.ids`, which decode several times faster than a whole event."""
+
+    distribution_id: str = ""
+    message_id: str = ""
+    case_id: str = ""
+    references: str = ""
+    more_references: tuple[Reference, ...] = ()
+
+
+_decode_ids: Final = msgspec.json.Decoder(_Ids).decode
 
 
 def files_of(log: Path) -> list[Path]:
@@ -81,15 +98,20 @@ class LocalLogs:
     def find(self, ids: Collection[str]) -> list[MessageEvent]:
         """Return every event that has or references one of `ids`. Raises EventsError."""
         own = set(ids)
-        wanted = needles(own) if len(own) <= MOST_NEEDLES else None
+        sieve: _Sieve
+        if len(own) <= MOST_NEEDLES:
+            sieve = partial(_with_any, [msgspec.json.encode(each) for each in own if each])
+        else:
+            sieve = partial(_with_ids, own)
         # Drop repeated lines: a backup copy of the log in the same folder has the same lines.
-        return list(dict(self._lines(lambda event: not own.isdisjoint(event.ids), wanted)).values())
+        return list(dict(self._lines(lambda event: not own.isdisjoint(event.ids), sieve)).values())
 
     def select(self, passes: _Test, wanted: list[bytes] | None) -> Iterator[MessageEvent]:
         """Yield every event that passes. Its line must have one of `wanted`, if that is given."""
-        return (event for _, event in self._lines(passes, wanted))
+        sieve: _Sieve = bytes.splitlines if wanted is None else partial(_with_any, wanted)
+        return (event for _, event in self._lines(passes, sieve))
 
-    def _lines(self, passes: _Test, wanted: list[bytes] | None) -> Iterator[_Line]:
+    def _lines(self, passes: _Test, sieve: _Sieve) -> Iterator[_Line]:
         """Yield the lines that pass. Raises EventsError if the log is missing or cannot be read."""
         try:
             with ExitStack() as stack:
@@ -97,7 +119,7 @@ class LocalLogs:
                 if not files:
                     raise EventsError(f"no log at {self._log}")
                 for path, file in files:
-                    yield from self._matching(path, file, passes, wanted)
+                    yield from self._matching(path, file, passes, sieve)
         except OSError as error:
             raise EventsError(f"{self._log}: {error.strerror or error}") from None
 
@@ -112,7 +134,7 @@ class LocalLogs:
                 stack.close()
 
     def _matching(
-        self, path: Path, file: BufferedReader, passes: _Test, wanted: list[bytes] | None
+        self, path: Path, file: BufferedReader, passes: _Test, sieve: _Sieve
     ) -> Iterator[_Line]:
         written_at = os.fstat(file.fileno()).st_mtime
         ends = [until for since, until in self._periods if since <= written_at]
@@ -126,12 +148,7 @@ class LocalLogs:
                     if number == 0 and min(times) >= max(ends):
                         return
                     self._has_read(*times)
-                # Decoding every line takes several times longer than searching the bytes.
-                if wanted is not None and _look_whole(lines):
-                    suspects = list(_with_any(lines, wanted))
-                else:
-                    suspects = lines.splitlines()
-                for text in chain.from_iterable(map(_event_texts, suspects)):
+                for text in chain.from_iterable(map(_event_texts, sieve(lines))):
                     event = _event_of(text)
                     if event is None:
                         unreadable += 1
@@ -154,11 +171,6 @@ class LocalLogs:
         if text not in self._told:
             self._told.add(text)
             self._tell(text)
-
-
-def needles(ids: Collection[str]) -> list[bytes]:
-    """Return the byte strings to search for: each id as it appears as a JSON field's value."""
-    return [b":" + msgspec.json.encode(identifier) for identifier in ids if identifier]
 
 
 def _whole_lines(file: BufferedReader | gzip.GzipFile) -> Iterator[bytes]:
@@ -211,8 +223,10 @@ def _event_of(text: bytes) -> MessageEvent | None:
     return None
 
 
-def _with_any(lines: bytes, wanted: list[bytes]) -> Iterator[bytes]:
-    """Yield each line that contains one of `wanted`, once and in order."""
+def _with_any(wanted: list[bytes], lines: bytes) -> list[bytes]:
+    """Return each line that contains one of `wanted`, or all lines if some look damaged."""
+    if not _look_whole(lines):
+        return lines.splitlines()
     starts: dict[int, int] = {}
     for needle in wanted:
         at = lines.find(needle)
@@ -220,5 +234,17 @@ def _with_any(lines: bytes, wanted: list[bytes]) -> Iterator[bytes]:
             end = lines.index(b"\n", at)
             starts[lines.rfind(b"\n", 0, at) + 1] = end
             at = lines.find(needle, end)
-    for start in sorted(starts):
-        yield lines[start : starts[start]]
+    return [lines[start : starts[start]] for start in sorted(starts)]
+
+
+def _with_ids(ids: set[str], lines: bytes) -> Iterator[bytes]:
+    """Yield each line that has one of `ids` or several answers, or whose ids cannot be read."""
+    for line in lines.split(b"\n"):
+        try:
+            its = _decode_ids(line[line.index(_EVENT_START) :])
+        except (ValueError, RecursionError, msgspec.MsgspecError):
+            yield from line.splitlines()
+            continue
+        main_ids = its.distribution_id, its.message_id, its.case_id, its.references
+        if its.more_references or not ids.isdisjoint(main_ids):
+            yield from line.splitlines()

@@ -4,12 +4,15 @@ import gzip
 import os
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
+from msgspec.structs import replace
 
 from admin.trace import files
 from admin.trace.files import LocalLogs, files_of
 from admin.trace.story import describe, find_related_events
+from router.core.protocol.reference import Reference
 from tests.support.scale import Scale
 from tests.unit.admin.trace.making import acknowledged, common, passed, write
 from watch.api import EventsError
@@ -204,3 +207,31 @@ def test_log_search_finds_a_message_among_tens_of_thousands_of_lines(
             2,
             2,
         ] and "acknowledged" in messages[0].state
+
+
+@pytest.mark.parametrize("others", [0, 1000])
+def test_log_search_finds_the_same_lines_and_damage_with_few_ids_or_many(
+    tmp_path: Path, others: int
+) -> None:
+    log = tmp_path / "hub.log"
+    several = replace(acknowledged("x")[-1], more_references=(Reference("a_1"),))
+    write(log, [*passed("a_1"), *passed("a_2", case_id="é"), *passed("a_3"), several])
+    logs = LocalLogs(log, (told := []).append)
+    wanted = ["a_1", "é", *map(str, range(others))]
+    expected = ["a_1", "a_1", "a_2", "a_2", "ack-of-x"]
+    assert [found for found, _ in ids(logs, *wanted)] == expected and told == []
+
+    lines = log.read_bytes().splitlines(keepends=True)
+    log.write_bytes(b"".join(b"hubex[1]: " + line for line in [lines[0][:50], *lines]))
+    assert [found for found, _ in ids(logs, *wanted)] == expected
+    assert len(told) == 1 and "1 line could not be read" in told[0]
+
+
+def test_log_search_for_many_ids_decodes_only_their_lines_whole(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    log = tmp_path / "hub.log"
+    write(log, [event for number in range(300) for event in passed(f"a_{number}")])
+    monkeypatch.setattr(files, "read_line", read := Mock(wraps=files.read_line))
+    assert len(LocalLogs(log).find({f"a_{number}" for number in range(100)})) == 200
+    assert read.call_count == 200
