@@ -4,9 +4,10 @@ Other programs read these responses: add fields, never rename them. Each request
 `Authorization: Bearer <watch.token>`.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from typing import Annotated, Final, Literal, TypeVar
-from urllib.parse import urlencode
+from urllib.parse import quote_plus, urlencode
+from zlib import crc32
 
 import msgspec
 from msgspec import Meta, Struct
@@ -19,7 +20,8 @@ from watch.asking import WatchHttp
 WAIT_SECONDS_MAX: Final = 20.0
 MOST_EVENTS: Final = 10_000
 IDS_AT_ONCE: Final = 50
-"""The most ids in one request: a request line holds 64 KiB, an escaped id up to 768 bytes."""
+"""So many ids fit into any request: a request line holds 64 KiB, an escaped id up to 768 bytes."""
+IDS_BYTES: Final = IDS_AT_ONCE * 768
 IDS_MAX: Final = 500
 """The most messages that a query with the parameter `state` returns."""
 OVERDUE: Final = "overdue"
@@ -227,16 +229,24 @@ class WatchClient(WatchHttp):
     def find(self, ids: Collection[str]) -> list[MessageEvent]:
         """Return the events that have or reference one of `ids`.
 
-        Each batch of `IDS_AT_ONCE` ids gives at most its newest `MOST_EVENTS` events.
+        Of `IDS_AT_ONCE` ids that have more than `MOST_EVENTS` events, only the newest are returned.
         """
-        wanted = sorted(filter(None, ids))
-        found: dict[int, MessageEvent] = {}
-        for at in range(0, len(wanted), IDS_AT_ONCE):
-            found |= {
-                indexed.number: indexed.event
-                for indexed in self.events(Query(id=wanted[at : at + IDS_AT_ONCE])).events
-            }
-        return list(found.values())
+        # The index is sorted by this checksum, so each request reads another part of it.
+        wanted = sorted(sorted(filter(None, ids)), key=lambda each: crc32(each.encode()))
+        found = {
+            indexed.number: indexed.event
+            for batch in _full_requests(wanted)
+            for indexed in self._events_of(batch)
+        }
+        return [found[number] for number in sorted(found)]
+
+    def _events_of(self, ids: list[str]) -> list[IndexedEvent]:
+        """Ask for these ids at once, and again in small batches if one answer cannot hold all."""
+        found = self.events(Query(id=ids)).events
+        if len(found) < MOST_EVENTS or len(ids) <= IDS_AT_ONCE:
+            return found
+        batches = (ids[at : at + IDS_AT_ONCE] for at in range(0, len(ids), IDS_AT_ONCE))
+        return [each for batch in batches for each in self._events_of(batch)]
 
     def following(self, after: int, wait_seconds: float = WAIT_SECONDS_MAX) -> Events:
         """Return the events after a number, oldest first. Wait up to `wait_seconds` for one."""
@@ -251,6 +261,22 @@ class WatchClient(WatchHttp):
     def summary(self) -> Summary:
         """Return the statistics of the last day, and the status of each client."""
         return self._get("summary", Summary)
+
+
+def _full_requests(ids: list[str]) -> Iterator[list[str]]:
+    """Divide ids into as few batches as the length of a request allows."""
+    batch: list[str] = []
+    size = 0
+    for identifier in ids:
+        own_size = len(f"&id={quote_plus(identifier)}")
+        if batch and size + own_size > IDS_BYTES:
+            yield batch
+            batch = []
+            size = 0
+        batch.append(identifier)
+        size += own_size
+    if batch:
+        yield batch
 
 
 class SameWatchClient(WatchClient):
@@ -269,7 +295,8 @@ class SameWatchClient(WatchClient):
         answer = super().events(query)
         if answer.coverage:
             self.coverage = answer.coverage
-        self.was_cut |= len(answer.events) == MOST_EVENTS
+        is_asked_again = len(query.id) > IDS_AT_ONCE
+        self.was_cut |= len(answer.events) == MOST_EVENTS and not is_asked_again
         return answer
 
     def _get(self, page: str, shape: type[_Answer], wait_seconds: float = 0.0) -> _Answer:

@@ -11,7 +11,7 @@ events first. Whatever else is missing is in `coverage`, so no search takes it f
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from itertools import chain, islice
+from itertools import chain, islice, product
 from math import inf
 from operator import attrgetter
 from typing import Any, Final
@@ -33,9 +33,10 @@ from watch.traces.packs import (
     Condition,
     Numbered,
     Packs,
+    any_of,
 )
 from watch.traces.parties import PARTIES, like_pattern, listed_ids, named_partners, party_test
-from watch.traces.terms import Kind, terms_of
+from watch.traces.terms import Kind
 
 DAY_SECONDS: Final = 86_400.0
 BYTES_MAX: Final = 6 * 1024**3
@@ -208,7 +209,8 @@ class Index:
             return bool(may_have) and not ids.isdisjoint(event.ids)
 
         with self._snapshot():
-            packed = self._packs.newest_first([terms_of(Kind.ID, ids)], since, inf, self.last + 1)
+            condition = any_of((Kind.ID, each) for each in ids)
+            packed = self._packs.newest_first([condition], since, inf, self.last + 1)
             found = _first(chain(reversed(self._waiting()), packed), has_id, MOST_EVENTS)
             return Events(self.oldest, self.last, found[::-1], self.numbering)
 
@@ -255,21 +257,21 @@ class Index:
         return [each for first, lines in rows for each in enumerate(decode_events(lines), first)]
 
     def _conditions(self, query: Query, content: Content) -> list[Condition]:
-        """Return what a block must have if one of its events is to pass the query's filters."""
+        """Return what an event must have if it is to pass the query's filters."""
         conditions = []
         if query.use_case:
-            conditions.append(terms_of(Kind.USE_CASE, [query.use_case]))
+            conditions.append(any_of([(Kind.USE_CASE, query.use_case)]))
         if query.outcome:
-            conditions.append(terms_of(Kind.OUTCOME, [query.outcome]))
+            conditions.append(any_of([(Kind.OUTCOME, query.outcome)]))
         if len(query.ending) >= CASE_END_LENGTH:
-            case_end = terms_of(Kind.CASE_END, [query.ending[-CASE_END_LENGTH:]])
-            conditions.append(case_end | terms_of(Kind.ID, [query.ending]))
+            case_end = query.ending[-CASE_END_LENGTH:]
+            conditions.append(any_of([(Kind.CASE_END, case_end), (Kind.ID, query.ending)]))
         for key, fields in PARTIES.items():
             if name := getattr(query, key):
                 parties = self._parties_named(name, content)
                 if len(parties) <= MOST_PARTIES:
                     kinds = {_KIND_OF_FIELD[field] for field in fields}
-                    conditions.append({term for kind in kinds for term in terms_of(kind, parties)})
+                    conditions.append(any_of(product(kinds, parties)))
         return conditions
 
     def _parties_named(self, name: str, content: Content) -> set[str]:

@@ -11,7 +11,7 @@ import struct
 import zlib
 from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from operator import attrgetter, itemgetter
 from typing import Final
@@ -19,14 +19,16 @@ from typing import Final
 import msgspec
 
 from router.core.protocol.traffic import TRAFFIC_OF_USE_CASE, Traffic
-from router.observe.events import Action, MessageEvent, decode_events
-from watch.traces.terms import Kind, Terms, era_of, terms_of
+from router.observe.events import Action, MessageEvent, decode_event, decode_events
+from watch.traces.terms import Kind, Terms, era_of, term_of, terms_of
 
 BLOCK_EVENTS: Final = 64
 CASE_END_LENGTH: Final = 4
 """A case's id is also indexed by so many of its last characters."""
 BUSY_SHARE: Final = 1 / 8
 """A client that causes this share of a pack has a shelf of its own in that pack."""
+MOST_NEEDLES: Final = 8
+"""For more values than this in one block, decoding its lines is faster than searching them."""
 COMMON: Final = ""
 POSITIONS: Final = "(positions)"
 POSITION_USE_CASES: Final = frozenset(
@@ -34,10 +36,21 @@ POSITION_USE_CASES: Final = frozenset(
 )
 
 Numbered = tuple[int, MessageEvent]
-Condition = set[int]
-"""Terms, of which a block must have at least one."""
+Condition = dict[int, list[bytes]]
+"""Terms, of which a block must have at least one. An event that has a term has one of that term's
+needles in its line."""
 
 ID_FIELDS: Final = ("distribution_id", "message_id", "case_id", "references")
+
+
+def any_of(values: Iterable[tuple[Kind, str]]) -> Condition:
+    """Return the condition that an event has one of these values."""
+    condition: Condition = {}
+    for kind, value in values:
+        if value:
+            # Without the opening quote, since the value may be the end of a case's id.
+            condition.setdefault(term_of(kind, value), []).append(msgspec.json.encode(value)[1:])
+    return condition
 
 
 class Packs:
@@ -98,10 +111,16 @@ class Packs:
                 for first, last in of_era:
                     yield from reversed(self._events(first, last))
                 continue
-            blocks = sorted(set.intersection(*(self._terms.blocks(era, c) for c in conditions)))
+            hits = [(each, self._terms.blocks(era, each)) for each in conditions]
+            blocks = sorted(set.intersection(*(set(terms) for _, terms in hits)))
             for first, last in of_era if blocks else ():
-                wanted = blocks[bisect_left(blocks, first) : bisect_right(blocks, last)]
-                found = [each for block in wanted for each in self._events(block, block)]
+                found: list[Numbered] = []
+                for block in blocks[bisect_left(blocks, first) : bisect_right(blocks, last)]:
+                    needles = [
+                        [needle for term in terms[block] for needle in condition[term]]
+                        for condition, terms in hits
+                    ]
+                    found += self._events(block, block, needles)
                 yield from sorted(found, key=itemgetter(0), reverse=True)
 
     def oldest_first(self, after: int) -> Iterator[Numbered]:
@@ -116,7 +135,10 @@ class Packs:
         for first, last in packs:
             yield from self._events(first, last)
 
-    def _events(self, first_block: int, last_block: int) -> list[Numbered]:
+    def _events(
+        self, first_block: int, last_block: int, needles: Sequence[list[bytes]] = ()
+    ) -> list[Numbered]:
+        """Return at least those events of some blocks whose lines have a needle of each list."""
         rows = self._database.execute(
             "SELECT pack, places, lines FROM trace_block WHERE number BETWEEN ? AND ?",
             (first_block, last_block),
@@ -124,8 +146,11 @@ class Packs:
         found: list[Numbered] = []
         for pack, places, data in rows:
             try:
-                numbers = [pack + place for (place,) in struct.iter_unpack(">I", places)]
-                found += zip(numbers, decode_events(zlib.decompress(data)), strict=True)
+                own_places = struct.unpack(f">{len(places) // 4}I", places)
+                lines = dict(zip(own_places, zlib.decompress(data).split(b"\n"), strict=True))
+                for some in needles:
+                    lines = _with_any(lines, some)
+                found += [(pack + place, decode_event(line)) for place, line in lines.items()]
             except (zlib.error, struct.error, TypeError, ValueError):
                 raise msgspec.DecodeError("a block of events is damaged") from None
         return sorted(found, key=itemgetter(0))
@@ -182,6 +207,12 @@ class Packs:
             if era_of(pack[0]) == era
             for (block,) in self._database.execute(query, pack)
         ]
+
+
+def _with_any(lines: dict[int, bytes], needles: list[bytes]) -> dict[int, bytes]:
+    if len(needles) > MOST_NEEDLES:
+        return lines
+    return {place: line for needle in needles for place, line in lines.items() if needle in line}
 
 
 def _blocks(events: Sequence[MessageEvent]) -> Iterator[tuple[str, list[int]]]:

@@ -10,6 +10,7 @@ with the same bits. A row for each entry would take several times the space and 
 import sqlite3
 import struct
 from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from enum import IntEnum
 from itertools import repeat
@@ -18,6 +19,8 @@ from zlib import crc32
 
 ERA_BITS: Final = 17
 _ROW_BITS: Final = 8
+_FEW_TERMS: Final = 6
+"""For more terms than this in one row, unpacking the row is faster than searching it for each."""
 _ENTRY: Final = struct.Struct(">II")
 _APPEND: Final = """INSERT INTO trace_term VALUES (?, ?)
     ON CONFLICT DO UPDATE SET entries = CAST(entries || excluded.entries AS BLOB)"""
@@ -37,6 +40,11 @@ class Kind(IntEnum):
 def terms_of(kind: Kind, values: Iterable[str]) -> set[int]:
     """Return the terms of some values. An empty value has none."""
     return set(map(crc32, map(str.encode, filter(None, values)), repeat(kind.value)))
+
+
+def term_of(kind: Kind, value: str) -> int:
+    """Return the term of one value."""
+    return crc32(value.encode(), kind.value)
 
 
 def era_of(pack: int) -> int:
@@ -66,16 +74,21 @@ class Terms:
             start = end
         self._database.executemany(_APPEND, rows)
 
-    def blocks(self, era: int, terms: Iterable[int]) -> set[int]:
-        """Return the blocks of an era that may have any of `terms`."""
-        found = set()
+    def blocks(self, era: int, terms: Iterable[int]) -> dict[int, list[int]]:
+        """Return the blocks of an era that may have any of `terms`, each with those terms."""
+        by_row = defaultdict[int, set[int]](set)
         for term in terms:
-            key = era << _ROW_BITS | term >> (32 - _ROW_BITS)
-            row = self._database.execute(
-                "SELECT entries FROM trace_term WHERE key = ?", (key,)
-            ).fetchone()
-            if row:
-                found |= {(era << ERA_BITS) + place for place in _places(row[0], term)}
+            by_row[era << _ROW_BITS | term >> (32 - _ROW_BITS)].add(term)
+        found = defaultdict[int, list[int]](list)
+        for key, wanted in by_row.items():
+            query = "SELECT entries FROM trace_term WHERE key = ?"
+            for (entries,) in self._database.execute(query, (key,)):
+                if len(wanted) > _FEW_TERMS:
+                    words = struct.unpack_from(f">{len(entries) // 4}I", entries)
+                    wanted.intersection_update(words[::2])
+                for term in wanted:
+                    for place in _places(entries, term):
+                        found[(era << ERA_BITS) + place].append(term)
         return found
 
     def keep_only(self, era: int, blocks: Collection[int]) -> None:

@@ -5,21 +5,25 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
+from unittest.mock import Mock
 
 import msgspec
 import pytest
 
+from router import http_client
 from router.core.directory.listing import Listing
 from router.observe.events import MessageEvent
 from router.settings.sections import WatchConfig
 from tests.support.pages import WATCH_TOKEN, page, served
 from tests.support.secret_files import secret_file
 from watch import index as index_module
-from watch.api import Events, IndexedEvent, Query, WatchClient
+from watch.api import Events, IndexedEvent, Query, SameWatchClient, WatchClient
+from watch.database import transaction
 from watch.index import Index
 from watch.metrics import Findings
 from watch.pages import WatchPages
 from watch.store import Store
+from watch.traces import packs
 from watch.traces.parties import listed_ids
 
 T0 = 1_791_000_000.0
@@ -168,3 +172,44 @@ def test_polling_an_empty_event_index_returns_the_number_to_poll_from_next(index
 def test_a_listed_name_is_found_whatever_its_letter_case_and_accents(name: str) -> None:
     listings = [Listing(A, name="SAMU Évreux"), Listing("fr.health.b", name="SAMU Vernon")]
     assert listed_ids(name, listings) == [A]
+
+
+def test_a_search_decodes_only_the_events_of_its_answer(
+    store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    store.index.add([event(each, sender=f"fr.health.s{each % 512}") for each in range(4096)], T0)
+    monkeypatch.setattr(packs, "decode_event", decode := Mock(wraps=packs.decode_event))
+    sent = ids(store.index.newest(Query(sender="fr.health.s7"), T0))
+    assert len(sent) == decode.call_count == 8
+    assert ids(store.index.find(set(sent))) == sent[::-1]
+    assert decode.call_count == 16
+
+
+@pytest.mark.parametrize(("most_events", "is_cut"), [(10_000, False), (60, False), (40, True)])
+def test_many_ids_need_few_requests_unless_an_answer_cannot_hold_their_events(
+    store: Store,
+    file: Path,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    most_events: int,
+    is_cut: bool,
+) -> None:
+    monkeypatch.setattr("watch.api.MOST_EVENTS", most_events)
+    monkeypatch.setattr("watch.index.MOST_EVENTS", most_events)
+    monkeypatch.setattr(http_client, "request", request := Mock(wraps=http_client.request))
+    events = [event(each) for each in range(4096)]
+    with transaction(store.database):
+        store.index.add(events, T0)
+    with served(WatchPages(Findings(), file).routes()) as port:
+        settings = WatchConfig(port=port, token_file=secret_file(tmp_path, WATCH_TOKEN))
+        client = SameWatchClient(settings)
+        found = client.find({each.distribution_id for each in events[:2000]})
+    assert client.was_cut == is_cut == (found != events[:2000])
+    assert (request.call_count == 2) == (most_events > 2000)
+
+
+def test_a_search_for_thousands_of_ids_finds_exactly_their_events(store: Store) -> None:
+    events = [event(each) for each in range(4096)]
+    store.index.add(events, T0)
+    wanted = [each.distribution_id for each in events[::100]]
+    assert ids(store.index.find({*wanted, *map(str, range(5000))})) == wanted
