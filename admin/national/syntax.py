@@ -1,6 +1,8 @@
 """Parses YAML, keeping every value as the string that was written."""
 
+import re
 from collections.abc import Hashable
+from contextlib import suppress
 from typing import Any, Final
 
 import yaml  # type: ignore[import-untyped]
@@ -9,6 +11,10 @@ from router.settings.saved_text import Unreadable
 
 _MERGE: Final = "tag:yaml.org,2002:merge"
 _KEPT_TAGS: Final = (_MERGE, "tag:yaml.org,2002:null")
+_PARSERS_DIFFER: Final = re.compile(r"[\t\ufeff?!%]|[|>][-+0-9]*#")
+"""The signs around which libyaml accepts more than PyYAML's own parser, or reads another value."""
+_COMMENT: Final = re.compile(r"""(?m)^ *#[^"'\t\r\n\x85\u2028\u2029\ufeff]*""")
+"""A line of comment, up to a quotation mark: that mark might end a string of several lines."""
 
 
 class _TextLoader(yaml.SafeLoader):  # type: ignore[misc]
@@ -36,8 +42,27 @@ class _TextLoader(yaml.SafeLoader):  # type: ignore[misc]
         return node
 
 
+class _LibyamlLoader(_TextLoader):
+    """The same loader on the events of libyaml, which parses several times as fast.
+
+    The nodes are still composed in Python: libyaml's composer cannot refuse a repeated key, and
+    crashes on deep nesting.
+    """
+
+    def __init__(self, text: str) -> None:
+        super().__init__("")
+        parser = yaml.cyaml.CParser(text)
+        self.check_event = parser.check_event
+        self.peek_event = parser.peek_event
+        self.get_event = parser.get_event
+
+
 def parse_yaml(text: str) -> object:
     """Parse YAML, keeping every scalar except null as a string. Raises Unreadable."""
+    if yaml.__with_libyaml__ and not _PARSERS_DIFFER.search(_COMMENT.sub("", text)):
+        # PyYAML's own parser says more about an error, such as which character it has found.
+        with suppress(yaml.YAMLError, RecursionError, ValueError, KeyError):
+            return yaml.load(text, _LibyamlLoader)  # noqa: S506 (a SafeLoader)
     try:
         return yaml.load(text, _TextLoader)  # noqa: S506 (a SafeLoader)
     except yaml.MarkedYAMLError as error:
