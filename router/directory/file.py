@@ -7,6 +7,7 @@ it; the directory in force is on the broker. An exception lists every error, not
 
 import tomllib
 from collections.abc import Sequence
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,7 @@ from router.core.directory.sharing import policy_faults
 from router.core.directory.version import Content
 from router.directory.text import edit_text
 from router.settings.config import Config
-from router.settings.files import read_toml, write_atomically
+from router.settings.files import reading_toml, write_atomically
 from router.settings.saved_text import Unreadable, decode
 from router.settings.strict import SettingsError, SettingsFault, read_struct
 
@@ -49,8 +50,8 @@ def read_directory_file(path: Path, ids: IdRules | None = USUAL_IDS) -> Director
 
     Raises DirectoryFileError.
     """
-    faults: list[SettingsFault] = []
-    file = _parse(read_toml(path, DirectoryFileError), faults)
+    with reading_toml(path, DirectoryFileError):
+        file, faults = _parse(decode(path.read_bytes()))
     if file is None:
         raise DirectoryFileError(*faults, source=str(path))
     if ids is not None:
@@ -58,9 +59,16 @@ def read_directory_file(path: Path, ids: IdRules | None = USUAL_IDS) -> Director
     return file
 
 
-def _parse(table: dict[str, Any], faults: list[SettingsFault]) -> DirectoryFile | None:
-    read = read_struct(_Table, table, "", faults)
-    return None if read is None else DirectoryFile(read.version, Content(*astuple(read)[:-1]))
+@lru_cache(maxsize=1)
+def _parse(text: str) -> tuple[DirectoryFile | None, tuple[SettingsFault, ...]]:
+    """Return the file, or None and its errors. Raises TOMLDecodeError.
+
+    The last result is kept, because a command reads the file again just before it writes.
+    """
+    faults: list[SettingsFault] = []
+    read = read_struct(_Table, tomllib.loads(text), "", faults)
+    file = None if read is None else DirectoryFile(read.version, Content(*astuple(read)[:-1]))
+    return file, tuple(faults)
 
 
 def listed_content(config: Config) -> Content:
@@ -125,7 +133,7 @@ def write_directory_file(path: Path, file: DirectoryFile, ids: IdRules = USUAL_I
 
 def _read_back(text: str) -> DirectoryFile | None:
     try:
-        return _parse(tomllib.loads(text), [])
+        return _parse(text)[0]
     except tomllib.TOMLDecodeError:
         return None
 

@@ -9,14 +9,15 @@ import json
 import re
 import tomllib
 from collections.abc import Iterator
-from itertools import pairwise
+from itertools import islice, pairwise
 from typing import Any, Final
 
 from msgspec import Struct
-from msgspec.structs import FieldInfo, fields
+from msgspec.structs import FieldInfo
 
 from router.core.directory.sharing import SharingPolicy
 from router.core.directory.version import Content
+from router.settings.strict import fields_of
 
 _HEADER: Final = re.compile(r"\s*\[")
 _LINE: Final = re.compile(r".*\n|.+")
@@ -33,6 +34,13 @@ _KEYS: Final = {
 """The arrays of tables in the order of writing, each with the keys that identify a table."""
 
 
+class _Table(Struct, frozen=True):
+    """The text of a table in the file, with its comments, and the values that it holds."""
+
+    text: str
+    values: dict[str, Any]
+
+
 def edit_text(text: str, before: Content, after: Content, version: int) -> str:
     """Return `text`, whose content is `before`, edited to hold `after` and this version number."""
     text = _with_version(text, version)
@@ -41,14 +49,15 @@ def edit_text(text: str, before: Content, after: Content, version: int) -> str:
     head, old, others = _parts(text)
     tables = []
     for field in sorted(
-        (each for each in fields(Content) if each.encode_name in _KEYS), key=_writing_order
+        (each for each in fields_of(Content) if each.encode_name in _KEYS), key=_writing_order
     ):
         kind = field.encode_name
+        existing = set(getattr(before, field.name))
         for entry in getattr(after, field.name):
-            piece = old.get((kind, *(getattr(entry, key) for key in _KEYS[kind])))
-            if piece is not None:
-                tables.append(_updated_table(piece, kind, entry))
-            elif entry not in getattr(before, field.name):  # else it stands in an inline list
+            table = old.get((kind, *(getattr(entry, key) for key in _KEYS[kind])))
+            if table is not None:
+                tables.append(_updated_table(table, entry))
+            elif entry not in existing:  # else it stands in an inline list
                 tables.append(_table(kind, entry))
     if before.sharing != after.sharing:
         others = [
@@ -64,7 +73,7 @@ def _writing_order(field: FieldInfo) -> int:
 
 def _with_version(text: str, version: int) -> str:
     """Set the top-level key `version`. A file that was never applied (version 0) gets none."""
-    head = _parts(text)[0]
+    head = _split(text)[0]
     line = f"version = {version}"
     changed, count = re.subn(r"(?m)^[ \t]*version[ \t]*=[ \t]*[0-9_]+", line, head)
     if count:
@@ -72,18 +81,25 @@ def _with_version(text: str, version: int) -> str:
     return f"{line}\n\n{text}" if version else text
 
 
-def _parts(text: str) -> tuple[str, dict[tuple[str, ...], str], list[str]]:
-    """Split the text into its head, the tables of `_KEYS` by identity, and all other tables."""
+def _split(text: str) -> list[str]:
+    """Split the text into its head, which may be empty, and its tables."""
     lines = _LINE.findall(text)
     starts = [_with_comments(lines, at) for at, line in enumerate(lines) if _HEADER.match(line)]
-    listed: dict[tuple[str, ...], str] = {}
+    return ["".join(lines[at:end]) for at, end in pairwise([0, *starts, len(lines)])]
+
+
+def _parts(text: str) -> tuple[str, dict[tuple[str, ...], _Table], list[str]]:
+    """Split the text into its head, the tables of `_KEYS` by identity, and all other tables."""
+    head, *pieces = _split(text)
+    listed: dict[tuple[str, ...], _Table] = {}
     others: list[str] = []
-    for piece in ("".join(lines[at:end]) for at, end in pairwise([*starts, len(lines)])):
-        if (found := _identity(piece)) is None:
+    for piece in pieces:
+        try:
+            ((kind, (values,)),) = tomllib.loads(piece).items()
+            listed[kind, *(str(values[key]) for key in _KEYS[kind])] = _Table(piece, values)
+        except (ValueError, KeyError, TypeError):
             others.append(piece)
-        else:
-            listed[found] = piece
-    return "".join(lines[: starts[0]] if starts else lines), listed, others
+    return head, listed, others
 
 
 def _with_comments(lines: list[str], at: int) -> int:
@@ -94,26 +110,16 @@ def _with_comments(lines: list[str], at: int) -> int:
     first = at
     while first and lines[first - 1].lstrip().startswith("#"):
         first -= 1
-    is_head = all(not line.strip() or _NUMBER.match(line) for line in lines[:first])
+    is_head = all(not line.strip() or _NUMBER.match(line) for line in islice(lines, first))
     return at if is_head else first
 
 
-def _identity(piece: str) -> tuple[str, ...] | None:
-    """Return a table's kind and identifying values, or None if its kind is not in `_KEYS`."""
-    try:
-        ((kind, (table,)),) = tomllib.loads(piece).items()
-        return (kind, *(str(table[key]) for key in _KEYS[kind]))
-    except (ValueError, KeyError, TypeError):
-        return None
-
-
-def _updated_table(piece: str, kind: str, entry: Struct) -> str:
+def _updated_table(table: _Table, entry: Struct) -> str:
     """Return a table's text, with only the lines of changed keys replaced."""
-    written = tomllib.loads(piece)[kind][0]
-    lines = piece.rstrip("\n").split("\n")
-    for field in fields(entry):
+    lines = table.text.rstrip("\n").split("\n")
+    for field in fields_of(type(entry)):
         value = getattr(entry, field.name)
-        if _plain(value) == written.get(field.name, _plain(field.default)):
+        if _plain(value) == table.values.get(field.name, _plain(field.default)):
             continue
         at = next(
             (at for at, line in enumerate(lines) if re.match(rf"\s*{field.name}\s*=", line)),
@@ -125,7 +131,7 @@ def _updated_table(piece: str, kind: str, entry: Struct) -> str:
 
 def _table(kind: str, entry: Struct) -> str:
     """Return the text of a new table for an entry."""
-    values = ((field, getattr(entry, field.name)) for field in fields(entry))
+    values = ((field, getattr(entry, field.name)) for field in fields_of(type(entry)))
     lines = [_line(field, value) for field, value in values if _must_be_written(field, value)]
     return "\n".join([f"[[{kind}]]", *lines]) + "\n"
 
@@ -166,6 +172,6 @@ def _policy_tables(policy: SharingPolicy) -> Iterator[str]:
     if policy.exercise is not None:
         yield f"[sharing]\nexercise = {_literal(policy.exercise)}\n"
     for rule in policy.rule:
-        values = ((field.encode_name, getattr(rule, field.name)) for field in fields(rule))
+        values = ((field.encode_name, getattr(rule, field.name)) for field in fields_of(type(rule)))
         lines = [f"{key} = {_literal(value)}" for key, value in values if value is not None]
         yield "\n".join(["[[sharing.rule]]", *lines]) + "\n"

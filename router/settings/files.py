@@ -71,8 +71,16 @@ def open_memory_file(name: str) -> int:
 
 def read_toml(path: Path, error_class: type[SettingsError]) -> dict[str, Any]:
     """Parse a TOML file as an editor has saved it. Raises `error_class` if it is unreadable."""
-    try:
+    with reading_toml(path, error_class):
         return tomllib.loads(decode(path.read_bytes()))
+
+
+@contextmanager
+def reading_toml(path: Path, error_class: type[SettingsError]) -> Iterator[None]:
+    """Raise `error_class` if the block fails to read, decode or parse this TOML file."""
+    try:
+        yield
+        return
     except OSError as error:
         problem = f"cannot be read ({error.strerror})"
     except Unreadable as error:

@@ -7,6 +7,7 @@ secret. It repeats a number, unless the field expects a string.
 
 from collections.abc import Iterable, Mapping
 from enum import Enum
+from functools import cache
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -45,6 +46,12 @@ class SettingsError(ValueError):
         self.faults = faults
 
 
+@cache
+def fields_of(cls: type[Struct]) -> tuple[FieldInfo, ...]:
+    """Return a Struct's fields. msgspec would evaluate the annotations again at each call."""
+    return fields(cls)
+
+
 def read_struct(cls: type[S], table: object, path: str, faults: list[SettingsFault]) -> S | None:
     """Convert `table` to a `cls`, or append all its errors to `faults` and return None.
 
@@ -58,7 +65,7 @@ def read_struct(cls: type[S], table: object, path: str, faults: list[SettingsFau
         )
         return None
     before = len(faults)
-    known = {field.encode_name: field for field in fields(cls)}
+    known = {field.encode_name: field for field in fields_of(cls)}
     values = {}
     for key, value in table.items():
         place = f"{path}.{key}" if path else str(key)
@@ -74,7 +81,7 @@ def read_struct(cls: type[S], table: object, path: str, faults: list[SettingsFau
 
 
 def _read(field: FieldInfo, value: object, path: str, faults: list[SettingsFault]) -> Any:
-    info = _plain(inspect.type_info(field.type))
+    info = _info_of(field.type)
     if isinstance(info, inspect.StructType):
         return read_struct(info.cls, value, path, faults)
     if isinstance(info, inspect.VarTupleType) and isinstance(info.item_type, inspect.StructType):
@@ -120,7 +127,7 @@ def description(field: FieldInfo) -> str:
 
 def takes_text(field: FieldInfo) -> bool:
     """Return whether the field holds text, which an environment variable gives without quotes."""
-    info = _plain(inspect.type_info(field.type))
+    info = _info_of(field.type)
     options = info.types if isinstance(info, inspect.UnionType) else (info,)
     return any(
         isinstance(option, (inspect.StrType, inspect.EnumType, inspect.CustomType))
@@ -130,7 +137,7 @@ def takes_text(field: FieldInfo) -> bool:
 
 def describe(type_: Any) -> str:
     """Describe in words the values that a type allows."""
-    return _describe(_plain(inspect.type_info(type_)))
+    return _describe(_info_of(type_))
 
 
 def _describe(info: inspect.Type) -> str:
@@ -161,6 +168,11 @@ def _describe(info: inspect.Type) -> str:
             return "a table"
 
 
+@cache
+def _info_of(type_: Any) -> inspect.Type:
+    return _plain(inspect.type_info(type_))
+
+
 def _plain(info: inspect.Type) -> inspect.Type:
     return info.type if isinstance(info, inspect.Metadata) else info
 
@@ -172,7 +184,7 @@ def _range(lowest: float | None, highest: float | None) -> str:
 
 
 def _names(cls: type[Struct]) -> Iterable[str]:
-    return (field.encode_name for field in fields(cls))
+    return (field.encode_name for field in fields_of(cls))
 
 
 def _listed(values: Iterable[object]) -> str:
