@@ -84,13 +84,14 @@ def print_table(
     If the terminal is too narrow for the other columns, each row is printed as a short list, so
     that no id is broken.
     """
-    from rich.table import Table
+    from rich.cells import cell_len, set_cell_size
     from rich.text import Text
 
     if not rows and not heading:
         return
     console = _console()
-    widths = [max(map(len, column)) for column in zip(*filter(None, (heading, *rows)), strict=True)]
+    lines = [*filter(None, (heading, *rows))]
+    widths = [max(map(cell_len, column)) for column in zip(*lines, strict=True)]
     if wrap_last:
         widths[-1] = min(widths[-1], 24)
     if sum(widths) + 2 * (len(widths) - 1) > console.width:
@@ -105,17 +106,17 @@ def print_table(
                 )
             )
         return
-    table = Table(box=None, show_header=bool(heading), pad_edge=False, header_style="")
-    for at in range(len(widths)):
-        table.add_column(
-            heading[at] if heading else "",
-            no_wrap=not wrap_last or at < len(widths) - 1,
-            overflow="fold",
-        )
-    for row in rows:
-        table.add_row(*map(Text, row))
-    for line in console.render_lines(table, pad=False):
-        echo("".join(segment.text for segment in line).rstrip())
+    # rich's Table would take a second for 2 000 rows.
+    last_at = sum(widths[:-1]) + 2 * (len(widths) - 1)
+    for *cells, last in lines:
+        start = "".join(map(set_cell_size, cells, (width + 2 for width in widths)))
+        parts = [last]
+        if wrap_last:
+            wrapped = Text(last).wrap(console, console.width - last_at, overflow="fold")
+            parts = [part.plain for part in wrapped]
+        for part in parts:
+            echo((start + part).rstrip())
+            start = " " * last_at
 
 
 @contextmanager
