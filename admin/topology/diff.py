@@ -84,6 +84,8 @@ def _lets_router_read_directory(rights: Rights) -> bool:
     The watch may read the directory too, but it gets its permission before the first version is
     written. The two are distinguished by the events, which only the watch may read.
     """
+    if is_client_permission(rights):  # and spare the parsing of thousands of patterns
+        return False
     readable = named_in(rights.read)
     return names.DIRECTORY in readable and names.EVENTS not in readable
 
