@@ -110,6 +110,10 @@ UPDATE message SET is_exercise = 1 WHERE (id, publisher) IN (
 UPDATE arrival SET is_exercise = 1
     WHERE (id, publisher) IN (SELECT id, publisher FROM message WHERE is_exercise);
 """,
+    """
+CREATE INDEX message_publisher ON message (publisher, case_id);
+CREATE INDEX arrival_client ON arrival (client, case_id);
+""",
 )
 """The migration steps of the main database, which the setting `ihm.file` names.
 

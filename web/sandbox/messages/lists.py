@@ -80,6 +80,12 @@ _OF_CLIENT: Final = f"""(publisher = :client
 A message that reuses the id of a delivered message is shown only to its publisher, so it cannot
 replace the first message in the recipient's list.
 """
+_CANDIDATES: Final = """SELECT rowid FROM message WHERE publisher = :client {condition}
+    UNION ALL SELECT message.rowid FROM (SELECT * FROM arrival WHERE client = :client {condition})
+    CROSS JOIN message USING (vhost, id, publisher)"""
+"""SQL for the rows that `_OF_CLIENT` may accept, so that it is not tried on everybody's rows."""
+_OWN_ROWS: Final = _CANDIDATES.format(condition="")
+_OWN_ROWS_OF_CASE: Final = _CANDIDATES.format(condition="AND case_id = :case")
 _IS_LISTED: Final = (
     f"NOT (publisher != :client AND message.state = 'unknown' AND id GLOB '*{PART_SUFFIX}[0-9]*')"
 )
@@ -109,9 +115,10 @@ class MessageLists:
         asked = {"vhost": vhost, "client": client, "before": before, "words": fold(words)}
 
         def rows(since: float, most: int) -> list[MessageRow]:
+            # The `+` makes SQLite walk the index of times, and so stop at the end of the page.
             found = self._database.execute(
-                f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND at < "
-                ":before AND at >= :since"
+                f"SELECT {_COLUMNS} FROM message WHERE +rowid IN ({_OWN_ROWS}) AND {_OF_CLIENT}"
+                f" AND {_IS_LISTED} AND at < :before AND at >= :since"
                 " AND (kind NOT IN ('Ack', 'Error') OR NOT EXISTS (SELECT 1 FROM message AS one"
                 " WHERE one.id = message.about"
                 " AND :client IN (one.publisher, one.recipient)))"
@@ -153,8 +160,8 @@ class MessageLists:
         Acknowledgements and error reports are left out.
         """
         rows = self._database.execute(
-            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND "
-            f"{_SEEN['case_id']} = :case"
+            f"SELECT {_COLUMNS} FROM message WHERE rowid IN ({_OWN_ROWS_OF_CASE})"
+            f" AND {_OF_CLIENT} AND {_IS_LISTED} AND {_SEEN['case_id']} = :case"
             f" AND {_SEEN['kind']} NOT IN ('Ack', 'Error') ORDER BY at DESC, id DESC LIMIT :most",
             {"vhost": vhost, "client": client, "case": case_id, "most": CASE_ROWS},
         ).fetchall()
@@ -184,7 +191,7 @@ class MessageLists:
         """
         rows = self._database.execute(
             "SELECT DISTINCT publisher = :client, state, kind FROM message"
-            f" WHERE vhost = :vhost AND {_OF_CLIENT}"
+            f" WHERE rowid IN ({_OWN_ROWS}) AND +vhost = :vhost AND {_OF_CLIENT}"
             " AND state IN ('delivered', 'acknowledged', 'failed')"
             f" AND NOT EXISTS (SELECT 1 FROM body WHERE {_OWN})",
             {"vhost": vhost, "client": client},

@@ -15,7 +15,7 @@ from tests.support.sandbox_events import RECIPIENT, SENDER, line
 from watch.state import State
 from web.sandbox.messages import retention
 from web.sandbox.messages.history import History
-from web.sandbox.messages.lists import PAGE_ROWS
+from web.sandbox.messages.lists import PAGE_ROWS, MessageLists
 from web.sandbox.messages.recent import EVENTS_MAX
 from web.sandbox.messages.retention import KEPT_SECONDS
 from web.sandbox.messages.rows import Copy, MessageRow, Software, id_of_digest
@@ -464,3 +464,22 @@ def test_a_refusal_that_was_corrected_or_is_another_clients_is_no_namesake(
     (own,) = history.lists.messages("v", SENDER)
     assert (own.reason, history.namesakes(own, SENDER)) == ("", [])
     assert history.copies.body(own, SENDER) == b"corrected"
+
+
+def test_a_clients_lists_skip_the_messages_of_other_clients(tmp_path: Path) -> None:
+    file = tmp_path / "history"
+    others = 1000
+    with closing(History(file)) as history:
+        history.take(line(f"{SENDER}_{number}", "forwarded") for number in range(others))
+        history.keep_body(replace(written("own", 1.0, STRANGER), case_id="c"), STRANGER, b"{}")
+    with closing(sqlite3.connect(file)) as database:
+        lists = MessageLists(database)
+        steps: list[None] = []
+        database.set_progress_handler(lambda: steps.append(None), 1)
+
+        assert [each.id for each in lists.case_messages("v", STRANGER, "c")] == ["own"]
+        assert not lists.by_software("v", STRANGER).has_sent
+        assert len(steps) < others
+
+        assert [each.id for each in lists.messages("v", STRANGER)] == ["own"]
+        assert len(steps) < 12 * others, "it walks the index of times, and reads no other row"
