@@ -24,7 +24,7 @@ def micro(
     ] = False,
     only: Annotated[str, typer.Option(help="Count only these messages, such as json,ack.")] = "",
 ) -> None:
-    """Time each part of the data path with pytest-benchmark, without a broker.
+    """Time the data path, the commands and the pages with pytest-benchmark, without a broker.
 
     Run this on an idle machine, and read the column Min. The counts of --instructions do not depend
     on the machine's load.
@@ -43,7 +43,7 @@ def micro(
         "pytest",
         "bench/micro",
         "--benchmark-sort=min",
-        "--benchmark-columns=min,median",
+        "--benchmark-columns=min,median,max",
     ]
     raise typer.Exit(subprocess.run(command, cwd=folder).returncode)
 
