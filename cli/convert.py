@@ -1,7 +1,7 @@
 """`hubex convert`: converts message files as the hub would, without a broker."""
 
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Literal
 
@@ -9,21 +9,21 @@ import orjson
 import typer
 from msgspec import Struct
 
-from cli.parts.fail import fail, tell
+from cli.parts.batch import Report, run_batch
+from cli.parts.fail import fail
 from cli.parts.files import (
     STANDARD_INPUT,
     Files,
     ModelName,
     PackName,
     chosen,
-    contents,
+    failure_line,
     inode_of,
     printed,
-    put,
+    read_file,
     size_limit,
 )
 from cli.parts.settings import ConfigFile
-from cli.parts.terminal import say
 from clientlib.language import locale_language, translate_cause
 from router.conversions.context import find_messages
 from router.conversions.convert import HEALTH_PERIMETER, PERIMETERS, PIVOT, Conversion, Side
@@ -94,32 +94,67 @@ def convert(
         fail("convert: give a folder for the results with --out")
     limit_bytes = size_limit(config)
     folder = None if out is None else _Folder(out, files)
-    code = 0
-    for file, body in contents(files, limit_bytes):
-        results = None if body is None else _results(file, body, judging, wanted, limit_bytes)
-        if body is None:
-            code = 2
-        elif results is None:
-            code = max(code, 1)
-        elif folder is None:
-            put(b"\n".join(result for _, result in results))
-        elif not folder.write(file, results):
-            code = 2
-    raise typer.Exit(code)
+    fleets: dict[str, Fleet] = {}
+
+    def work(file: str) -> _Outcome:
+        try:
+            body = read_file(file, limit_bytes)
+        except OSError as error:
+            return _Outcome(file, [failure_line(file, error)], is_unreadable=True)
+        outcome = _Outcome(file)
+        outcome.results = _results(outcome, body, judging, wanted, fleets, limit_bytes)
+        return outcome
+
+    def finish(outcome: _Outcome) -> Report:
+        # A worker does not know the vehicles of the files before its own.
+        if fleets.get(outcome.case) is not outcome.fleet_before:
+            outcome = work(outcome.file)
+        if outcome.fleet_after is not None:
+            fleets[outcome.case] = outcome.fleet_after
+        if not outcome.results:
+            return Report(2 if outcome.is_unreadable else 1, outcome.lines)
+        if folder is None:
+            return Report(0, outcome.lines, b"\n".join(result for _, result in outcome.results))
+        failure = folder.write(outcome.file, outcome.results)
+        return Report(2, [*outcome.lines, failure]) if failure else Report(0, outcome.lines)
+
+    raise typer.Exit(run_batch(files, work, finish))
 
 
 class _Wanted(Struct):
-    """The target of the conversion, as `--to` names it.
-
-    `fleets` has the emergency vehicles of the files converted so far, by sender, recipient and
-    case.
-    """
+    """The target of the conversion, as `--to` names it."""
 
     format: Format | None
     rootless: UseCase | None
     pack: Pack
     conversion: Conversion | None
-    fleets: dict[str, Fleet]
+
+
+class _Outcome(Struct):
+    """What the conversion of one file gives, before anything is written or printed.
+
+    `lines` are for standard error. `case` stands for the message's sender, recipient and case,
+    whose emergency vehicles the conversion took as `fleet_before`, and left as `fleet_after`.
+    """
+
+    file: str
+    lines: list[str] = []
+    results: list[tuple[Format, bytes]] = []
+    is_unreadable: bool = False
+    case: str = ""
+    fleet_before: Fleet | None = None
+    fleet_after: Fleet | None = None
+
+    def say(self, text: str) -> None:
+        self.lines.append(f"{printed(self.file)}: {text}")
+
+    def say_fields(self, word: str, fields: Sequence[str]) -> None:
+        if fields:
+            self.say(f"{word}: {', '.join(fields)}")
+
+    def refuse(self, faults: Sequence[Fault]) -> None:
+        for fault in faults:
+            self.say(sentence(fault, locale_language()))
 
 
 def _wanted(to: list[str], source: Pack, rootless: UseCase | None, config: Path | None) -> _Wanted:
@@ -132,14 +167,14 @@ def _wanted(to: list[str], source: Pack, rootless: UseCase | None, config: Path 
         packs = [PIVOT]
     target = chosen(packs[0], config, None)[0] if packs else source
     if not packs and not perimeters:
-        return _Wanted(forms[0], rootless, target, None, {})
+        return _Wanted(forms[0], rootless, target, None)
     before = after = HEALTH_PERIMETER
     if perimeters:
         (after,) = perimeters
         before = next(name for name in PERIMETERS if name != after)
     sides = Side(source.manifest.generation, before), Side(target.manifest.generation, after)
     conversion = Conversion(load_rules(shipped_packs()), *sides, target, source)
-    return _Wanted(forms[0] if forms else None, rootless, target, conversion, {})
+    return _Wanted(forms[0] if forms else None, rootless, target, conversion)
 
 
 def _stem(file: str) -> str:
@@ -162,8 +197,8 @@ class _Folder:
         self._path = path
         self._protected = {inode_of(file): f"the input {printed(file)}" for file in inputs}
 
-    def write(self, file: str, results: list[tuple[Format, bytes]]) -> bool:
-        """Write the results of one file. If that fails, print the reason and return False."""
+    def write(self, file: str, results: list[tuple[Format, bytes]]) -> str | None:
+        """Write the results of one file. If that fails, return the line for standard error."""
         targets = {
             self._path / f"{_stem(file)}{f'-{number}' if number > 1 else ''}.{form}": result
             for number, (form, result) in enumerate(results, 1)
@@ -171,42 +206,43 @@ class _Folder:
         for target in targets:
             inode = inode_of(target)
             if inode is not None and inode in self._protected:
-                tell(
-                    f"{printed(str(target))} would replace {self._protected[inode]}: "
+                return (
+                    f"hubex: {printed(str(target))} would replace {self._protected[inode]}: "
                     "give another folder with --out"
                 )
-                return False
         for target, result in targets.items():
             try:
                 target.write_bytes(result)
             except OSError as error:
-                tell(f"{printed(str(target))}: {error.strerror}")
-                return False
+                return failure_line(str(target), error)
             self._protected[inode_of(target)] = f"a result of {printed(file)}"
-        return True
+        return None
 
 
 def _results(
-    file: str, body: bytes | Fault, pack: Pack, wanted: _Wanted, limit_bytes: int
-) -> list[tuple[Format, bytes]] | None:
+    outcome: _Outcome,
+    body: bytes | Fault,
+    pack: Pack,
+    wanted: _Wanted,
+    fleets: Mapping[str, Fleet],
+    limit_bytes: int,
+) -> list[tuple[Format, bytes]]:
     """Convert one file, and return each result with its format.
 
-    If the conversion fails, print the reasons and return None.
+    If the conversion fails, note the reasons in `outcome` and return no results.
     """
     if isinstance(body, Fault):
-        _refuse(file, [body])
-        return None
+        outcome.refuse([body])
+        return []
     document = judge(pack, body, wanted.rootless)
     form = wanted.format or document.format
     if document.faults:
-        _refuse(file, document.faults)
-        return None
+        outcome.refuse(document.faults)
+        return []
     if wanted.conversion is None and form == document.format:
         return [(form, body)]
     texts = (
-        _convert_models(file, document, wanted.conversion, wanted.fleets)
-        if wanted.conversion
-        else None
+        _convert_models(outcome, document, wanted.conversion, fleets) if wanted.conversion else None
     )
     made = (
         [document]
@@ -216,55 +252,56 @@ def _results(
     results: list[tuple[Format, bytes]] = []
     for result in made:
         if result.faults:
-            _refuse(file, result.faults)
-            return None
+            outcome.refuse(result.faults)
+            return []
         try:
-            written = _write_format(file, result, form, wanted)
+            written = _write_format(outcome, result, form, wanted)
         except Unwritable as error:
-            _refuse(file, error.faults)
-            return None
+            outcome.refuse(error.faults)
+            return []
         if len(written) > limit_bytes:
-            _refuse(f"{file} ({form})", [too_large(len(written), limit_bytes)])
-            return None
+            reason = sentence(too_large(len(written), limit_bytes), locale_language())
+            outcome.lines.append(f"{printed(outcome.file)} ({form}): {reason}")
+            return []
         results.append((form, written))
-    return results or None
+    return results
 
 
-def _write_format(file: str, document: Document, form: Format, wanted: _Wanted) -> bytes:
+def _write_format(outcome: _Outcome, document: Document, form: Format, wanted: _Wanted) -> bytes:
     if form == "json":
         return convert_document(wanted.pack, document, form, wanted.rootless)
     xml, lost = write_xml(document.json or b"", wanted.pack, document.whole)
-    _say_fields(file, "lost", lost)
+    outcome.say_fields("lost", lost)
     return xml
 
 
 def _convert_models(
-    file: str, document: Document, conversion: Conversion, fleets: dict[str, Fleet]
+    outcome: _Outcome, document: Document, conversion: Conversion, fleets: Mapping[str, Fleet]
 ) -> Sequence[bytes]:
     """Convert a message to another model version or perimeter, and return the results as JSON.
 
-    Print the fields that were lost or filled in, and update `fleets`. If the conversion is refused,
-    print the cause and return no results.
+    Note in `outcome` the vehicles, and the fields that were lost or filled in. If the conversion is
+    refused, note the cause and return no results.
     """
     assert document.json is not None  # it is valid
     text = document.json if document.whole else _add_envelope(document.json, conversion)
     try:
         parse(text)  # the envelope has added its own levels
     except ContentFaults as too_deep:
-        _refuse(file, too_deep.faults)
+        outcome.refuse(too_deep.faults)
         return ()
-    key = hash_case(text)
+    outcome.case = hash_case(text)
+    outcome.fleet_before = fleets.get(outcome.case)
     try:
-        made = conversion.convert(text, fleets.get(key), now=time.time())
+        made = conversion.convert(text, outcome.fleet_before, now=time.time())
     except NotConvertible as refused:
-        _say(file, translate_cause(refused.cause))
+        outcome.say(translate_cause(refused.cause))
         return ()
-    if made.fleet is not None:
-        fleets[key] = made.fleet
-    _say_fields(file, "lost", made.lost)
-    _say_fields(file, "filled", made.filled)
+    outcome.fleet_after = made.fleet
+    outcome.say_fields("lost", made.lost)
+    outcome.say_fields("filled", made.filled)
     if made.left_out:
-        _say(file, translate_cause(made.left_out))
+        outcome.say(translate_cause(made.left_out))
     if document.whole:
         return made.messages
     return [orjson.dumps(find_messages(orjson.loads(message))[0]) for message in made.messages]
@@ -296,17 +333,3 @@ def _add_envelope(use_case: bytes, conversion: Conversion) -> bytes:
             ],
         }
     )
-
-
-def _say_fields(file: str, word: str, fields: Sequence[str]) -> None:
-    if fields:
-        _say(file, f"{word}: {', '.join(fields)}")
-
-
-def _refuse(file: str, faults: Sequence[Fault]) -> None:
-    for fault in faults:
-        _say(file, sentence(fault, locale_language()))
-
-
-def _say(file: str, text: str) -> None:
-    say(f"{printed(file)}: {text}", err=True)

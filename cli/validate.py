@@ -7,15 +7,16 @@ from typing import Annotated, Any, Final, Literal
 import orjson
 import typer
 
+from cli.parts.batch import Report, run_batch
 from cli.parts.files import (
     Files,
     Language,
     ModelName,
     PackName,
     chosen,
-    contents,
+    failure_line,
     printed,
-    put,
+    read_file,
     size_limit,
 )
 from cli.parts.settings import ConfigFile
@@ -57,37 +58,38 @@ def validate(
     """A file holds a whole message, or only the body of a use case ({"createCase": …}, or a bare
     XML root). Every error is listed. Codes that are not in their code list, and fields that
     contradict each other, are only warnings. A file above the hub's size limit is refused unread.
+    Many files are checked on all cores, and reported in the given order.
 
     The exit code is 0 if all files are valid, and 1 if one is not. It is 2 for a usage error or an
     unreadable file; the other files are still checked.
     """
     lang = lang or locale_language()
     judging, rootless = chosen(pack, config, model)
-    code = 0
-    for file, body in contents(files, size_limit(config)):
-        document: Document | None = None
-        if isinstance(body, Fault):
-            document = refused_unread(body)
-        elif body is not None:
-            document = judge(judging, body, rootless)
-        valid = document is not None and not document.faults
-        if document is None:
-            code = 2
-        elif not valid:
-            code = max(code, 1)
-        contradictions = []
-        if document is not None:
-            contradictions = contradictions_in(
-                document, judging, time.time(), lang, is_rootless=rootless is not None
-            )
-        write = _json if output == "json" else _text
-        put(write(file, document, contradictions, lang))
-    raise typer.Exit(code)
+    limit_bytes = size_limit(config)
+    write = _json if output == "json" else _text
+    encoding = sys.stdout.encoding if sys.stdout and output == "text" else "utf-8"
+
+    def check(file: str) -> Report:
+        try:
+            body = read_file(file, limit_bytes)
+        except OSError as error:
+            text = write(file, None, [], lang)
+            return Report(2, [failure_line(file, error)], text.encode(encoding, "replace"))
+        document = (
+            refused_unread(body) if isinstance(body, Fault) else judge(judging, body, rootless)
+        )
+        contradictions = contradictions_in(
+            document, judging, time.time(), lang, is_rootless=rootless is not None
+        )
+        text = write(file, document, contradictions, lang)
+        return Report(1 if document.faults else 0, (), text.encode(encoding, "replace"))
+
+    raise typer.Exit(run_batch(files, check, lambda report: report))
 
 
 def _json(
     file: str, document: Document | None, contradictions: list[dict[str, str]], lang: Lang
-) -> bytes:
+) -> str:
     unread = {"path": "$", "rule": "file", "message": _WORDS[lang]["unread"]}
     none = {"valid": False, "model": None, "errors": [unread], "warnings": []}
     shown: dict[str, Any] = {
@@ -95,12 +97,12 @@ def _json(
         **(none if document is None else validation_result(document, lang)),
     }
     shown["warnings"] += contradictions
-    return orjson.dumps(shown, option=orjson.OPT_APPEND_NEWLINE)
+    return orjson.dumps(shown, option=orjson.OPT_APPEND_NEWLINE).decode()
 
 
 def _text(
     file: str, document: Document | None, contradictions: list[dict[str, str]], lang: Lang
-) -> bytes:
+) -> str:
     words = _WORDS[lang]
     colon = " : " if lang == "fr" else ": "
     if document is None:
@@ -113,5 +115,4 @@ def _text(
             f"{words['warning']}{each['path']}{colon}{each['message']}" for each in contradictions
         ]
         lines = [*(sentence(fault, lang) for fault in document.faults), *warnings]
-    text = fit("\n    ".join([f"{printed(file)}{colon}{verdict}", *lines])) + "\n"
-    return text.encode(sys.stdout.encoding if sys.stdout else "utf-8", "replace")
+    return fit("\n    ".join([f"{printed(file)}{colon}{verdict}", *lines])) + "\n"

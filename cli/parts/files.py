@@ -3,7 +3,6 @@
 import errno
 import os
 import sys
-from collections.abc import Iterator
 from contextlib import nullcontext
 from pathlib import Path
 from typing import IO, Annotated, Final
@@ -12,7 +11,6 @@ import typer
 
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import settings_of
-from cli.parts.terminal import is_terminal, progress_bar
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.strict import SettingsError
@@ -22,6 +20,7 @@ from validators.manifest import UseCase
 from validators.reading import too_large
 
 STANDARD_INPUT: Final = "-"
+_USUAL_BYTES: Final = 64 * 1024
 
 Files = Annotated[
     list[str],
@@ -78,35 +77,17 @@ def size_limit(config: Path | None) -> int:
     return settings.delivery.max_message_bytes
 
 
-def contents(files: list[str], limit_bytes: int) -> Iterator[tuple[str, bytes | Fault | None]]:
-    """Yield the name and the bytes of each file.
-
-    A file above the limit is read no further, and yields its fault instead of its bytes. For an
-    unreadable file, print an error and yield None. End the command if standard input is named
-    twice.
-    """
-    if files.count(STANDARD_INPUT) > 1:
-        fail("standard input (-) can be read once only")
-    with progress_bar() as show:
-        for done, file in enumerate(files):
-            # A terminal that gets the results shows the progress by them.
-            if show is not None and done and not is_terminal():
-                show(f"{done} of {len(files)} files", done / len(files))
-            try:
-                body = _read(file, limit_bytes)
-            except OSError as error:
-                tell(f"{printed(file)}: {error.strerror}")
-                yield file, None
-            else:
-                yield file, body
-
-
 def content_of(file: str, limit_bytes: int) -> bytes | Fault:
-    """Return the bytes of one file, as `contents` reads it. End the command if it is unreadable."""
-    ((_, body),) = contents([file], limit_bytes)
-    if body is None:
-        raise typer.Exit(2)
-    return body
+    """Return what `read_file` does, but end the command if the file is unreadable."""
+    try:
+        return read_file(file, limit_bytes)
+    except OSError as error:
+        fail(f"{printed(file)}: {error.strerror}")
+
+
+def failure_line(file: str, error: OSError) -> str:
+    """Return the line for standard error about a file that cannot be read or written."""
+    return f"hubex: {printed(file)}: {error.strerror}"
 
 
 def inode_of(file: str | Path) -> tuple[int, int] | None:
@@ -118,9 +99,16 @@ def inode_of(file: str | Path) -> tuple[int, int] | None:
     return status.st_dev, status.st_ino
 
 
-def _read(file: str, limit_bytes: int) -> bytes | Fault:
+def read_file(file: str, limit_bytes: int) -> bytes | Fault:
+    """Return a file's bytes. Raises OSError.
+
+    A file above the limit is read no further, and gives its fault instead of its bytes.
+    """
     with nullcontext(_standard_input()) if file == STANDARD_INPUT else open(file, "rb") as stream:
-        body = stream.read(limit_bytes + 1)
+        # Python allocates all that is asked for, which takes longer than reading a usual file.
+        body = stream.read(min(_USUAL_BYTES, limit_bytes + 1))
+        if len(body) == _USUAL_BYTES:
+            body += stream.read(limit_bytes + 1 - _USUAL_BYTES)
         if len(body) <= limit_bytes:
             return body
         # Neither a pipe nor a device knows its size.

@@ -29,13 +29,16 @@ See docs/delivery.md#memory.
 
 
 def worker_count(config: Config, proc: Path = PROC) -> int:
-    """Return `workers.count`, or else one worker for each core that this process may use.
+    """Return `workers.count`, or else one worker for each core that this process may use."""
+    return config.workers.count or usable_cores(proc)
+
+
+def usable_cores(proc: Path = PROC) -> int:
+    """Return the number of cores that this process may use.
 
     A CPU quota is rounded down, because a control group that exhausts it is stopped for the rest of
     each period.
     """
-    if config.workers.count:
-        return config.workers.count
     cores = len(os.sched_getaffinity(0))
     return max(1, int(min((cores, *cpu_limits(proc)))))
 

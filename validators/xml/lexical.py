@@ -25,7 +25,11 @@ _MODEL_DATE_TIME_LENGTH: Final = len("2024-01-31T12:00:00+01:00")
 MAX_TOKEN_LENGTH: Final = 1023
 _LANGUAGE: Final = re.compile(r"[a-zA-Z]{1,8}(?:-[a-zA-Z0-9]{1,8})*").fullmatch
 _BOOLEANS: Final = {"true": True, "1": True, "false": False, "0": False}
-_FORBIDDEN: Final = re.compile("[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]").search
+_FORBIDDEN: Final = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]").search
+_IN_ATTRIBUTE: Final = str.maketrans(
+    {"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;"}
+    | {blank: f"&#{ord(blank)};" for blank in "\t\n\r"}
+)
 _NAME_START: Final = (
     "A-Z_a-z\u00c0-\u00d6\u00d8-\u00f6\u00f8-\u02ff\u0370-\u037d\u037f-\u1fff\u200c\u200d\u2070-\u218f"
     "\u2c00-\u2fef\u3001-\ud7ff\uf900-\ufdcf\ufdf0-\ufffd\U00010000-\U000effff"
@@ -104,6 +108,11 @@ def language(text: str) -> str | None:
 def boolean(text: str) -> bool | str:
     """Parse an `xs:boolean` (true, false, 1, 0); return the text itself if it is invalid."""
     return _BOOLEANS.get(text.strip(BLANKS), text)
+
+
+def quoted(text: str) -> str:
+    """Escape and quote an attribute's value. `xml.sax.saxutils` would import all of urllib."""
+    return f'"{text.translate(_IN_ATTRIBUTE)}"'
 
 
 def escape(text: str) -> str | None:

@@ -10,7 +10,6 @@ string, and a list of one item as that item. An empty list in free content is le
 
 from collections.abc import Callable, Iterable
 from typing import Any, Final
-from xml.sax.saxutils import quoteattr
 
 from validators.dates import to_the_second
 from validators.faults import Fault, field_path, kind_of
@@ -23,6 +22,7 @@ from validators.xml.lexical import (
     is_int,
     is_name,
     language,
+    quoted,
     token,
 )
 from validators.xml.tables import XLINK, Class, Slot
@@ -113,7 +113,7 @@ class Writer:
 
 def build_tags(slot: Slot, around: str | None) -> tuple[str, str]:
     """Return the start tag and the end tag of an element, within the default namespace `around`."""
-    namespace = "" if slot.namespace == around else f" xmlns={quoteattr(slot.namespace)}"
+    namespace = "" if slot.namespace == around else f" xmlns={quoted(slot.namespace)}"
     if slot.link == "extended":
         namespace += f' xmlns:xlink="{XLINK}"'
     link = "" if slot.link is None else f' xlink:type="{slot.link}"'
