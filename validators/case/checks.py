@@ -4,7 +4,7 @@ import re
 import unicodedata
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
-from typing import Final
+from typing import Any, Final
 
 from validators import Pack
 from validators.case.fields import JsonField
@@ -50,7 +50,9 @@ _TERRITORIES: Final = {
     "Saint-Pierre-et-Miquelon": (46.7, 47.2, -56.5, -56.1),
 }
 _EARLIEST_MIDNIGHT: Final = "T00:00:00+14:00"
-_CHECKED_FIELDS: Final = frozenset((*_PAST_TIMES, "birthDate", "lat", "LAT", "code"))
+_TIME_FIELDS: Final = frozenset(_PAST_TIMES)
+_LATITUDES: Final = ("lat", "LAT")
+_CHECKED_FIELDS: Final = frozenset((*_PAST_TIMES, "birthDate", *_LATITUDES, "code"))
 """`check_use_case` finds no contradiction in an object that has none of these fields."""
 _NOT_ALPHANUMERIC: Final = re.compile(r"[\W_]+")
 
@@ -59,7 +61,7 @@ def check_envelope(
     message_id: str, envelope: JsonField, now_seconds: float
 ) -> Iterator[Contradiction]:
     """Yield a contradiction if the envelope says that it was sent in the future."""
-    if _is_future(envelope.get("dateTimeSent"), now_seconds):
+    if _is_future(envelope.text("dateTimeSent"), now_seconds):
         yield contradiction(message_id, envelope.get("dateTimeSent").path, "future_time")
 
 
@@ -111,27 +113,38 @@ def check_use_case(
 
     They are times in the future, impossible positions, and labels that belong to another code.
     """
-    for dotted, found in body.objects_with(_CHECKED_FIELDS):
-        for name in filter(found.value.__contains__, _PAST_TIMES):
-            if _is_future(found.get(name), now_seconds):
-                yield contradiction(message_id, found.get(name).path, "future_time")
-        if "birthDate" in found.value and _is_future_day(found.get("birthDate"), now_seconds):
-            yield contradiction(message_id, found.get("birthDate").path, "future_time")
-        position = position_of(found)
-        if position is not None and not _is_possible(position):
-            yield contradiction(message_id, found.path, "impossible_position")
-        if "code" in found.value:
-            nomenclature = _nomenclature_against(found, root, dotted, packs)
+    for dotted, trail, fields in body.objects_with(_CHECKED_FIELDS):
+        for name in _future_fields(fields, now_seconds):
+            yield contradiction(message_id, f"{body.path_of(trail)}.{name}", "future_time")
+        if not fields.keys().isdisjoint(_LATITUDES):
+            position = position_of(JsonField(fields))
+            if position is not None and not _is_possible(position):
+                yield contradiction(message_id, body.path_of(trail), "impossible_position")
+        if "code" in fields:
+            nomenclature = _nomenclature_against(JsonField(fields), root, dotted, packs)
             if nomenclature:
-                path = found.get("label").path
+                path = f"{body.path_of(trail)}.label"
                 yield contradiction(
                     message_id, path, "label_of_another_code", nomenclature=nomenclature
                 )
 
 
+def _future_fields(fields: dict[str, Any], now_seconds: float) -> list[str]:
+    """Return the names of an object's fields that date a past event in the future."""
+    names = [
+        name
+        for name in _TIME_FIELDS.intersection(fields)
+        if _is_future(JsonField(fields[name]).text(), now_seconds)
+    ]
+    names.sort(key=_PAST_TIMES.index)
+    if "birthDate" in fields and _is_future_day(JsonField(fields["birthDate"]).text(), now_seconds):
+        names.append("birthDate")
+    return names
+
+
 def position_of(coordinates: JsonField) -> Position | None:
     """Return the position in an object with a latitude and a longitude; None for other values."""
-    lat = coordinates.get("lat", "LAT").value
+    lat = coordinates.get(*_LATITUDES).value
     if not isinstance(lat, int | float):
         return None
     lon = coordinates.get("lon", "LONG").value
@@ -142,14 +155,14 @@ def _client_id(party: JsonField) -> str:
     return party.text("URI").rpartition(":")[2]
 
 
-def _is_future(time: JsonField, now_seconds: float) -> bool:
-    seconds = time.seconds()
+def _is_future(time: str, now_seconds: float) -> bool:
+    seconds = JsonField(time).seconds()
     return seconds is not None and seconds > now_seconds + CLOCK_TOLERANCE_SECONDS
 
 
-def _is_future_day(date: JsonField, now_seconds: float) -> bool:
+def _is_future_day(date: str, now_seconds: float) -> bool:
     """Return whether a date is still in the future in every time zone, since it names none."""
-    return _is_future(JsonField(date.text().partition("T")[0] + _EARLIEST_MIDNIGHT), now_seconds)
+    return _is_future(date.partition("T")[0] + _EARLIEST_MIDNIGHT, now_seconds)
 
 
 def _is_possible(position: Position) -> bool:
@@ -176,6 +189,8 @@ def _nomenclature_against(coded: JsonField, root: str, dotted: str, packs: Seque
         node = find_node(pack.class_of(root), f"{dotted}.code")
         if not isinstance(node, Text) or node.nomenclature is None:
             continue
+        if (code, label) in _published(pack, node.nomenclature):
+            return ""  # the usual case, which needs no normalising
         owners = _codes_by_label(pack, node.nomenclature).get(_plain(label), ())
         if code in owners:
             return ""
@@ -190,6 +205,13 @@ def _is_within(code: str, family: str) -> bool:
     The family's label is then also correct for the code.
     """
     return code.startswith(re.sub(r"(\.00)+$", "", family) + ".")
+
+
+@lru_cache(maxsize=64)
+def _published(pack: Pack, nomenclature: str) -> frozenset[tuple[str, str]]:
+    """Return each code of a list with its label, if that label has a letter or a digit."""
+    codes = pack.nomenclatures[nomenclature]
+    return frozenset((each.code, each.label) for each in codes if _plain(each.label))
 
 
 @lru_cache(maxsize=64)

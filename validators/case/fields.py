@@ -1,6 +1,5 @@
 """Reads parsed JSON of any shape: a field that is absent or of the wrong type reads as empty."""
 
-from collections.abc import Iterator
 from typing import Any, Final
 
 from msgspec import Struct
@@ -9,6 +8,12 @@ from validators import parse_date_time
 from validators.faults import field_path
 
 _CONTAINERS: Final = frozenset((dict, list))
+
+Trail = tuple["Trail", str | int] | None
+"""The way down to a nested value: the way to its parent, and its name or index there.
+
+A trail is much cheaper to extend than a path, and few paths are ever shown.
+"""
 
 
 class JsonField(Struct, frozen=True, gc=False):
@@ -58,23 +63,33 @@ class JsonField(Struct, frozen=True, gc=False):
             ]
         return [found] if isinstance(found.value, dict) else []
 
-    def objects_with(self, names: frozenset[str]) -> Iterator[tuple[str, "JsonField"]]:
-        """Yield each object at any depth, this one included, that has one of these fields.
+    def objects_with(self, names: frozenset[str]) -> list[tuple[str, Trail, dict[str, Any]]]:
+        """Return each object at any depth, this one included, that has one of these fields.
 
-        Each comes with its dotted path without indices.
+        Each comes after its dotted path without indices, and its trail for `path_of`.
         """
-        waiting = [("", self.path, self.value)]
+        found = []
+        waiting: list[tuple[str, Trail, Any]] = [("", None, self.value)]
         while waiting:
-            dotted, path, value = waiting.pop()
+            dotted, trail, value = waiting.pop()
             if isinstance(value, dict):
                 if not names.isdisjoint(value):
-                    yield dotted.lstrip("."), JsonField(value, path)
+                    found.append((dotted.lstrip("."), trail, value))
                 for name, inner in reversed(value.items()):
                     if type(inner) in _CONTAINERS:
-                        waiting.append((f"{dotted}.{name}", field_path(path, name), inner))
+                        waiting.append((f"{dotted}.{name}", (trail, name), inner))
             elif isinstance(value, list):
                 for index in reversed(range(len(value))):
-                    waiting.append((dotted, f"{path}[{index}]", value[index]))
+                    waiting.append((dotted, (trail, index), value[index]))
+        return found
+
+    def path_of(self, trail: Trail) -> str:
+        """Return the JSON path of the value at the end of a trail that begins at this field."""
+        steps = []
+        while trail is not None:
+            trail, step = trail
+            steps.append(f"[{step}]" if isinstance(step, int) else field_path("", step))
+        return self.path + "".join(reversed(steps))
 
 
 def _value_at(value: Any, dotted: str) -> Any:

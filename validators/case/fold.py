@@ -94,6 +94,13 @@ def fold_case(messages: Iterable[Any], now_seconds: float, packs: Iterable[Pack]
     return fold.finish()
 
 
+def contradictions_within(message: Any, now_seconds: float, pack: Pack) -> list[Contradiction]:
+    """Return the contradictions that `fold_case` finds in one message alone, in less time."""
+    fold = _Fold(now_seconds, (pack,), reads_description=False)
+    fold.read(JsonField(message), _Rank(0, 1))
+    return fold.finish().contradictions
+
+
 def _rank(envelope: JsonField, index: int) -> _Rank:
     sent_seconds = envelope.seconds("dateTimeSent")
     if sent_seconds is None:
@@ -109,7 +116,11 @@ def _rank(envelope: JsonField, index: int) -> _Rank:
 class _Fold:
     """Accumulates a case's state: call `read` for each message, and then `finish`."""
 
-    def __init__(self, now_seconds: float, packs: Sequence[Pack]) -> None:
+    def __init__(
+        self, now_seconds: float, packs: Sequence[Pack], *, reads_description: bool = True
+    ) -> None:
+        self._reads_description = reads_description
+        """Whether to read the reason, place and free texts, which only another message disputes."""
         self._now_seconds = now_seconds
         self._packs = packs
         self._roots = {use_case.root for pack in packs for use_case in pack.manifest.use_cases}
@@ -138,6 +149,7 @@ class _Fold:
         self._patients_of_updates: list[tuple[str, Contradiction]] = []
         """The patient ids that updates mention, each with the warning for an unknown patient."""
         self._envelope = JsonField(None)
+        self._message_id = ""
         self._rank = _Rank(0, 0)
         self._case_id_of_envelope = ""
         """The case of the envelope's first content. Its further contents may be about others."""
@@ -146,6 +158,7 @@ class _Fold:
 
     def read(self, envelope: JsonField, rank: _Rank) -> None:
         self._envelope = envelope
+        self._message_id = envelope.text("distributionID")
         self._rank = rank
         identity = envelope.text("senderID"), self._message_id
         if self._message_id and identity in self._seen_messages:
@@ -180,10 +193,6 @@ class _Fold:
         case.vehicles = list(self._vehicles.values())
         case.requests = list(self._requests.values())
         return case
-
-    @property
-    def _message_id(self) -> str:
-        return self._envelope.text("distributionID")
 
     @property
     def _is_cancel(self) -> bool:
@@ -249,10 +258,13 @@ class _Fold:
                 # A cancellation repeats the opening, whose values may have changed since.
                 self._case.is_cancelled = True
             case "createCase" | "createCaseHealth" | "createCaseHealthUpdate":
-                self._read_situation(root, body)
-                self._read_place(body)
+                self._read_opening(root, body)
+                if self._reads_description:
+                    self._read_situation(body)
+                    self._read_place(body)
                 self._read_patients(root, body)
-                self._read_free_texts(root, body)
+                if self._reads_description:
+                    self._read_free_texts(root, body)
             case "resourcesInfo" | "resourcesInfoCisu" if self._is_cancel:
                 for resource in body.each("resource", "mobilizedResource"):
                     self._cancel_vehicle(resource)
@@ -275,16 +287,19 @@ class _Fold:
             case _:
                 self._case.has_other_models = True
 
-    def _read_situation(self, root: str, body: JsonField) -> None:
+    def _read_opening(self, root: str, body: JsonField) -> None:
+        case = self._case
+        if root in _OPENINGS:
+            case.is_opened = True
+            case.is_cancelled = self._is_cancel
+        case.opened_at = case.opened_at or body.text("creation")
+
+    def _read_situation(self, body: JsonField) -> None:
         case = self._case
         qualification = body.get("qualification")
         self._write(case, "priority", qualification.get("details.priority"))
         self._write(case, "status", qualification.get("details.status"))
         self._write(case, "victim_count", qualification.get("victims.count"))
-        if root in _OPENINGS:
-            case.is_opened = True
-            case.is_cancelled = self._is_cancel
-        case.opened_at = case.opened_at or body.text("creation")
 
         motives = (each.get("healthMotive") for each in (qualification, *body.each("patient")))
         motive = next(filter(_coded, motives), None)

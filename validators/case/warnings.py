@@ -5,7 +5,7 @@ from typing import Final
 import orjson
 
 from validators import Lang, Pack
-from validators.case.fold import fold_case
+from validators.case.fold import contradictions_within
 from validators.documents import Document
 from validators.xml.paths import element_path
 
@@ -36,5 +36,5 @@ def contradictions_in(
             "rule": each.rule,
             "message": each.fr if lang == "fr" else each.en,
         }
-        for each in fold_case([message], now_seconds, [pack]).contradictions[:MAX_WARNINGS]
+        for each in contradictions_within(message, now_seconds, pack)[:MAX_WARNINGS]
     ]
