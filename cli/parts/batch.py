@@ -9,6 +9,8 @@ which bounds the memory, and either side notices the other's death by it. The st
 pools share one pipe: they hang if a worker dies while it writes, and outlive a killed command.
 """
 
+import atexit
+import gc
 import os
 import signal
 import stat
@@ -22,6 +24,7 @@ from msgspec import Struct
 from cli.parts.fail import fail
 from cli.parts.files import STANDARD_INPUT, printed, put
 from cli.parts.terminal import is_terminal, progress_bar, say
+from router.process.control_groups import usable_cores
 
 if TYPE_CHECKING:
     from multiprocessing.connection import Connection
@@ -59,6 +62,8 @@ def run_batch(files: list[str], work: Callable[[str], T], finish: Callable[[T], 
     """
     if files.count(STANDARD_INPUT) > 1:
         fail("standard input (-) can be read once only")
+    # At exit, Python would search all modules for garbage: a sixth of the time for one file.
+    atexit.register(gc.freeze)
     chunks = list(_chunks(files))
     code = done = 0
     bar = progress_bar() if len(chunks) > 1 else nullcontext()
@@ -119,8 +124,6 @@ def _worker_count(sizes_bytes: list[int]) -> int:
     wanted = min(len(sizes_bytes), sum(sizes_bytes) // WORKER_BYTES)
     if wanted < 2:
         return 0
-    from router.process.machine import usable_cores  # slow to import
-
     cores = usable_cores()
     return min(wanted, cores) if cores > 1 else 0
 
@@ -154,6 +157,7 @@ def _start(
         # While a worker holds a reading end, the command's death does not break that pipe.
         for pipe in (ours, *others):
             pipe.close()
+        gc.freeze()  # a collection would copy the memory that is shared with the command
         with suppress(ConnectionError):
             for chunk in share:
                 theirs.send([work(file) for file in chunk.files])

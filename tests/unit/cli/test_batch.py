@@ -18,7 +18,6 @@ import pytest
 
 from cli.parts import batch
 from cli.parts.batch import Report, run_batch
-from router.process import machine
 from tests.unit.validators.support import OWN, own_message, wrapped
 
 CASE = str(OWN / "rc-eda.json")
@@ -29,8 +28,8 @@ MANY = [CASE] * 4_000
 def hubex(cores: int, *words: str) -> list[str]:
     """Return a command line that sees this many cores, and starts workers even for a few files."""
     start = (
-        "from cli.app import main; from cli.parts import batch; from router.process import machine;"
-        f"machine.usable_cores = lambda: {cores}; batch.CHUNK_BYTES = batch.WORKER_BYTES = 4096;"
+        "from cli.app import main; from cli.parts import batch;"
+        f"batch.usable_cores = lambda: {cores}; batch.CHUNK_BYTES = batch.WORKER_BYTES = 4096;"
         "main()"
     )
     return [sys.executable, "-c", start, *words]
@@ -123,7 +122,7 @@ def processes_of(files: list[str]) -> set[int]:
 
 
 def test_a_small_batch_starts_no_worker(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(machine, "usable_cores", lambda: 8)
+    monkeypatch.setattr(batch, "usable_cores", lambda: 8)
     assert processes_of([CASE] * (batch.WORKER_BYTES // 10_000)) == {os.getpid()}
 
 
@@ -133,7 +132,7 @@ def test_the_command_does_the_work_itself_if_it_gets_no_process(
     def refuse(_: BaseProcess) -> None:
         raise BlockingIOError
 
-    monkeypatch.setattr(machine, "usable_cores", lambda: 8)
+    monkeypatch.setattr(batch, "usable_cores", lambda: 8)
     monkeypatch.setattr(BaseProcess, "start", refuse)
     assert processes_of(MANY) == {os.getpid()}
 
