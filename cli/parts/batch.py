@@ -24,7 +24,7 @@ from msgspec import Struct
 from cli.parts.fail import fail
 from cli.parts.files import STANDARD_INPUT, printed, put
 from cli.parts.terminal import is_terminal, progress_bar, say
-from router.process.control_groups import usable_cores
+from router.settings.control_groups import usable_cores
 
 if TYPE_CHECKING:
     from multiprocessing.connection import Connection
@@ -119,13 +119,10 @@ def _regular_size(file: str) -> int | None:
     return status.st_size if stat.S_ISREG(status.st_mode) else None
 
 
-def _worker_count(sizes_bytes: list[int]) -> int:
-    """Return how many workers pay for chunks of these sizes. One alone never does."""
+def _share_count(sizes_bytes: list[int]) -> int:
+    """Return how many processes pay for chunks of these sizes, the command's own included."""
     wanted = min(len(sizes_bytes), sum(sizes_bytes) // WORKER_BYTES)
-    if wanted < 2:
-        return 0
-    cores = usable_cores()
-    return min(wanted, cores) if cores > 1 else 0
+    return min(wanted, usable_cores()) if wanted > 1 else 1
 
 
 @contextmanager
@@ -135,12 +132,12 @@ def _workers(chunks: list[_Chunk], work: Callable[[str], T]) -> Iterator[dict[in
     A chunk without a pipe is left to the caller. No worker outlives the block.
     """
     sizes = {number: each.size_bytes for number, each in enumerate(chunks) if each.size_bytes}
-    count = _worker_count(list(sizes.values()))
+    count = _share_count(list(sizes.values()))
     pipes: dict[int, Connection] = {}
     with ExitStack() as stack:
-        # If the system grants no more processes, the caller does the remaining shares.
+        # The caller does share 0, and also those for which the system grants no process.
         with suppress(OSError):
-            for worker in range(count):
+            for worker in range(1, count):
                 share = list(sizes)[worker::count]
                 pipe = _start([chunks[number] for number in share], work, {*pipes.values()}, stack)
                 pipes.update(dict.fromkeys(share, pipe))

@@ -6,8 +6,8 @@ from typing import Final
 
 import psutil
 
-from router.process.control_groups import PROC, lines, memory_limits, usable_cores
 from router.settings.config import Config
+from router.settings.control_groups import PROC, lines, memory_limits, usable_cores
 from router.settings.sections import MIB
 
 WORKER_BYTES: Final = 90 * MIB

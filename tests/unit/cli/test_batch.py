@@ -60,7 +60,7 @@ def under_way() -> Iterator[tuple["subprocess.Popen[bytes]", list[psutil.Process
         try:
             assert command.stdout and command.stdout.readline()
             workers = psutil.Process(command.pid).children()
-            assert len(workers) == 3
+            assert len(workers) == 2
             yield command, workers
         finally:
             with suppress(ProcessLookupError):

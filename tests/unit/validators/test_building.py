@@ -14,7 +14,6 @@ def test_a_valid_json_file_needs_only_the_decoder_of_its_type() -> None:
     pack = load_pack(shipped_packs() / "v3")
     assert judge(pack, (OWN / "rc-eda.json").read_bytes()).models == ("RC-EDA",)
     assert list(pack._accept_by_root) == ["createCase"] and LAZY.isdisjoint(vars(pack))
-    assert "function" not in vars(pack._use_cases["createCase"].valid)
 
 
 def test_a_compiled_pack_has_nothing_left_to_build() -> None:

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from router.process.control_groups import _groups, cpu_limits, memory_limits
 from router.process.machine import given_bytes, needed_bytes
+from router.settings.control_groups import _groups, cpu_limits, memory_limits
 from router.settings.sections import MIB
 from tests.support.machine import Machine
 from tests.support.needs import OPTIONAL
@@ -126,7 +126,7 @@ def limited() -> Iterator[Path]:
 
 @pytest.mark.ci
 def test_the_cpu_quota_of_a_real_cgroup_is_detected(limited: Path) -> None:
-    count = "from router.process.control_groups import cpu_limits; print(*cpu_limits())"
+    count = "from router.settings.control_groups import cpu_limits; print(*cpu_limits())"
     enter = 'echo $$ > "$0" && exec "$@"'
     command = ["sh", "-c", enter, str(limited / "cgroup.procs"), sys.executable, "-c", count]
     done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True)
