@@ -6,6 +6,7 @@ length; digits beyond the microsecond are dropped.
 """
 
 import re
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from functools import lru_cache
 from typing import Final
@@ -85,8 +86,8 @@ def is_date(text: str) -> bool:
     return True
 
 
-FORMATS: Final = ("date-time", "date")
-"""The values of `format` that a model may use."""
+FORMATS: Final[Mapping[str, Callable[[str], bool]]] = {"date-time": is_date_time, "date": is_date}
+"""The values of `format` that a model may use, each with its check."""
 
 
 def to_the_second(text: str) -> str:

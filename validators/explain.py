@@ -1,6 +1,6 @@
-"""The slow path of validation, which lists every fault of a value by walking the model's nodes.
+"""Lists every fault of a value by walking it along the model's nodes.
 
-A value without faults is valid. Tests compare this verdict with that of the library jsonschema.
+It finds a fault exactly when `ModelValidator` refuses the value; tests check this.
 Each level of a value takes one stack frame, so that `reading.SAFE_JSON_LEVELS` fit.
 """
 

@@ -28,6 +28,7 @@ RULES: Final = (
     "max_items",
     "use_case",  # not exactly one use case
     "repeated",  # a field that occurs twice in one object (`repeats`)
+    "model",  # refused by the model, with no more precise cause
     "nomenclature",  # a warning: a code outside the list that its field draws on (`nomenclatures`)
     "xml",  # the bytes are no XML text
     "doctype",  # a DOCTYPE

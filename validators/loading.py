@@ -17,6 +17,7 @@ from validators.manifest import (
     read_manifest,
 )
 from validators.model import Array, Node, Object, Text
+from validators.model_validator import ModelValidator
 from validators.nomenclatures import ListedCode, Nomenclature
 from validators.packs import Model, Pack
 from validators.schema import Schema, SchemaReader
@@ -50,6 +51,7 @@ class _Loader:
         self._folder = folder
         self._faults: list[str] = []
         self._nomenclatures: dict[str, frozenset[str]] = {}
+        self._codes: dict[str, Schema] = {}
         self._lists: dict[str, Text] = {}
 
     def load(self) -> Pack:
@@ -61,7 +63,8 @@ class _Loader:
             name: frozenset(each.code for each in codes) for name, codes in published.items()
         }
         names = [f"{CODES_FOLDER}/{path.name}" for path in self._files(CODES_FOLDER)]
-        self._lists = {name: self._code_list(name, self._schema(name)) for name in names}
+        self._codes = {name: self._schema(name) for name in names}
+        self._lists = {name: self._code_list(name, schema) for name, schema in self._codes.items()}
         shell = self._schema(manifest.envelope.file)
         envelope = self._model(manifest.envelope, shell, OPAQUE)
         self._check_way(envelope.node, manifest.envelope.file)
@@ -129,7 +132,7 @@ class _Loader:
             reader = SchemaReader(entry.file, schema, self._nomenclatures, self._lists, opaque)
             node = reader.root()
             self._faults += reader.faults
-        return Model(entry.model, node)
+        return Model(entry.model, node, ModelValidator(schema, self._codes, opaque))
 
     def _check_way(self, envelope: Object, file: str) -> None:
         """Add a fault unless the envelope requires every field on the path to `message`.

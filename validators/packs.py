@@ -21,6 +21,7 @@ from validators.explain import collect, find_faults
 from validators.faults import ContentFaults, EnoughFaults, Fault, Findings, field_path
 from validators.manifest import Manifest
 from validators.model import Object
+from validators.model_validator import ModelValidator
 from validators.nomenclatures import ListedCode, NomenclatureIndex
 from validators.reading import parse
 from validators.repeats import PATH_TO_MESSAGE, mark_duplicates, repeats
@@ -28,10 +29,11 @@ from validators.xml import XmlForm, XmlReading
 
 
 class Model(NamedTuple):
-    """One model: its name and its tree of nodes."""
+    """One model: its name, its tree of nodes, and its slow-path validator."""
 
     name: str
     node: Object
+    valid: ModelValidator
 
 
 class Verdict(NamedTuple):
@@ -52,7 +54,7 @@ _Accept = Callable[[bytes | msgspec.Raw], tuple[str, ...] | None]
 class Pack:
     """Validates messages against one model pack. Bad input raises only `ContentFaults`.
 
-    Decoders and XML tables are built when they are first needed, or by `compile`.
+    Decoders, validators and XML tables are built when they are first needed, or by `compile`.
     """
 
     def __init__(
@@ -110,6 +112,8 @@ class Pack:
     def compile(self) -> None:
         """Build now all that the router uses, so that no message waits for it."""
         _ = self._accept, self._accept_listed, self._watch, self.xml
+        for model in (self._envelope, self._content, self._header, *self._use_cases.values()):
+            _ = model.valid.function
 
     def classes(self) -> tuple[Object, Object, dict[str, Object]]:
         """Return the schema trees of the envelope, the header, and each type of content.
@@ -198,7 +202,10 @@ class Pack:
 
     def check_case(self, root: str, body: Any, path: str) -> tuple[Fault, ...]:
         """Return all validation errors of a parsed content of the type `root`, found at `path`."""
-        return find_faults(body, self._use_cases[root].node, path)
+        model = self._use_cases[root]
+        if model.valid(body):
+            return ()
+        return find_faults(body, model.node, path) or (Fault(path, "model", model.name, "object"),)
 
     def warnings_of_case(self, root: str, body: Any, path: str) -> tuple[Fault, ...]:
         """Return a warning for each code in one parsed content that is not in its code list."""
@@ -231,11 +238,21 @@ class Pack:
     ) -> tuple[str, ...]:
         """Return the model name of each message in a value.
 
-        Raises ContentFaults if the value is invalid or has duplicate fields.
+        Raises ContentFaults if the value is invalid or has duplicate fields. What the fast path
+        has not accepted is nearly always invalid, so the faults are looked for first.
         """
         if faults := self._faults(value, outline, duplicates):
             raise ContentFaults(faults)
-        return self.models_in(value)
+        if outline.valid(value) and all(self._is_valid(each) for _, each in _messages(value)):
+            return self.models_in(value)
+        # The message is refused even if no fault can be named; the tests know of no such case.
+        raise ContentFaults((Fault("$", "model", outline.name, "object"),))
+
+    def _is_valid(self, message: dict[str, Any]) -> bool:
+        return all(
+            (root not in self._headed or self._header.valid(message)) and model.valid(message[root])
+            for root, model in self._cases_in(message).items()
+        )
 
     def _cases_in(self, message: dict[str, Any]) -> dict[str, Model]:
         return {root: model for root, model in self._use_cases.items() if root in message}

@@ -204,6 +204,7 @@ _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
     "repeated": lambda f: (
         "champ présent plusieurs fois dans le même objet, ou écrit avec une autre casse"
     ),
+    "model": lambda f: f"refusé par le modèle {f.expected}",
     "nomenclature": lambda f: f"code absent de la nomenclature {f.expected}",
     "xml": _xml_fr,
     "doctype": lambda f: "DOCTYPE interdit",
@@ -269,6 +270,7 @@ _ENGLISH: Final[dict[str, Callable[[Fault], str]]] = {
         "several use cases; only one is expected among",
     ),
     "repeated": lambda f: "field that stands more than once in the same object, or in another case",
+    "model": lambda f: f"refused by the model {f.expected}",
     "nomenclature": lambda f: f"code outside the nomenclature {f.expected}",
     "xml": _xml_en,
     "doctype": lambda f: "DOCTYPE is forbidden",

@@ -78,6 +78,9 @@ def judge(name: str, case: UseCase, value: Any) -> str:
     expected = reference(name, case.file).is_valid(value)
     faults = pack(name).check_case(case.root, parse(text), "$")
     assert (faults == ()) == expected, faults
+    assert all(fault.rule != "model" for fault in faults), (
+        "the verdict refused and no fault was found"
+    )
     message = {**(header(name) if case.header else {}), case.root: value}
     accepted = accept(dumped(content_of(message)), name)
     if accepted is None:
@@ -171,6 +174,9 @@ def agree(name: str, whole: Any, seen: Counter[str]) -> None:
     seen["valid" if expected else "refused"] += 1
     faults = pack(name).check_message(dumped(whole))
     assert (faults == ()) == expected, faults
+    assert all(fault.rule != "model" for fault in faults), (
+        "the verdict refused and no fault was found"
+    )
     if not isinstance(whole, dict) or "content" not in whole:
         return
     content = dumped(whole["content"])

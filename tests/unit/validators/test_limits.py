@@ -129,7 +129,7 @@ def test_length_range_and_date_limits_agree_with_jsonschema_in_json_and_xml(
         seen.add(expected := reference.is_valid(body))
         message = envelope_of({**header(), "beds": body})
         faults = pack.check_message(dumped(message))
-        assert (not faults) is expected, value
+        assert (not faults) is expected and all(fault.rule != "model" for fault in faults), value
         for accept in (pack._accept, pack._accept_listed):
             assert (accept(content_bytes(message)) is not None) is expected, value
         xml = pack.xml.write_message(dumped(message))
