@@ -118,7 +118,7 @@ def convert(
         failure = folder.write(outcome.file, outcome.results)
         return Report(2, [*outcome.lines, failure]) if failure else Report(0, outcome.lines)
 
-    raise typer.Exit(run_batch(files, work, finish))
+    raise typer.Exit(run_batch(files, work, finish, effort=3 if wanted.conversion else 1))
 
 
 class _Wanted(Struct):

@@ -31,8 +31,10 @@ if TYPE_CHECKING:
 
 CHUNK_BYTES: Final = 256 * 1024
 """The files up to this size are worked on, passed on and printed together."""
-WORKER_BYTES: Final = 4 * CHUNK_BYTES
-"""The size of the files that pays for the start of one worker."""
+LARGE_BYTES: Final = 6 * 1024 * 1024
+"""Below this size of all files, forking costs about as much time as it saves in validating them."""
+WORKER_BYTES: Final = 1024 * 1024
+"""In a large batch, the least size of one process's share."""
 _OPENING_BYTES: Final = 1024
 """What a file counts beside its size, because even an empty file takes time."""
 
@@ -54,11 +56,14 @@ class _Chunk(Struct):
     size_bytes: int | None
 
 
-def run_batch(files: list[str], work: Callable[[str], T], finish: Callable[[T], Report]) -> int:
+def run_batch(
+    files: list[str], work: Callable[[str], T], finish: Callable[[T], Report], *, effort: int = 1
+) -> int:
     """Print `finish(work(file))` for each file, and return the highest exit code.
 
     `work` may run in another process, and before its turn: it must print and change nothing, and
     its result must be picklable. `finish` runs in this process, in the order of the files.
+    `effort` says how many times as long as its validation the work on a file takes.
     """
     if files.count(STANDARD_INPUT) > 1:
         fail("standard input (-) can be read once only")
@@ -67,7 +72,7 @@ def run_batch(files: list[str], work: Callable[[str], T], finish: Callable[[T], 
     chunks = list(_chunks(files))
     code = done = 0
     bar = progress_bar() if len(chunks) > 1 else nullcontext()
-    with _workers(chunks, work) as pipes, bar as show:
+    with _workers(chunks, work, effort) as pipes, bar as show:
         for number, chunk in enumerate(chunks):
             if show is not None and done:
                 show(f"{done} of {len(files)} files", done / len(files))
@@ -121,18 +126,21 @@ def _regular_size(file: str) -> int | None:
 
 def _share_count(sizes_bytes: list[int]) -> int:
     """Return how many processes pay for chunks of these sizes, the command's own included."""
-    wanted = min(len(sizes_bytes), sum(sizes_bytes) // WORKER_BYTES)
-    return min(wanted, usable_cores()) if wanted > 1 else 1
+    if sum(sizes_bytes) < LARGE_BYTES:
+        return 1
+    return min(len(sizes_bytes), sum(sizes_bytes) // WORKER_BYTES, usable_cores())
 
 
 @contextmanager
-def _workers(chunks: list[_Chunk], work: Callable[[str], T]) -> Iterator[dict[int, "Connection"]]:
+def _workers(
+    chunks: list[_Chunk], work: Callable[[str], T], effort: int
+) -> Iterator[dict[int, "Connection"]]:
     """Start the workers, and yield the pipe that brings each chunk's results, by chunk number.
 
     A chunk without a pipe is left to the caller. No worker outlives the block.
     """
     sizes = {number: each.size_bytes for number, each in enumerate(chunks) if each.size_bytes}
-    count = _share_count(list(sizes.values()))
+    count = _share_count([size_bytes * effort for size_bytes in sizes.values()])
     pipes: dict[int, Connection] = {}
     with ExitStack() as stack:
         # The caller does share 0, and also those for which the system grants no process.

@@ -30,7 +30,7 @@ def hubex(cores: int, *words: str) -> list[str]:
     start = (
         "from cli.app import main; from cli.parts import batch;"
         f"batch.usable_cores = lambda: {cores}; batch.CHUNK_BYTES = batch.WORKER_BYTES = 4096;"
-        "main()"
+        "batch.LARGE_BYTES = 0; main()"
     )
     return [sys.executable, "-c", start, *words]
 
@@ -123,7 +123,7 @@ def processes_of(files: list[str]) -> set[int]:
 
 def test_a_small_batch_starts_no_worker(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(batch, "usable_cores", lambda: 8)
-    assert processes_of([CASE] * (batch.WORKER_BYTES // 10_000)) == {os.getpid()}
+    assert processes_of([CASE] * (batch.LARGE_BYTES // 10_000)) == {os.getpid()}
 
 
 def test_the_command_does_the_work_itself_if_it_gets_no_process(
