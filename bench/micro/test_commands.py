@@ -64,7 +64,8 @@ def run_hubex(command: str, folder: Path) -> None:
     done = subprocess.run(  # noqa: S603
         [*HUBEX, *command.split()], cwd=folder, capture_output=True, check=False
     )
-    assert done.returncode == 0, done.stderr or done.stdout
+    expected = 1 if command.startswith("schemas diff") else 0  # v3 breaks senders of v2
+    assert done.returncode == expected, done.stderr or done.stdout
 
 
 def furnish(folder: Path, clients: int, settings: str) -> Path:
