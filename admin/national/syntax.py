@@ -1,6 +1,5 @@
 """Parses YAML, keeping every value as the string that was written."""
 
-import re
 from collections.abc import Hashable
 from contextlib import suppress
 from typing import Any, Final
@@ -11,10 +10,6 @@ from router.settings.saved_text import Unreadable
 
 _MERGE: Final = "tag:yaml.org,2002:merge"
 _KEPT_TAGS: Final = (_MERGE, "tag:yaml.org,2002:null")
-_PARSERS_DIFFER: Final = re.compile(r"[\t\ufeff?!%]|[|>][-+0-9]*#")
-"""The signs around which libyaml accepts more than PyYAML's own parser, or reads another value."""
-_COMMENT: Final = re.compile(r"""(?m)^ *#[^"'\t\r\n\x85\u2028\u2029\ufeff]*""")
-"""A line of comment, up to a quotation mark: that mark might end a string of several lines."""
 
 
 class _TextLoader(yaml.SafeLoader):  # type: ignore[misc]
@@ -59,10 +54,9 @@ class _LibyamlLoader(_TextLoader):
 
 def parse_yaml(text: str) -> object:
     """Parse YAML, keeping every scalar except null as a string. Raises Unreadable."""
-    if yaml.__with_libyaml__ and not _PARSERS_DIFFER.search(_COMMENT.sub("", text)):
-        # PyYAML's own parser says more about an error, such as which character it has found.
-        with suppress(yaml.YAMLError, RecursionError, ValueError, KeyError):
-            return yaml.load(text, _LibyamlLoader)  # noqa: S506 (a SafeLoader)
+    with suppress(yaml.YAMLError, RecursionError, ValueError, KeyError):
+        return yaml.load(text, _LibyamlLoader)  # noqa: S506 (a SafeLoader)
+    # PyYAML's own parser says more about an error, such as which character it has found.
     try:
         return yaml.load(text, _TextLoader)  # noqa: S506 (a SafeLoader)
     except yaml.MarkedYAMLError as error:
