@@ -1,7 +1,7 @@
 r"""Matches JSON Schema patterns (ECMA-262) with RE2, whose time is linear in the text's length.
 
 Python's `re` backtracks: with the national pattern for ids, a crafted text of 64 characters takes
-minutes.
+minutes. It is used only for plain patterns, such as a postcode's, which leave it next to no choice.
 
 `$` matches only the end of the text, `\d` and `\w` are ASCII, and `.` excludes the four line
 terminators. Only syntax that means the same in ECMA-262 and RE2 is accepted: no look-around,
@@ -18,6 +18,10 @@ import re2  # type: ignore[import-untyped]
 Matcher = Callable[[str], Any]
 """A function that returns a true value for a text that matches, and None otherwise."""
 
+REMEMBERED_TEXTS: Final = 64
+REMEMBERED_CHARACTERS: Final = 128
+"""How many texts a pattern remembers, and how long they may be: about 20 kB for each pattern."""
+
 _SPACES: Final = "\t-\r \xa0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000\ufeff"
 _OUTSIDE_CLASS: Final = {".": "[^\n\r\u2028\u2029]", r"\s": f"[{_SPACES}]", r"\S": f"[^{_SPACES}]"}
 _INSIDE_CLASS: Final = {r"\s": _SPACES, "[": r"\["}
@@ -31,12 +35,38 @@ _TOKEN: Final = re.compile(
     rf"(?P<atom>{_CHARACTER}|\))(?P<repeat>{_REPEAT}|)|\((?:\?:)?|\||{_ANCHOR}"
 )
 
+_PLAIN_CLASS: Final = r"\[(?:[A-Za-z0-9](?:-[A-Za-z0-9])?|\\[d.+-])+\]"
+_PLAIN_PIECE: Final = rf"(?:[A-Za-z0-9-]|\\[d.+-]|{_PLAIN_CLASS})(?:\?|\{{\d\d?(?:,\d\d?)?\}})?"
+_PLAIN: Final = re.compile(rf"\^(?:{_PLAIN_PIECE}|\((?:{_PLAIN_PIECE}|\|)+\)\??)+\$")
+"""Matches an anchored pattern of ASCII characters, with no open repeat and no repeated group."""
+
 _OPTIONS: Final = re2.Options()
 _OPTIONS.log_errors = False  # else it writes to standard error
 
 
 class PatternError(ValueError):
     """A pattern uses unsupported syntax. The exception's text gives the reason."""
+
+
+class _Results(dict[str, Any]):
+    """Matches a text against one pattern, and remembers the results for the latest short texts.
+
+    A message repeats its ids, and a conversion checks each text up to three times. A lookup costs
+    a twentieth of a match.
+    """
+
+    __slots__ = ("_match",)
+
+    def __init__(self, match: Callable[[bytes], Any]) -> None:
+        self._match = match
+
+    def __missing__(self, text: str) -> Any:
+        result = self._match(text.encode("utf-8", "surrogatepass")) or None
+        if len(text) <= REMEMBERED_CHARACTERS:
+            if len(self) >= REMEMBERED_TEXTS:
+                self.clear()
+            self[text] = result
+        return result
 
 
 @lru_cache(maxsize=1024)
@@ -54,8 +84,16 @@ def matcher(pattern: str, *, whole: bool = False) -> Matcher:
         raise PatternError(
             "pattern not understood: check its groups and ranges, and repeat 1000 times at most"
         ) from None
-    match = compiled.Match
-    return lambda text: match(text.encode("utf-8", "surrogatepass"))
+    if _is_plain(pattern):  # `re` takes a fifth of the time of a call to RE2
+        return re.compile(pattern[1:-1], re.ASCII).fullmatch
+    # The public `Match` only encodes the text and calls this one, and adds a quarter to its cost.
+    return _Results(compiled._set.Match).__getitem__
+
+
+def _is_plain(pattern: str) -> bool:
+    """Return whether `re` reads a pattern as ECMA-262 does, and has few ways to try on any text."""
+    has_few_choices = pattern.count(",") <= 1 and pattern.count("?") + pattern.count("|") <= 3
+    return has_few_choices and _PLAIN.fullmatch(pattern) is not None
 
 
 def shortest_match(pattern: str) -> str:

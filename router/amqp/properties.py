@@ -113,7 +113,7 @@ class Properties(Struct, eq=False):
         A header is skipped if it would take the total above `CLIENT_HEADERS_MAX_BYTES`.
         """
         encoded = b""
-        for name in names:
+        for name in names if self.headers.texts else ():
             header = self.headers.texts.get(name, b"")
             if len(encoded) + len(header) <= CLIENT_HEADERS_MAX_BYTES:
                 encoded += header

@@ -29,7 +29,7 @@ It is larger than the envelope's limit, so that an answer can quote any distribu
 that a conversion has lengthened.
 """
 
-_BLOCK_BYTES: Final = CONTENT_ID_MAX_CHARACTERS // 2
+_REACH_BYTES: Final = CONTENT_ID_MAX_CHARACTERS + 1
 _ID_ENDINGS: Final = ("Id", "ID", "Ids")
 _PARTIES: Final = ("sender", "recipient")
 """The header fields whose `name` and `URI` count as ids. Other URIs may hold an attachment."""
@@ -65,14 +65,15 @@ def find_long_id(reading: ValidMessage) -> LongId | None:
 def _may_have_long_string(text: bytes) -> bool:
     """Return False if no string in a JSON text can exceed the limit for ids.
 
-    This cheap test saves most messages a second parse. The text is cut into blocks of half the
-    limit. A string above the limit covers at least one whole block, which then has no unescaped
-    quote.
+    This cheap test saves most messages a second parse. It leaps from an unescaped quote to the
+    last one within the limit's reach. A string above the limit cannot be leapt over.
     """
     if b"\\" in text:
         text = text.replace(b'\\"', b"__")
-    for start in range(0, len(text) - _BLOCK_BYTES, _BLOCK_BYTES):
-        if text.find(b'"', start, start + _BLOCK_BYTES) < 0:
+    start = 0
+    while start + _REACH_BYTES < len(text):
+        start = text.rfind(b'"', start, start + _REACH_BYTES) + 1
+        if not start:
             return True
     return False
 

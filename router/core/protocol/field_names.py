@@ -4,23 +4,21 @@ Some classes of the models accept arbitrary fields, and such a field's name coul
 patient.
 """
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from functools import lru_cache
 
 from validators import Pack
 from validators.model import Array, Node, Object
 
 
-def mask_unknown_names(paths: Iterable[str], *packs: Pack) -> tuple[str, ...]:
+def mask_unknown_names(paths: Sequence[str], *packs: Pack) -> tuple[str, ...]:
     """Return the distinct dotted paths, with "?" for each name that no schema defines."""
     known = _collect_names(packs)
-    masked: dict[str, None] = {}
-    for path in paths:
-        names = path.split(".")
-        if not known.issuperset(names):
-            path = ".".join(name if name in known else "?" for name in names)
-        masked[path] = None
-    return tuple(masked)
+    if not known.issuperset(".".join(paths).split(".")):
+        paths = [
+            ".".join(name if name in known else "?" for name in path.split(".")) for path in paths
+        ]
+    return tuple(dict.fromkeys(paths))
 
 
 @lru_cache(maxsize=32)

@@ -10,7 +10,13 @@ from tests.support.waiting import no_stall
 from tests.unit.validators.generate import text_of
 from tests.unit.validators.reference import ecma_search
 from tests.unit.validators.support import PACK_FOLDER, PACKS
-from validators.patterns import PatternError, matcher, shortest_match
+from validators.patterns import (
+    REMEMBERED_CHARACTERS,
+    REMEMBERED_TEXTS,
+    PatternError,
+    matcher,
+    shortest_match,
+)
 
 PACK_PATTERNS = sorted(
     {
@@ -35,6 +41,7 @@ OTHER_PATTERNS = [  # another release's, and what the language holds besides
     r"",
     r"^$",
     r"x*",
+    r"^(a|ab)c?[0-9Z\.\-]{1,3}$",
 ]
 # (pattern, text, whether ECMA-262 finds it): checked with a JavaScript engine.
 ECMA_TABLE = [
@@ -175,6 +182,9 @@ def test_malformed_or_unsupported_patterns_are_rejected_without_output_on_stderr
         "^a*b*a*b*a*$",
         "(ab)+c",
         "c*b{2,}$",
+        "^" + "a{0,99}" * 9 + "$",
+        "^" + "a?" * 40 + "$",
+        "^" + "(a|a)" * 40 + "$",
     ),
 )
 def test_a_pattern_that_would_backtrack_refuses_a_long_text_without_a_stall(pattern: str) -> None:
@@ -185,3 +195,14 @@ def test_a_pattern_that_would_backtrack_refuses_a_long_text_without_a_stall(patt
 @pytest.mark.parametrize("pattern", PACK_PATTERNS + OTHER_PATTERNS)
 def test_the_example_generated_for_a_pattern_matches_that_pattern(pattern: str) -> None:
     assert ecma_search(pattern, shortest_match(pattern))
+
+
+def test_a_pattern_remembers_only_a_few_short_texts() -> None:
+    match = matcher("^b+[0-9]*$")
+    for number in range(3 * REMEMBERED_TEXTS):
+        for _ in range(2):
+            assert match(f"b{number}") and match(f"c{number}") is None
+    assert match("b" * (REMEMBERED_CHARACTERS + 1))
+    remembered = match.__self__  # type: ignore[attr-defined]
+    assert 0 < len(remembered) <= REMEMBERED_TEXTS
+    assert max(map(len, remembered)) <= REMEMBERED_CHARACTERS
