@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable
+from functools import lru_cache
 from hashlib import blake2b
 from typing import Any, Final
 
@@ -13,6 +14,7 @@ Element = dict[str, Any]
 FieldPath = tuple[str, ...]
 """The path to a field, as a tuple of field names."""
 ALERT_NOTES: Final = "initialAlert.notes"
+MEDICAL_NOTES: Final = "medicalNote"
 LATER_CALLS: Final = "newAlert"
 _LETTERS: Final = bytes(b"abcdefghijklmnopqrstuvwxyz0123456789"[byte % 36] for byte in range(256))
 """A translation table that turns the bytes of a hash into lower-case letters and digits."""
@@ -22,7 +24,6 @@ PART_SUFFIX: Final = ":hub-"
 The second message gets the id `<original id>:hub-2`, the third `<original id>:hub-3`, and so on.
 """
 _CAN_BEGIN_ID: Final = re.compile(r"[\w-]+(\.[\w-]+){2,7}", re.ASCII).fullmatch
-_NOT_DIGIT: Final = re.compile(r"\D")
 _MADE: Final = re.compile(rf"{PART_SUFFIX}\d+\Z").search
 
 
@@ -35,6 +36,12 @@ def own_id(identifier: str) -> str:
 def about_call(text: str, call_id: str) -> str:
     """Append the id of a follow-up call (`newAlert`) to a text about that call."""
     return f"{text} (appel {call_id})"
+
+
+def _make_stamp(creation: str, case_id: str) -> str:
+    hashed = blake2b(case_id.encode("utf-8", "surrogatepass"), digest_size=4).digest()
+    time = "".join(filter(str.isdecimal, creation[:19]))
+    return f"{time}-{hashed.translate(_LETTERS).decode('ascii')}"
 
 
 class Context(Struct):
@@ -63,8 +70,12 @@ class Context(Struct):
     """
     note_ids: tuple[str, str] = ("patientId", "medicalNoteId")
     """The names of two fields of a medical note: the patient's id, and the note's own id."""
+    may_have_marks: bool = False
+    """Whether the content comes from the fire service and may hold a mark (see `marks.disarm`)."""
     hashes: dict[int, blake2b] = {}
     """A cache of the hash of the message's id, by digest length, so that an id is hashed once."""
+    stamps: dict[tuple[str, str], str] = {}
+    """A cache of the stamp (see `expand`), by the case's creation time and id."""
 
     def derive_id(self, place: str, length: int) -> str:
         """Return letters and digits for a new id, made only from the message's id and `place`."""
@@ -85,13 +96,10 @@ class Context(Struct):
             return template
         if "{stamp" not in template:
             return template.format(recipient=self.recipient)
-        time = _NOT_DIGIT.sub("", self.root.get("creation", "")[:19])
-        case = blake2b(
-            self.root.get("caseId", "").encode("utf-8", "surrogatepass"), digest_size=4
-        ).digest()
-        return template.format(
-            recipient=self.recipient, stamp=f"{time}-{case.translate(_LETTERS).decode('ascii')}"
-        )
+        case = self.root.get("creation", ""), self.root.get("caseId", "")
+        if case not in self.stamps:
+            self.stamps[case] = _make_stamp(*case)
+        return template.format(recipient=self.recipient, stamp=self.stamps[case])
 
     def write_note(self, element: Element, into: str, text: str) -> None:
         """Append a text to the free-text field `into` of an element.
@@ -124,13 +132,13 @@ class Context(Struct):
                 text = about_call(text, element["id"])
             holder.setdefault(name, []).append(text)
         else:
-            way = tuple(into.split("."))
+            way = split_path(into)
             before = get(element, way)
             put(element, way, f"{before}\n{text}" if before else text)
 
     def write_first(self, element: Element, into: str, text: str) -> None:
         """Put a text before the notes of the initial alert, or before a string field's lines."""
-        way = tuple(into.split("."))
+        way = split_path(into)
         if into == ALERT_NOTES:
             put(element, way, [{"freetext": text}, *(get(element, way) or ())])
         else:
@@ -138,7 +146,7 @@ class Context(Struct):
             put(element, way, f"{text}\n{after}" if after else text)
 
     def _write_medical_note(self, element: Element, text: str) -> None:
-        notes = self.root.setdefault("medicalNote", [])
+        notes = self.root.setdefault(MEDICAL_NOTES, [])
         patient = element.get("patientId") or element.get("idPat") or ""
         patient_field, id_field = self.note_ids
         has_usual_form = ".patient." in patient
@@ -148,7 +156,7 @@ class Context(Struct):
         if "decisionType" in element and "creation" in element:  # a decision has no id
             text += f" (décision {element['decisionType']} du {element['creation']})"
         case_owner = self.root.get("owner") or self.note_owner or self.sender
-        owner = ".".join(patient.split(".")[:3]) if has_usual_form else case_owner
+        owner = ".".join(patient.split(".", 3)[:3]) if has_usual_form else case_owner
         owner = owner if _CAN_BEGIN_ID(owner) else self.note_owner or self.sender
         self.budget.take(len(owner) + len(patient))  # each note repeats them
         identifier = f"{owner}.medicalNote.{self.derive_id(f'medicalNote[{len(notes)}]', 7)}"
@@ -168,13 +176,19 @@ def find_messages(envelope: Element) -> list[Element]:
     ]
 
 
+@lru_cache(maxsize=256)
+def split_path(path: str) -> FieldPath:
+    """Return the names in a dotted path that a rule gives."""
+    return tuple(path.split("."))
+
+
 def get(element: Element, way: FieldPath) -> Any:
     """Return the value at a path, or None."""
     value: Any = element
     for name in way:
-        if type(value) is not dict:
+        if type(value) is not dict or name not in value:
             return None
-        value = value.get(name)
+        value = value[name]
     return value
 
 
@@ -191,7 +205,7 @@ def take(element: Element, way: FieldPath) -> Any:
         return element.pop(way[0], None)
     holder: Any = element
     for name in way[:-1]:
-        if type(holder := holder.get(name)) is not dict:
+        if name not in holder or type(holder := holder[name]) is not dict:
             return None
     found = holder.pop(way[-1], None)
     if not holder and found is not None:

@@ -19,15 +19,16 @@ from router.conversions import ids
 from router.conversions.context import PART_SUFFIX, Context, Element, Rule, find_messages
 from router.conversions.crossing import BY_ROOT, HEADER, KEEP_HEADER, STATE, limit_fields
 from router.conversions.fit import Fitting
-from router.conversions.marks import disarm
+from router.conversions.marks import disarm, may_hold_marks
 from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.rules import Compiler, ConversionRules, Models, UseCaseRules
 from router.conversions.site_codes import compile_maps
 from router.conversions.size_budget import SizeBudget
+from router.conversions.unchanged import ANYTHING, describe_whitelisted, describe_written
 from router.conversions.vehicles import Fleet, Gathered, gather, leave_out, spread
 from router.conversions.whitelist import keep
 from validators import Pack
-from validators.model import Object, Text, find_node
+from validators.model import Node, Object, Text, find_node
 from validators.xml import MAX_WRITTEN_BYTES
 
 HEALTH_PERIMETER: Final = "15-15"
@@ -76,6 +77,8 @@ class Converted(Struct, frozen=True):
     """The fields whose values the hub supplied, because the sender gave none."""
     left_out: str = ""
     """The cause to report to the sender about vehicles that the target cannot express."""
+    parsed: Element | None = None
+    """The parsed form of the only message, if it is at hand."""
 
 
 class _UseCase(Struct, frozen=True):
@@ -84,6 +87,11 @@ class _UseCase(Struct, frozen=True):
     rules: tuple[Rule, ...]
     becomes: str
     vehicles: str
+    written: tuple[str, ...]
+    """The dotted paths at which the step may change the content; "" for anywhere.
+
+    What `disarm` and the whitelist change is not listed.
+    """
 
 
 class _Step(Struct, frozen=True):
@@ -112,13 +120,21 @@ class Conversion:
         self.target = target
         self.name = f"{source} > {target}"
         self.changes_perimeter = source.perimeter != target.perimeter
+        self._has_equal_sides = source == target
+        self._is_to_fire = self.changes_perimeter and target.is_fire
+        self._is_from_fire = self.changes_perimeter and source.is_fire
         self._changes_nothing = source == target and pack is source_pack
         self._rules = rules
         self._target_models = pack.classes()[2]
         self._pack_name = pack.name
-        to_fire = self.changes_perimeter and target.is_fire
-        self._leaving, self._entering = compile_maps(source_pack, pack, rules.meanings, to_fire)
+        self._leaving, self._entering = compile_maps(
+            source_pack, pack, rules.meanings, self._is_to_fire
+        )
         self._steps = _compile_steps(rules, _plan_steps(source, target), self._target_models)
+        self._unchanged = {
+            root: self._describe_unchanged(root, model)
+            for root, model in source_pack.classes()[2].items()
+        }
         types = find_node(self._target_models.get(_VEHICLE_LIST), "resource.vehicleType")
         self._vehicle_types = types.codes if isinstance(types, Text) else None
         self._models = {case.root: case.model for case in source_pack.manifest.use_cases}
@@ -140,28 +156,42 @@ class Conversion:
         fit = source.generation in (target.generation, ids.NARROW)
         self._ids_fit = headed - _UNCHECKED_IDS if fit else set()
 
+    def _describe_unchanged(self, root: str, model: Object) -> Node:
+        """Return the schema that a valid content still satisfies just before its last fitting."""
+        if len(self._steps) > 1 or self._leaving or self._entering:
+            return ANYTHING
+        case = self._steps[0].use_cases.get(root) if self._steps else None
+        if case is None:
+            return model
+        known = describe_written(model, case.written)
+        if self._is_to_fire and (shape := BY_ROOT[case.becomes].fields):
+            return describe_whitelisted(known, shape)
+        return known
+
     def convert(
         self,
         text: bytes,
         fleet: Fleet | None = None,
         max_message_bytes: int = MAX_WRITTEN_BYTES,
         now: float = inf,
+        parsed: Element | None = None,
     ) -> Converted:
         """Convert a JSON message that is valid at the source. Raises NotConvertible.
 
         `fleet` is the vehicle state that the last conversion for the same sender, recipient and
-        case returned. `now` is the hub's clock in epoch seconds.
+        case returned. `now` is the hub's clock in epoch seconds. `parsed` is the parsed form of
+        `text`, if the caller has it; the conversion changes it.
         """
         if self._changes_nothing:
             return Converted((text,), ())
-        envelope = orjson.loads(text)
+        envelope = parsed or orjson.loads(text)
         recipient = envelope["descriptor"]["explicitAddress"]["explicitAddressValue"]
         identifier = envelope["distributionID"]
         budget = SizeBudget(max_message_bytes)
         context = Context(
             {}, identifier, envelope["senderID"], recipient, envelope["dateTimeSent"], budget
         )
-        if self.source == self.target:
+        if self._has_equal_sides:
             return self._adapt(text, envelope, context)
         if len(envelope["content"]) != 1:
             raise refusal("several_contents")
@@ -178,6 +208,9 @@ class Conversion:
                 body, context, self.source.generation == ids.NARROW, self._source_ids[root]
             )
         _apply(self._leaving.get(root, ()), body, context)
+        if self._is_from_fire:
+            is_as_sent = not context.lost and self.source.generation == PIVOT
+            context.may_have_marks = not is_as_sent or may_hold_marks(text)
         use_cases, gathered = self._apply_steps(
             root, context, fleet, envelope["distributionKind"] == "Cancel", now
         )
@@ -194,11 +227,11 @@ class Conversion:
         messages = _write_messages(envelope, message, folded, budget)
         filled = tuple(context.filled)
         # Medical notes never reach the fire service, so do not report their fields as filled.
-        if self.changes_perimeter and self.target.is_fire:
-            filled = tuple(name for name in filled if not name.startswith("medicalNote."))
-        return Converted(
-            messages, tuple(context.lost), gathered.fleet if gathered else None, filled, left_out
-        )
+        if self._is_to_fire:
+            filled = tuple([name for name in filled if not name.startswith("medicalNote.")])
+        fleet = gathered.fleet if gathered else None
+        parsed = envelope if len(messages) == 1 else None
+        return Converted(messages, tuple(context.lost), fleet, filled, left_out, parsed)
 
     def _adapt(self, text: bytes, envelope: Element, context: Context) -> Converted:
         """Convert a message between two sets of schemas that need no conversion step.
@@ -261,7 +294,8 @@ class Conversion:
                     use_cases.append((case.becomes, body))
             for name, body in use_cases:
                 if name in step.models:
-                    self._fit(name, body, step.models[name], context, fills=False)
+                    context.root = body
+                    self._make_fitting(name, context, fills=False).fit(step.models[name])
         return use_cases, gathered
 
     def _enter(self, root: str, body: Element, context: Context, sent_root: str) -> None:
@@ -275,11 +309,12 @@ class Conversion:
             context.note_ids = _NOTE_IDS_OF_V1
         context.root = body
         _apply(self._entering.get(root, ()), body, context)
-        self._fit(root, body, self._target_models[root], context, fills=True)
+        fitting = self._make_fitting(root, context, fills=True)
+        known = ANYTHING if context.may_have_marks else self._unchanged[sent_root]
+        fitting.fit(self._target_models[root], known)
 
-    def _fit(self, root: str, body: Element, model: Object, context: Context, fills: bool) -> None:
-        context.root = body
-        Fitting(self._rules.meanings, self._rules.names, root, context, fills).fit(model)
+    def _make_fitting(self, root: str, context: Context, fills: bool) -> Fitting:
+        return Fitting(self._rules.meanings, self._rules.names, root, context, fills)
 
     def _leave_out(
         self, root: str, body: Element, context: Context, gathered: Gathered | None
@@ -309,7 +344,7 @@ class Conversion:
     def _refuse(self, root: str) -> NotConvertible:
         if root == "createCaseHealthUpdate" and self.changes_perimeter:
             return refusal("partial_update")
-        target = self._pack_name if self.source == self.target else str(self.target)
+        target = self._pack_name if self._has_equal_sides else str(self.target)
         return refusal(
             "no_conversion",
             use_case=self._models.get(root, "?"),
@@ -408,6 +443,8 @@ def _compile_step(rules: ConversionRules, name: str, models: Models) -> Mapping[
         if name == TO_FIRE:
             limits = (_KEEP_STATUS,) if root == "resourcesStatus" else limit_fields(becomes)
         first = (disarm,) if name == TO_HEALTH and root == "createCase" else ()
-        own = Compiler(rules, models.get(becomes)).compile(lines)
-        compiled[root] = _UseCase((*first, *own, *limits), becomes, case.vehicles)
+        compiler = Compiler(rules, models.get(becomes))
+        own = compiler.compile(lines)
+        written = ("",) if case.vehicles or root == "error" else tuple(compiler.written)
+        compiled[root] = _UseCase((*first, *own, *limits), becomes, case.vehicles, written)
     return compiled

@@ -208,9 +208,11 @@ def may_become_text(root: str, way: FieldPath, value: Any) -> bool:
     check would detect forbidden data inside free text. If such a model has no whitelist, only the
     fields that are named like patient data are excluded.
     """
+    if root not in BY_ROOT:
+        return True
     for name in reversed(way):
         value = {name: value}
-    return root not in BY_ROOT or _may_leave(value, BY_ROOT[root].fields)
+    return _may_leave(value, BY_ROOT[root].fields)
 
 
 def _may_leave(value: Any, shape: Shape | None) -> bool:

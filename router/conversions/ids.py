@@ -143,8 +143,12 @@ def _compile_field(way: FieldPath, fits: Matcher | None, narrow: bool) -> Rule:
 
     def rule(body: Element, context: Context) -> None:
         holders: Any = body.get(parent) if parent else body
-        for holder in (holders or ()) if type(holders) is not dict else [holders]:
-            value = holder.get(field)
+        if not holders:
+            return
+        for holder in (holders,) if type(holders) is dict else holders:
+            if field not in holder:
+                continue
+            value = holder[field]
             if type(value) is str:
                 if fits is not None and JOINT not in value and fits(value):
                     continue

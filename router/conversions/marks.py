@@ -87,9 +87,14 @@ def _skip_separator(text: str, start: int, end: int) -> int:
     return separator.end() if separator else end
 
 
+def may_hold_marks(text: bytes) -> bool:
+    """Return False if no string of a JSON text can hold a mark. Most have none of its `#`."""
+    return b"#" in text or (b"\\" in text and b"\\u0023" in text)
+
+
 def disarm(case: Element, context: Context) -> None:
     """Give round brackets to each mark in a sender's own words, so that it is never read back."""
-    if b"#" in orjson.dumps(case):  # this is much faster than the walk, and rarely true
+    if context.may_have_marks and may_hold_marks(orjson.dumps(case)):  # much faster than the walk
         _disarm(case, "", context)
 
 

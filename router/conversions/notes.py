@@ -169,7 +169,7 @@ Names = Mapping[str, Mapping[str, str]]
 
 def label_of(way: tuple[str, ...]) -> str:
     """Return the label for a text about the field at a path."""
-    *parents, own = (LABELS.get(name, name) for name in way)
+    *parents, own = map(LABELS.get, way, way)
     parent = next(filter(None, reversed(parents)), "")
     label = f"{own} ({parent})" if parent and way[-1] in _VAGUE else own or parent
     return label[:1].upper() + label[1:]
@@ -177,7 +177,7 @@ def label_of(way: tuple[str, ...]) -> str:
 
 def name_code(names: Names, field: str, value: Any) -> Any:
     """Return "French name (code)" for a known code, and any other value unchanged."""
-    name = names.get(field, {}).get(value) if type(value) is str else None
+    name = names[field].get(value) if field in names and type(value) is str else None
     return f"{name} ({value})" if name and name != value else value
 
 
@@ -186,9 +186,12 @@ def render(label: str, value: Any) -> str:
 
     An empty label is left out, and so are the fields in `UNREADABLE`.
     """
-    if type(value) is dict and dict in map(type, value.values()):
+    if type(value) is str:
+        text = value
+    elif type(value) is dict and dict in map(type, value.values()):
         return "\n- ".join((f"{label} :", *_render_fields(value, " : ")))
-    text = value if type(value) is str else _render_value(value)
+    else:
+        text = _render_value(value)
     return f"{label} : {text}" if label else text
 
 
@@ -211,15 +214,11 @@ def _render_fields(fields: dict[str, Any], separator: str) -> list[str]:
         if name in UNREADABLE:
             continue
         label = LABELS.get(name, name)
-        if type(value) is str:
-            text = value
-        elif (
-            (text := _render_value(value))
-            and label
-            and separator == " "
-            and type(value) in (dict, list)
-        ):
-            text = f"[{text}]"
-        if text:
-            texts.append(f"{label}{separator}{text}" if label else text)
+        if type(value) is not str:
+            is_bracketed = label and separator == " " and type(value) in (dict, list)
+            value = _render_value(value)
+            if value and is_bracketed:
+                value = f"[{value}]"
+        if value:
+            texts.append(label + separator + value if label else value)
     return texts

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 import orjson
 
-from router.conversions.context import find_messages
+from router.conversions.context import Element, find_messages
 from router.conversions.whitelist import safe_name
 from validators import Pack, Unwritable
 from validators.documents import judge
@@ -24,18 +24,23 @@ No model has such a long path, but free content may, and every nested field woul
 
 
 def write_xml(
-    text: bytes, pack: Pack, is_whole: bool = True, max_bytes: int = MAX_WRITTEN_BYTES
+    text: bytes,
+    pack: Pack,
+    is_whole: bool = True,
+    max_bytes: int = MAX_WRITTEN_BYTES,
+    parsed: Element | None = None,
 ) -> tuple[bytes, tuple[str, ...]]:
     """Write a message, or its content alone, as XML. Return the XML and the changed fields.
 
     A vertical tab or a form feed becomes a line break, and any other forbidden character becomes
     U+FFFD. An empty list is left out. The envelope never changes, because it holds the ids by which
     the sender knows the message. Raises Unwritable if these repairs are not enough, and its
-    subclass TooLong if the XML exceeds `max_bytes`.
+    subclass TooLong if the XML exceeds `max_bytes`. `parsed` is the parsed form of a whole
+    message, if the caller has it.
     """
     write = pack.xml.write_message if is_whole else pack.xml.write_case
     try:
-        return write(text, max_bytes), ()
+        return pack.xml.write_parsed(parsed, max_bytes) if parsed else write(text, max_bytes), ()
     except Unwritable as error:
         if error.faults[0].rule not in _REPAIRABLE:
             raise

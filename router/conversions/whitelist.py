@@ -11,7 +11,6 @@ Shape = Mapping[str, "Shape | None"]
 _PLAIN_NAME: Final = re.compile(r"[A-Za-z]\w{0,63}", re.ASCII).fullmatch
 _PLAIN: Final = frozenset((str, int, float, bool))
 _OBJECTS: Final = frozenset((dict,))
-_NOTHING: Final[Shape] = {}
 
 
 def safe_name(field: str) -> str:
@@ -25,34 +24,39 @@ def keep(shape: Shape) -> Rule:
     The rule also removes a field whose value has another structure than the shape allows, and an
     object that is left empty.
     """
+    return _compile(shape, "")
+
+
+def _compile(shape: Shape, before: str) -> Rule:
+    """Build the rule for the objects at one path. `before` is that path, with a final dot."""
+    scalars = frozenset(field for field, inner in shape.items() if inner is None)
+    objects = {
+        field: _compile(inner, f"{before}{field}.") for field, inner in shape.items() if inner
+    }
 
     def rule(element: Element, context: Context) -> None:
-        _project(element, shape, "", context)
+        gone = []
+        for field, value in element.items():
+            if field in scalars:
+                if type(value) in _PLAIN:
+                    continue
+                if type(value) is list and _PLAIN.issuperset(map(type, value)):
+                    continue
+            elif field in objects:
+                if type(value) is dict:
+                    objects[field](value, context)
+                    if not value:
+                        gone.append(field)
+                    continue
+                if type(value) is list and _OBJECTS.issuperset(map(type, value)):
+                    for item in value:
+                        objects[field](item, context)
+                    if not any(value):
+                        gone.append(field)
+                    continue
+            gone.append(field)
+            context.lost[f"{before}{safe_name(field)}"] = None
+        for field in gone:
+            del element[field]
 
     return rule
-
-
-def _project(element: Element, shape: Shape, before: str, context: Context) -> None:
-    gone = []
-    for field, value in element.items():
-        inner = shape.get(field, _NOTHING)
-        if inner is None:
-            if type(value) in _PLAIN or (
-                type(value) is list and _PLAIN.issuperset(map(type, value))
-            ):
-                continue
-        elif type(value) is dict and inner:
-            _project(value, inner, f"{before}{field}.", context)
-            if not value:
-                gone.append(field)
-            continue
-        elif type(value) is list and inner and _OBJECTS.issuperset(map(type, value)):
-            for item in value:
-                _project(item, inner, f"{before}{field}.", context)
-            if not any(value):
-                gone.append(field)
-            continue
-        gone.append(field)
-        context.lost[f"{before}{safe_name(field)}"] = None
-    for field in gone:
-        del element[field]

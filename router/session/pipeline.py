@@ -326,6 +326,8 @@ class Pipeline:
         The message may wait for earlier ones, for the vehicle state or for a measurement of the
         inbox. It is refused if it exceeds its quota or cannot be converted.
         """
+        # A message that waits must not keep its parsed form, which no memory limit counts.
+        parsed = decision.reading.take_parsed()
         if not self.waiting.admit_converted(delivery, decision, self._shared.clock()):
             if self.waiting.for_vehicles == [delivery]:
                 self._shared.outbox.requests.append(CatchUp(self.source.queue))
@@ -333,7 +335,7 @@ class Pipeline:
         account = self._admit(delivery, decision, decision.other.name, wall)
         if account is None:
             return
-        relayed = self._relayer.build_outputs(delivery, decision, wall)
+        relayed = self._relayer.build_outputs(delivery, decision, wall, parsed)
         for output in relayed:
             output.account = account if output.kind is OutputKind.RELAY else None
             self._publish(output)

@@ -5,6 +5,7 @@ The converted messages go first, then the new vehicle state, then the error repo
 conversion left out. The pipeline settles the input when the last stage is confirmed.
 """
 
+from router.conversions.context import Element
 from router.core.publishing import outputs
 from router.core.publishing.outputs import Output
 from router.core.routing.decisions import Convert, Refuse
@@ -21,7 +22,9 @@ class Relayer:
         self._newest_tags: dict[tuple[str, str], int] = {}
         """The tag of the last relayed delivery, by client and inbox. The directory bounds both."""
 
-    def build_outputs(self, delivery: Delivery, convert: Convert, wall: float) -> list[Output]:
+    def build_outputs(
+        self, delivery: Delivery, convert: Convert, wall: float, parsed: Element | None
+    ) -> list[Output]:
         """Convert a message, set its decision, and return the outputs to publish first.
 
         Also update the case's vehicle state in memory if the conversion changes it, and set the
@@ -33,7 +36,7 @@ class Relayer:
         key = build_fleet_key(convert)
         self._flag_if_overtaken(delivery, convert)
         known = shared.fleets.get(convert.client_id, key, wall) if key else None
-        converted = convert_for_reader(convert, known, shared.rules, wall)
+        converted = convert_for_reader(convert, known, shared.rules, wall, parsed)
         delivery.decision = converted
         if isinstance(converted, Refuse):
             return []

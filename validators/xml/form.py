@@ -1,6 +1,7 @@
 """Reads and writes the XML of one pack's messages and bare use cases."""
 
 from collections.abc import Mapping, Sequence
+from typing import Any
 
 import msgspec
 import orjson
@@ -28,6 +29,8 @@ class XmlReading(msgspec.Struct, frozen=True):
     json: bytes
     faults: tuple[Fault, ...]
     warnings: tuple[Fault, ...]
+    value: Any = None
+    """The parsed form of `json`, if the fast reader has read a whole message."""
 
     def all_faults(self, judged: Sequence[Fault]) -> tuple[Fault, ...]:
         """Return the XML faults, then the schema faults `judged` that have another path or rule."""
@@ -44,6 +47,7 @@ class XmlForm:
         """Build the reader and the writer from the nodes of the envelope, header and use cases."""
         tables = Tables(manifest, envelope, header, cases)
         self._root = tables.root
+        self._root_tag = f"{{{tables.root.namespace}}}{tables.root.element}"
         self._cases = tables.cases
         slots = [tables.root, *tables.cases.values()]
         self._reader = QuickReader(slots)
@@ -55,7 +59,8 @@ class XmlForm:
         Faults within the root element raise nothing, and are returned in the result.
         """
         parsed = parse(body, self._root.namespace)
-        self._known(parsed.root, {self._root.element: self._root})
+        if parsed.root.tag != self._root_tag:
+            self._known(parsed.root, {self._root.element: self._root})
         return self._read(parsed, self._root, "$")
 
     def read_case(self, body: bytes) -> XmlReading:
@@ -79,13 +84,16 @@ class XmlForm:
     def _read_case(self, parsed: Parsed) -> XmlReading:
         slot = self._known(parsed.root, self._cases)
         reading = self._read(parsed, slot, f"$.{slot.name}")
-        return msgspec.structs.replace(
-            reading, json=b'{"%s":%s}' % (slot.name.encode(), reading.json)
-        )
+        json = b'{"%s":%s}' % (slot.name.encode(), reading.json)
+        return XmlReading(json, reading.faults, reading.warnings)
 
     def write_message(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Convert a valid JSON message of this pack to XML. Raises Unwritable."""
-        return self._writer.write(self._root.name, parse_json(body), max_bytes)
+        return self.write_parsed(parse_json(body), max_bytes)
+
+    def write_parsed(self, message: Any, max_bytes: int) -> bytes:
+        """Like `write_message`, for a message that is parsed already."""
+        return self._writer.write(self._root.name, message, max_bytes)
 
     def copy_message(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Write a valid XML message anew, with only its fields (see `copying`). Raises TooLong."""
@@ -111,7 +119,8 @@ class XmlForm:
 
     def _read(self, parsed: Parsed, slot: Slot, path: str) -> XmlReading:
         try:
-            return XmlReading(orjson.dumps(self._reader.read(parsed)), (), ())
+            value = self._reader.read(parsed)
+            return XmlReading(orjson.dumps(value), (), (), value)
         except Irregular:
             value, faults, warnings = explain(parsed, slot, path)
         try:

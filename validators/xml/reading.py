@@ -14,12 +14,14 @@ from validators.xml.parsing import Parsed
 from validators.xml.tables import XLINK_TYPE, Class, Convert, Slot
 
 Finish = Callable[[dict[str, Any]], Any]
-Entry = tuple[str, int, bool, Convert | None, Any, str | None, Finish | None]
-"""How to read one element.
+Details = tuple[bool, Convert | None, Any, str | None, Finish | None]
+"""How to read an element that is more than a single, plain text.
 
-The items are: JSON field, position, whether it repeats, text converter, table of its children,
-expected `xlink:type`, and a function to apply to the finished value.
+The items are: whether it repeats, text converter, table of its children, expected `xlink:type`, and
+a function to apply to the finished value.
 """
+Entry = tuple[str, int, Details | None]
+"""How to read one element: its JSON field, its position, and the details if there are any."""
 Quick = dict[str, Entry]
 """How to read each child element of a class, by qualified tag."""
 
@@ -39,16 +41,21 @@ class QuickReader:
         """Return the value of the root element. Raises Irregular."""
         root = parsed.root
         entry = self._roots.get(root.tag)
-        if parsed.torn or entry is None or entry[4] is None or _attributes_differ(root, entry[5]):
+        if parsed.torn or entry is None or entry[2] is None:
+            raise Irregular
+        _, _, inner, link, _ = entry[2]
+        if inner is None or _attributes_differ(root, link):
             raise Irregular
         if (text := root.text) and text.strip(BLANKS):
             raise Irregular
-        return _read(root, entry[4])
+        return _read(root, inner)
 
     def _entry(self, slot: Slot) -> Entry:
         inner = None if slot.inner is None else self._quick(slot.inner)
         finish = None if slot.inner is None else _finish(slot.inner)
-        return (slot.name, slot.position, slot.many, slot.convert, inner, slot.link, finish)
+        details = (slot.many, slot.convert, inner, slot.link, finish)
+        is_plain_text = details == (False, None, None, None, None)
+        return (slot.name, slot.position, None if is_plain_text else details)
 
     def _quick(self, xml_class: Class) -> Quick:
         if id(xml_class) not in self._made:
@@ -63,10 +70,19 @@ def _read(element: etree._Element, table: Quick) -> dict[str, Any]:
     last = -1
     # lxml makes a slice faster than an iterator. Its type stubs do not know slices.
     for child in element[:]:  # type: ignore[index]
-        entry = table.get(child.tag)
-        if entry is None or ((tail := child.tail) and tail.strip(BLANKS)):
+        try:
+            name, position, details = table[child.tag]
+        except KeyError:
+            raise Irregular from None
+        if (tail := child.tail) and tail.strip(BLANKS):
             raise Irregular
-        name, position, many, convert, inner, link, finish = entry
+        if details is None:
+            if position <= last or child.keys() or len(child):
+                raise Irregular
+            out[name] = child.text or ""
+            last = position
+            continue
+        many, convert, inner, link, finish = details
         if child.keys() if link is None else _attributes_differ(child, link):
             raise Irregular
         text = child.text

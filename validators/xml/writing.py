@@ -35,11 +35,11 @@ MAX_WRITTEN_BYTES: Final = 16 * 1024 * 1024
 
 Leaf = Callable[[Any], str]
 Content = Callable[[Any, list[str]], None]
-Entry = tuple[str, str, str, bool, Leaf | None, Content]
+Entry = tuple[str, str, bool, Leaf | None, Content]
 """How to write one element.
 
-The items are: JSON field, start tag, end tag, whether it repeats, the writer of its text (None if
-it has children), and the writer of its children.
+The items are: start tag, end tag, whether it repeats, the writer of its text (None if it has
+children), and the writer of its children.
 """
 
 
@@ -80,7 +80,7 @@ class Writer:
 
     def write(self, root: str, value: Any, max_bytes: int) -> bytes:
         """Return the XML document for the root field `root`. Raises Unwritable."""
-        _, start, end, _, _, content = self._roots[root]
+        start, end, _, _, content = self._roots[root]
         out = [DECLARATION, start]
         content(value, out)
         out.append(end)
@@ -92,22 +92,23 @@ class Writer:
 
     def _entry(self, slot: Slot, around: str | None) -> Entry:
         if is_name(slot.element) is None:
-            return (slot.name, "", "", slot.many, None, _no_name)
+            return ("", "", slot.many, None, _no_name)
         tags = build_tags(slot, around)
         if slot.inner is None:
-            return (slot.name, *tags, slot.many, _leaf(slot), _no_name)
-        return (slot.name, *tags, slot.many, None, self._content(slot.inner))
+            return (*tags, slot.many, _leaf(slot), _no_name)
+        return (*tags, slot.many, None, self._content(slot.inner))
 
     def _content(self, xml_class: Class) -> Content:
         if xml_class.open:
             return lambda value, out: _free(value, out, may_be_empty=bool(xml_class.lists))
         if id(xml_class) not in self._made:
-            entries: list[Entry] = []
+            entries: dict[str, Entry] = {}
             content = _wrapped(entries) if xml_class.wrapped is not None else _object(entries)
             self._made[id(xml_class)] = (
                 _alone(xml_class.unheaded, content) if xml_class.unheaded else content
             )
-            entries += [self._entry(slot, xml_class.namespace) for slot in xml_class.order]
+            for slot in xml_class.order:
+                entries[slot.name] = self._entry(slot, xml_class.namespace)
         return self._made[id(xml_class)]
 
 
@@ -120,17 +121,17 @@ def build_tags(slot: Slot, around: str | None) -> tuple[str, str]:
     return f"<{slot.element}{namespace}{link}>", f"</{slot.element}>"
 
 
-def _object(entries: list[Entry]) -> Content:
+def _object(entries: dict[str, Entry]) -> Content:
     def content(value: Any, out: list[str]) -> None:
         if type(value) is not dict:
             raise Unwritable("type", "object", kind_of(value))
-        written = 0
         name = ""
+        unwritten = len(value)
         try:
-            for name, start, end, many, leaf, inner in entries:
+            for name in entries:
                 if name not in value:
                     continue
-                written += 1
+                start, end, many, leaf, inner = entries[name]
                 item = value[name]
                 if many:
                     _list(item, start, end, leaf, inner, out)
@@ -140,9 +141,10 @@ def _object(entries: list[Entry]) -> Content:
                     out.append(start)
                     inner(item, out)
                     out.append(end)
-            if written != len(value):
-                known = {entry[0] for entry in entries}
-                name = next(name for name in value if name not in known)
+                if not (unwritten := unwritten - 1):
+                    return
+            if unwritten:
+                name = next(name for name in value if name not in entries)
                 raise Unwritable("open", "", kind_of(value[name]))
         except Unwritable as error:
             error.within(name)
@@ -165,9 +167,9 @@ def _alone(unheaded: frozenset[str], content: Content) -> Content:
     return checked
 
 
-def _wrapped(entries: list[Entry]) -> Content:
+def _wrapped(entries: dict[str, Entry]) -> Content:
     def content(value: Any, out: list[str]) -> None:
-        _, start, end, _, leaf, inner = entries[0]
+        start, end, _, leaf, inner = next(iter(entries.values()))
         _list(value, start, end, leaf, inner, out)
 
     return content

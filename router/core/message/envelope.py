@@ -15,11 +15,11 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from itertools import islice
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 import orjson
-from msgspec import Raw, Struct, structs
+from msgspec import Raw, Struct
 
 from router.cause import Cause
 from router.core.directory.clients import Format
@@ -326,7 +326,7 @@ Explain = Callable[[Sequence[Fault]], Cause]
 """A function that turns validation errors into the text of an error report."""
 
 
-class ValidMessage(Struct, frozen=True):
+class ValidMessage(Struct):
     """A message that has passed validation against the schemas.
 
     `text` is its JSON: the body itself, or the JSON equivalent of an XML body. `expires` is in
@@ -338,6 +338,14 @@ class ValidMessage(Struct, frozen=True):
     use_cases: tuple[str, ...]
     warnings: tuple[Fault, ...]
     text: bytes
+    parsed: dict[str, Any] | None = None
+    """The parsed form of `text`, if reading has made one. Use `take_parsed`."""
+
+    def take_parsed(self) -> dict[str, Any] | None:
+        """Return `parsed` and forget it, so that the caller may change it."""
+        parsed = self.parsed
+        self.parsed = None
+        return parsed
 
 
 class Unread(Struct, frozen=True):
@@ -366,8 +374,9 @@ def read_xml(body: bytes, pack: Pack) -> ValidMessage | Unread:
         return Unread(Code.INVALID_MESSAGE, text, scan_reference(body), None)
     if not mapped.faults:
         result = read_json(mapped.json, pack, explain)
-        if isinstance(result, ValidMessage) and mapped.warnings:
-            return structs.replace(result, warnings=(*mapped.warnings, *result.warnings))
+        if isinstance(result, ValidMessage):
+            result.warnings = mapped.warnings + result.warnings
+            result.parsed = mapped.value
         return result
     return _refused(mapped.json, fast_read(mapped.json), pack.all_faults(mapped), pack, explain)
 

@@ -8,6 +8,7 @@ import re
 from typing import Final
 
 from router.amqp.properties import Properties
+from router.conversions.context import Element
 from router.conversions.refusals import NotConvertible
 from router.conversions.to_xml import write_xml
 from router.core.directory.clients import Client, Format
@@ -39,16 +40,19 @@ def _plain(content_type: str | None) -> str:
 
 
 def convert_format(
-    text: bytes, wanted: Format, pack: Pack, max_bytes: int
+    text: bytes, wanted: Format, pack: Pack, max_bytes: int, parsed: Element | None = None
 ) -> tuple[bytes, tuple[str, ...]]:
     """Write the JSON of a valid message in the wanted format.
 
     Return the new body, and the fields whose values had to change. Raises NotConvertible if the
-    body would exceed `max_bytes`, or cannot be written as XML.
+    body would exceed `max_bytes`, or cannot be written as XML. `parsed` is the parsed form of
+    `text`, if the caller has it.
     """
     try:
         body, lost = (
-            (text, ()) if wanted is Format.JSON else write_xml(text, pack, max_bytes=max_bytes)
+            (text, ())
+            if wanted is Format.JSON
+            else write_xml(text, pack, max_bytes=max_bytes, parsed=parsed)
         )
         if len(body) > max_bytes:
             raise TooLong(max_bytes)

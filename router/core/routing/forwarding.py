@@ -56,7 +56,7 @@ def route_message(message: CheckedMessage, form: Format, rules: Rules, facts: Fa
         return Discard(names.REASON_READS_NO_REPORTS, client.id, facts, unread_by=route.reader.id)
     queue = route.inboxes[message.kind]
     if message.is_bare_answer:
-        reading = structs.replace(reading, text=bare_answer(reading.text))
+        reading = structs.replace(reading, text=bare_answer(reading.text), parsed=None)
         message.reading = reading
 
     if route.vhost != rules.vhost:

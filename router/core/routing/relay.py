@@ -13,6 +13,7 @@ from typing import Final
 
 import orjson
 
+from router.conversions.context import Element
 from router.conversions.crossing import reduce_message
 from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.size_budget import SizeBudget
@@ -77,12 +78,16 @@ def hash_case(text: bytes) -> str:
 
 
 def convert_for_reader(
-    convert: Convert, fleet: Fleet | None, rules: Rules, now: float = inf
+    convert: Convert,
+    fleet: Fleet | None,
+    rules: Rules,
+    now: float = inf,
+    parsed: Element | None = None,
 ) -> Relay | Refuse:
     """Convert a message for the other vhost, and return the decision to relay or to refuse it.
 
     `fleet` is the vehicle state stored under `build_fleet_key`. `now` is in epoch seconds, and
-    affects only the new vehicle state.
+    affects only the new vehicle state. `parsed` is the result of `ValidMessage.take_parsed`.
     """
     other = convert.other
     facts = convert.facts
@@ -99,7 +104,7 @@ def convert_for_reader(
     reduces = is_leaving and not is_reduced_already and must_reduce(convert.reading, convert.client)
     try:
         converted = other.conversion.convert(
-            convert.reading.text, fleet, rules.max_message_bytes, now
+            convert.reading.text, fleet, rules.max_message_bytes, now, parsed
         )
         if converted.fleet is not None and not fits(converted.fleet, rules.max_message_bytes):
             raise refusal("vehicles_too_large")
@@ -112,14 +117,20 @@ def convert_for_reader(
                 text, removed, added = reduce_message(text, other.pack.manifest)
                 lost += removed
                 filled += added
-            parsed = read_json(text, other.pack, cause_of_converted)
-            if isinstance(parsed, Unread):
-                raise NotConvertible(parsed.cause)
-            forbidden = _kept(parsed, convert, rules, is_leaving)
+            checked = read_json(text, other.pack, cause_of_converted)
+            if isinstance(checked, Unread):
+                raise NotConvertible(checked.cause)
+            forbidden = _kept(checked, convert, rules, is_leaving)
             if forbidden is not None:
                 return refuse_routed(convert, forbidden)
 
-            body, changed = convert_format(text, wanted, other.pack, rules.max_message_bytes)
+            body, changed = convert_format(
+                text,
+                wanted,
+                other.pack,
+                rules.max_message_bytes,
+                None if reduces else converted.parsed,
+            )
             budget.take(len(body))  # XML is longer than the JSON that the conversion has counted
             bodies.append(body)
             lost += changed

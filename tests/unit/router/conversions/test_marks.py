@@ -8,7 +8,7 @@ import pytest
 
 from router.conversions.convert import Side
 from router.conversions.rules import Compiler
-from tests.unit.router.conversions.making import rules
+from tests.unit.router.conversions.making import SAMU_A, SDIS, conversion, rules, whole
 from tests.unit.router.conversions.valid_cases import (
     CALLED,
     CALLER,
@@ -136,6 +136,11 @@ def test_a_disarmed_mark_is_named_as_lost_and_other_words_are_not() -> None:
     for words, is_lost in (("[#PAYS=CH]", True), ("porte #2", False)):
         _, made = convert(FIRE, V3, swiss_case(words))
         assert ("location.freetext" in made.lost) is is_lost
+
+
+def test_a_mark_is_disarmed_also_if_its_json_escapes_the_hash() -> None:
+    text = whole(swiss_case("[#PAYS=DE]"), SDIS, SAMU_A).replace(b"#", b"\\u0023")
+    assert b"(#PAYS=DE)" in conversion(FIRE, V3).convert(text).messages[0]
 
 
 def test_the_last_mark_counts_if_a_samu_keeps_the_notes_of_each_update() -> None:

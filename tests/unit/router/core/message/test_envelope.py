@@ -8,11 +8,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from router.core.message.envelope import (
+    ValidMessage,
     fast_read,
     is_error_report,
     is_plain,
     plain_read,
     read_json,
+    read_xml,
     reference_id,
     scan_kind,
     scan_reference,
@@ -188,6 +190,13 @@ def test_the_envelope_parsing_shortcut_gives_the_same_result_as_the_full_parse(
     except ContentFaults:
         return
     assert plain == whole and is_plain(raw, whole[0].content)
+
+
+def test_a_message_in_xml_gives_its_parsed_form_only_once() -> None:
+    reading = read_xml(pack().xml.write_message(body()), pack())
+    assert isinstance(reading, ValidMessage)
+    assert reading.take_parsed() == orjson.loads(reading.text)
+    assert reading.take_parsed() is None
 
 
 def test_a_typical_message_takes_the_envelope_parsing_shortcut() -> None:
