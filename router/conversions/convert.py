@@ -42,7 +42,6 @@ TO_HEALTH: Final = f"{FIRE_PERIMETER}_{HEALTH_PERIMETER}"
 _KEEP_STATUS: Final = keep({"caseId": None, "resourceId": None, "state": STATE})
 _VEHICLE_LIST: Final = "resourcesInfoCisu"
 _NOTE_IDS_OF_V1: Final = ("idPat", "idObs")
-_JOINT: Final = ids.JOINT.encode()
 _UNCHECKED_IDS: Final = frozenset(("createCase", "resourcesRequest", "documentLink"))
 """The use cases with an id that no pattern has checked at the source.
 
@@ -203,7 +202,7 @@ class Conversion:
         context.note_owner = recipient if self.source.is_fire else ""
         if root not in self._closed_header or not message.keys() <= HEADER.keys():
             KEEP_HEADER(message, context)
-        if has_folded_ids := _JOINT in text:
+        if has_folded_ids := ids.may_hold_folded(text):
             ids.unfold_all(
                 body, context, self.source.generation == ids.NARROW, self._source_ids[root]
             )

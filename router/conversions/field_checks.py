@@ -42,6 +42,8 @@ def compile_field_checks(model: Object, known: Node) -> tuple[frozenset[str], Ma
 @lru_cache(maxsize=16384)
 def compile_check(node: Node, name: str, known: Node = ANYTHING) -> Check:
     """Build the test of whether the schema accepts a value of the field `name` as it is."""
+    if isinstance(node, Object) and _mostly_fails(node, known):
+        return lambda _: False
     if isinstance(node, Object | Array):
         return _compile_deep_check(node, name, known)
     if not isinstance(node, Text):
@@ -89,6 +91,13 @@ def _is_implied(node: Node, name: str, known: Node, levels: int) -> bool:
                 for field, inner in known.fields.items()
             )
     return False
+
+
+def _mostly_fails(model: Object, known: Node) -> bool:
+    """Return whether one of two classes requires a field that the other lacks."""
+    if not (isinstance(known, Object) and known.closed):
+        return False
+    return not (model.required <= known.fields.keys() and known.required <= model.fields.keys())
 
 
 def _compile_deep_check(node: Object | Array, name: str, known: Node) -> Check:

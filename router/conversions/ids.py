@@ -32,8 +32,15 @@ KINDS: Final[Mapping[str, str]] = {
     "idObs": "medicalNote.",
 }
 """The fields that hold an id, each with the word that its pattern requires ("" for none)."""
+_JOINT_BYTES: Final = JOINT.encode()
 _SAFE: Final = frozenset(f"{ascii_letters}{digits}-")
 _ESCAPED: Final = re.compile(r"_([0-9a-f]{1,5}|10[0-9a-f]{4})_")
+
+
+def may_hold_folded(text: bytes) -> bool:
+    """Return whether a JSON text holds `JOINT`, as each folded id does."""
+    # One byte is found far faster than three, and the last underscore is often near the start.
+    return text.find(_JOINT_BYTES, 0, text.rfind(b"_") + len(JOINT)) >= 0
 
 
 def fold(identifier: str, field: str, fits: Matcher | None, narrow: bool) -> str:

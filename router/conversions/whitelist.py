@@ -1,6 +1,5 @@
 """Removes each field that a whitelist (`Shape`) does not name, and reports the field as lost."""
 
-import re
 from collections.abc import Mapping
 from typing import Final
 
@@ -8,14 +7,15 @@ from router.conversions.context import Context, Element, Rule
 
 Shape = Mapping[str, "Shape | None"]
 """The allowed fields of an object, each with its own shape, or None for scalars and their lists."""
-_PLAIN_NAME: Final = re.compile(r"[A-Za-z]\w{0,63}", re.ASCII).fullmatch
+_NAME_MAX_CHARACTERS: Final = 64
 _PLAIN: Final = frozenset((str, int, float, bool))
 _OBJECTS: Final = frozenset((dict,))
 
 
 def safe_name(field: str) -> str:
     """Return a field's name as it may be logged: "?" for one that looks like data."""
-    return field if _PLAIN_NAME(field) else "?"
+    is_word = field.isascii() and field.isidentifier() and field[0] != "_"
+    return field if is_word and len(field) <= _NAME_MAX_CHARACTERS else "?"
 
 
 def keep(shape: Shape) -> Rule:
@@ -38,7 +38,7 @@ def _compile(shape: Shape, before: str) -> Rule:
         gone = []
         for field, value in element.items():
             if field in scalars:
-                if type(value) in _PLAIN:
+                if type(value) is str or type(value) in _PLAIN:
                     continue
                 if type(value) is list and _PLAIN.issuperset(map(type, value)):
                     continue

@@ -136,7 +136,7 @@ def _object(entries: dict[str, Entry]) -> Content:
                 if many:
                     _list(item, start, end, leaf, inner, out)
                 elif leaf is not None:
-                    out.append(f"{start}{leaf(item)}{end}")
+                    out.append(start + leaf(item) + end)
                 else:
                     out.append(start)
                     inner(item, out)
@@ -185,7 +185,7 @@ def _list(
     for index, item in enumerate(items):
         try:
             if leaf is not None:
-                out.append(f"{start}{leaf(item)}{end}")
+                out.append(start + leaf(item) + end)
             else:
                 out.append(start)
                 inner(item, out)
