@@ -9,6 +9,7 @@ string, and a list of one item as that item. An empty list in free content is le
 """
 
 from collections.abc import Callable, Iterable
+from itertools import filterfalse
 from typing import Any, Final
 
 from validators.dates import to_the_second
@@ -41,6 +42,25 @@ Entry = tuple[str, str, bool, Leaf | None, Content]
 The items are: start tag, end tag, whether it repeats, the writer of its text (None if it has
 children), and the writer of its children.
 """
+
+_OBJECT_SOURCE: Final = """
+def content(value, out):
+    if type(value) is not dict:
+        raise Unwritable("type", "object", kind_of(value))
+    written = 0
+    try:{fields}
+        if written != len(value):
+            name = next(filterfalse(entries.__contains__, value))
+            raise Unwritable("open", "", kind_of(value[name]))
+    except Unwritable as error:
+        error.within(name)
+        raise
+"""
+_FIELD_SOURCE: Final = """
+        if {name!r} in value:
+            name = {name!r}
+            written += 1
+            {write}"""
 
 
 class Unwritable(Exception):
@@ -122,35 +142,46 @@ def build_tags(slot: Slot, around: str | None) -> tuple[str, str]:
 
 
 def _object(entries: dict[str, Entry]) -> Content:
-    def content(value: Any, out: list[str]) -> None:
-        if type(value) is not dict:
-            raise Unwritable("type", "object", kind_of(value))
-        name = ""
-        unwritten = len(value)
-        try:
-            for name in entries:
-                if name not in value:
-                    continue
-                start, end, many, leaf, inner = entries[name]
-                item = value[name]
-                if many:
-                    _list(item, start, end, leaf, inner, out)
-                elif leaf is not None:
-                    out.append(start + leaf(item) + end)
-                else:
-                    out.append(start)
-                    inner(item, out)
-                    out.append(end)
-                if not (unwritten := unwritten - 1):
-                    return
-            if unwritten:
-                name = next(name for name in value if name not in entries)
-                raise Unwritable("open", "", kind_of(value[name]))
-        except Unwritable as error:
-            error.within(name)
-            raise
+    """Return the writer of a class. Its code is generated at first use, as most are never used.
 
-    return content
+    A loop over the entries costs a third more. Names and tags enter the source only through `repr`.
+    """
+    names: dict[str, Any] = {
+        "Unwritable": Unwritable,
+        "entries": entries,
+        "filterfalse": filterfalse,
+        "kind_of": kind_of,
+        "write_list": _list,
+    }
+
+    def generate() -> Content:
+        fields = "".join(
+            _generate_field(number, name, entries[name], names)
+            for number, name in enumerate(entries)
+        )
+        exec(_OBJECT_SOURCE.format(fields=fields), names)  # noqa: S102
+        # Other writers hold this function already, so it gets the new code in place.
+        first.__code__ = names["content"].__code__
+        return first
+
+    names["generate"] = generate
+    first: Content = eval("lambda value, out: generate()(value, out)", names)  # noqa: S307
+    return first
+
+
+def _generate_field(number: int, name: str, entry: Entry, names: dict[str, Any]) -> str:
+    """Return the source that writes one field, and add the functions that it calls to `names`."""
+    start, end, many, leaf, inner = entry
+    names[f"leaf_{number}"] = leaf
+    names[f"inner_{number}"] = inner
+    item = f"value[{name!r}]"
+    if many:
+        write = f"write_list({item}, {start!r}, {end!r}, leaf_{number}, inner_{number}, out)"
+    elif leaf is not None:
+        write = f"out.append({start!r} + leaf_{number}({item}) + {end!r})"
+    else:
+        write = f"out.append({start!r}); inner_{number}({item}, out); out.append({end!r})"
+    return _FIELD_SOURCE.format(name=name, write=write)
 
 
 def _alone(unheaded: frozenset[str], content: Content) -> Content:
