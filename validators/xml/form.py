@@ -1,6 +1,7 @@
 """Reads and writes the XML of one pack's messages and bare use cases."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 import msgspec
@@ -13,8 +14,8 @@ from validators.model import Object
 from validators.reading import parse as parse_json
 from validators.xml.copying import copy_fields
 from validators.xml.explaining import explain
-from validators.xml.parsing import Parsed, parse
-from validators.xml.reading import Irregular, QuickReader
+from validators.xml.parsing import Parsed, Source, build_tree, parse, screen
+from validators.xml.reading import Irregular, NeedsTree, QuickReader
 from validators.xml.tables import Slot, Tables
 from validators.xml.writing import MAX_WRITTEN_BYTES, Unwritable, Writer
 
@@ -30,7 +31,7 @@ class XmlReading(msgspec.Struct, frozen=True):
     faults: tuple[Fault, ...]
     warnings: tuple[Fault, ...]
     value: Any = None
-    """The parsed form of `json`, if the fast reader has read a whole message."""
+    """The parsed form of `json`, if that is a whole message."""
 
     def all_faults(self, judged: Sequence[Fault]) -> tuple[Fault, ...]:
         """Return the XML faults, then the schema faults `judged` that have another path or rule."""
@@ -39,7 +40,7 @@ class XmlReading(msgspec.Struct, frozen=True):
 
 
 class XmlForm:
-    """Reads and writes the XML of a model pack. Instances are immutable and safe to share."""
+    """Reads and writes the XML of a model pack. Threads may share an instance."""
 
     def __init__(
         self, manifest: Manifest, envelope: Object, header: Object, cases: dict[str, Object]
@@ -47,8 +48,9 @@ class XmlForm:
         """Build the reader and the writer from the nodes of the envelope, header and use cases."""
         tables = Tables(manifest, envelope, header, cases)
         self._root = tables.root
-        self._root_tag = f"{{{tables.root.namespace}}}{tables.root.element}"
         self._cases = tables.cases
+        self._whole = {tables.root.name: tables.root}
+        self._whole_or_bare = tables.cases | self._whole
         slots = [tables.root, *tables.cases.values()]
         self._reader = QuickReader(slots)
         self._writer = Writer(slots)
@@ -58,34 +60,21 @@ class XmlForm:
 
         Faults within the root element raise nothing, and are returned in the result.
         """
-        parsed = parse(body, self._root.namespace)
-        if parsed.root.tag != self._root_tag:
-            self._known(parsed.root, {self._root.element: self._root})
-        return self._read(parsed, self._root, "$")
+        return self._read(body, self._whole)[0]
 
     def read_case(self, body: bytes) -> XmlReading:
         """Read XML content that has no envelope into `{"<root>": {…}}`.
 
         Raises like `read_message`.
         """
-        return self._read_case(parse(body))
+        return self._read(body, self._cases)[0]
 
     def read_file(self, body: bytes) -> tuple[XmlReading, bool]:
         """Read a whole message or bare content, and return also whether it is a whole message.
 
         Raises like `read_message`.
         """
-        parsed = parse(body, self._root.namespace)
-        if etree.QName(parsed.root).localname == self._root.element:
-            return self._read(parsed, self._root, "$"), True
-        # Whether CDATA tears a text depends on the envelope, which bare content lacks.
-        return (self.read_case(body) if b"<![CDATA[" in body else self._read_case(parsed)), False
-
-    def _read_case(self, parsed: Parsed) -> XmlReading:
-        slot = self._known(parsed.root, self._cases)
-        reading = self._read(parsed, slot, f"$.{slot.name}")
-        json = b'{"%s":%s}' % (slot.name.encode(), reading.json)
-        return XmlReading(json, reading.faults, reading.warnings)
+        return self._read(body, self._whole_or_bare)
 
     def write_message(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Convert a valid JSON message of this pack to XML. Raises Unwritable."""
@@ -111,20 +100,50 @@ class XmlForm:
             error.within(root)
             raise
 
-    def _known(self, root: etree._Element, slots: Mapping[str, Slot]) -> Slot:
-        slot = slots.get(etree.QName(root).localname)
-        if slot is None:
-            raise ContentFaults([Fault("$", "root", ", ".join(slots), "element")])
-        return slot
-
-    def _read(self, parsed: Parsed, slot: Slot, path: str) -> XmlReading:
+    def _read(self, body: bytes, roots: Mapping[str, Slot]) -> tuple[XmlReading, bool]:
+        """Read a document with one of these roots. Return also whether it is a whole message."""
+        source = screen(body)
+        may_be_regular = False
         try:
-            value = self._reader.read(parsed)
-            return XmlReading(orjson.dumps(value), (), (), value)
+            name, value = self._reader.read(source)
+            if name in roots:
+                return self._as_json(roots[name], value)
+        except NeedsTree:
+            may_be_regular = True
         except Irregular:
-            value, faults, warnings = explain(parsed, slot, path)
+            pass
+
+        parsed, slot = self._parse(source, roots)
+        if may_be_regular:
+            with suppress(Irregular):
+                return self._as_json(slot, self._reader.read_with_tree(source, parsed))
+        path = "$" if slot is self._root else f"$.{slot.name}"
+        return self._as_json(slot, *explain(parsed, slot, path))
+
+    def _parse(self, source: Source, roots: Mapping[str, Slot]) -> tuple[Parsed, Slot]:
+        """Return a document's tree, and the slot of its root. Raises ContentFaults."""
+        parsed = build_tree(source, self._root.namespace)
+        slot = roots.get(etree.QName(parsed.root).localname)
+        if slot is None:
+            expected = self._whole if roots is self._whole else self._cases
+            raise ContentFaults([Fault("$", "root", ", ".join(expected), "element")])
+        if slot is not self._root and b"<![CDATA[" in source.body:
+            # Whether CDATA tears a text depends on the envelope, which bare content lacks.
+            parsed = build_tree(source)
+        return parsed, slot
+
+    def _as_json(
+        self,
+        slot: Slot,
+        value: Any,
+        faults: tuple[Fault, ...] = (),
+        warnings: tuple[Fault, ...] = (),
+    ) -> tuple[XmlReading, bool]:
         try:
-            return XmlReading(orjson.dumps(value), faults, warnings)
+            json = orjson.dumps(value)
         except orjson.JSONEncodeError:
             # Orjson writes 254 levels; with lists, 256 XML levels may need twice as many.
-            return XmlReading(msgspec.json.encode(value), faults, warnings)
+            json = msgspec.json.encode(value)
+        if slot is self._root:
+            return XmlReading(json, faults, warnings, value), True
+        return XmlReading(b'{"%s":%s}' % (slot.name.encode(), json), faults, warnings), False

@@ -30,6 +30,8 @@ _IN_ATTRIBUTE: Final = str.maketrans(
     {"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;"}
     | {blank: f"&#{ord(blank)};" for blank in "\t\n\r"}
 )
+_REFERENCE: Final = re.compile(r"&(#x|#|)(\w+);")
+_ENTITIES: Final = {"amp": "&", "lt": "<", "gt": ">", "quot": '"', "apos": "'"}
 _NAME_START: Final = (
     "A-Z_a-z\u00c0-\u00d6\u00d8-\u00f6\u00f8-\u02ff\u0370-\u037d\u037f-\u1fff\u200c\u200d\u2070-\u218f"
     "\u2c00-\u2fef\u3001-\ud7ff\uf900-\ufdcf\ufdf0-\ufffd\U00010000-\U000effff"
@@ -122,3 +124,13 @@ def escape(text: str) -> str | None:
     return (
         text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;").replace("\r", "&#13;")
     )
+
+
+def unescape(text: str) -> str:
+    """Resolve the references in a well-formed text. `html.unescape` reads some otherwise."""
+    return _REFERENCE.sub(_resolve, text)
+
+
+def _resolve(reference: re.Match[str]) -> str:
+    sign, word = reference.groups()
+    return chr(int(word.lstrip("0"), 16 if sign == "#x" else 10)) if sign else _ENTITIES[word]

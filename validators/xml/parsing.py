@@ -10,7 +10,7 @@ message, so a body that meets a full dictionary is parsed again in a thread of i
 
 import re
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple, cast
 
 from lxml import etree
 
@@ -69,8 +69,31 @@ class Parsed(NamedTuple):
     torn: frozenset[etree._Element] = frozenset()
 
 
-def _parser(remove_blank_text: bool, whole: bool = False) -> etree.XMLParser:
+class Source(NamedTuple):
+    """A body that may be given to the parser, with the line ends that XML reads.
+
+    It `is_plain` if it has no comment, CDATA or processing instruction after its declaration.
+    """
+
+    body: bytes
+    is_plain: bool
+
+    @property
+    def markup(self) -> bytes:
+        """The body without its declaration, or the instruction that stands in its place."""
+        is_declared = self.body.find(b"<?", 0, len(BYTE_ORDER_MARK) + 2) >= 0
+        return self.body.partition(b"?>")[2] if is_declared else self.body
+
+
+class _NoTree:
+    """A parser's target that wants no event, so that the parser only checks."""
+
+    def close(self) -> None: ...
+
+
+def _parser(remove_blank_text: bool, whole: bool = False, target: Any = None) -> etree.XMLParser:
     return etree.XMLParser(
+        target=target,
         encoding="utf-8",
         resolve_entities=False,
         load_dtd=False,
@@ -95,6 +118,9 @@ class _Parsers:
 
 
 _SHARED_PARSERS: Final = _Parsers()
+_CHECKER: Final = _parser(remove_blank_text=False, target=_NoTree())
+_MAX_TEXT_BYTES: Final = 10_000_000
+"""The longest text that libxml2 puts into a tree."""
 _TORN: Final = etree.XPath(
     "descendant-or-self::*[node()[2] and not(*) and text()[normalize-space()][last()]["
     "preceding-sibling::comment() or preceding-sibling::processing-instruction()"
@@ -108,11 +134,12 @@ since a text that contains `]]>` needs two sections.
 
 
 def parse(body: bytes, envelope: str = "") -> Parsed:
-    """Parse XML, or raise ContentFaults. `envelope` is the envelope's namespace.
+    """Parse XML, or raise like `screen` and `build_tree`."""
+    return build_tree(screen(body), envelope)
 
-    White space between elements may be dropped; white space in a text never is. Raises
-    ParserMemoryError if libxml2 lacks memory even with a new dictionary.
-    """
+
+def screen(body: bytes) -> Source:
+    """Raise ContentFaults for a body that must not reach the parser."""
     if is_crowded_xml(body):
         raise ContentFaults([CROWDED])
     refuse_other_encodings(body)
@@ -128,9 +155,31 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
     # Line ends as XML 1.0 reads them (2.11); left to the parser, it would drop blanks before them.
     if b"\r" in body:
         body = body.replace(b"\r\n", b"\n").replace(b"\r", b"\n")
+    return Source(body, not (has_comment_cdata_or_doctype or _has_processing_instruction(body)))
+
+
+def is_well_formed(source: Source) -> bool:
+    """Return whether the parser finds nothing to remark. This costs 60 % of building the tree.
+
+    After False, `build_tree` gives the verdict.
+    """
+    try:
+        etree.fromstring(source.body, _CHECKER)
+    except etree.XMLSyntaxError:
+        return False
+    return not _CHECKER.error_log and len(source.body) < _MAX_TEXT_BYTES
+
+
+def build_tree(source: Source, envelope: str = "") -> Parsed:
+    """Parse XML, or raise ContentFaults. `envelope` is the envelope's namespace.
+
+    White space between elements may be dropped; white space in a text never is. Raises
+    ParserMemoryError if libxml2 lacks memory even with a new dictionary.
+    """
+    body = source.body
     # Beside comments and CDATA the parser would take a text's own blanks for blanks between
     # elements.
-    split = has_comment_cdata_or_doctype or _has_processing_instruction(body)
+    split = not source.is_plain
     try:
         try:
             return _parse_with(_SHARED_PARSERS, body, envelope, split)

@@ -15,7 +15,7 @@ from tests.unit.validators.xml.mutations import mutate
 from tests.unit.validators.xml.support import PACKS, some_message, xml_faults
 from validators import Pack, Unwritable
 from validators.xml.explaining import explain
-from validators.xml.parsing import parse
+from validators.xml.parsing import parse, screen
 from validators.xml.reading import Irregular
 
 pytestmark = pytest.mark.ci
@@ -44,7 +44,11 @@ def both_walks_agree(pack: Pack, body: bytes) -> None:
     assert slot is not None
     value, faults, warnings = explain(parsed, slot, "$")
     try:
-        assert (pack.xml._reader.read(parsed), (), ()) == (value, faults, warnings)
+        assert (pack.xml._reader.read_with_tree(screen(body), parsed), (), ()) == (
+            value,
+            faults,
+            warnings,
+        )
     except Irregular:
         pass
 
