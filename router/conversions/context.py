@@ -186,9 +186,8 @@ def get(element: Element, way: FieldPath) -> Any:
     """Return the value at a path, or None."""
     value: Any = element
     for name in way:
-        if type(value) is not dict or name not in value:
+        if type(value) is not dict or (value := value.get(name)) is None:
             return None
-        value = value[name]
     return value
 
 

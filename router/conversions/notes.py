@@ -4,6 +4,7 @@ See docs/concepts/conversions.md#text.
 """
 
 from collections.abc import Mapping
+from functools import cache
 from typing import Any, Final
 
 LABELS: Final[Mapping[str, str]] = {
@@ -209,16 +210,24 @@ def _render_value(value: Any) -> str:
 
 
 def _render_fields(fields: dict[str, Any], separator: str) -> list[str]:
+    starts = _list_starts(separator)
     texts = []
     for name, value in fields.items():
-        if name in UNREADABLE:
+        start = starts[name] if name in starts else name and name + separator
+        if start is None:
             continue
-        label = LABELS.get(name, name)
         if type(value) is not str:
-            is_bracketed = label and separator == " " and type(value) in (dict, list)
+            is_bracketed = start and separator == " " and type(value) in (dict, list)
             value = _render_value(value)
             if value and is_bracketed:
                 value = f"[{value}]"
         if value:
-            texts.append(label + separator + value if label else value)
+            texts.append(start + value)
     return texts
+
+
+@cache
+def _list_starts(separator: str) -> dict[str, str | None]:
+    """Return the text that precedes each field's value, or None if the field is not rendered."""
+    starts = {name: label and label + separator for name, label in LABELS.items()}
+    return starts | dict.fromkeys(UNREADABLE)

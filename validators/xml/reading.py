@@ -28,7 +28,6 @@ _TAG: Final = re.compile(rb"<([^<>]*)>")
 _has_closed_quotes: Final = re.compile(rb"""[^"']*(?:(?:"[^"]*"|'[^']*')[^"']*)*""").fullmatch
 """Fails for a start tag that was cut at a ">" in an attribute's value."""
 _SLASH: Final = ord("/")
-_AMPERSAND: Final = ord("&")
 
 Finish = Callable[[dict[str, Any]], Any]
 Details = tuple[bool, bool, Convert | None, Any, Finish | None]
@@ -135,6 +134,7 @@ def _read(rest: Iterator[tuple[bytes, bytes]], table: Table) -> dict[str, Any]:
     """Read the children of an element, up to its end tag. `rest` yields each tag and its text."""
     out: dict[str, Any] = {}
     last = -1
+    value: Any
     for tag, text in rest:
         entry = table.get(tag)
         if entry is None:
@@ -150,11 +150,11 @@ def _read(rest: Iterator[tuple[bytes, bytes]], table: Table) -> dict[str, Any]:
             tag, tail = next(rest)
             if tag[0] != _SLASH or (tail and not tail.isspace()):
                 raise Irregular
-            out[name] = unescape(text.decode()) if _AMPERSAND in text else text.decode()
+            value = text.decode()
+            out[name] = unescape(value) if "&" in value else value
             last = position
             continue
         many, is_empty, convert, inner, finish = details
-        value: Any
         if inner is not None:
             value = {} if is_empty else _read(rest, inner)
             if finish is not None:
@@ -162,7 +162,9 @@ def _read(rest: Iterator[tuple[bytes, bytes]], table: Table) -> dict[str, Any]:
         else:
             value = ""
             if not is_empty:
-                value = unescape(text.decode()) if _AMPERSAND in text else text.decode()
+                value = text.decode()
+                if "&" in value:
+                    value = unescape(value)
                 tag, text = next(rest)
                 if tag[0] != _SLASH:
                     raise Irregular
