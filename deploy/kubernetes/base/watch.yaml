@@ -33,7 +33,7 @@ spec:
           matchLabelKeys: [pod-template-hash] # nor do the pods that an update will end
       containers:
         - name: hubex
-          image: hubex:4.6.0
+          image: hubex:5.0.0
           args: [watch]
           env:
             - {name: HUBEX_WATCH__FILE, value: /var/lib/hubex/watch.sqlite}

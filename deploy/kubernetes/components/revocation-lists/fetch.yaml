@@ -22,7 +22,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: fetch
-              image: hubex:4.6.0
+              image: hubex:5.0.0
               # Behind a proxy, add --proxy=http://HOST:PORT, and its port to network.yaml.
               args: [pki, fetch, /run/sources, --ca=/run/trusted/ca.pem, --config-map=revocation-lists]
               resources: {requests: {cpu: 10m, memory: 128Mi}, limits: {memory: 256Mi}}
