@@ -6,7 +6,7 @@
 #   docker compose up --detach               # --profile monitoring: with Prometheus and Alertmanager
 #   docker compose exec administration hubex clients list
 #   docker compose down --volumes            # nothing is left
-# Real patient data need an encrypted volume: docs/delivery.md#what-stays-on-disk.
+# Real patient data need an encrypted volume: docs/concepts/data-protection.md#what-stays-on-disk.
 name: hubex
 
 x-hubex: &hubex

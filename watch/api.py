@@ -167,7 +167,7 @@ class ClientStatus(Struct, frozen=True):
     counts the cases that the client has not acknowledged, and `overdue` the late messages.
     `earlier` counts the late messages that date from before the client recovered; they no longer
     count against it. `reason` has applied at least since the epoch time `since`, which is None
-    while the client is served. See docs/delivery.md#client-status.
+    while the client is served. See docs/delivery/watch.md#client-status.
     """
 
     client: str

@@ -2,7 +2,7 @@
 
 The overdue notices, the operators' web page, `hubex trace --late`, the metric and the on-call
 alerts all use the result of `judge`, so they always agree. Its rules are in
-docs/delivery.md#client-status.
+docs/delivery/watch.md#client-status.
 """
 
 from collections import defaultdict, deque
@@ -237,7 +237,7 @@ def _is_wanted(message: WaitingMessage, clients: Mapping[str, Client]) -> bool:
     If the recipient is blocked, or if the hub refused its acknowledgement, the recipient's status
     raises no alert. In these two cases the report is requested even for a sender that has opted out
     of such reports. The worker then logs the report as undeliverable, which does alert the on-call
-    operator (docs/delivery.md#overdue). The opt-out does not apply to a lost message either.
+    operator (docs/delivery/watch.md#overdue). The opt-out does not apply to a lost message either.
     """
     sender = clients.get(message.client)
     reader = clients.get(message.reader)

@@ -26,7 +26,7 @@ def connect(file: Path) -> sqlite3.Connection:
     try:
         database.execute("PRAGMA journal_mode = WAL")
         # Sync every commit. The watch can only notice that a power cut took the end of the stream
-        # if its own file survived that power cut (docs/delivery.md#power-cuts).
+        # if its own file survived that power cut (docs/delivery/failures.md#power-cuts).
         database.execute("PRAGMA synchronous = FULL")
         # Cache up to 32 MiB. Message ids are random, so a flood touches all pages of an index.
         database.execute("PRAGMA cache_size = -32768")

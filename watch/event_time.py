@@ -1,7 +1,7 @@
 """Event time: a clock that advances only while the workers' events arrive. No I/O.
 
 The watch measures the age of messages with this clock, so that an outage of the hub or a backlog of
-events makes no client look late (docs/delivery.md#event-time).
+events makes no client look late (docs/delivery/watch.md#event-time).
 
 The clock follows the monotonic clock of one worker at a time, called the pacer. So a step of a wall
 clock does not move it, and every watch computes the same time at the same stream offset.

@@ -84,7 +84,7 @@ class FailureTable:
         """End the failures that precede a case which its recipient has taken.
 
         A room that rejects every new case may still take updates and requests. So these end the
-        failures of new cases only if the room acknowledges them (docs/delivery.md#outages).
+        failures of new cases only if the room acknowledges them (docs/delivery/watch.md#outages).
         """
         any_failure = "SELECT 1 FROM failure WHERE vhost = ? AND reader = ? LIMIT 1"
         if not self._execute(any_failure, (case.vhost, case.reader)).fetchone():

@@ -255,7 +255,8 @@ class Listener:
             self._other_active_at = -inf
         except ChannelLockedResource:
             # A node that is down keeps its exclusive queues. So after three refusals without a
-            # barrier from the holder, become active anyway (docs/delivery.md#several-watches).
+            # barrier from the holder, become active anyway
+            # (docs/delivery/watch.md#several-watches).
             self._refusals += 1
             self.is_active = self._refusals >= 3
             self._other_active_at = time.monotonic()

@@ -1,4 +1,5 @@
-"""Asks the workers to notify the senders of late or lost messages (docs/delivery.md#overdue)."""
+"""Asks the workers to notify the senders of late or lost messages
+(docs/delivery/watch.md#overdue)."""
 
 import asyncio
 import time

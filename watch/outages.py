@@ -2,7 +2,7 @@
 
 A real message that has not got through after `STUCK_SECONDS` belongs to an outage. An outage is one
 kind of fault of one client, or of one party behind a partner hub. Each is an alert of its own, so
-an open page hides no other (docs/delivery.md#outages). Times are event time, except those
+an open page hides no other (docs/delivery/watch.md#outages). Times are event time, except those
 named `monotonic`.
 """
 

@@ -192,7 +192,7 @@ class Store:
 
         If the directory was also created anew, the broker has lost data that it had synced to disk:
         flag the waiting messages as lost, and return their number. Otherwise only events are lost,
-        as in a power cut: return None (docs/delivery.md#lost-data).
+        as in a power cut: return None (docs/delivery/failures.md#lost-data).
         """
         with transaction(self.database):
             before = self.position()

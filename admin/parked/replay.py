@@ -4,8 +4,8 @@ A message that was dead-lettered from an inbox goes to `hub.dead.inbox` instead,
 error report is still due.
 
 Invariant: a parked message is deleted only after the broker has confirmed its replay
-(docs/delivery.md#parking). A crash between the two steps leaves two copies, and the replayed copy
-carries the duplicate flag.
+(docs/delivery/failures.md#parking). A crash between the two steps leaves two copies, and the
+replayed copy carries the duplicate flag.
 """
 
 import asyncio

@@ -1,7 +1,8 @@
 """Finds the changes of the client flags `blocked` and `test` that need special care.
 
-Both flags keep messages from the wrong reader. The rules are in docs/delivery.md#the-directory, and
-`planning` and `sides` enforce them. This module does no I/O.
+Both flags keep messages from the wrong reader. The rules are in
+docs/delivery/workers.md#the-directory, and `planning` and `sides` enforce them. This module does no
+I/O.
 """
 
 from collections.abc import Iterable

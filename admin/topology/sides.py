@@ -1,6 +1,6 @@
 """Keeps a client's inboxes empty while it changes sides, between test and real.
 
-See docs/delivery.md#the-directory.
+See docs/delivery/workers.md#the-directory.
 """
 
 import time

@@ -293,7 +293,8 @@ def stage_of(event: MessageEvent) -> Stage:
 
 
 def _received(event: MessageEvent) -> str:
-    is_retry = event.attempt and event.queue == names.UNKNOWN_QUEUE  # docs/delivery.md#retries
+    # docs/delivery/failures.md#retries
+    is_retry = event.attempt and event.queue == names.UNKNOWN_QUEUE
     if event.queue in _FROM and not is_retry:
         return _FROM[event.queue]
     if event.attempt:

@@ -5,7 +5,7 @@ publish has a number in its body; a resend counts as a separate publish. A confi
 neither arrived nor was reported to its sender is lost. All copies of a publish but one must carry
 the duplicate flag ("marked" in the field names). Order is judged by first arrivals, for each sender
 and inbox. A vehicle's position is out of order only if a later position arrived before it, because
-all other messages are allowed to overtake positions (docs/delivery.md#priority).
+all other messages are allowed to overtake positions (docs/delivery/order.md#priority).
 """
 
 from array import array

@@ -1,7 +1,7 @@
 """Simulates a power cut of the whole site, and checks the hub's state afterwards.
 
 Just before each cut, a command changes the directory. The streams then lose that change and
-everything written after it. See docs/delivery.md#power-cuts.
+everything written after it. See docs/delivery/failures.md#power-cuts.
 """
 
 import contextlib

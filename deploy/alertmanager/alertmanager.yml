@@ -29,7 +29,7 @@ route:
     - matchers: [alertname = HubUnhealthy, kind = backup]
       receiver: hub
     # One page for each client or party whose cases do not get through, so that an open page hides no other.
-    # These times are part of the three minutes of docs/delivery.md#outages.
+    # These times are part of the three minutes of docs/delivery/watch.md#outages.
     - matchers: [severity = critical, 'client != ""']
       receiver: pager
       group_by: [client, party, queue]

@@ -3,7 +3,7 @@
 The module `router.core.routing.fleets` keeps that state in memory.
 
 A power cut can lose the stream's newest entries. So each connection also reads their copy in a
-quorum queue, and publishes the missing entries again (docs/delivery.md#power-cuts).
+quorum queue, and publishes the missing entries again (docs/delivery/failures.md#power-cuts).
 """
 
 import asyncio

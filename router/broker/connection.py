@@ -203,7 +203,7 @@ class Link:
     async def close_channel(self, channel: AbstractChannel) -> None:
         """Close a channel without sending `basic.cancel`. Raises only CancelledError.
 
-        A `basic.cancel` would break the order of the messages (docs/delivery.md#order).
+        A `basic.cancel` would break the order of the messages (docs/delivery/order.md#order).
         """
         with contextlib.suppress(BrokerError):
             async with broker_errors(), asyncio.timeout(CLOSE_TIMEOUT_SECONDS):

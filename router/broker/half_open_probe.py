@@ -2,7 +2,7 @@
 
 The probe is one real message at a time, published on a separate connection. An inbox that does not
 confirm may block its whole channel, so no other message shares it
-(docs/delivery.md#circuit-breaker).
+(docs/delivery/failures.md#circuit-breaker).
 """
 
 import asyncio

@@ -1,9 +1,9 @@
 """Asks the broker how many messages a queue holds, with a passive `queue.declare`.
 
-The hub needs the count for quotas (docs/delivery.md#quota), and to learn whether an inbox that
-nacked an error report is full (docs/delivery.md#reports). A nack gives no reason, and the broker
-also nacks at once for a queue whose replicas are not running. Such a queue reports 0 messages,
-whereas a full queue reports more.
+The hub needs the count for quotas (docs/delivery/limits.md#quota), and to learn whether an inbox
+that nacked an error report is full (docs/delivery.md#reports). A nack gives no reason, and the
+broker also nacks at once for a queue whose replicas are not running. Such a queue reports 0
+messages, whereas a full queue reports more.
 """
 
 import asyncio

@@ -1,6 +1,6 @@
 """Describes the exchanges, queues and policies that the hub needs in each vhost. No I/O.
 
-See docs/delivery.md#queue-limits.
+See docs/delivery/limits.md#queue-limits.
 """
 
 from collections.abc import Iterable
@@ -26,7 +26,7 @@ Policies that others set must have a lower priority.
 DELIVERY_LIMIT: Final = 20
 """The delivery limit of dispatch queues and retry queues.
 
-It is above the router's own limit for poison messages (docs/delivery.md#poison-messages).
+It is above the router's own limit for poison messages (docs/delivery/failures.md#poison-messages).
 """
 NO_DELIVERY_LIMIT: Final = 1_000_000
 """A delivery limit that is never reached, for the hub's other queues.
@@ -67,7 +67,7 @@ HISTORY_STREAMS: Final = (
 )
 """The history's copy. A day of 300 clients takes about 0.1 MiB; only the last checkpoint counts.
 
-These two are outside `topology.disk_budget_bytes` (docs/delivery.md#queue-limits).
+These two are outside `topology.disk_budget_bytes` (docs/delivery/limits.md#queue-limits).
 """
 SANDBOX_MAX_BYTES: Final = 16 * MIB
 SANDBOX_MAX_MESSAGES: Final = 8192
@@ -248,7 +248,7 @@ def sandbox_policy() -> Policy:
     """Return the policy that makes `hub.sandbox` keep only the newest copies.
 
     That queue holds copies of the test clients' messages, which the web interface displays
-    (docs/delivery.md#copies-for-the-pages).
+    (docs/concepts/data-protection.md#copies-for-the-pages).
     """
     limits = _keeping_newest(SANDBOX_MAX_MESSAGES) | {"message-ttl": SANDBOX_TTL_MS}
     return _queue_policy("sandbox", names.exactly(names.SANDBOX), SANDBOX_MAX_BYTES, **limits)

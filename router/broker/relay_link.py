@@ -1,4 +1,4 @@
-"""Publishes converted messages in their recipients' vhost (docs/delivery.md#other-vhosts).
+"""Publishes converted messages in their recipients' vhost (docs/delivery/routes.md#other-vhosts).
 
 Invariant: every output gets an outcome. If this connection is lost or a confirm is overdue, the
 outcome is FAILED. The session that relayed the message then retries it, and keeps its own

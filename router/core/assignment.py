@@ -1,4 +1,4 @@
-"""Decides which worker consumes which queue (docs/delivery.md#assignment).
+"""Decides which worker consumes which queue (docs/delivery/workers.md#assignment).
 
 Each queue has an *owner* and a *stand-by*. The stand-by is the worker that would own the queue if
 the owner died, so a worker's death moves a queue only once. Workers learn about each other from

@@ -2,7 +2,7 @@
 
 A new version takes effect at once, with the packs that are already loaded. A vhost whose pack is
 missing is reported by `faults`. It keeps its previous pack if it had one. Otherwise it is left out,
-and messages for its clients are retried (docs/delivery.md#the-directory).
+and messages for its clients are retried (docs/delivery/workers.md#the-directory).
 """
 
 import asyncio

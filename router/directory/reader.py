@@ -2,11 +2,11 @@
 
 Each message of the stream is a whole version, and the last one is in force. It stays in force while
 the broker is unreachable, and if a newer version cannot be decoded
-(docs/delivery.md#the-directory).
+(docs/delivery/workers.md#the-directory).
 
 A power cut can remove the last versions from the stream. So the last confirmed version also has a
 copy in a queue that is synced to disk. A reader looks at that copy first, and accepts no older
-version (docs/delivery.md#power-cuts).
+version (docs/delivery/failures.md#power-cuts).
 """
 
 import asyncio

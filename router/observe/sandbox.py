@@ -2,7 +2,7 @@
 
 Invariant: only the messages of test clients are copied, and routing never depends on a copy. The
 copies have a connection of their own, and are dropped when they cannot be sent
-(docs/delivery.md#copies-for-the-pages).
+(docs/concepts/data-protection.md#copies-for-the-pages).
 
 A second binding of the clients' routing keys would be simpler. But the broker would then confirm a
 message that only the copy's queue has taken, for example after its dispatch queue was deleted.

@@ -46,7 +46,7 @@ class Progress:
 
     The time stands still while acknowledgements may be waiting unread in the worker's queues.
     Otherwise the watch would report recipients as late when it is the hub that is late
-    (docs/delivery.md#overdue).
+    (docs/delivery/watch.md#overdue).
     """
 
     def __init__(self) -> None:

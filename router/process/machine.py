@@ -18,7 +18,7 @@ SUPERVISOR_BYTES: Final = 90 * MIB
 UNSETTLED_MAX_BYTES: Final = 64 * MIB
 """The limit on the bodies and reports that wait for confirms, in each vhost of a worker.
 
-See docs/delivery.md#memory.
+See docs/delivery/workers.md#memory.
 """
 
 

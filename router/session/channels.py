@@ -44,8 +44,8 @@ CONSUMER_ARGUMENTS: Final[FieldTable] = {"x-consumer-timeout": KEPT_MAX_MS}
 """The arguments of `basic.consume`: a consumer timeout as long as the hub keeps any message.
 
 On RabbitMQ 4.3 a consumer timeout breaks the order, so it must come after any expiry
-(docs/delivery.md#order). RabbitMQ 4.2 ignores this argument; its own timeout closes the channel,
-which keeps the order.
+(docs/delivery/order.md#order). RabbitMQ 4.2 ignores this argument; its own timeout closes the
+channel, which keeps the order.
 """
 
 
@@ -54,7 +54,7 @@ class Channels:
 
     `worker` is this worker's name in the consumer tags. If `new_link` is given, it is called to
     make a separate connection for each consumed queue, so that a message that ends its connection
-    delays no other queue (docs/delivery.md#unreadable-messages).
+    delays no other queue (docs/delivery/failures.md#unreadable-messages).
     """
 
     def __init__(
@@ -120,7 +120,7 @@ class Channels:
 
         Each worker subscribes to `hub.probe` on its first call. Counting the consumers of that one
         queue costs the broker next to nothing, unlike a listing of all consumers
-        (docs/delivery.md#assignment).
+        (docs/delivery/workers.md#assignment).
         """
         # A slow request is not cancelled: that would end the subscription, and all workers would
         # list the consumers.
@@ -171,7 +171,7 @@ class Channels:
         )
         queue = pipeline.source.queue
         # No `x-priority`: for a consumer that has it, the broker stops the queue until the active
-        # one has acknowledged everything, held messages too (docs/delivery.md#assignment).
+        # one has acknowledged everything, held messages too (docs/delivery/workers.md#assignment).
         tag = consumer_tag(self._worker, queue)
         try:
             async with broker_errors():
@@ -307,8 +307,8 @@ class Channels:
         A message that was already published is acknowledged once the broker has confirmed the
         publish. The broker delivers the other messages again.
 
-        No `basic.cancel` is sent (docs/delivery.md#order). Return False if the pipeline failed
-        meanwhile, in which case it is already being restarted.
+        No `basic.cancel` is sent (docs/delivery/order.md#order). Return False if the pipeline
+        failed meanwhile, in which case it is already being restarted.
         """
         channel = pipeline.consuming
         pipeline.stop()

@@ -1,4 +1,4 @@
-"""Measures the queues in which senders have quotas (docs/delivery.md#quota).
+"""Measures the queues in which senders have quotas (docs/delivery/limits.md#quota).
 
 A dispatch queue is paused while the inbox of its next message is measured, and for as long after
 that as backpressure requires. A failed measurement never causes a message to be refused.

@@ -112,7 +112,7 @@ class Outbox:
         self.isolated: dict[int, Link] = {}
         """The separate connections of isolated consuming channels, by channel number.
 
-        See docs/delivery.md#unreadable-messages.
+        See docs/delivery/failures.md#unreadable-messages.
         """
         self.requests: list[Request] = []
 

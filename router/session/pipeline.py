@@ -5,7 +5,7 @@ core for a decision on each message (an *input*), publishes what the decision re
 *outputs*), and acknowledges the input when the broker has confirmed the outputs. The input is then
 *settled*. A *held* message stays unacknowledged in the worker until its next attempt.
 
-Invariants (docs/delivery.md#order):
+Invariants (docs/delivery/order.md#order):
 - The messages of one queue are decided on in order, and published in that order on one channel.
 - A decision and its bookkeeping are one synchronous step, so a cancel cannot interrupt them.
 - Each delivery ends up settled or held.
@@ -274,7 +274,7 @@ class Pipeline:
         """Check the sender's quota in the recipient's inbox, which is in `vhost`.
 
         Return the sender's account in that inbox if the message may be published now. Otherwise
-        postpone or refuse the message, and return None (docs/delivery.md#quota).
+        postpone or refuse the message, and return None (docs/delivery/limits.md#quota).
         """
         shared = self._shared
         now = self._shared.clock()

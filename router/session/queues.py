@@ -1,6 +1,6 @@
 """Opens and closes pipelines so that this worker consumes the queues that are assigned to it.
 
-See docs/delivery.md#assignment.
+See docs/delivery/workers.md#assignment.
 """
 
 import asyncio
@@ -152,7 +152,7 @@ class Queues:
     async def resume_often(self, flow: Flow, channels: Channels) -> None:
         """Restart each pipeline whose queue has ready messages but has stopped delivering them.
 
-        This runs until cancelled (docs/delivery.md#silence-and-alarms).
+        This runs until cancelled (docs/delivery/failures.md#silence-and-alarms).
         """
         waited: set[str] = set()
         while True:

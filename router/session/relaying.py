@@ -1,8 +1,8 @@
 """Builds the outputs of a message whose recipient is in another vhost.
 
-Invariant (docs/delivery.md#other-vhosts): the outputs of one input are published in three stages.
-The converted messages go first, then the new vehicle state, then the error report about what the
-conversion left out. The pipeline settles the input when the last stage is confirmed.
+Invariant (docs/delivery/routes.md#other-vhosts): the outputs of one input are published in three
+stages. The converted messages go first, then the new vehicle state, then the error report about
+what the conversion left out. The pipeline settles the input when the last stage is confirmed.
 """
 
 from router.conversions.context import Element

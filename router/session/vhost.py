@@ -92,7 +92,8 @@ class VhostSession:
         self._isolate = False
         """Whether an unreadable message ended the previous connections.
 
-        If so, each queue gets a separate connection (docs/delivery.md#unreadable-messages).
+        If so, each queue gets a separate connection
+        (docs/delivery/failures.md#unreadable-messages).
         """
         self._ready = False
         self._subscribed: dict[str, int] = {}

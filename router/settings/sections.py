@@ -294,7 +294,7 @@ class TopologyConfig(_Section, frozen=True):
             description="Connections of a client, on the whole broker.",
         ),
     ] = 20
-    # See docs/delivery.md#queue-limits.
+    # See docs/delivery/limits.md#queue-limits.
     disk_budget_bytes: Annotated[
         int,
         Meta(ge=0, description="What the hub's own queues share; 0: 3 GiB for each vhost."),
@@ -332,7 +332,7 @@ class WorkersConfig(_Section, frozen=True):
             description="Unsettled messages of each client; 8 times as many of a shared queue.",
         ),
     ] = 32
-    # See docs/delivery.md#memory.
+    # See docs/delivery/workers.md#memory.
     undecided_max_bytes: Annotated[
         int,
         Meta(

@@ -1,6 +1,6 @@
 """What the hub relies on in RabbitMQ, tried without the hub. A failure here means that this version
-of the broker differs: read the section of docs/delivery.md that the test names before you change
-anything.
+of the broker differs: read the section of the delivery rules that the test names before you change
+anything. The rules begin in docs/delivery.md.
 """
 
 from collections.abc import Callable, Iterator
@@ -77,7 +77,7 @@ def test_rabbitmq_returns_and_then_confirms_an_unroutable_mandatory_message(
 def test_rabbitmq_expires_a_message_only_at_the_queue_head_and_never_delivers_it_late(
     connect: Connect,
 ) -> None:
-    """docs/delivery.md#retries"""
+    """docs/delivery/failures.md#retries"""
     amqp = connect()
     declare(amqp, "expired")
     for queue in ("clock", "expiring"):
@@ -95,7 +95,7 @@ def test_rabbitmq_expires_a_message_only_at_the_queue_head_and_never_delivers_it
 def test_rabbitmq_restarts_the_x_death_count_when_a_dead_letter_is_republished(
     connect: Connect,
 ) -> None:
-    """docs/delivery.md#retries"""
+    """docs/delivery/failures.md#retries"""
     amqp = connect()
     declare(amqp, "dead")
     declare(amqp, "dying", dead_letter_exchange="", dead_letter_routing_key="dead")
@@ -110,7 +110,7 @@ def test_rabbitmq_restarts_the_x_death_count_when_a_dead_letter_is_republished(
 def test_rabbitmq_keeps_an_unroutable_dead_letter_only_with_overflow_reject_publish(
     cluster: LocalCluster, connect: Connect
 ) -> None:
-    """docs/delivery.md#queue-limits"""
+    """docs/delivery/limits.md#queue-limits"""
     amqp = connect()
     queues = ("reject-publish", "drop-head")
     for queue in queues:
@@ -138,7 +138,7 @@ def test_rabbitmq_keeps_an_unroutable_dead_letter_only_with_overflow_reject_publ
 def test_rabbitmq_requeues_a_message_at_its_old_position_when_a_delivery_limit_is_set(
     connect: Connect,
 ) -> None:
-    """docs/delivery.md#queue-limits"""
+    """docs/delivery/limits.md#queue-limits"""
     amqp = connect()
     declare(amqp, "requeued", delivery_limit=20)
     store(amqp, "requeued", b"a", b"b", b"c")
@@ -151,7 +151,7 @@ def test_rabbitmq_requeues_a_message_at_its_old_position_when_a_delivery_limit_i
 def test_a_single_active_consumer_handover_keeps_order_only_without_basic_cancel(
     connect: Connect, cancel: bool, order: bytes
 ) -> None:
-    """docs/delivery.md#order"""
+    """docs/delivery/order.md#order"""
     active, stand_by, queue = connect(), connect(), f"handed-over-{cancel}"
     declare(active, queue, single_active_consumer=True, delivery_limit=20)
     consumer = active.consume(queue, prefetch=2)

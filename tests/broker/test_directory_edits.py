@@ -1,5 +1,5 @@
 """The directory loses no edit or block; `test` changes only over empty inboxes
-(docs/delivery.md#the-directory)."""
+(docs/delivery/workers.md#the-directory)."""
 
 import shutil
 from collections.abc import Iterator

@@ -1,4 +1,5 @@
-"""An inbox keeps the cases of a reader that fails (docs/delivery.md#a-reader-that-fails)."""
+"""An inbox keeps the cases of a reader that fails
+(docs/delivery/failures.md#a-reader-that-fails)."""
 
 import time
 from collections.abc import Callable, Iterator

@@ -1,5 +1,5 @@
 """A sender gets one notice with the true reason, and its message still arrives
-(docs/delivery.md#overdue)."""
+(docs/delivery/watch.md#overdue)."""
 
 import json
 import time

@@ -1,4 +1,4 @@
-"""In an inbox, nothing waits behind positions (docs/delivery.md#priority)."""
+"""In an inbox, nothing waits behind positions (docs/delivery/order.md#priority)."""
 
 import json
 from collections.abc import Callable

@@ -1,5 +1,5 @@
 """Notices stay true when a clock steps, the watch's file is damaged or the broker loses its data
-(docs/delivery.md#overdue)."""
+(docs/delivery/watch.md#overdue)."""
 
 import json
 import sqlite3

@@ -1,5 +1,5 @@
 """Overdue notices behind a partner hub, and through faults under load
-(docs/delivery.md#overdue)."""
+(docs/delivery/watch.md#overdue)."""
 
 import json
 import time

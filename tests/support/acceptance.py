@@ -43,7 +43,7 @@ def _send_first_messages(hub: Hub) -> None:
     """Pass one message through each dispatch queue, so that no test sends a queue's first message.
 
     A worker flags the first message of a queue if it took 5 s to get there
-    (docs/delivery.md#duplicates).
+    (docs/delivery/order.md#duplicates).
     """
     for client in hub.clients:
         party = hub.party(client.id)

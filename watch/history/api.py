@@ -101,7 +101,8 @@ class ClientHistory(Struct, frozen=True):
 
 
 class PastOutage(Struct, frozen=True):
-    """An outage (docs/delivery.md#outages), cut to the period. `kind` is an `outages.Fault`."""
+    """An outage (docs/delivery/watch.md#outages), cut to the period. `kind` is an
+    `outages.Fault`."""
 
     client: str
     kind: str

@@ -1,4 +1,4 @@
-# `hubex watch`: one sends the notices, the other stands by (docs/delivery.md#several-watches).
+# `hubex watch`: one sends the notices, the other stands by (docs/delivery/watch.md#several-watches).
 apiVersion: apps/v1
 kind: Deployment
 metadata:

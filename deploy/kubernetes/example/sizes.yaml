@@ -9,5 +9,5 @@ spec:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        storageClassName: fast # must encrypt its volumes: docs/delivery.md#what-stays-on-disk
+        storageClassName: fast # must encrypt its volumes: docs/concepts/data-protection.md#what-stays-on-disk
         resources: {requests: {storage: 100Gi}}

@@ -1,8 +1,8 @@
-# The verdicts of `hubex watch` on the clients (docs/delivery.md#client-status). Every watch exports the same ones.
+# The verdicts of `hubex watch` on the clients (docs/delivery/watch.md#client-status). Every watch exports the same ones.
 groups:
   - name: hub-watch
     rules:
-      # The watch has already waited, so there is no `for` (docs/delivery.md#outages). Each outage is one alert, whichever
+      # The watch has already waited, so there is no `for` (docs/delivery/watch.md#outages). Each outage is one alert, whichever
       # watch reports it and however the client's status changes. It holds while no watch has been up to date for 45 s.
       # A broken link that has paged does not page again.
       - alert: HubClientWaiting

@@ -30,7 +30,8 @@ class Format(StrEnum):
 
 
 class Ordering(StrEnum):
-    """Whether a client's messages may overtake one that has failed (docs/delivery.md#order)."""
+    """Whether a client's messages may overtake one that has failed
+    (docs/delivery/order.md#order)."""
 
     RELAXED = "relaxed"  # the failed message waits in a retry queue, and later ones pass it
     STRICT = "strict"  # later messages wait behind it; the hub handles one at a time

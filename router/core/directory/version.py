@@ -1,7 +1,7 @@
 """One version of the hub's directory: its vhosts, links, clients and sharing policy.
 
 The stream `hub.directory` in the hub's own vhost holds the versions. Every router applies the
-latest version, and the next version is built from it (docs/delivery.md#the-directory).
+latest version, and the next version is built from it (docs/delivery/workers.md#the-directory).
 """
 
 from collections import Counter

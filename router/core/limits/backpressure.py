@@ -1,4 +1,4 @@
-"""Slows a flooding client down to its recipient's pace (docs/delivery.md#backpressure).
+"""Slows a flooding client down to its recipient's pace (docs/delivery/limits.md#backpressure).
 
 The hub can forward faster than a recipient reads. A flood would then pile up in the recipient's
 inbox, in front of other senders' cases. So the worker pauses the flooder's dispatch queue between

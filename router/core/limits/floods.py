@@ -1,4 +1,4 @@
-"""Detects a sender that floods one recipient (docs/delivery.md#floods). It refuses nothing.
+"""Detects a sender that floods one recipient (docs/delivery/limits.md#floods). It refuses nothing.
 
 The rate is judged for each recipient, because an honest sender may write to very many. For example,
 the ambulance service that leads a mass-casualty event sends each update to thirty control rooms.

@@ -1,4 +1,5 @@
-"""Tells the senders behind a partner hub apart, in bounded memory (docs/delivery.md#partner-hubs).
+"""Tells the senders behind a partner hub apart, in bounded memory
+(docs/delivery/routes.md#partner-hubs).
 
 Quotas, floods and metrics are counted for each client and *party*. The party is the sender behind a
 partner hub, or "" for a message that counts against the client itself.

@@ -1,4 +1,5 @@
-"""Quotas on what one sender has waiting in queues shared with others (docs/delivery.md#quota).
+"""Quotas on what one sender has waiting in queues shared with others
+(docs/delivery/limits.md#quota).
 
 Invariant: only unread messages count, and each sender, recipient and kind of traffic is counted
 separately. A sender is a client, or a party behind a partner hub (see `parties`). All times are
@@ -238,7 +239,7 @@ class InboxAccount:
         backlog.add((party, traffic), size_bytes)
 
     def flooders(self, now: float, *, is_test_inbox: bool) -> set[str]:
-        """Return the parties that flood the inbox now (docs/delivery.md#floods).
+        """Return the parties that flood the inbox now (docs/delivery/limits.md#floods).
 
         Exercises and requests for positions do harm only if real cases may wait behind them.
         """

@@ -1,6 +1,6 @@
 """Overdue notices, which warn a sender that its message has not been acknowledged in time.
 
-See docs/delivery.md#overdue. `hubex watch` detects the missed deadline, finds the recipient's
+See docs/delivery/watch.md#overdue. `hubex watch` detects the missed deadline, finds the recipient's
 client status, and sends a request (`Overdue`) to a worker. The worker then publishes the notice
 like any other error report. This module has the deadlines, the request and the texts.
 """
@@ -79,7 +79,7 @@ def has_deadlines(own: tuple[Deadline, ...]) -> bool:
 class Reason(StrEnum):
     """Why a sender is notified: the recipient's status, or another reason for a report.
 
-    The statuses are listed in docs/delivery.md#client-status.
+    The statuses are listed in docs/delivery/watch.md#client-status.
     """
 
     SERVED = "served"

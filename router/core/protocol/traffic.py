@@ -29,7 +29,7 @@ TRAFFIC_OF_USE_CASE: Final = {
 HARMLESS_USE_CASES: Final = frozenset(("GEO-POS", "GEO-RES", "GEO-REQ"))
 """Positions and requests for them. Like exercises, they page nobody if they do not arrive."""
 POSITION_PRIORITY: Final = 0
-"""The AMQP priority of positions in an inbox (docs/delivery.md#priority).
+"""The AMQP priority of positions in an inbox (docs/delivery/order.md#priority).
 
 All other messages have no priority, which the broker counts as `NORMAL_PRIORITY`.
 """

@@ -1,6 +1,6 @@
 """Finds the messages that need the duplicate flag because of what their client sent before.
 
-The flag is the header `x-hub-possible-duplicate` (docs/delivery.md#duplicates). There are two
+The flag is the header `x-hub-possible-duplicate` (docs/delivery/order.md#duplicates). There are two
 cases:
 
 - A message is **repeated** if its client used the same `distributionID` in the last 10 minutes.

@@ -22,7 +22,8 @@ _BROKER = DeliveryState.BROKER
 
 
 class Sizes:
-    """The bytes per `DeliveryState`, for all channels of a vhost (docs/delivery.md#memory)."""
+    """The bytes per `DeliveryState`, for all channels of a vhost
+    (docs/delivery/workers.md#memory)."""
 
     def __init__(self) -> None:
         self.by_state = [0] * len(DeliveryState)

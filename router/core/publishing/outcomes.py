@@ -121,14 +121,15 @@ class Failure(StrEnum):
     """The broker closed a channel, for example after `consumer_timeout` or for a missing exchange.
     """
     UNDELIVERABLE = "undeliverable"
-    """The broker could not deliver a queue's next message (docs/delivery.md#unreadable-messages).
+    """The broker could not deliver a queue's next message
+    (docs/delivery/failures.md#unreadable-messages).
     """
     CONNECTION_LOST = "connection_lost"
     """A connection was closed, by either side or by the network."""
     DELIVERIES_STOPPED = "deliveries_stopped"
     """The broker delivers nothing to a channel although the queue has messages.
 
-    See docs/delivery.md#silence-and-alarms.
+    See docs/delivery/failures.md#silence-and-alarms.
     """
     HEARTBEAT_MISSED = "heartbeat_missed"
     """A connection received no byte for two heartbeats."""
@@ -172,7 +173,8 @@ channel is stalled meanwhile.
 
 
 class CircuitBreaker:
-    """Stops publishes to the unresponsive inboxes of one vhost (docs/delivery.md#circuit-breaker).
+    """Stops publishes to the unresponsive inboxes of one vhost
+    (docs/delivery/failures.md#circuit-breaker).
 
     Its state survives reconnects.
     """

@@ -1,4 +1,5 @@
-"""Holds messages unacknowledged in a worker until their next attempt (docs/delivery.md#waiting).
+"""Holds messages unacknowledged in a worker until their next attempt
+(docs/delivery/order.md#waiting).
 
 Messages that must keep their order form a *sequence*. There is one for each client in strict order,
 for each client that is not in the directory yet, and for each case whose vehicles cross between the

@@ -1,4 +1,5 @@
-"""Remembers which messages crashed the workers of a router (docs/delivery.md#poison-messages).
+"""Remembers which messages crashed the workers of a router
+(docs/delivery/failures.md#poison-messages).
 
 A worker sets a crash marker before it processes a message, and clears the marker afterwards. The
 markers are in memory that all workers of the router share and that outlives them. A marker that is

@@ -1,8 +1,8 @@
 """Decides what to do with dead letters, and with the watch's requests for overdue notices.
 
-Invariant (docs/delivery.md#dead-letters): none of these inputs is forwarded to a recipient. Each
-becomes an error report to the sender of the original message, except that a dead error report is
-never answered, and that a message which reached its delivery limit is parked.
+Invariant (docs/delivery/failures.md#dead-letters): none of these inputs is forwarded to a
+recipient. Each becomes an error report to the sender of the original message, except that a dead
+error report is never answered, and that a message which reached its delivery limit is parked.
 """
 
 from typing import Final
@@ -110,8 +110,8 @@ def from_parking(delivery: Delivery, rules: Rules, now: float) -> Decision:
 def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
     """Build the report about a late or lost message that `hubex watch` has requested.
 
-    It is an overdue notice or, for a lost message, a final report (docs/delivery.md#overdue). A
-    notice for a client with `notices = false` is only logged.
+    It is an overdue notice or, for a lost message, a final report (docs/delivery/watch.md#overdue).
+    A notice for a client with `notices = false` is only logged.
 
     The watch took the ids in its request from an event, so they are already redacted. They go
     unchanged into the next event, from which every watch learns that the sender was notified.

@@ -248,7 +248,8 @@ class Refuse(Struct, frozen=True):
     identity: str = ""
     """If set, the error report's id is derived from this text, so a resent report keeps its id."""
     is_over_quota: bool = False
-    """Whether the client has too much unread in the recipient's inbox (docs/delivery.md#quota)."""
+    """Whether the client has too much unread in the recipient's inbox
+    (docs/delivery/limits.md#quota)."""
     is_declined: bool = False
     """Whether the recipient has opted out of such messages. These raise no on-call alert."""
 

@@ -1,6 +1,6 @@
 """Remembers for a day the vehicles that health senders have announced to a fire service.
 
-See docs/delivery.md#vehicles. Each change writes the vehicle state of the case to the stream
+See docs/delivery/routes.md#vehicles. Each change writes the vehicle state of the case to the stream
 `hub.cases`, which all workers of the vhost read.
 
 Invariant: of two states of one case, the newer one wins. A worker may therefore read a state twice,

@@ -1,4 +1,5 @@
-"""Decides on messages that the hub cannot deliver, and whom to notify (docs/delivery.md#parking).
+"""Decides on messages that the hub cannot deliver, and whom to notify
+(docs/delivery/failures.md#parking).
 
 Nothing here decodes a body, because decoding may be the step that failed.
 """

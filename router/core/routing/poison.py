@@ -1,4 +1,4 @@
-"""Detects poison: messages that crash their worker (docs/delivery.md#poison-messages).
+"""Detects poison: messages that crash their worker (docs/delivery/failures.md#poison-messages).
 
 The evidence is a crash marker (see `crash_markers`) or, where markers cannot show it, the broker's
 delivery count.

@@ -45,7 +45,7 @@ def unroutable(forward: Forward | Relay) -> Refuse:
 def over_quota(decision: Forward | Convert) -> Refuse:
     """Refuse a message because its client has used up its quota in the recipient's inbox.
 
-    The quota limits unread messages (docs/delivery.md#quota).
+    The quota limits unread messages (docs/delivery/limits.md#quota).
     """
     text = cause("over_quota", reader=names.reader_of(decision.queue), queue=decision.queue)
     return refuse_routed(decision, Refusal(Code.UNROUTABLE_MESSAGE, text), is_over_quota=True)
@@ -104,7 +104,7 @@ def _with_answered(facts: Facts, body: bytes) -> Facts:
     """Add to a refused answer's loggable fields the ids of the messages that it answers.
 
     An answer is an acknowledgement or an error report. Without these ids, the watch would report
-    that the client never answered (docs/delivery.md#overdue).
+    that the client never answered (docs/delivery/watch.md#overdue).
     """
     answered = () if facts.references else scan_answered(body)
     if not answered:

@@ -1,5 +1,5 @@
 """A power cut takes the ends of the streams, and nothing that the hub has confirmed
-(docs/delivery.md#power-cuts)."""
+(docs/delivery/failures.md#power-cuts)."""
 
 import json
 from pathlib import Path

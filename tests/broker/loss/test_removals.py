@@ -1,7 +1,7 @@
 """Each way in which the broker removes a message from a queue ends in a report or an alert.
 
 The tests take the queues, policies and bindings from the broker, so they also cover a new queue.
-See docs/delivery.md#how-a-message-can-leave-a-queue.
+See docs/delivery/failures.md#how-a-message-can-leave-a-queue.
 """
 
 import json

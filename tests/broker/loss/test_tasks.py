@@ -1,5 +1,5 @@
 """Each job of a worker and of the watch survives a cut connection and an error in its task
-(docs/delivery.md#processes)."""
+(docs/delivery/workers.md#processes)."""
 
 import json
 from collections.abc import Callable, Iterator

@@ -1,5 +1,5 @@
 """While one client floods, its neighbours are served, and the hub calms down by itself
-(docs/delivery.md#quota).
+(docs/delivery/limits.md#quota).
 
 Under `--nightly` the long test has the default limits. `-rP` shows its figures.
 """

@@ -1,5 +1,5 @@
 """The quota limits what a sender has unread in one inbox, and nothing else
-(docs/delivery.md#quota).
+(docs/delivery/limits.md#quota).
 
 The inboxes are small here, so that a quota is 1 MiB. `test_neighbours.py` floods a hub with the
 default limits.

@@ -1,5 +1,5 @@
-"""What docs/delivery.md#what-stays-on-disk says: a message's time ends its delivery, and does not
-erase it."""
+"""What docs/concepts/data-protection.md#what-stays-on-disk says: a message's time ends its
+delivery, and does not erase it."""
 
 import uuid
 from collections.abc import Callable

@@ -1,5 +1,5 @@
 """Two linked hubs under load while the link, the far broker or the far router fails
-(docs/delivery.md#linked-hubs)."""
+(docs/delivery/routes.md#linked-hubs)."""
 
 import time
 from collections.abc import Iterator

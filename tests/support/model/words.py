@@ -1,4 +1,5 @@
-"""Judges what the hub says: its notices, its verdicts and `hubex trace` (docs/delivery.md#overdue).
+"""Judges what the hub says: its notices, its verdicts and `hubex trace`
+(docs/delivery/watch.md#overdue).
 
 Invariant: a word is true if it held at some time in which the hub may have looked. The broker's
 figures are some seconds old, so that time begins `LAG_SECONDS` earlier. A sentence that is not

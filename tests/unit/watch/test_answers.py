@@ -1,4 +1,4 @@
-"""A recipient that has answered is not reported as silent (docs/delivery.md#overdue)."""
+"""A recipient that has answered is not reported as silent (docs/delivery/watch.md#overdue)."""
 
 from router.core.protocol.reference import Reference
 from router.names import REASON_REPORT_FAILED

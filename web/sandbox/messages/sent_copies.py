@@ -1,7 +1,7 @@
 """Stores the copies that the router makes of test clients' messages.
 
 Without these copies, the pages could not show a message that a client's own software sent and that
-the hub refused or converted (docs/delivery.md#copies-for-the-pages).
+the hub refused or converted (docs/concepts/data-protection.md#copies-for-the-pages).
 """
 
 import asyncio

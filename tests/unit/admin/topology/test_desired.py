@@ -1,4 +1,4 @@
-"""Tests each kind of object that the broker should have (docs/delivery.md#queue-limits)."""
+"""Tests each kind of object that the broker should have (docs/delivery/limits.md#queue-limits)."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""Tests the deadlines and the texts of overdue notices (docs/delivery.md#overdue)."""
+"""Tests the deadlines and the texts of overdue notices (docs/delivery/watch.md#overdue)."""
 
 import msgspec
 import orjson
