@@ -27,6 +27,7 @@ from validators.reading import (
 
 _PROLOG: Final = re.compile(rb"(?:\xef\xbb\xbf)?(?:\s+|<\?.*?\?>|<!--.*?-->)*", re.DOTALL)
 _ENCODING: Final = re.compile(rb"(?:\xef\xbb\xbf)?<\?xml\s[^>]*?encoding\s*=\s*[\"']([^\"']*)[\"']")
+_DECLARED: Final = (b"<?", BYTE_ORDER_MARK + b"<?")
 _READ_AS_UTF8: Final = (b"utf-8", b"utf8", b"us-ascii", b"utf-16")
 """The encoding declarations that are accepted on a UTF-8 body.
 
@@ -81,8 +82,7 @@ class Source(NamedTuple):
     @property
     def markup(self) -> bytes:
         """The body without its declaration, or the instruction that stands in its place."""
-        is_declared = self.body.find(b"<?", 0, len(BYTE_ORDER_MARK) + 2) >= 0
-        return self.body.partition(b"?>")[2] if is_declared else self.body
+        return self.body.partition(b"?>")[2] if self.body.startswith(_DECLARED) else self.body
 
 
 class _NoTree:
@@ -227,10 +227,10 @@ def _has_doctype(body: bytes) -> bool:
 
 
 def _has_processing_instruction(body: bytes) -> bool:
-    """Return whether `<?` occurs behind the place where the XML declaration may begin."""
+    """Return whether `<?` occurs elsewhere than in the place of the XML declaration."""
     # The last question mark is quick to find, and is usually the end of the declaration.
-    end = body.rfind(b"?") + 1
-    return body.rfind(b"<?", 0, end) > len(BYTE_ORDER_MARK)
+    last = body.rfind(b"<?", 0, body.rfind(b"?") + 1)
+    return last > (len(BYTE_ORDER_MARK) if body.startswith(BYTE_ORDER_MARK) else 0)
 
 
 def _tree(body: bytes, parser: etree.XMLParser) -> etree._Element:

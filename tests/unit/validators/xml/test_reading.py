@@ -105,6 +105,11 @@ def test_known_tags_do_not_make_xml_well_formed(practised: XmlForm, body: bytes)
     assert [fault.rule for fault in outcome(practised, body)] == ["xml"]
 
 
+@pytest.mark.parametrize("start", [b"<a>", b"<a><?p?>", b"<?p?><a>", b"\xef\xbb\xbf<a><?p?>"])
+def test_a_known_document_inside_another_root_is_refused(practised: XmlForm, start: bytes) -> None:
+    assert [fault.rule for fault in outcome(practised, start + COMPACT + b"</a>")] == ["root"]
+
+
 @pytest.mark.parametrize(
     ("written", "text"),
     [
