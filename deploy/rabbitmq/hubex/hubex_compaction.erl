@@ -1,6 +1,8 @@
 %% Makes RabbitMQ 4.3 compact the Raft log of a queue when the log is far larger than the queue's
 %% messages. By itself, RabbitMQ compacts only at every 32nd snapshot, whatever the size. See
 %% docs/concepts/broker.md#pinned-logs.
+%%
+%% It relies on the queue's segment files, and on the byte counters in `ra:member_overview`.
 -module(hubex_compaction).
 -export([run/0]).
 

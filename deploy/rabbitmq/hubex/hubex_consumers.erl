@@ -7,6 +7,9 @@
 %%
 %% Invariant: the module closes the channel that asks, and nothing else. Queues that are not inboxes
 %% of a hub are left alone.
+%%
+%% It relies on the ETS table `consumer_created`, and on the layout of the records `basic.consume`
+%% and `queue.purge`.
 -module(hubex_consumers).
 -behaviour(rabbit_channel_interceptor).
 -export([run/0, description/0, init/1, applies_to/0, intercept/3]).

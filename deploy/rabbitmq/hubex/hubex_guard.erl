@@ -12,6 +12,9 @@
 %%
 %% Invariants: a message that was confirmed and not acknowledged stays in its queue. A user that
 %% publishes on one channel is never disconnected for that, however long its queue has no leader.
+%%
+%% It relies on the ETS tables `channel_created` and `connection_created`. A channel and its writer
+%% process must have the same supervisor.
 -module(hubex_guard).
 -export([run/0]).
 

@@ -6,6 +6,9 @@
 %%
 %% Invariant: a node repairs only after it has started, and when `hubex topology apply` asks; at
 %% other times it only reports. It never removes a member that has data.
+%%
+%% It relies on the ETS table `ra_state`, and on the processes `osiris_server_sup` and
+%% `rabbit_stream_coordinator`.
 -module(hubex_members).
 -export([run/0]).
 

@@ -6,6 +6,8 @@
 %% The module changes only the decoded copy of the properties.
 %% The queue reads priority and expiration from that copy once, at the publish. It stores the
 %% client's original bytes, and those are what the hub's workers receive.
+%%
+%% It relies on the layout of the records `user`, `content`, `P_basic` and `basic.publish`.
 -module(hubex_publishes).
 -behaviour(rabbit_channel_interceptor).
 -export([run/0, channels_by_user/0, delay_new_channels/1]).

@@ -13,6 +13,11 @@
 %% Invariant: if the module cannot decide, the node stays, because two nodes that end by mistake
 %% stop the hub. The process that judges reads only memory and calls no other process. Whatever may
 %% wait for the disk has a process of its own: the probe, and the reader of the cluster's members.
+%%
+%% It relies on Ra's systems `quorum_queues` and `coordination`. Each system's log must be
+%% registered under the name that Ra gives, and must keep its process when it rolls over to a new
+%% file. A Ra that named a log but registered no such process would end the node.
+%% `rabbit:is_running` and `ra_system:lookup_name` must read only memory.
 -module(hubex_storage).
 -export([run/0]).
 

@@ -6,6 +6,10 @@
 %%
 %% The cache holds private keys, and a crash report would show them. So no error may leave
 %% `refresh_cache`: `hubex_node:attempt` reports only the name of the function that failed.
+%%
+%% It relies on OTP's cache of PEM files: the ETS table `ssl_pem_cache` with rows {File, Entries},
+%% and the message {invalidate_pem, File} to the process of that name. Without that table, health
+%% names the module, and the revocation lists go on working.
 -module(hubex_tls_files).
 -export([run/0]).
 -import(hubex_tls_x509, [certificates/1, read/1]).

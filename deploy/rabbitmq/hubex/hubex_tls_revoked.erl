@@ -4,6 +4,9 @@
 %% Invariant: a connection is closed only if a current list names a certificate of its chain, and a
 %% handshake would now be refused for that. A list that is missing, has ended, is replaced or cannot be
 %% read closes none.
+%%
+%% It relies on a TLS connection's socket being a port. The port's owner must be the process that
+%% has called `verify_fun`, and must end at `tcp_closed`.
 -module(hubex_tls_revoked).
 -export([run/0]).
 
