@@ -69,13 +69,24 @@ ERROR_CODES: Final = (
     ErrorCode(
         301,
         "SCHEMA_NOT_FOUND",
-        ("Ce vhost n'a pas ce modèle.", "This vhost does not have this model."),
-        ("Choisissez le vhost de la bonne version.", "Choose the vhost of the right version."),
+        (
+            "Ce code est dans la liste nationale, mais ce hub ne l'envoie jamais.",
+            "The national list has this code, but this hub never sends it.",
+        ),
+        (
+            "Un message dont le vhost n'a pas le modèle reçoit 300.",
+            "A message whose model its vhost does not have gets 300.",
+        ),
     ),
     ErrorCode(
         400,
         "EXPIRED_MESSAGE_BEFORE_ROUTING",
-        ("dateTimeExpires était passé à l'arrivée.", "dateTimeExpires was past on arrival."),
+        (
+            "Avant que le hub ne route le message, son dateTimeExpires ou son expiration AMQP "
+            "était passé, ou il avait attendu 24 heures.",
+            "Before the hub routed the message, its dateTimeExpires or its AMQP expiration "
+            "had passed, or it had waited for 24 hours.",
+        ),
         ("Vérifiez l'horloge et son décalage horaire.", "Check the clock and its offset."),
     ),
     ErrorCode(
@@ -100,8 +111,10 @@ ERROR_CODES: Final = (
         501,
         "UNROUTABLE_MESSAGE",
         (
-            "Le destinataire n'est pas sur ce hub, ou ce message ne peut lui être envoyé.",
-            "The recipient is not on this hub, or this message may not be sent to it.",
+            "Le destinataire n'est pas sur ce hub, ce message ne peut lui être envoyé, ou votre "
+            "quota est atteint. En v1 et v2, ce code remplace aussi 600.",
+            "The recipient is not on this hub, this message may not be sent to it, or your "
+            "quota is used up. In v1 and v2, this code also stands for 600.",
         ),
         (
             "Vérifiez le vhost et explicitAddressValue ; "
