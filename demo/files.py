@@ -33,8 +33,7 @@ _KEPT_FREE: Final = 256 * MIB
 
 def small_topology(folder: Path) -> dict[str, int]:
     """Return the configuration section `topology` for a small broker with its data in `folder`."""
-    # Measure the disk here: the broker reports no free space if its path has a blank or an accent
-    # (measured on RabbitMQ 3.10).
+    # Measure the disk here, so that the budget does not depend on the broker's disk monitor.
     budget = max(1, (shutil.disk_usage(folder).free - _KEPT_FREE) // 2)
     return {"inbox_max_bytes": 64 * MIB, "disk_budget_bytes": min(budget, 4096 * MIB)}
 

@@ -26,7 +26,7 @@ POLL_SECONDS: Final = 0.1
 QUIET_READINGS: Final = 3
 """How many polls in a row must show no open connection before a lock-out is complete.
 
-The API's list of connections by user shows a new connection at once (measured).
+The API's list of connections by user shows a new connection at once.
 """
 
 
@@ -129,12 +129,12 @@ def close(api: Management, connections: Iterable[str]) -> set[str]:
     """Close connections, and return the names of those that the broker has closed.
 
     The broker accepts nothing more from a closed connection, but lists it until the client has
-    answered. Closing it again takes 5 s (measured on 4.0.5), so callers must leave it out.
+    answered. Closing it again takes 5 s, so callers must leave it out.
     """
     closed = set()
     for name in connections:
         # The API answers 404 for a connection that was opened half a second ago, and 500 for one
-        # that ends by itself at that moment (measured). The caller reads the list again.
+        # that ends by itself at that moment. The caller reads the list again.
         with contextlib.suppress(NotFound, Unreachable):
             api.delete("connections", name)
             closed.add(name)

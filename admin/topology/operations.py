@@ -195,7 +195,7 @@ class CreateUser(Operation, frozen=True):
     def perform(self, api: Management, config: Config) -> None:
         own = {user.user: user.secret for user in (config.watch, config.monitor, config.broker)}
         secret = own.get(self.user, config.directory.clients_password)() if self.password else ""
-        # Older brokers let a user without password and hash log in with an empty password.
+        # An empty hash allows no login by password, not even with an empty one.
         login = {"password": secret} if secret else {"password_hash": ""}
         api.put("users", self.user, body={**login, "tags": self.tags})
 

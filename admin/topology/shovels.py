@@ -17,7 +17,7 @@ from router.broker.management import Management, ManagementError, NoAnswer
 from router.core.directory.links import partner_of
 
 PATIENCE_MINUTES: Final = 4
-"""How long a command tries for one shovel. The broker may need 140 s to stop one (measured)."""
+"""How long a command tries for one shovel. The broker may need 140 s to stop one."""
 PAUSE_SECONDS: Final = 1.0
 """The pause between two attempts, because a request that is cut off fails at once."""
 

@@ -38,7 +38,7 @@ class WatchSource(SameWatchClient):
     def __init__(self, watch: WatchConfig) -> None:
         super().__init__(watch)
         now = time.time()
-        # A watch of an earlier release does not say what it covers.
+        # Assume one day until an answer says what the watch covers.
         self.coverage = Coverage(now - DAY_SECONDS, now, is_up_to_date=True)
 
     def newest(self, query: Query) -> list[MessageEvent]:

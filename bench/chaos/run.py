@@ -70,7 +70,7 @@ RECONNECT_SECONDS: Final = 5.0
 WHOLE_SECONDS: Final = 300.0
 """The time allowed for all nodes to serve again, once the hub has recovered from a fault.
 
-A node boots in ten seconds on idle cores, but was measured to take a minute beside the load.
+A node boots in ten seconds on idle cores, but can take a minute beside the load.
 """
 
 

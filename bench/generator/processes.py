@@ -7,7 +7,7 @@ child exits.
 
 Each child has its own process session (setsid), because Linux shares CPU time among sessions
 (`sched_autogroup`), as systemd does among services. A router that shared the bench's own session
-was measured to get only a tenth of a core beside three broker nodes.
+would get only a tenth of a core beside three broker nodes.
 """
 
 import asyncio

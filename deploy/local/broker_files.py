@@ -176,7 +176,7 @@ NO_BUSY_WAITING: Final = "+sbwt none +sbwtdcpu none +sbwtdio none"
 """Erlang's flags against busy waiting, which RabbitMQ sets for its node but not for its tools.
 
 Without them an idle Erlang thread spins and yields the processor, and Linux then serves it last.
-Beside three busy loops on two cores, `rabbitmqctl eval` took 31 s without the flags, and 8 s with.
+On a busy machine, `rabbitmqctl eval` then takes about four times as long.
 """
 
 

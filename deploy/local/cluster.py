@@ -296,8 +296,8 @@ class LocalCluster(Access):
     def depths(self, vhost: str) -> dict[str, int | None]:
         """Return the message count of each queue, or None for a queue that does not answer.
 
-        This uses rabbitmqctl, because the management API of RabbitMQ 3.10 may never recover the
-        counts of queues whose leader was killed or cut off.
+        This uses rabbitmqctl, which asks the queues. The management API has only their last
+        statistics, which are stale after a leader was killed or cut off.
         """
         rows = self.ctl("list_queues", "--silent", "-p", vhost, "name", "messages").splitlines()
         return {
@@ -308,8 +308,8 @@ class LocalCluster(Access):
     def leaders(self, vhost: str) -> dict[str, str]:
         """Return the leader node of each quorum queue, from the first node's own table.
 
-        This uses rabbitmqctl, because the management API's list of queues timed out on three busy
-        nodes, even without statistics (measured on RabbitMQ 3.10.8).
+        This uses rabbitmqctl, because the management API's list of queues can time out on busy
+        nodes, even without statistics.
         """
         listed = self.ctl(
             "eval",

@@ -41,7 +41,7 @@ CONNECT_TIMEOUT_SECONDS: Final = 10.0
 A load balancer accepts connections even for a hung node; only this timeout ends such an attempt.
 """
 CLOSE_TIMEOUT_SECONDS: Final = 2.0
-"""The time allowed for a graceful close, which was seen to hang when the cluster has no quorum."""
+"""The time allowed for a graceful close, which can hang when the cluster has no quorum."""
 RPC_TIMEOUT_SECONDS: Final = 10.0
 """The time allowed for a call such as opening a channel. A healthy node needs milliseconds."""
 STEADY_SECONDS: Final = 2.0

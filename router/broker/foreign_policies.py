@@ -48,7 +48,7 @@ _NOT_FOR_STREAMS: Final = frozenset(
         "target-group-size",
     )
 )
-"""The keys that stop a policy from applying to streams (measured on RabbitMQ 4.2.5)."""
+"""The keys that stop a policy from applying to streams."""
 _APPLY_TO: Final = {
     "exchange": ("all", "exchanges"),
     "quorum": ("all", "queues", "quorum_queues"),

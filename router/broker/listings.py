@@ -105,7 +105,7 @@ class Consumer(Struct, frozen=True):
     """The consumer's channel; empty just after subscribing, and after the channel has closed.
 
     With empty details, the API may still list a deleted queue's consumer as active, even beside the
-    consumer of a new queue of the same name (measured on RabbitMQ 4.2.5).
+    consumer of a new queue of the same name.
     """
 
 

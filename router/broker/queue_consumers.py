@@ -60,9 +60,8 @@ class Consumers:
     def _living(self, listed: list[Consumer]) -> list[Consumer]:
         """Return the listed consumers, except those that have had no channel for `AWAY_SECONDS`.
 
-        The API keeps listing the consumers of a deleted vhost in a new vhost of the same name
-        (measured on RabbitMQ 4.2.5). Their dead workers would be assigned queues, which then nobody
-        would consume.
+        The API keeps listing the consumers of a deleted vhost in a new vhost of the same name.
+        Their dead workers would be assigned queues, which then nobody would consume.
         """
         now = self._clock()
         before = self._without_channel

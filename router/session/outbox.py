@@ -105,7 +105,7 @@ class Outbox:
         self.gathering = False
         """Whether publishes are kept back between two turns, to be written in one larger batch.
 
-        With one write for each costly message, the broker was measured to work 50 % more.
+        With one write for each costly message, the broker works about 50 % more.
         """
         self.to_acknowledge: dict[Inputs, int] = {}
         """The ledgers that have newly settled inputs, each with its consuming channel's number."""

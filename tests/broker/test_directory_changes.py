@@ -1,5 +1,5 @@
 """The clients directory where not all is as it should be: many who change it at once, old files,
-the hub of an older release, a newer release's version, a broker that was made anew.
+a hub without its own vhost, a newer release's version, a broker that was made anew.
 """
 
 import json
@@ -226,7 +226,7 @@ def test_an_administrator_without_rights_on_the_hub_vhost_is_told_to_get_them(si
 
 
 def older(site: Site) -> None:
-    """Make it the hub of a release that had no vhost of its own."""
+    """Take away the hub's own vhost, and the version in the directory's file."""
     site.api.delete("vhosts", site.own_vhost)
     site.directory.write_text(site.directory.read_text().partition("\n")[2])
 

@@ -84,7 +84,7 @@ def giving_back(reader: Party, queue: str, by_nack: bool) -> Iterator[list[bytes
 
 
 def test_a_reader_that_restarts_many_times_gets_all_its_cases_in_order(hub: Hub) -> None:
-    """The inbox begins with the policies of 4.0.0, and is upgraded while its cases wait."""
+    """The inbox begins with a delivery limit, which `apply` takes away while its cases wait."""
     old = hub.management.get("policies", hub.vhost, "hub-inbox")
     kept = {key: value for key, value in old["definition"].items() if key not in NACK_DELAY}
     old["definition"] = kept | {"delivery-limit": DELIVERY_LIMIT}

@@ -187,7 +187,7 @@ def test_every_queue_has_a_replica_on_each_node_and_the_net_tick_time_is_ten_sec
 def test_messages_still_arrive_when_the_inbox_leader_dies_during_the_first_publish(
     three: LocalCluster, hub: Hub, balancer: Balancer, tmp_path: Path
 ) -> None:
-    """RabbitMQ 4 confirms after the election; 3.10 nacked on that channel until the node was back.
+    """The broker confirms after the election.
     Then a frozen node, no balancer and no epmd, and `up` mends it."""
     hub.stop()
     led_by = leaders(three)

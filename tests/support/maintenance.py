@@ -18,7 +18,7 @@ CATCH_UP_SECONDS: Final = 30
 DRAIN_TRIES: Final = 3
 """How often `rabbitmq-upgrade drain` is tried.
 
-The command stops half-way if a connection closes while it runs (`noproc`, on 3.10.8 under load).
+The command can stop half-way if a connection closes while it runs (`noproc`).
 Another call finishes the job.
 """
 
@@ -54,8 +54,8 @@ def revive(node: Node) -> None:
 
     Raises LocalClusterError.
     """
-    # `rabbitmq-upgrade revive` needs no restart, but under load it leaves queues without a running
-    # member (on 3.10.8).
+    # `rabbitmq-upgrade revive` needs no restart, but under load it can leave queues without a
+    # running member.
     node.stop()
     node.start()
     if not node.wait_serving():

@@ -100,8 +100,7 @@ witnesses(Peers) ->
 
 %% Transfer to the witness the leadership of each Raft group that this node leads. Otherwise the two
 %% nodes that cannot reach each other keep taking the leadership from one another, and messages may
-%% wait as long as the link is cut (measured on 4.2.5). The next round retries a transfer that
-%% fails.
+%% wait as long as the link is cut. The next round retries a transfer that fails.
 hand_over(Witness) ->
     [
         spawn(fun() -> ra:transfer_leadership(Leader, Heir) end)

@@ -44,8 +44,8 @@ start() ->
         show(none)
     end).
 
-%% Return what router/directory/release.py computes for the modules of its own release. The folder may still
-%% have a module of an earlier release, which does not count.
+%% Return what router/directory/release.py computes for the modules of its own release. Any other file
+%% in the folder does not count.
 digest_of_sources() ->
     Files = [atom_to_list(Module) ++ ".erl" || {Module, _} <- ?MODULES],
     Sources = [Text || File <- lists:sort(Files), {ok, Text} <- [file:read_file(filename:join(os:getenv("HUBEX_MODULES"), File))]],

@@ -200,7 +200,7 @@ def test_the_send_and_recv_commands_wait_out_a_broker_alarm_without_duplicating_
 
 
 def test_the_recv_command_reads_messages_with_out_of_range_timestamps(hub: Hub) -> None:
-    """The hub lets none through; an older release did."""
+    """The hub lets none through, so the test publishes them straight into the inbox."""
     for timestamp in ODD_TIMES.values():
         properties = Properties(
             content_type="application/json", delivery_mode=2, timestamp=int.from_bytes(timestamp)

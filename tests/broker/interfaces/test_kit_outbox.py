@@ -146,7 +146,7 @@ def with_positions_last(labels: list[str]) -> list[str]:
 def test_an_example_client_sends_its_positions_last_and_all_else_in_order(
     hub: Hub, kit: Kit
 ) -> None:
-    """An outbox of release 4.2.2 has its positions among the other messages."""
+    """A position that already lies among the outbox's other messages keeps its place."""
     leave_file(kit, "a-envoyer/1700000000000-000000000", labelled_position("old"))
     messages = mixed_messages(kit)
     for label, body in messages.items():

@@ -210,8 +210,7 @@ def starve(cluster: LocalCluster, vhost: str, queue: str) -> None:
 def test_a_worker_resubscribes_to_a_queue_that_the_broker_has_stopped_delivering_from(
     make_hub: Callable[[int], Hub],
 ) -> None:
-    """Seen on 3.10.8 after a node was frozen for 15 s: 300 messages acknowledged, none of it known
-    to the queue."""
+    """After a node was frozen, a queue may never learn of a consumer's acknowledgements."""
     hub = make_hub(CLIENTS)
     with (
         hub.run() as router,

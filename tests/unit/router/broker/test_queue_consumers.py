@@ -18,7 +18,7 @@ def seen(answer: Any) -> dict[str, QueueConsumers]:
 
 
 def consumer(queue: str, tag: str, active: bool = False, channel: Any = None) -> dict[str, Any]:
-    """Return part of a consumer's entry, as the management API of RabbitMQ 3.10.8 gives it."""
+    """Return part of a consumer's entry, as the management API gives it."""
     return {
         "channel_details": channel or [],
         "active": active,

@@ -157,8 +157,7 @@ def test_an_unassigned_worker_leaves_a_queue_whose_owner_is_the_active_consumer(
 class Play:
     """Simulates the broker's consumer lists, and workers that poll them at different times.
 
-    New consumers appear one turn late and removed ones vanish at once, as in the management API
-    (measured on 3.10.8).
+    New consumers appear one turn late and removed ones vanish at once, as in the management API.
     """
 
     def __init__(self, chance: Random) -> None:

@@ -151,7 +151,7 @@ def test_a_new_broker_session_discards_pending_queue_handovers() -> None:
 
 
 def test_no_queue_is_left_to_dead_workers_that_the_broker_still_lists() -> None:
-    """Regression: a queue went unread while the broker listed its dead owner and stand-by."""
+    """Otherwise a queue goes unread while the broker lists its dead owner and stand-by."""
     ghosts = {"hub.dead.shard": QueueConsumers(frozenset(("z-0", "z-1")), "z-0")}
     held: dict[str, set[str]] = {worker: set() for worker in PAIR}
     shares = {worker: share(worker) for worker in PAIR}

@@ -102,7 +102,7 @@ def test_the_overview_lists_the_longest_queues_first_and_omits_empty_ones() -> N
         queue("hub.parked", 7),
         queue("x", None),
     ]
-    queues.append(queue("hub.probe", 2))  # expired, and told for a minute more: seen on 3.10.8
+    queues.append(queue("hub.probe", 2))  # expired, and still counted by the broker
     queues.append(queue("hub.directory", 9))  # a stream: its versions wait for nobody
     assert gathering(Api(queues)).figures(CONTENT).queues == (
         WaitingQueue("hub.parked", VHOST, 7, 0),

@@ -168,7 +168,7 @@ TestOutputs = Outputs.TestCase
 
 
 def test_the_confirm_ledger_handles_multiple_and_out_of_order_confirms() -> None:
-    """A real broker was seen to mix cumulative and single confirms, and to coalesce nacks too."""
+    """The broker mixes cumulative and single confirms, and coalesces nacks too."""
     ledger = UnconfirmedOutputs(1)
     things = [made() for _ in range(10)]
     for thing in things:

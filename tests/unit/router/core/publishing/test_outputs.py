@@ -282,7 +282,7 @@ def test_the_report_of_parking_for_an_unknown_client_goes_to_the_inbox_its_routi
         (
             7000 * 365 * DAY_SECONDS,
             names.KEPT_MAX_MS,
-        ),  # more than a century: RabbitMQ 3.10.8 closes the channel with 406
+        ),  # more than a century: the broker may refuse such an expiration
     ),
 )
 def test_a_parked_message_is_kept_until_it_expires_and_at_most_a_day(

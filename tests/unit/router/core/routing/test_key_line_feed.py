@@ -60,7 +60,7 @@ def test_a_dead_letter_whose_key_has_a_line_feed_is_reported_to_its_client(reaso
 
 
 def test_a_message_that_an_older_router_parked_for_a_line_feed_is_reported_at_its_expiry() -> None:
-    """Up to release 4.2.1, the parked copy has the whole key in place of its client's id."""
+    """A stored copy may have the whole key in place of its client's id."""
     letter = at_its_end(body(), **{"x-hub-client": f"{KEY}\n"})
     report = report_for(letter, decide(letter, RULES, NOW), RULES, NOW)
     assert report is not None and report.queue == SAMU.inbox("info")
