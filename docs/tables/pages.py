@@ -6,7 +6,7 @@ A page holds an entry of `TABLES` between two comments that match `GENERATED`.
 import csv
 import re
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Container, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +15,7 @@ import typer
 from bench.micro.instructions import LAST_RELEASE
 from cli.app import COMMANDS, assemble
 from cli.parts.examples import EXAMPLES
-from cli.parts.help import describe_parameter
+from cli.parts.help import Row, describe_parameter
 from docs.tables import shared_fields, values
 from router.observe.catalogue import METRICS
 from router.settings.config import config_reference
@@ -27,6 +27,8 @@ GENERATED = re.compile(
     r".*?(?P<end><!-- end of generated -->)",
     re.DOTALL,
 )
+SHARED_MIN_COMMANDS = 3
+"""An option that so many commands take is described once, before the commands."""
 
 
 def escape(text: str) -> str:
@@ -42,40 +44,68 @@ def list_settings() -> str:
 
 
 def list_metrics() -> str:
-    return "".join(
-        f"- `{metric.name}` "
-        f"({', by '.join((metric.kind, *metric.labels))})<br>{escape(metric.meaning)}\n"
-        for metric in METRICS
-    )
+    lines = []
+    for metric in METRICS:
+        labels = f" by {', '.join(metric.labels)}" if metric.labels else ""
+        lines.append(f"- `{metric.name}` ({metric.kind}{labels})<br>{escape(metric.meaning)}\n")
+    return "".join(lines)
 
 
-def describe_command(name: str, command: Any) -> Iterator[str]:
-    """Yield the help of a command, or of each command of a group."""
+def find_commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:
+    """Yield a command, or each command of a group, with its full name."""
     if hasattr(command, "commands"):
         if command.invoke_without_command:
-            yield from write_help(name, command)
+            yield name, command
         for word, inner in command.commands.items():
-            yield from describe_command(f"{name} {word}", inner)
+            yield from find_commands(f"{name} {word}", inner)
     elif not command.hidden:
-        yield from write_help(name, command)
+        yield name, command
 
 
-def write_help(name: str, command: Any) -> Iterator[str]:
+def describe_parameters(command: Any) -> list[Row]:
+    return [describe_parameter(each) for each in command.params if not each.hidden]
+
+
+def find_shared_options(commands: Iterable[Any]) -> dict[str, str]:
+    """Return the options that several commands take and all describe alike, with that text."""
+    meanings = defaultdict(list)
+    for command in commands:
+        for usage, meaning in describe_parameters(command):
+            meanings[usage].append(meaning)
+    return {
+        usage: found[0]
+        for usage, found in meanings.items()
+        if usage.startswith("--") and len(found) >= SHARED_MIN_COMMANDS and len(set(found)) == 1
+    }
+
+
+def write_help(name: str, command: Any, shared: Container[str]) -> Iterator[str]:
     yield f"\n### {name}\n\n{escape(command.help or '')}\n"
-    for parameter in command.params:
-        if not parameter.hidden:
-            usage, meaning = describe_parameter(parameter)
+    also = []
+    for usage, meaning in describe_parameters(command):
+        if usage in shared:
+            also.append(f"`{usage.split()[0]}`")
+        else:
             yield f"- `{usage}` {escape(meaning)}"
-    yield f"\nExample: `{EXAMPLES[name]}`"
+    if also:
+        yield f"- Shared: {', '.join(also)}"
+    if EXAMPLES[name] != f"{name} --config hubex.toml":
+        yield f"\nExample: `{EXAMPLES[name]}`"
 
 
 def list_commands() -> str:
-    commands = vars(typer.main.get_command(assemble([])))["commands"]
-    lines = []
-    for heading, names in COMMANDS.items():
+    top = vars(typer.main.get_command(assemble([])))["commands"]
+    sections = {
+        heading: [found for name in names for found in find_commands(f"hubex {name}", top[name])]
+        for heading, names in COMMANDS.items()
+    }
+    shared = find_shared_options(command for found in sections.values() for _, command in found)
+    lines = ["## Shared options\n"]
+    lines += [f"- `{usage}` {escape(meaning)}" for usage, meaning in shared.items()]
+    for heading, found in sections.items():
         lines.append(f"\n## {heading}")
-        for name in names:
-            lines += describe_command(f"hubex {name}", commands[name])
+        for name, command in found:
+            lines += write_help(name, command, shared)
     return "\n".join(lines)
 
 

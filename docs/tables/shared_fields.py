@@ -3,6 +3,7 @@
 That page lists the fields of health messages that the hub passes on to the fire service.
 """
 
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
 from admin.models.fields import Field, Models
@@ -24,6 +25,14 @@ SHAPES: Mapping[str, Shape | None] = {
 
 There is one entry for each message type that may be sent that way.
 """
+REPEATED = {
+    "newAlert": "initialAlert",
+    "initialAlert.location": "location",
+    "initialAlert.qualification": "qualification",
+}
+"""The groups that have the same fields as another group, which are listed only there."""
+REPEATED_PREFIXES = tuple(f"{name}." for name in REPEATED)
+FREE_TEXT = "free text"
 
 
 def passes(shape: Shape | None, path: tuple[str, ...]) -> bool:
@@ -45,7 +54,7 @@ def describe(field: Field) -> str:
         return "code"
     if field.path[-1] in KINDS:
         return "id"
-    return "fixed form" if field.pattern else "**free text**"
+    return "fixed form" if field.pattern else FREE_TEXT
 
 
 def find_changes(root: str) -> dict[str, str]:
@@ -61,31 +70,43 @@ def find_changes(root: str) -> dict[str, str]:
     return found
 
 
-def list_fields(model: str, shape: Shape | None, changes: Mapping[str, str]) -> Iterator[str]:
-    fields = MODELS.by_name[model]
-    stays = []
-    yield from ("| field | meaning | what leaves |", "|---|---|---|")
-    for name, field in fields.items():
+def find_leaving(
+    model: str, shape: Shape | None, changes: Mapping[str, str]
+) -> Iterator[tuple[Field, str]]:
+    """Yield each field that leaves, with the form in which it does."""
+    for name, field in MODELS.by_name[model].items():
         if name in changes:
-            yield f"| `{name}` | {field.french} | {changes[name]} |"
-        if (
-            not name
-            or name in changes
-            or name.startswith(("newAlert.", "initialAlert.location.", "initialAlert.qual"))
-        ):
+            yield field, changes[name]
+        elif not name or name.startswith(REPEATED_PREFIXES) or not passes(shape, field.path):
             continue
-        if not passes(shape, field.path):
-            stays += [f"`{name}`"] if passes(shape, field.path[:-1]) else []
-        elif name in ("newAlert", "initialAlert.location"):
-            like = "initialAlert" if name == "newAlert" else "location"
-            yield f"| `{name}` | {field.french} | the same fields as `{like}` |"
-            if name != "newAlert":
-                yield (
-                    "| `initialAlert.qualification` | Qualification | the same fields as "
-                    "`qualification` |"
-                )
+        elif name in REPEATED:
+            yield field, f"the same fields as `{REPEATED[name]}`"
         elif field.kind != "group":
-            yield f"| `{name}` | {field.french} | {describe(field)} |"
+            yield field, describe(field)
+
+
+def list_fields(model: str, shape: Shape | None, changes: Mapping[str, str]) -> Iterator[str]:
+    """Yield a table with one row for each group of fields, and then the fields that stay."""
+    groups: dict[str, tuple[list[str], list[str]]] = defaultdict(lambda: ([], []))
+    for field, form in find_leaving(model, shape, changes):
+        *parents, name = field.path
+        texts, others = groups[f"`{'.'.join(parents)}`" if parents else "top"]
+        if form == FREE_TEXT:
+            texts.append(f"`{name}` {field.french}")
+        else:
+            others.append(f"`{name}` {field.french} ({form})")
+    yield from ("| in | free text | other fields |", "|---|---|---|")
+    for group, (texts, others) in groups.items():
+        yield f"| {group} | {'; '.join(texts)} | {'; '.join(others)} |"
+
+    stays = [
+        f"`{name}`"
+        for name, field in MODELS.by_name[model].items()
+        if name not in changes
+        and not name.startswith(REPEATED_PREFIXES)
+        and not passes(shape, field.path)
+        and passes(shape, field.path[:-1])
+    ]
     if stays:
         yield from ("", f"These stay in the health force: {', '.join(stays)}.")
 
@@ -111,18 +132,17 @@ def list_older_texts() -> Iterator[str]:
 def build_lists() -> str:
     lines = ["", "## The header of each message", "", *list_fields("RC-DE", HEADER, {})]
     order = ("createCaseHealth", "resourcesInfo", "resourcesStatus", *BY_ROOT)
+    whole = []
     for root in (
         root for root in order if root in MODELS.entries and root != "distributionElement"
     ):
         model = MODELS.entries[root].model
-        lines += ["", f"## {model}", ""]
         if root == "customContent" or model.startswith("TECHNICAL"):
-            lines.append(
-                "All of it leaves, and it may hold **free text**. It is meant for tests, "
-                "not for cases."
-            )
+            whole.append(model)
         else:
-            lines += list_fields(model, SHAPES[root], find_changes(root))
+            lines += ["", f"## {model}", "", *list_fields(model, SHAPES[root], find_changes(root))]
+    lines += ["", f"## {', '.join(whole)}", ""]
+    lines.append("These leave whole, and may hold **free text**. They are for tests, not cases.")
     lines += ["", "## From older versions", "", *list_older_texts()]
     lines += ["", "RS-INFO, which only v1 and v2 have, is one **free text**."]
     return "\n".join(lines) + "\n"

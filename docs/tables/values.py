@@ -1,7 +1,7 @@
-"""Builds the table of docs/reference/converted-values.md.
+"""Builds the tables of docs/reference/converted-values.md.
 
-The table lists the values that the hub changes when it converts a message. `test_changes.py` checks
-that its rows are complete.
+The tables list the values that the hub changes when it converts a message. `test_changes.py` checks
+that their rows are complete.
 """
 
 from collections import defaultdict
@@ -14,7 +14,11 @@ from docs.tables.conversions.probing import locate
 from router.conversions.convert import TO_FIRE, TO_HEALTH
 
 STEPS = (TO_FIRE, TO_HEALTH, "v3_v2", "v2_v1", "v1_v2", "v2_v3")
-IDS = "| each | Identifiants | an id that the target would refuse | the folded id | lost |"
+HEAD = (
+    "| model and field | the sender wrote | the recipient reads | told as |",
+    "|---|---|---|---|",
+)
+IDS = "| Identifiants | an id that the target would refuse | the folded id | lost |"
 
 
 def name_fields(own: Step, rows: list[Row]) -> str:
@@ -37,23 +41,20 @@ def name_fields(own: Step, rows: list[Row]) -> str:
     return "<br>".join(f"{found}: {', '.join(names)}" for found, names in fields.items())
 
 
-def write_rows(way: str, own: Step, rows: list[Row]) -> Iterator[str]:
+def write_rows(own: Step, rows: list[Row], condition: str = "") -> Iterator[str]:
     equal = defaultdict(list)
     for row in rows:
         if row.sent != A_NOTE:
             equal[row.sent, row.read, row.told].append(row)
     for (sent, read, told), same in equal.items():
-        yield f"| {way} | {name_fields(own, same)} | {sent} | {read} | {told or '–'} |"
+        yield f"| {condition}{name_fields(own, same)} | {sent} | {read} | {told or '–'} |"
 
 
 def build_table() -> str:
-    lines = [
-        "| way | model and field | the sender wrote | the recipient reads | told as |",
-        "|---|---|---|---|---|",
-    ]
+    lines: list[str] = []
     for name in STEPS:
         way = name.replace("_", " → ").replace("15-15", "SAMU").replace("15-18", "fire")
-        lines += write_rows(way, step(name), step(name).rows)
+        lines += ["", f"## {way}", "", *HEAD, *write_rows(step(name), step(name).rows)]
         said = {
             (row.root, *pair) for row in step(name).rows for pair in (row.becomes or {}).items()
         }
@@ -64,13 +65,12 @@ def build_table() -> str:
                 for row in own.rows
                 if {(row.root, *pair) for pair in (row.becomes or {}).items()} - said
             ]
-            lines += write_rows(way.replace("fire", f"fire {release}"), own, rows)
+            lines += write_rows(own, rows, f"With the fire models {release}:<br>")
+    lines += ["", "## Every step", "", *HEAD]
     all_rows = [row for name in STEPS for row in step(name).rows]
     notes = {(row.path, row.read): None for row in all_rows if row.sent == A_NOTE}
     for path, read in notes:
         field = name_fields(step(TO_FIRE), [Row("createCaseHealth", path, "", "", "")])
-        lines.append(
-            f"| each | {field.replace('RS-EDA', 'RS-EDA, RS-EDA-MAJ')} | {A_NOTE} | "
-            f"{read} | filled |"
-        )
+        field = field.replace("RS-EDA", "RS-EDA, RS-EDA-MAJ")
+        lines.append(f"| {field} | {A_NOTE} | {read} | filled |")
     return "\n".join(("", *lines, IDS, "", ""))
