@@ -105,7 +105,7 @@ def collect_closed_connections() -> None:
     """Run the garbage collector to free closed connections, their channels and TLS buffers.
 
     These objects contain reference cycles. As `YOUNG_OBJECTS` makes collections rare, they would
-    otherwise pile up over many reconnects (docs/reference/figures.md#memory-over-reconnects).
+    otherwise pile up over many reconnects.
     """
     gc.collect()
 

@@ -187,6 +187,35 @@ def ledger(machines: Machines) -> Iterator[None]:
     assert verdict.ok, verdict
 
 
+def play_checkout(machines: Machines, checkout: Path) -> None:
+    """Run the playbook of another release, with that release's wheel."""
+    machines.set(hubex_wheel=str(next(checkout.glob("dist/*.whl"))))
+    machines.run(f"cd {checkout}; {machines.playbook()} &>>{machines.log}")
+
+
+def stored(machines: Machines) -> set[str]:
+    """Return the lines of the directory, the list of certificates, and the rows of the pages.
+
+    Two tables are left out, because traffic replaces their rows.
+    """
+    dump = """
+import glob, socket, sqlite3
+for file in {*glob.glob("/var/lib/hubex/*.sqlite")} - {"/var/lib/hubex/watch.sqlite"}:
+    for line in sqlite3.connect(f"file:{file}?mode=ro", uri=True).iterdump():
+        if line.startswith("INSERT") and line.split('"')[1] not in ("heard", "recent"):
+            print(socket.gethostname(), file, repr(line))
+"""
+    outputs = machines.on_each(f"python3 -c {shlex.quote(dump)}")
+    outputs.append(machines.on("mq1", "hubex topology export; hubex pki list | cut -d' ' -f1"))
+    return {line for output in outputs for line in output.splitlines()}
+
+
+def traced(machines: Machines) -> list[set[str]]:
+    """Return for each machine the ids of the sender's messages that its watch knows."""
+    found = machines.on_each(f"hubex trace --from {SENDER} --json 2>/dev/null || [ $? = 1 ]")
+    return [set(re.findall(rf"{SENDER}_[0-9a-f]+_\d+", each)) for each in found]
+
+
 def overheard(machines: Machines) -> set[str]:
     """Capture what passes between the machines. Return where it shows a message's id, which its
     events have too."""
@@ -604,15 +633,23 @@ class TestLifeOfASiteOfTheLastRelease:
 
     @pytest.fixture(scope="class")
     @staticmethod
-    def hub(wheels: dict[str, str], tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
-        old = unpack_last_release(tmp_path_factory.mktemp("old"))
+    def old(tmp_path_factory: pytest.TempPathFactory) -> Path:
+        """A checkout of the last release, with its wheel."""
+        folder = unpack_last_release(tmp_path_factory.mktemp("old"))
         subprocess.run(
-            [sys.executable, "-m", "hatchling", "build", "-t", "wheel"], cwd=old, check=True
+            [sys.executable, "-m", "hatchling", "build", "-t", "wheel"], cwd=folder, check=True
         )
+        return folder
+
+    @pytest.fixture(scope="class")
+    @staticmethod
+    def hub(
+        wheels: dict[str, str], old: Path, tmp_path_factory: pytest.TempPathFactory
+    ) -> Iterator[Machines]:
         with fresh_machines(tmp_path_factory.mktemp("life")) as machines:
-            backups = {name: value for name, value in PILOT.items() if "backup" in name}
-            machines.set(hubex_wheel=str(next(old.glob("dist/*.whl"))), **backups)
-            machines.run(f"cd {old}; {machines.playbook()} &>>{machines.log}")
+            wanted = ("hubex_backup", "hubex_settings", "hubex_sandbox_url")
+            machines.set(**{name: it for name, it in PILOT.items() if name.startswith(wanted)})
+            play_checkout(machines, old)
             add_clients(machines)
             machines.on("mq1", commands(f"hubex clients add {STOLEN}"))
             for client in (STOLEN, SENDER, RECIPIENT):
@@ -627,6 +664,11 @@ class TestLifeOfASiteOfTheLastRelease:
         assert versions(hub) == [LAST_RELEASE] * 3
         others = processes(hub, "hubex")[1:]
         settings = hub.on_each("cat /etc/hubex/hubex.toml")
+        hub.on("mq1", f"hubex ihm invite {SENDER} --for Marie")
+        with ledger(hub):
+            pass
+        records, traces = stored(hub), traced(hub)
+        assert all(traces) and any("Marie" in row for row in records)
         clients = hub.start(f"{TRAFFIC} --unread")
         with unread_messages(clients, lambda command: hub.on("mq1", command)), ledger(hub):
             hub.set(hubex_wheel=wheels[BROKEN])
@@ -638,6 +680,9 @@ class TestLifeOfASiteOfTheLastRelease:
         assert hub.on_each("cat /etc/hubex/hubex.toml") == settings
         for facts in hub.on_each("rabbitmqctl eval 'ets:lookup(hubex_node, {fact, modules}).'"):
             assert own_release().modules in facts
+        print(f"{len(records)} rows and {len(traces[0])} traces were stored before")
+        assert [old - new for old, new in zip(traces, traced(hub), strict=True)] == [set()] * 3
+        assert records - stored(hub) == set()
 
     def test_the_first_case_that_the_installation_guide_sends_is_acknowledged(
         self, hub: Machines
@@ -671,3 +716,17 @@ class TestLifeOfASiteOfTheLastRelease:
                 False
             ] * 3
         assert STOLEN in hub.on("mq2", "hubex topology export")
+
+    def test_the_guides_way_back_to_the_last_release_loses_no_message(
+        self, hub: Machines, old: Path
+    ) -> None:
+        hub.on("mq1", f"hubex ihm invite {SENDER} --for Eve")
+        records = stored(hub)
+        clients = hub.start(f"{TRAFFIC} --unread")
+        with unread_messages(clients, lambda command: hub.on("mq1", command)), ledger(hub):
+            hub.run(commands("user_version") + commands("stop hubex-ihm"))
+            play_checkout(hub, old)
+        assert versions(hub) == [LAST_RELEASE] * 3 and "UP" in health(hub).split()
+        assert [web_page(hub, name, "/livez") for name in NAMES] == ["ok"] * 3
+        assert all(traced(hub))
+        assert records - stored(hub) == set()
