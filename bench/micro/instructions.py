@@ -73,9 +73,9 @@ def compare_with_last_release(scenarios: Sequence[str], counts: Sequence[float])
 
     The table is in thousands of instructions, and its first row is the heading.
     """
-    heading, *rows = csv.reader(LAST_RELEASE.read_text().splitlines())
+    _, *rows = csv.reader(LAST_RELEASE.read_text().splitlines())
     released = {row[0]: row for row in rows}
-    table = [[*heading, "now", "change"]]
+    table = [["name", "message", "last release", "now", "change"]]
     for name, instructions in zip(scenarios, counts, strict=True):
         thousands = instructions / 1000
         change = thousands / int(released[name][-1]) - 1
