@@ -28,6 +28,9 @@ def adapt_page(app: Sphinx, page: str, source: list[str]) -> None:
         source[0] += build_menu(source[0])
     elif page == "reference/changelog":
         source[0] = CHANGELOG
+    else:
+        # Sphinx cannot link to a page outside its folder.
+        source[0] = source[0].replace("](../../CHANGELOG.md", "](../reference/changelog.md")
 
 
 def is_french(page: str) -> bool:
