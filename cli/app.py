@@ -5,6 +5,7 @@ file of the command that is called is loaded, so that no command waits for the i
 others.
 """
 
+import atexit
 import gc
 import sys
 from collections.abc import Callable, Iterable
@@ -157,4 +158,5 @@ def main() -> None:
     app = assemble(sys.argv[1:] or ["--help"])
     gc.freeze()
     gc.enable()
+    atexit.register(gc.freeze)  # for the modules that are imported later
     app()

@@ -5,6 +5,7 @@ and the probes, and reveal nothing about any single message.
 """
 
 import asyncio
+import gc
 import hmac
 import time
 from collections.abc import Callable, Sequence
@@ -155,7 +156,11 @@ class WatchPages:
 
         def read(store: Store) -> HistoryAnswer:
             store.database.execute("BEGIN")  # or a day could be read both before and after a fold
-            return answer(store.history, query, content, time.time())
+            gc.disable()  # the sums make many tuples but no cycle: collecting takes a sixth longer
+            try:
+                return answer(store.history, query, content, time.time())
+            finally:
+                gc.enable()
 
         return json_response(self._read(read))
 

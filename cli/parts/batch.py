@@ -9,7 +9,6 @@ which bounds the memory, and either side notices the other's death by it. The st
 pools share one pipe: they hang if a worker dies while it writes, and outlive a killed command.
 """
 
-import atexit
 import gc
 import os
 import signal
@@ -67,8 +66,6 @@ def run_batch(
     """
     if files.count(STANDARD_INPUT) > 1:
         fail("standard input (-) can be read once only")
-    # At exit, Python would search all modules for garbage: a sixth of the time for one file.
-    atexit.register(gc.freeze)
     chunks = list(_chunks(files))
     code = done = 0
     bar = progress_bar() if len(chunks) > 1 else nullcontext()
