@@ -8,7 +8,8 @@ from bench.micro.data_path import BATCH_MESSAGES
 from bench.micro.watch_path import WatchPath, make_event_batches
 
 ROUNDS = 10
-ROUND_BATCHES = 32
+ROUND_BATCHES = 6
+"""More would be a flood, of which the watch keeps only a part (docs/reference/logs.md#floods)."""
 
 
 def test_benchmark_times_a_watch_that_stores_events(benchmark: BenchmarkFixture) -> None:
