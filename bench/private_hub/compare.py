@@ -1,4 +1,4 @@
-"""`hubex bench compare`: the throughput and latency of each forwarder, as the README's table."""
+"""`hubex bench compare`: the throughput and latency of each forwarder, as one table."""
 
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
