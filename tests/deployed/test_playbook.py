@@ -210,9 +210,11 @@ for file in {*glob.glob("/var/lib/hubex/*.sqlite")} - {"/var/lib/hubex/watch.sql
     return {line for output in outputs for line in output.splitlines()}
 
 
-def traced(machines: Machines) -> list[set[str]]:
+def traced(machines: Machines, options: str = "") -> list[set[str]]:
     """Return for each machine the ids of the sender's messages that its watch knows."""
-    found = machines.on_each(f"hubex trace --from {SENDER} --json 2>/dev/null || [ $? = 1 ]")
+    found = machines.on_each(
+        f"hubex trace --from {SENDER} --json {options} 2>/dev/null || [ $? = 1 ]"
+    )
     return [set(re.findall(rf"{SENDER}_[0-9a-f]+_\d+", each)) for each in found]
 
 
@@ -668,6 +670,8 @@ class TestLifeOfASiteOfTheLastRelease:
         with ledger(hub):
             pass
         records, traces = stored(hub), traced(hub)
+        # A list has only the newest events, and the traffic of the upgrade would fill it.
+        until = hub.run("TZ=Europe/Paris date --date '1 minute' +'--until %FT%R'")
         assert all(traces) and any("Marie" in row for row in records)
         clients = hub.start(f"{TRAFFIC} --unread")
         with unread_messages(clients, lambda command: hub.on("mq1", command)), ledger(hub):
@@ -681,8 +685,9 @@ class TestLifeOfASiteOfTheLastRelease:
         for facts in hub.on_each("rabbitmqctl eval 'ets:lookup(hubex_node, {fact, modules}).'"):
             assert own_release().modules in facts
         print(f"{len(records)} rows and {len(traces[0])} traces were stored before")
-        assert [old - new for old, new in zip(traces, traced(hub), strict=True)] == [set()] * 3
         assert records - stored(hub) == set()
+        kept = traced(hub, until)
+        assert [old - new for old, new in zip(traces, kept, strict=True)] == [set()] * 3
 
     def test_the_first_case_that_the_installation_guide_sends_is_acknowledged(
         self, hub: Machines
