@@ -196,14 +196,18 @@ def play_checkout(machines: Machines, checkout: Path) -> None:
 def stored(machines: Machines) -> set[str]:
     """Return the lines of the directory, the list of certificates, and the rows of the pages.
 
-    Two tables are left out, because traffic replaces their rows.
+    Traffic replaces the rows of two tables, which are left out. Of a message's rows only the key
+    counts, because their state goes on changing.
     """
     dump = """
 import glob, socket, sqlite3
 for file in {*glob.glob("/var/lib/hubex/*.sqlite")} - {"/var/lib/hubex/watch.sqlite"}:
-    for line in sqlite3.connect(f"file:{file}?mode=ro", uri=True).iterdump():
-        if line.startswith("INSERT") and line.split('"')[1] not in ("heard", "recent"):
-            print(socket.gethostname(), file, repr(line))
+    database = sqlite3.connect(f"file:{file}?mode=ro", uri=True)
+    tables = {name for name, in database.execute("SELECT tbl_name FROM sqlite_master")}
+    for table in tables - {"heard", "recent"}:
+        for row in database.execute(f"SELECT * FROM {table}"):
+            kept = row[:3] if table in ("message", "arrival") else row
+            print(socket.gethostname(), file, table, kept)
 """
     outputs = machines.on_each(f"python3 -c {shlex.quote(dump)}")
     outputs.append(machines.on("mq1", "hubex topology export; hubex pki list | cut -d' ' -f1"))
