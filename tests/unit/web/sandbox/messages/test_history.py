@@ -474,6 +474,9 @@ def test_a_clients_lists_skip_the_messages_of_other_clients(tmp_path: Path) -> N
         history.keep_body(replace(written("own", 1.0, STRANGER), case_id="c"), STRANGER, b"{}")
     with closing(sqlite3.connect(file)) as database:
         lists = MessageLists(database)
+        # Newer SQLite also counts the steps of preparing a statement, which it does only once.
+        lists.case_messages("v", STRANGER, "c")
+        lists.by_software("v", STRANGER)
         steps: list[None] = []
         database.set_progress_handler(lambda: steps.append(None), 1)
 
