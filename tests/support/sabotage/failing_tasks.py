@@ -43,6 +43,15 @@ def _waits_to_restart(task: asyncio.Task[Any]) -> bool:
     return is_part and getattr(coroutine.cr_await, "cr_code", None) is asyncio.sleep.__code__
 
 
+def _waits_in_aiormq(task: asyncio.Task[Any]) -> bool:
+    coroutine = task.get_coro()
+    while frame := getattr(coroutine, "cr_frame", None):
+        if frame.f_globals["__name__"].startswith("aiormq"):
+            return True
+        coroutine = coroutine.cr_await
+    return False
+
+
 def _obey(files: Path, main: asyncio.Task[Any]) -> None:
     asyncio.get_running_loop().call_later(0.1, _obey, files, main)
     others = asyncio.all_tasks() - {main}
@@ -56,7 +65,9 @@ def _obey(files: Path, main: asyncio.Task[Any]) -> None:
     awaited = victim._fut_waiter if victim else None
     if type(awaited) is asyncio.Future and not awaited.done():
         strike.unlink()
-        awaited.set_exception(type(error_name, (RuntimeError,), {})(SECRET))
+        # A RuntimeError out of aiormq means a closed socket, and is rightly not logged as a bug.
+        base = LookupError if _waits_in_aiormq(victim) else RuntimeError
+        awaited.set_exception(type(error_name, (base,), {})(SECRET))
         # If the task stayed in the list, the test would conclude that it has restarted.
         del tasks[task_name]
 
