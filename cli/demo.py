@@ -13,6 +13,8 @@ from typing import Annotated
 import typer
 
 from cli.parts.fail import fail, failing, interrupt_when_terminated, tell
+from cli.parts.local_broker import install_broker
+from cli.parts.terminal import echo
 from clientlib.compose import sample_case
 from clientlib.connect import ClientError
 from clientlib.language import translate
@@ -65,13 +67,14 @@ def demo(
     """
     _obey_signals()
     errors = (ClientError, ManagementError, LocalClusterError, BrokerNotFound, PkiError)
+    if mesh and no_tls:
+        fail("--mesh needs certificates: leave out --no-tls")
+    install_broker()
     if mesh:
-        if no_tls:
-            fail("--mesh needs certificates: leave out --no-tls")
         with failing(*errors):
             _mesh(root or state_root(), once)
         return
-    with failing(*errors), DemoHub(root or state_root(), _say, tls=not no_tls) as hub:
+    with failing(*errors), DemoHub(root or state_root(), echo, tls=not no_tls) as hub:
         if not once:
             hub.open_pages()
         try:
@@ -82,7 +85,7 @@ def demo(
         if not once:
             _show_on_pages(hub.config, played)
             _stay_up(advice_for(hub, _invitation(hub.config)), hub)
-        _say(translate("Arrêt…", "Stopping…"))
+        echo(translate("Arrêt…", "Stopping…"))
 
 
 def _play(hub: DemoHub) -> list[Handled]:
@@ -92,20 +95,20 @@ def _play(hub: DemoHub) -> list[Handled]:
     rescue.
     """
     broker = hub.config.broker
-    _say("")
-    _say(
+    echo("")
+    echo(
         f"SDIS 50 → SAMU 50, vhost {VHOSTS[0].name}, "
         f"broker {host_and_port(broker.host, broker.port)}"
     )
-    _say("")
+    echo("")
     started = time.monotonic()
-    played = asyncio.run(play(hub.config, sample_case(), LogTail(hub.log_path), _say))
+    played = asyncio.run(play(hub.config, sample_case(), LogTail(hub.log_path), echo))
     seconds = time.monotonic() - started
-    _say("")
-    _say(translate(f"Les dix étapes en {seconds:.1f} s.", f"All ten steps in {seconds:.1f} s."))
-    _say("")
-    story = asyncio.run(play_demo_story(hub.config, _say))
-    _say("")
+    echo("")
+    echo(translate(f"Les dix étapes en {seconds:.1f} s.", f"All ten steps in {seconds:.1f} s."))
+    echo("")
+    story = asyncio.run(play_demo_story(hub.config, echo))
+    echo("")
     _, pack = Packs(hub.config.packs.folder).load(VHOSTS[0].pack)
     steps = [
         Handled(client_id, VHOSTS[0].name, pack, received.publisher, received.body)
@@ -130,20 +133,20 @@ def _show_on_pages(config: Config, played: list[Handled]) -> None:
 
 
 def _mesh(root: Path, once: bool) -> None:
-    with linked_hubs(root, _say) as hubs:
+    with linked_hubs(root, echo) as hubs:
         fire, health = hubs
-        _say("")
-        asyncio.run(play_mesh(fire.config, health.config, _say))
-        _say("")
+        echo("")
+        asyncio.run(play_mesh(fire.config, health.config, echo))
+        echo("")
         if not once:
             _stay_up(advice_for_mesh(fire, health), *hubs)
-        _say(translate("Arrêt…", "Stopping…"))
+        echo(translate("Arrêt…", "Stopping…"))
 
 
 def _stay_up(advice: list[str], *hubs: DemoHub) -> None:
     try:
         for line in (*advice, "", translate("Ctrl-C arrête tout.", "Ctrl-C stops everything.")):
-            _say(line)
+            echo(line)
         while True:
             time.sleep(0.5)
             for hub in hubs:
@@ -168,11 +171,6 @@ def _invitation(config: Config) -> str:
     token = access.invite("demo", (*rescue, SDIS, SAMU, EDITOR.id), is_operator=True)
     access.close()
     return f"{config.ihm.address}/#{token}"
-
-
-def _say(text: str) -> None:
-    # Flush, so that each step appears as it happens, even in a pipe.
-    print(text, flush=True)
 
 
 def _obey_signals() -> None:

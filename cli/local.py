@@ -7,6 +7,7 @@ import typer
 
 from cli.app import add_group
 from cli.parts.fail import failing
+from cli.parts.local_broker import install_broker
 from cli.parts.terminal import print_json, say
 from demo.files import furnish
 from deploy.local import (
@@ -61,6 +62,7 @@ def up(
     The command also writes a hub configuration for this broker, two test clients and a sample
     message.
     """
+    install_broker()
     with _failing():
         own = tuple(address or ())
         shape = Shape(nodes or len(own) or 1, lb=lb, netns=netns, tls=not no_tls, addresses=own)

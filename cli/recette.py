@@ -258,7 +258,8 @@ def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dic
         for each in (each for each in books if each["sha256"] == sha256(text).hexdigest()):
             return each
     key = remote.ask("/books", {"name": book.stem, "book": text, "files": found})["key"]
-    return next(each for each in remote.ask("")["books"] if each["key"] == key)
+    imported: list[dict[str, Any]] = remote.ask("")["books"]
+    return next(each for each in imported if each["key"] == key)
 
 
 def _play_cases(

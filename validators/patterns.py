@@ -61,7 +61,7 @@ class _Results(dict[str, Any]):
         self._match = match
 
     def __missing__(self, text: str) -> Any:
-        result = self._match(text.encode("utf-8", "surrogatepass")) or None
+        result = self._match(text.encode("utf-8", "surrogatepass"))
         if len(text) <= REMEMBERED_CHARACTERS:
             if len(self) >= REMEMBERED_TEXTS:
                 self.clear()
@@ -86,8 +86,7 @@ def matcher(pattern: str, *, whole: bool = False) -> Matcher:
         ) from None
     if _is_plain(pattern):  # `re` takes a fifth of the time of a call to RE2
         return re.compile(pattern[1:-1], re.ASCII).fullmatch
-    # The public `Match` only encodes the text and calls this one, and adds a quarter to its cost.
-    return _Results(compiled._set.Match).__getitem__
+    return _Results(compiled.Match).__getitem__
 
 
 def _is_plain(pattern: str) -> bool:

@@ -26,6 +26,15 @@ jobs:
       - uses: ./.github/actions/tools
       - run: ./hubex test --long
 
+  bounds:
+    name: Newest and lowest allowed libraries
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v7
+        with: {persist-credentials: false}
+      - run: bash .ci/bounds
+
   build:
     name: Build wheel, image and site
     runs-on: ubuntu-24.04
@@ -55,7 +64,7 @@ jobs:
   # The jobs that may write run no code of the project or of its packages.
   publish:
     name: Publish the files
-    needs: [check, long, build]
+    needs: [check, long, bounds, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -1,5 +1,6 @@
-"""Installs RabbitMQ into the user's cache, without root. The launcher `./hubex` runs this module.
+"""Installs RabbitMQ into the user's cache, without root.
 
+The launcher `./hubex` runs this module, and so do the commands of an installed wheel.
 It installs the pinned packages of conda-forge. If that fails, the machine's RabbitMQ is used.
 One installer works at a time. A folder is used only once it has the marker file `COMPLETE`, so the
 next run repeats an interrupted installation.

@@ -46,7 +46,7 @@ def is_position(message: DeliveredMessage) -> bool:
 def raw_properties(message: DeliveredMessage) -> bytes:
     """Return the undecoded AMQP properties of a message that aiormq read on a `FrameTransport`."""
     value = (message.header.properties.headers or {})[RAW_HEADER]
-    assert isinstance(value, bytearray)
+    assert isinstance(value, bytes | bytearray)  # which of them depends on the version of pamqp
     return bytes(value)
 
 
@@ -80,11 +80,11 @@ class FrameProtocol(asyncio.StreamReaderProtocol):
         self._on_lost = on_lost
         self.received_at = self._clock()
         self._fed_at = self.received_at
-        self._transport: asyncio.Transport | None = None
+        self._socket_transport: asyncio.Transport | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         # uvloop's transport behaves like an asyncio.Transport, but does not inherit from it.
-        self._transport = cast(asyncio.Transport, transport)
+        self._socket_transport = cast(asyncio.Transport, transport)
         super().connection_made(transport)
 
     def data_received(self, data: bytes) -> None:
@@ -133,8 +133,8 @@ class FrameProtocol(asyncio.StreamReaderProtocol):
         """Abort the connection and call `on_lost(reason)`."""
         on_lost = self._on_lost
         self._on_lost = _nothing
-        if self._transport is not None:
-            cut(self._transport)
+        if self._socket_transport is not None:
+            cut(self._socket_transport)
         on_lost(reason)
 
 

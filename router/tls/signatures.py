@@ -69,14 +69,15 @@ def _verify(signed: Signed, issuer: x509.Certificate) -> None:
         raise InvalidSignature
     elif isinstance(key, ec.EllipticCurvePublicKey):
         key.verify(signed.signature, content, ec.ECDSA(digest))
-    elif isinstance(key, dsa.DSAPublicKey):
+    elif isinstance(key, rsa.RSAPublicKey):
+        if signed.signature_algorithm_oid == SignatureAlgorithmOID.RSASSA_PSS:
+            _verify_pss(key, signed.signature, content, digest)
+        else:
+            key.verify(signed.signature, content, padding.PKCS1v15(), digest)
+    elif isinstance(key, dsa.DSAPublicKey):  # last, because the library warns of this name
         key.verify(signed.signature, content, digest)
-    elif not isinstance(key, rsa.RSAPublicKey):
-        raise InvalidSignature
-    elif signed.signature_algorithm_oid == SignatureAlgorithmOID.RSASSA_PSS:
-        _verify_pss(key, signed.signature, content, digest)
     else:
-        key.verify(signed.signature, content, padding.PKCS1v15(), digest)
+        raise InvalidSignature
 
 
 def _verify_pss(

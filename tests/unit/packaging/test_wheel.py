@@ -56,15 +56,6 @@ NOT_READ_BY_THE_PROGRAM = (
 
 
 @pytest.fixture(scope="module")
-def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("dist")
-    command = [sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", str(folder)]
-    subprocess.run(command, cwd=ROOT, check=True, capture_output=True)
-    (built,) = folder.glob("*.whl")
-    return built
-
-
-@pytest.fixture(scope="module")
 def installed(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The wheel in a folder of its own, which comes before the checkout on the path."""
     folder = tmp_path_factory.mktemp("installed")
@@ -120,7 +111,8 @@ def test_the_wheel_contains_only_packages_documentation_for_client_vendors_and_m
     wheel: Path,
 ) -> None:
     names = zipfile.ZipFile(wheel).namelist()
-    others = {name for name in names if name.split("/")[0] not in PACKAGES} - {"docs/protocol.md"}
+    others = {name for name in names if name.split("/")[0] not in PACKAGES}
+    others -= {"docs/protocol.md", "requirements/broker.lock"}
     others = {name for name in others if not name.startswith("docs/fr/")}
     assert {name.split("/")[0].rpartition(".")[2] for name in others} == {"dist-info"}
     assert any(name.endswith("licenses/LICENSE") for name in others)

@@ -127,6 +127,7 @@ OTHER_KIND_OF_KEY = (
     ),
     ids=("Ed25519", "Ed448", "DSA"),
 )
+@pytest.mark.filterwarnings("ignore:DSA is deprecated")
 def test_the_certificate_check_rejects_a_client_whose_key_is_neither_rsa_nor_ec(
     make_key: Callable[[], object],
 ) -> None:

@@ -44,20 +44,25 @@ def write_lists(folder: Path, *lists: bytes) -> Path:
 
 
 @pytest.mark.parametrize(
-    ("key", "options", "digest"),
+    ("make_key", "options", "digest"),
     [
-        (RSA, "-sha1", "SHA-1"),
-        (RSA, "-md5", "MD5"),
-        (RSA, f"-sha1 {PSS}", "SHA-1"),
-        (RSA, f"-sha1 {PSS} -sigopt rsa_pss_saltlen:20", "SHA-1"),
-        (new_key(), "-sha1", "SHA-1"),
-        (dsa.generate_private_key(2048), "-sha1", "SHA-1"),
+        (lambda: RSA, "-sha1", "SHA-1"),
+        (lambda: RSA, "-md5", "MD5"),
+        (lambda: RSA, f"-sha1 {PSS}", "SHA-1"),
+        (lambda: RSA, f"-sha1 {PSS} -sigopt rsa_pss_saltlen:20", "SHA-1"),
+        (new_key, "-sha1", "SHA-1"),
+        pytest.param(
+            lambda: dsa.generate_private_key(2048),
+            "-sha1",
+            "SHA-1",
+            marks=pytest.mark.filterwarnings("ignore:DSA is deprecated"),
+        ),
     ],
 )
 def test_a_weak_signature_is_named_unless_it_is_a_roots_own(
-    key: Any, options: str, digest: str
+    make_key: Any, options: str, digest: str
 ) -> None:
-    root = signed(None, "CN=root", key=key)
+    root = signed(None, "CN=root", key=make_key())
     root = signed_again(root, root, options)
     middle, client = signed(root, "CN=middle", is_authority=True), signed(root, "CN=client")
     assert faults([client], [root]) == faults([client, root], [root]) == ""
