@@ -9,7 +9,10 @@ import pytest
 from router.settings.saved_text import decode
 from validators.spreadsheets import parse_csv, write_csv
 
-ROWS = [["client_id", "a, b; c", "éditeur"], ["fr.health.samu010", 'un "cœur"', ""]]
+ROWS = [
+    ["client_id", "a, b; c", "éditeur"],
+    ["fr.health.samu010", 'un "cœur" déjà très fatigué à l’hôpital', ""],
+]
 
 
 @pytest.mark.parametrize("separator", ";,\t")

@@ -162,7 +162,7 @@ def test_a_missing_non_toml_or_garbled_configuration_file_is_rejected(tmp_path: 
     with pytest.raises(ConfigError, match="cannot be read"):
         load_config(tmp_path / "absent.toml", {})
     (tmp_path / "dos.toml").write_bytes("[broker]\nuser = 'santé'".encode("cp850"))
-    with pytest.raises(ConfigError, match="may be cp850"):
+    with pytest.raises(ConfigError, match="as text in UTF-8"):
         load_config(tmp_path / "dos.toml", {})
 
 
