@@ -56,12 +56,15 @@ def trace(
         str,
         typer.Option(
             metavar="TIME",
-            help="The start: 2h or 7d ago, or 2026-12-01 or 2026-12-01T14:30 in Paris. "
+            help="The start: 2h, 7d or 2w ago, or 2026-12-01 or 2026-12-01T14:30 in Paris. "
             "Without ID or --log, a day before the end.",
         ),
     ] = "",
     until: Annotated[
-        str, typer.Option(metavar="TIME", help="The end, in the same forms. A day is included.")
+        str,
+        typer.Option(
+            metavar="TIME", help="The end, in the same forms. Its day or minute is included."
+        ),
     ] = "",
     late: Annotated[
         bool,

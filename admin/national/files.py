@@ -68,6 +68,8 @@ class NationalFiles:
     def read(self, file: str, content: str) -> None:
         """Parse one file and add its data. Errors are added to the findings, not raised."""
         try:
+            if not content.strip():
+                raise Unreadable("is empty")
             if _is_csv(content):
                 self._read_csv(file, parse_csv(content, _is_header))
             else:

@@ -137,10 +137,8 @@ class _Clients:
         has_nexsis = (
             NEXSIS.id in entries or NEXSIS.id in self.by_id or bool(self._files.partner_vhosts)
         )
-        if given_vhosts and all(map(versions_of, entries.values())):
-            self._findings.faults.add(
-                "--vhost is for a file of clients that does not name their versions itself"
-            )
+        if given_vhosts:
+            self._check_vhosts_apply(entries)
         sender = entries.pop(NEXSIS.key, None) if has_nexsis else None
         given = [
             vhost.name for name in given_vhosts if (vhost := self._vhosts.get(name, "--vhost"))
@@ -167,6 +165,16 @@ class _Clients:
         for client in tuple(self.by_id.values()):
             if client.id in entries and client.reports:
                 self.by_id[client.id] = replace(client, notices=True)
+
+    def _check_vhosts_apply(self, entries: Mapping[str, Facts]) -> None:
+        """Refuse `--vhost` if it applies to nobody, unless a file's error explains that already."""
+        faults = self._findings.faults
+        if faults.texts():
+            return
+        if not entries:
+            faults.add("the files list no client, at most a header: --vhost applies to nobody")
+        elif all(map(versions_of, entries.values())):
+            faults.add("--vhost is for a file of clients that does not name their versions itself")
 
     def _perimeter(self, vhost: str) -> str:
         return self._vhosts.by_name[vhost].perimeter if vhost in self._vhosts.by_name else ""

@@ -5,15 +5,16 @@ The days are those of Paris, as in the history. A period includes its first and 
 
 import calendar
 import re
-from datetime import UTC, date, datetime, timedelta
+from contextlib import suppress
+from datetime import date, datetime, time, timedelta
 from typing import Final, NamedTuple
 
+from admin.moments import parse_moment
 from watch.history.calendar import PARIS
 
 USUAL_DAYS: Final = 30
 """How far before its last day a period begins if nobody says so."""
 MOST_DAYS: Final = 3660
-_UNITS: Final = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days", "w": "weeks"}
 
 
 class ReportError(Exception):
@@ -80,18 +81,17 @@ def _month(text: str) -> tuple[date, date]:
 
 
 def _day(option: str, text: str, now: datetime) -> date:
-    """Return the day that a date names, or the day that it was a length of time ago."""
-    try:
-        if found := re.fullmatch(r"([0-9]+) ?([smhdw])", text):
-            count, unit = found.groups()
-            # A day ago is yesterday, also when summer time has begun or ended since.
-            zone = PARIS if unit in "dw" else UTC
-            then = now.astimezone(zone) - timedelta(**{_UNITS[unit]: int(count)})
-            return then.astimezone(PARIS).date()
-        return date.fromisoformat(text)
-    except (ValueError, OverflowError):
-        raise ReportError(
-            "Écrivez une date comme 2026-12-31, ou une durée comme 7d.",
-            f"{option} {text!r}: the history counts whole days, so give a date such as "
-            "2026-12-31, or a time ago such as 7d",
-        ) from None
+    """Return the day that a date names, or the day that it was a length of time ago.
+
+    A time of day must be the day's first for `--since`, and its last for `--until`.
+    """
+    with suppress(ValueError, OverflowError):
+        start, end = (each.astimezone(PARIS) for each in parse_moment(text, now))
+        edge = end if option == "--until" else start
+        if start == end or edge.time() == time.min:
+            return start.date()
+    raise ReportError(
+        "Écrivez une date comme 2026-12-31, ou une durée comme 7d.",
+        f"{option} {text!r}: the history counts whole days, so give a date such as "
+        "2026-12-31, or a time ago such as 7d",
+    )

@@ -3,41 +3,26 @@
 All times are epoch seconds, and infinite where a period has no start or no end.
 """
 
-import re
-from contextlib import suppress
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from typing import Final
 
 from msgspec import Struct
 
+from admin.moments import parse_moment
 from watch.api import Gap
-from watch.history.calendar import PARIS
 
 WATCH: Final = "`hubex watch`"
 DAY_SECONDS: Final = 86_400
 LISTED_GAPS: Final = 5
-_UNIT_SECONDS: Final = {"s": 1, "m": 60, "h": 3600, "d": DAY_SECONDS}
-_DAY: Final = r"\d{4}-\d\d-\d\d"
 
 
 def moment_of(text: str, now: float, *, is_end: bool = False) -> float:
-    """Read a time ago, or a date with or without a time. Raises ValueError.
+    """Read the start of a period, or its end, which includes the day or minute that it names.
 
-    Without an offset, it is the time of Paris. A day that ends a period belongs to it.
+    Raises ValueError.
     """
-    text = text.strip()
-    if ago := re.fullmatch(r"(\d{1,6})([smhd])", text):
-        return now - int(ago[1]) * _UNIT_SECONDS[ago[2]]
-    if re.match(_DAY, text):
-        with suppress(ValueError, OverflowError):
-            moment = datetime.fromisoformat(text)
-            if is_end and re.fullmatch(_DAY, text):
-                moment += timedelta(days=1)
-            return moment.replace(tzinfo=moment.tzinfo or PARIS).timestamp()
-    raise ValueError(
-        "say a number and s, m, h or d, such as 2h, or a date, such as 2026-12-31 or "
-        "2026-12-31T14:30"
-    )
+    moment = parse_moment(text, datetime.fromtimestamp(now, UTC))
+    return (moment.end if is_end else moment.start).timestamp()
 
 
 class Searched(Struct, frozen=True):

@@ -11,6 +11,7 @@ import typer
 
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import settings_of
+from cli.parts.terminal import discard_output, echo
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.strict import SettingsError
@@ -128,19 +129,11 @@ def printed(file: str) -> str:
 
 
 def put(text: bytes) -> None:
-    """Write raw bytes to standard output, and end the command if that fails.
-
-    BrokenPipeError is left to the caller.
-    """
+    """Write raw bytes to standard output, and end the command if that fails."""
     if sys.stdout is None:
         fail("standard output is closed")
     try:
-        sys.stdout.buffer.write(text)
-        sys.stdout.buffer.flush()
-    except BrokenPipeError:
-        raise
+        echo(text, nl=False)
     except OSError as error:
-        # Python would try the buffered bytes again at exit, complain, and change the exit code to
-        # 120.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        discard_output()
         fail(f"standard output: {error.strerror}")

@@ -14,6 +14,7 @@ import typer
 from typer.core import TyperCommand, TyperGroup
 
 from cli.parts.examples import EXAMPLES
+from cli.parts.terminal import echo
 
 MAX_WIDTH: Final = 100
 MIN_WIDTH: Final = 50
@@ -173,7 +174,7 @@ def _print_help(command: Any, context: Any, subcommands: Mapping[str, list[Row]]
         if rows:
             blocks.append("\n".join([f"{heading}:", *_format_rows(rows, width)]))
     blocks.append(f"Example:\n  {EXAMPLES[name]}")
-    typer.echo("\n\n".join(blocks))
+    echo("\n\n".join(blocks))
 
 
 def _format_rows(rows: list[Row], width: int) -> Iterator[str]:

@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Annotated, Final
 
-import msgspec
 import typer
 
 if TYPE_CHECKING:
@@ -41,13 +40,19 @@ def echo(text: str | bytes, *, err: bool = False, nl: bool = True) -> None:
     try:
         typer.echo(text, err=err, nl=nl)
     except BrokenPipeError:
-        # Python would try the buffered bytes again at exit, and complain.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), (sys.stderr if err else sys.stdout).fileno())
+        discard_output(err=err)
         raise typer.Exit(CLOSED_PIPE) from None
+
+
+def discard_output(*, err: bool = False) -> None:
+    """Give up a stream that has failed. Else Python tries it again at exit, and exits with 120."""
+    os.dup2(os.open(os.devnull, os.O_WRONLY), (sys.stderr if err else sys.stdout).fileno())
 
 
 def print_json(value: object) -> None:
     """Print one JSON document. Times are in ISO 8601, and paths are texts."""
+    import msgspec  # here, so that `--help` does not wait for it
+
     echo(msgspec.json.encode(value, enc_hook=str).decode())
 
 

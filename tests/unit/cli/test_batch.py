@@ -150,7 +150,7 @@ def test_a_closed_pipe_ends_the_command_and_its_workers_silently() -> None:
     with under_way() as (command, _):
         assert command.stdout and command.stderr
         command.stdout.close()
-        assert command.wait(60) != 0 and command.stderr.read() == b""
+        assert command.wait(60) == 141 and command.stderr.read() == b""
 
 
 def test_no_worker_outlives_a_killed_command() -> None:

@@ -503,9 +503,10 @@ WRONG: list[tuple[str | bytes, str]] = [
     ("clients: [", "is not YAML"),
     ("clients: !!bool x", "is not YAML"),
     ("clients: 3", "not a list"),
-    ("", "is no file of the national hub"),
+    ("", "is empty"),
+    ("moon: 1", "is no file of the national hub"),
     (b"fr.x;true;true;\x81\n", "is not text"),
-    (b"PK\x03\x04", "is a workbook: save it as CSV"),
+    (b"PK\x03\x04\x14\0\6\0\x08\0\0\0!\0b\xee\x9dh", "save it as CSV in UTF-8"),
     (f"client_id;15-15;blocked\n{A};2.1;true\n", "blocked is unknown"),
     (f"client_id;15-15;15-15\n{A};2.1;1.5\n", "column 15-15 is there twice"),
     (

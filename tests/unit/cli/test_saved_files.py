@@ -65,7 +65,7 @@ def test_a_code_table_whose_header_is_unclear_is_refused(lines: list[str], fault
 
 def imported(shell: Shell, lines: list[str]) -> tuple[int, str]:
     shell.directory.unlink()
-    Path("in.csv").write_bytes("\r\n".join(lines).encode("cp1252"))
+    Path("in.csv").write_bytes("\r\n".join(lines).encode("utf-8-sig"))
     code, _, err = shell("clients", "import", "in.csv", "--vhost", "15-15_v2.1")
     return code, err
 
@@ -87,6 +87,21 @@ def test_a_title_above_a_list_of_clients_is_left_out(
 def test_a_subtitle_or_a_footer_never_becomes_a_client(shell: Shell, caption: str) -> None:
     code, err = imported(shell, [*CLIENTS, caption])
     assert code == 2 and "line 3" in err and not shell.directory.exists()
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [
+        (b"", "is empty"),
+        (b"\xef\xbb\xbf\r\n", "is empty"),
+        (CLIENTS[0].encode(), "the files list no client, at most a header"),
+        (b"\0", "is not text"),
+    ],
+)
+def test_an_import_of_no_client_names_its_cause(shell: Shell, content: bytes, cause: str) -> None:
+    Path("in.csv").write_bytes(content)
+    code, _, err = shell("clients", "import", "in.csv", "--vhost", "15-15_v2.1")
+    assert code == 2 and cause in err and "--vhost is for" not in err
 
 
 def test_a_subtitle_never_becomes_a_code() -> None:
@@ -116,7 +131,7 @@ def test_a_command_rewrites_the_directory_without_garbling_it(
 def test_a_directory_in_another_encoding_is_left_as_it_is(tmp_path: Path) -> None:
     file = tmp_path / "clients.toml"
     file.write_bytes(content := "# Société\n".encode("mac_roman"))
-    with pytest.raises(DirectoryFileError, match="Mac Roman"):
+    with pytest.raises(DirectoryFileError, match="as text in UTF-8"):
         write_directory(file, [Client("fr.health.samu020")])
     assert file.read_bytes() == content
 
@@ -153,7 +168,7 @@ def test_a_stored_digest_that_counts_leftovers_stays_valid(tmp_path: Path) -> No
 
 def book_of(*files: str) -> str:
     steps = [{"id": at, "type": "send", "file": file} for at, file in enumerate(files)]
-    cases = [{"label": "Fièvre", "steps": steps}]
+    cases = [{"label": "Détresse et fièvre à l’école", "steps": steps}]
     return json.dumps([{"categoryLabel": "15-15", "testCases": cases}], ensure_ascii=False)
 
 
@@ -184,7 +199,7 @@ def test_a_book_is_read_in_windows_1252_and_a_damaged_step_is_refused() -> None:
     text = book_of("f").encode("cp1252")
     message = (OWN_BOOK.parent / "doublon/01-RS-EDA.json").read_text("utf-8")
     book, _ = read_book("x", text, {"f": message.encode("utf-16")}, [PACK])
-    assert book is not None and book.cases[0].label == "Fièvre"
+    assert book is not None and book.cases[0].label == "Détresse et fièvre à l’école"
     damaged = message.replace("è", "\ud83d").encode("utf-16", "surrogatepass")
     book, (finding,) = read_book("x", text, {"f": damaged}, [PACK])
-    assert book is None and finding.text.startswith("f is damaged UTF-16")
+    assert book is None and finding.text.startswith("f is not text in UTF-8")
