@@ -6,7 +6,7 @@ the connections and their addresses are known. `states_of` does no I/O.
 
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
-from typing import Any, Final
+from typing import Any, Final, NotRequired, TypedDict
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -98,6 +98,11 @@ class ConnectionState(Struct, frozen=True):
         )
 
 
+class _Depth(TypedDict):
+    name: str
+    messages: NotRequired[Any]
+
+
 @reused_connections()
 def read_states(api: Management, content: Content, now: datetime) -> list[ConnectionState]:
     """Read the state of every client on each of its vhosts. Raises ManagementError."""
@@ -105,7 +110,7 @@ def read_states(api: Management, content: Content, now: datetime) -> list[Connec
     connections = _read_connections(api)
     states = []
     for vhost in content.vhosts:
-        queues = api.get_long_list("queues", vhost.name, columns="name,messages")
+        queues = api.read_long_list(list[_Depth], "queues", vhost.name, columns="name,messages")
         states += states_of(vhost.name, content.clients, connections, queues, now, links)
     return states
 

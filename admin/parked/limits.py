@@ -8,14 +8,20 @@ too high ever to be reached.
 """
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, NotRequired, TypedDict
 
 from router.broker.foreign_policies import find_strongest
 from router.broker.management import Management
-from router.broker.objects import Policy, policies_in
+from router.broker.objects import Policy
 from router.broker.queues import NO_DELIVERY_LIMIT, POLICY_PREFIX, PRIORITY
 from router.http_client import reused_connections
 from router.names import PARKED
+
+
+class _Queue(TypedDict):
+    arguments: dict[str, Any]
+    policy: NotRequired[object]
+    operator_policy: NotRequired[object]
 
 
 @reused_connections()
@@ -25,16 +31,12 @@ def read_danger(api: Management, vhost: str) -> str:
     Returns the text of `explain_danger`, which is "" if reading is safe. Raises ManagementError.
     """
     # The statistics of a queue name its policies too, but as they were up to 5 s ago.
-    queue = api.get(
-        "queues",
-        vhost,
-        PARKED,
-        disable_stats="true",
-        columns="arguments,policy,operator_policy",
+    columns = ",".join(_Queue.__annotations__)
+    queue = api.read(_Queue, "queues", vhost, PARKED, disable_stats="true", columns=columns)
+    policies, operators = (
+        api.read(list[Policy], which, vhost) for which in ("policies", "operator-policies")
     )
-    return explain_danger(
-        queue, *(policies_in(api.get(which, vhost)) for which in ("policies", "operator-policies"))
-    )
+    return explain_danger(queue, policies, operators)
 
 
 def explain_danger(

@@ -3,10 +3,11 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-import msgspec
 from msgspec import Struct, field
 
+from admin.topology.answers import FeatureFlag, ListedBinding, ListedLimits, Node, User, VhostRights
 from admin.topology.broker_version import all_nodes_can_delay
+from router.broker.listings import Named
 from router.broker.management import Management, NotFound
 from router.broker.objects import (
     Binding,
@@ -16,7 +17,6 @@ from router.broker.objects import (
     Shovel,
     TopicRights,
     UserLimits,
-    policies_in,
 )
 from router.broker.queues import has_nack_delay
 
@@ -93,13 +93,14 @@ class Actual(Struct, frozen=True):
 def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
     """Read the broker's users, its free disk and these vhosts. Raises ManagementError."""
     ours = tuple(vhosts)
-    there = {vhost["name"] for vhost in api.get("vhosts", columns="name")}
-    users = {user["name"]: tuple(user["tags"]) for user in api.get("users")}
-    elsewhere = {right["user"] for right in api.get("permissions") if right["vhost"] not in ours}
+    there = read_vhost_names(api)
+    users = {user.name: user.tags for user in api.read(list[User], "users")}
+    rights = api.read(list[VhostRights], "permissions")
+    elsewhere = {right.user for right in rights if right.vhost not in ours}
     actual_vhosts = {
         name: read_vhost(api, name) if name in there else ActualVhost(name, False) for name in ours
     }
-    nodes = api.get("nodes", columns="running,disk_free,disk_free_limit,applications")
+    nodes = api.read(list[Node], "nodes", columns=",".join(Node.__struct_fields__))
     # RabbitMQ cannot be downgraded, so a delay that is in force stays while a node is away.
     is_delaying = any(has_nack_delay(vhost.policies) for vhost in actual_vhosts.values())
     return Actual(
@@ -108,8 +109,14 @@ def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
         other_rights=frozenset(elsewhere),
         disk_free_bytes=_disk_free_bytes(nodes),
         user_limits=_user_limits(api),
-        can_delay=is_delaying or all_nodes_can_delay(nodes, api.get("feature-flags")),
+        can_delay=is_delaying
+        or all_nodes_can_delay(nodes, api.read(list[FeatureFlag], "feature-flags")),
     )
+
+
+def read_vhost_names(api: Management) -> set[str]:
+    """Return the names of all the broker's vhosts. Raises ManagementError."""
+    return {vhost.name for vhost in api.read(list[Named], "vhosts", columns="name")}
 
 
 def read_vhost(api: Management, name: str) -> ActualVhost:
@@ -118,32 +125,24 @@ def read_vhost(api: Management, name: str) -> ActualVhost:
     queue_columns = ",".join(ActualQueue.__struct_fields__)
     return ActualVhost(
         name=name,
-        exchanges=msgspec.convert(
-            api.get("exchanges", name, columns=exchange_columns), tuple[ActualExchange, ...]
-        ),
-        queues=msgspec.convert(
-            api.get_long_list("queues", name, columns=queue_columns), tuple[ActualQueue, ...]
-        ),
+        exchanges=api.read(tuple[ActualExchange, ...], "exchanges", name, columns=exchange_columns),
+        queues=api.read_long_list(tuple[ActualQueue, ...], "queues", name, columns=queue_columns),
         bindings=frozenset(
-            Binding(binding["source"], binding["destination"], binding["routing_key"])
-            for binding in api.get_long_list("bindings", name)
-            if binding["source"] and binding["destination_type"] == "queue"
+            Binding(binding.source, binding.destination, binding.routing_key)
+            for binding in api.read_long_list(list[ListedBinding], "bindings", name)
+            if binding.source and binding.destination_type == "queue"
         ),
         policies=read_policies(api, name),
         operator_policies=read_policies(api, name, "operator-policies"),
-        rights=frozenset(
-            msgspec.convert(api.get("vhosts", name, "permissions"), tuple[Rights, ...])
-        ),
-        topic_rights=frozenset(
-            msgspec.convert(api.get("vhosts", name, "topic-permissions"), tuple[TopicRights, ...])
-        ),
-        shovels=msgspec.convert(api.get("parameters", "shovel", name), tuple[Shovel, ...]),
+        rights=api.read(frozenset[Rights], "vhosts", name, "permissions"),
+        topic_rights=api.read(frozenset[TopicRights], "vhosts", name, "topic-permissions"),
+        shovels=api.read(tuple[Shovel, ...], "parameters", "shovel", name),
     )
 
 
 def read_policies(api: Management, vhost: str, which: str = "policies") -> tuple[Policy, ...]:
     """Read a vhost's "policies" or "operator-policies". Raises ManagementError."""
-    return policies_in(api.get(which, vhost))
+    return api.read(tuple[Policy, ...], which, vhost)
 
 
 def read_depth(api: Management, vhost: str, queue: str) -> int | None:
@@ -162,22 +161,22 @@ def read_depth(api: Management, vhost: str, queue: str) -> int | None:
 
 def _user_limits(api: Management) -> dict[str, UserLimits] | None:
     try:
-        answer = api.get("user-limits")
+        answer = api.read(list[ListedLimits], "user-limits")
     except NotFound:
         return None
-    limits = {each["user"]: each["value"] for each in answer}
+    limits = {each.user: each.value for each in answer}
     return {
         user: UserLimits(value.get("max-connections", 0), value.get("max-channels", 0))
         for user, value in limits.items()
     }
 
 
-def _disk_free_bytes(nodes: Iterable[Mapping[str, Any]]) -> int | None:
+def _disk_free_bytes(nodes: Iterable[Node]) -> int | None:
     free = [
-        max(0, node["disk_free"] - node["disk_free_limit"])
+        max(0, node.disk_free - node.disk_free_limit)
         for node in nodes
-        if node.get("running")
-        and isinstance(node.get("disk_free"), int)
-        and isinstance(node.get("disk_free_limit"), int)
+        if node.running
+        and isinstance(node.disk_free, int)
+        and isinstance(node.disk_free_limit, int)
     ]
     return min(free, default=None)

@@ -1,8 +1,9 @@
 """Decides whether a RabbitMQ version is too old for the hub. Does no I/O."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Sequence
+from typing import Final
 
+from admin.topology.answers import FeatureFlag, Node
 from router.broker.objects import series_of
 from router.names import LOCAL_CLUSTER_NAME
 from router.settings.strict import SettingsFault
@@ -37,23 +38,19 @@ def version_warnings(version: str, cluster_name: str) -> list[str]:
     ]
 
 
-def all_nodes_can_delay(
-    nodes: Sequence[Mapping[str, Any]], feature_flags: Sequence[Mapping[str, Any]]
-) -> bool:
+def all_nodes_can_delay(nodes: Sequence[Node], feature_flags: Sequence[FeatureFlag]) -> bool:
     """Return whether all nodes can delay a nacked message, given the management API's lists.
 
     A node that is down or has just started names no version. The feature flag answers for it, but
     nothing enables that flag after an upgrade.
     """
-    if any(
-        flag["name"] == FLAG_WITH_DELAY and flag["state"] == "enabled" for flag in feature_flags
-    ):
+    if FeatureFlag(FLAG_WITH_DELAY, "enabled") in feature_flags:
         return True
     return min(map(_series_of_node, nodes), default=()) >= OLDEST_WITH_DELAY
 
 
-def _series_of_node(node: Mapping[str, Any]) -> tuple[int, ...]:
-    for application in node.get("applications", ()):
-        if application["name"] == "rabbit":
-            return series_of(application["version"])
+def _series_of_node(node: Node) -> tuple[int, ...]:
+    for application in node.applications:
+        if application.name == "rabbit":
+            return series_of(application.version)
     return ()

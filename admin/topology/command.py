@@ -9,6 +9,7 @@ from admin.topology.departures import (
     Membership,
 )
 from admin.topology.diff import Plan
+from admin.topology.password_record import Record
 from router.core.directory.version import (
     Content,
     Version,
@@ -89,6 +90,8 @@ class Planned(Struct, frozen=True):
     """
     can_delay: bool
     """Whether the broker delays nacked messages."""
+    password_records: Mapping[str, Record] = {}
+    """The records of the hub's own passwords that must be written, by the user's name."""
 
     @property
     def is_new(self) -> bool:

@@ -12,6 +12,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from admin.topology.answers import UserConnection, VhostRights, VhostTopicRights
 from router import names
 from router.broker.management import Management, ManagementError, NotFound, Unreachable
 from router.broker.objects import Rights, TopicRights
@@ -47,13 +48,13 @@ def lock_out(
     again.
     """
     try:
-        rights = (
-            *api.get("users", user, "permissions"),
-            *api.get("users", user, "topic-permissions"),
+        rights: tuple[VhostRights | VhostTopicRights, ...] = (
+            *api.read(list[VhostRights], "users", user, "permissions"),
+            *api.read(list[VhostTopicRights], "users", user, "topic-permissions"),
         )
     except NotFound:
         rights = ()
-    for name in sorted({str(right["vhost"]) for right in rights if vhost in ("", right["vhost"])}):
+    for name in sorted({right.vhost for right in rights if vhost in ("", right.vhost)}):
         # Delete the ordinary permission first: a user with write permission and no topic permission
         # may use any routing key.
         api.delete_if_there("permissions", name, user)
@@ -121,8 +122,8 @@ def put_topic_rights(api: Management, vhost: str, topic: TopicRights) -> None:
 
 def connections_of(api: Management, user: str, vhost: str = "") -> set[str]:
     """Return the names of a user's connections to `vhost`, or to any if it is ""."""
-    found = api.get("connections", "username", user, columns="name,vhost")
-    return {str(connection["name"]) for connection in found if vhost in ("", connection["vhost"])}
+    found = api.read(list[UserConnection], "connections", "username", user, columns="name,vhost")
+    return {connection.name for connection in found if vhost in ("", connection.vhost)}
 
 
 def close(api: Management, connections: Iterable[str]) -> set[str]:

@@ -7,6 +7,7 @@ from typing import ClassVar
 
 from msgspec import Struct
 
+from admin.topology.answers import BindingKey
 from admin.topology.lockout import lock_out, narrow, put_rights, put_topic_rights
 from router.broker.management import Management, NotFound
 from router.broker.objects import (
@@ -166,12 +167,12 @@ class Unbind(Operation, frozen=True):
     def perform(self, api: Management, config: Config) -> None:
         path = ("bindings", self.vhost, "e", self.binding.source, "q", self.binding.queue)
         try:
-            there = api.get(*path)
+            there = api.read(list[BindingKey], *path)
         except NotFound:
             return
         for each in there:
-            if each["routing_key"] == self.binding.key:
-                api.delete_if_there(*path, str(each["properties_key"]))
+            if each.routing_key == self.binding.key:
+                api.delete_if_there(*path, each.properties_key)
 
 
 class CreateUser(Operation, frozen=True):

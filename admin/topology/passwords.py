@@ -1,49 +1,27 @@
 """Gives the hub's own users the passwords in their files, but never one that has been replaced.
 
-The broker keeps the salted hash of each password that was in force, in a global parameter for each
-user, which only an administrator can read. The administrator is not among these users, because a
-command logs in with its password. See docs/how-to/change-a-secret.md.
+A record says which password is current (`password_record`), and a login shows whether the broker
+has it. The administrator is not among these users, because a command logs in with its password.
+See docs/how-to/change-a-secret.md.
 """
 
-import hashlib
-import hmac
-from base64 import b64decode
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Final
 
-import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from admin.topology.answers import User
 from admin.topology.operations import CreateUser, Operation, SetPassword
+from admin.topology.password_record import Record, read_record
 from router.broker.management import Management, NotFound, Unauthorized
 from router.settings.config import Config, ConfigError
 from router.settings.secret_files import flaw_of_file
 from router.settings.sections import BrokerConfig, MonitorConfig, WatchConfig
 from router.settings.strict import SettingsFault
 
-_SALT_BYTES: Final = 4
-_PARAMETER_PREFIX: Final = "hubex-passwords-of-"
-
-
-class _Hash(Struct, frozen=True):
-    """A password as RabbitMQ stores it: a salt, then the digest of salt and password, in base64."""
-
-    password_hash: str
-    hashing_algorithm: str
-
-    def is_of(self, password: str) -> bool:
-        stored = b64decode(self.password_hash)
-        algorithm = self.hashing_algorithm.removeprefix("rabbit_password_hashing_")
-        digest = hashlib.new(algorithm, stored[:_SALT_BYTES] + password.encode()).digest()
-        return hmac.compare_digest(stored[_SALT_BYTES:], digest)
-
-
-class _User(_Hash, frozen=True):
-    """A user of the broker. Its `password_hash` is empty if it has no password."""
-
-    tags: tuple[str, ...]
+Users = Mapping[str, WatchConfig | MonitorConfig | BrokerConfig]
+"""The section of the settings that names each user's password file, by the user's name."""
 
 
 class Passwords(Struct, frozen=True):
@@ -52,8 +30,10 @@ class Passwords(Struct, frozen=True):
     changes: tuple[SetPassword, ...]
     old_files: dict[str, str]
     """The files whose password has been replaced on the broker, by the user's name."""
-    faults: tuple[SettingsFault, ...] = ()
-    """The flaws of the files whose password is not in force, and must not come into force."""
+    faults: tuple[SettingsFault, ...]
+    """The flawed passwords that must not come into force, and the replaced ones that are."""
+    records: dict[str, Record]
+    """The records to write before any change, by the user's name."""
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -70,33 +50,59 @@ class Passwords(Struct, frozen=True):
         return operation
 
 
-def creates_own_user(config: Config, operations: Iterable[Operation]) -> bool:
-    """Return whether the operations create a user whose password comes from a file."""
-    own = _own_users(config)
-    return any(isinstance(each, CreateUser) and each.user in own for each in operations)
+def own_users(config: Config) -> Users:
+    """Return the hub's users whose password comes from a file, except the administrator."""
+    sections = {each.user: each for each in (config.watch, config.monitor, config.broker)}
+    return {
+        name: section
+        for name, section in sections.items()
+        if section.password_file and name != config.management.user
+    }
 
 
-def compare_passwords(config: Config, api: Management) -> Passwords:
-    """Compare the files with the broker. Raises ManagementError and ConfigError."""
+def created_users(config: Config, operations: Iterable[Operation]) -> Users:
+    """Return those of `own_users` to which the operations give a password."""
+    created = {each.user for each in operations if isinstance(each, CreateUser) and each.password}
+    return {name: section for name, section in own_users(config).items() if name in created}
+
+
+def compare_passwords(config: Config, api: Management, users: Users) -> Passwords:
+    """Compare these users' files with the broker. Raises ManagementError and ConfigError."""
     changes = []
     old_files = {}
     faults = []
-    for name, section in _own_users(config).items():
-        password = section.secret()
+    records = {}
+    for name, section in users.items():
+        password, file = section.secret(), section.password_file
         user = _read_user(api, name)
-        if user is not None and user.is_of(password):
-            continue
-        history = _read_history(api, name)
-        has_password = user is not None and user.password_hash
-        # A user that has been deleted may get its last password again.
-        is_the_last = not has_password and history and history[-1].is_of(password)
-        if not is_the_last and any(each.is_of(password) for each in history):
-            old_files[name] = section.password_file
-        elif flaw := flaw_of_file(config, section.password_file):
-            faults.append(flaw.fault(section.password_file))
-        elif user is not None:
-            changes.append(SetPassword(name, password=True, tags=",".join(user.tags)))
-    return Passwords(tuple(changes), old_files, tuple(faults))
+        is_in_force = user is not None and api.has_password(name, password)
+        record, is_outdated = read_record(api, name)
+        if is_outdated:
+            records[name] = record
+        is_current = record.is_current(password)
+        if not is_current and record.is_replaced(password):
+            old_files[name] = file
+            if is_in_force:
+                faults.append(_replaced_password_in_force(name, file))
+        elif not is_in_force and (flaw := flaw_of_file(config, file)):
+            faults.append(flaw.fault(file))
+        else:
+            if not is_current:
+                records[name] = record.with_current(password)
+            if user is not None and not is_in_force:
+                changes.append(SetPassword(name, password=True, tags=",".join(user.tags)))
+    return Passwords(tuple(changes), old_files, tuple(faults), records)
+
+
+def passwords_not_kept(
+    config: Config, api: Management, operations: Iterable[Operation]
+) -> tuple[Operation, ...]:
+    """Return a change for each password that the operations have set, and that does not log in."""
+    return tuple(
+        SetPassword(name, password=True)
+        for name, section in created_users(config, operations).items()
+        if not api.has_password(name, section.secret())
+    )
 
 
 def require_startable_nodes(config: Config) -> None:
@@ -125,39 +131,16 @@ def explaining_refused_login(config: Config) -> Iterator[None]:
         raise Unauthorized(text) from None
 
 
-def remember_passwords(config: Config, api: Management) -> None:
-    """Add the passwords that are in force to their users' history. Raises ManagementError."""
-    for name in _own_users(config):
-        user = _read_user(api, name)
-        if user is None or not user.password_hash:
-            continue
-        in_force = _Hash(user.password_hash, user.hashing_algorithm)
-        history = _read_history(api, name)
-        if history[-1:] != [in_force]:
-            value = msgspec.to_builtins([*history, in_force])
-            api.put("global-parameters", _PARAMETER_PREFIX + name, body={"value": value})
+def _replaced_password_in_force(user: str, file: str) -> SettingsFault:
+    return SettingsFault(
+        f"the password of {user}",
+        f"is an old one on the broker, as after an import of definitions, and {file} is old too",
+        "the current file from another machine, or a new password",
+    )
 
 
-def _own_users(config: Config) -> dict[str, WatchConfig | MonitorConfig | BrokerConfig]:
-    sections = {each.user: each for each in (config.watch, config.monitor, config.broker)}
-    return {
-        name: section
-        for name, section in sections.items()
-        if section.password_file and name != config.management.user
-    }
-
-
-def _read_user(api: Management, name: str) -> _User | None:
+def _read_user(api: Management, name: str) -> User | None:
     try:
-        return msgspec.convert(api.get("users", name), _User)
+        return api.read(User, "users", name)
     except NotFound:
         return None
-
-
-def _read_history(api: Management, name: str) -> list[_Hash]:
-    """Return the hashes of a user's passwords, the oldest first."""
-    try:
-        parameter = api.get("global-parameters", _PARAMETER_PREFIX + name)
-    except NotFound:
-        return []
-    return msgspec.convert(parameter["value"], list[_Hash])

@@ -27,7 +27,7 @@ from admin.topology.departures import (
 from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.forces import crossing_warnings
 from admin.topology.guest_keys import guest_key_faults
-from admin.topology.passwords import compare_passwords, creates_own_user
+from admin.topology.passwords import compare_passwords, created_users, own_users
 from admin.topology.reading import lock_and_read, read_broker
 from admin.topology.running import (
     wait_for_delayed_messages,
@@ -174,13 +174,11 @@ def plan_change(
     routes = changed_routes(current.routes(config.hub.id), content.routes(config.hub.id))
     todo = plan(config, version, before, actual)
     # Only `topology` changes passwords: another command may run on a machine that lacks the files.
-    if options.file is not None or creates_own_user(config, todo.make):
-        passwords = compare_passwords(config, api)
-        if options.file is not None and passwords.faults:
-            raise TopologyRefused(*passwords.faults)
-        changed = passwords.changes if options.file is not None else ()
-        todo = replace(todo, make=(*changed, *map(passwords.without_old_password, todo.make)))
-        notes += passwords.notes
+    users = own_users(config) if options.file is not None else created_users(config, todo.make)
+    passwords = compare_passwords(config, api, users)
+    if options.file is not None and passwords.faults:
+        raise TopologyRefused(*passwords.faults)
+    todo = replace(todo, make=(*passwords.changes, *map(passwords.without_old_password, todo.make)))
     return Planned(
         before,
         wanted,
@@ -189,8 +187,9 @@ def plan_change(
         kept,
         leaving,
         tuple(routes),
-        notes=notes,
+        notes=notes + passwords.notes,
         can_delay=actual.can_delay,
+        password_records=passwords.records,
     )
 
 

@@ -5,7 +5,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from admin.directory.writer import DirectoryWriter
-from admin.topology.broker_state import Actual, read_actual, read_vhost
+from admin.topology.answers import VhostRights
+from admin.topology.broker_state import Actual, read_actual, read_vhost, read_vhost_names
 from admin.topology.diff import has_directory
 from admin.topology.passwords import explaining_refused_login
 from router.broker.management import Management, ManagementError
@@ -27,13 +28,10 @@ def lock_and_read(config: Config, api: Management, writer: DirectoryWriter) -> V
     own = config.hub.vhost
     user = config.management.user
     with explaining_refused_login(config):
-        vhosts = api.get("vhosts", columns="name")
-    if own not in {vhost["name"] for vhost in vhosts}:
-        return None
-    if (
-        own in {right["vhost"] for right in api.get("users", user, "permissions")}
-        and not writer.is_locked
-    ):
+        if own not in read_vhost_names(api):
+            return None
+    rights = api.read(list[VhostRights], "users", user, "permissions")
+    if own in {right.vhost for right in rights} and not writer.is_locked:
         writer.lock()
     if not has_directory(read_vhost(api, own)):
         return None

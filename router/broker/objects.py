@@ -4,7 +4,7 @@ Two values are equal when the broker would treat them alike.
 """
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any, Final
 
 from msgspec import Struct
@@ -60,14 +60,14 @@ class Binding(Struct, frozen=True):
         return f"{self.source} -> {self.queue}" + (f" by {key}" if key else "")
 
 
-class Policy(Struct, frozen=True):
+class Policy(Struct, frozen=True, rename={"apply_to": "apply-to"}):
     """A RabbitMQ policy, which applies `definition` to the objects whose names match `pattern`."""
 
     name: str
     pattern: str
     apply_to: str
     priority: int
-    definition: Mapping[str, str | int]
+    definition: Mapping[str, Any]
 
 
 class Rights(Struct, frozen=True):
@@ -100,20 +100,6 @@ class UserLimits(Struct, frozen=True):
 
     connections: int = 0
     channels: int = 0
-
-
-def policies_in(answers: Iterable[Mapping[str, Any]]) -> tuple[Policy, ...]:
-    """Convert the management API's JSON list of policies to `Policy` values."""
-    return tuple(
-        Policy(
-            answer["name"],
-            answer["pattern"],
-            answer["apply-to"],
-            answer["priority"],
-            answer["definition"],
-        )
-        for answer in answers
-    )
 
 
 def series_of(version: str) -> tuple[int, ...]:

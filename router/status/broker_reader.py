@@ -19,7 +19,7 @@ from router.broker.foreign_policies import find_overruling_policies
 from router.broker.management import ManagementError
 from router.broker.monitor import Monitor
 from router.broker.node_report import Revocations
-from router.broker.objects import Queue, policies_in
+from router.broker.objects import Queue
 from router.broker.queue_consumers import group_by_queue
 from router.broker.queues import (
     DISPATCH_PATTERN,
@@ -250,8 +250,7 @@ class BrokerReader:
         """Check that the hub's policies are as configured, and no other endangers messages."""
         layout = self._layout()
         existing, operators = (
-            policies_in(monitor.policies(vhost, which))
-            for which in ("policies", "operator-policies")
+            monitor.policies(vhost, which) for which in ("policies", "operator-policies")
         )
         ours = tuple(hub_policies(self._config, len(layout.vhosts), has_nack_delay(existing)))
         # The playbook's await-up.sh recognizes these words during an upgrade.

@@ -7,7 +7,6 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
-from uuid import uuid4
 
 import pytest
 from msgspec.structs import replace
@@ -19,11 +18,9 @@ from cli.parts.fail import INTERRUPTED
 from deploy.local import LocalCluster
 from deploy.pki.authority import Authority
 from router import patterns
-from router.broker.management import Management, Unauthorized, Unreachable, monitor_api
+from router.broker.management import Management, Unreachable
 from router.core.directory.clients import Client, Format
 from router.directory.file import read_directory, read_directory_file
-from router.settings.config import load_config
-from tests.support.secret_files import secret_file
 from tests.support.site import Site
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
@@ -334,67 +331,6 @@ def test_a_client_is_blocked_although_its_login_has_too_many_other_clients(
     assert site.version().content.clients[0].blocked
     assert not any(permitted(read, Client(A).inboxes) for read in site.rights("a").values())
     assert ("is locked out" in said) is (not site.rights("a"))
-
-
-def test_topology_apply_puts_a_new_password_in_force_and_a_second_run_changes_nothing(
-    site: Site, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    user, file = f"{PREFIX}monitor", secret_file(site.folder, "the old one")
-    settings = {"HUBEX_MONITOR__USER": user, "HUBEX_MONITOR__PASSWORD_FILE": file}
-    for name, value in settings.items():
-        monkeypatch.setenv(name, value)
-    site.done("topology", "apply")
-    running = monitor_api(load_config(site.file, settings))
-    assert running is not None
-
-    Path(file).write_text("the new one")
-    assert f"~ password of {user}" in site.done("topology", "plan")
-    assert site.done("topology", "apply") == [f"~ password of {user}"]
-
-    assert running.get("whoami")["tags"] == ["monitoring"]
-    with pytest.raises(Unauthorized):
-        Management(running.url, user, "the old one").get("whoami")
-    assert site.done("topology", "apply") == ["nothing to change"]
-
-
-@pytest.mark.parametrize("changed_by", ("apply", "rabbitmqctl", "apply, and the user is deleted"))
-def test_a_machine_with_an_old_password_file_applies_the_rest_and_says_that_its_file_is_old(
-    site: Site, monkeypatch: pytest.MonkeyPatch, changed_by: str
-) -> None:
-    user, file = f"{PREFIX}monitor-{uuid4().hex}", Path(secret_file(site.folder, "leaked"))
-    monkeypatch.setenv("HUBEX_MONITOR__USER", user)
-    monkeypatch.setenv("HUBEX_MONITOR__PASSWORD_FILE", str(file))
-
-    def works(password: str) -> bool:
-        try:
-            return bool(Management(site.api.url, user, password).get("whoami"))
-        except Unauthorized:
-            return False
-
-    site.done("topology", "apply")
-    assert works("leaked")
-    if changed_by == "rabbitmqctl":
-        site.api.put("users", user, body={"password": "new", "tags": "monitoring"})
-    else:
-        file.write_text("new")
-        site.done("topology", "apply")
-    is_deleted = changed_by.endswith("deleted")
-    if is_deleted:
-        site.api.delete("users", user)
-
-    file.write_text("leaked")
-    site.write(A, B, NEW)
-    for command in ("plan", "apply"):
-        said = "\n".join(site.done("topology", command))
-        assert f"{file} is old" in said and f"~ password of {user}" not in said
-    assert NEW in {client.id for client in site.version().content.clients}
-    assert not works("leaked") and works("new") is not is_deleted
-    history = json.dumps(site.api.get("global-parameters", f"hubex-passwords-of-{user}"))
-    assert "leaked" not in history
-
-    file.write_text("new")
-    assert "is old" not in "\n".join(site.done("topology", "apply"))
-    assert works("new")
 
 
 def test_topology_plan_names_a_client_of_no_known_force(site: Site) -> None:

@@ -72,7 +72,7 @@ def _connections_of(api: Management, client: Client) -> list[dict[str, Any]]:
     # the software's, so ask for them one connection at a time.
     connections = []
     for each in api.get("connections", columns=_COLUMNS):
-        if each.get("user") not in client.users:
+        if each.get("user") not in client.users or "name" not in each:
             continue
         try:
             properties = api.get("connections", each["name"], columns="client_properties")

@@ -8,7 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from admin.directory.writer import DirectoryWriter, _check_node_of_lock
-from router.broker.management import ManagementError, Unreachable
+from router.broker.management import Management, ManagementError, Unreachable
 from router.names import DIRECTORY, DIRECTORY_LOCK
 from router.settings.config import Config
 
@@ -17,7 +17,9 @@ def api_with(queue: str, state: str, running: tuple[bool, ...]) -> Any:
     """Return an API that lists one queue on the last node, and then the nodes."""
     queues = [{"name": queue, "node": f"rabbit@mq{len(running)}", "state": state}]
     nodes = [{"name": f"rabbit@mq{n}", "running": each} for n, each in enumerate(running, 1)]
-    return Mock(get=Mock(side_effect=[queues, nodes]))
+    api: Any = Management("http://127.0.0.1:1", "user", "password")
+    api.get = Mock(side_effect=[queues, nodes])
+    return api
 
 
 def test_a_lock_on_a_node_that_is_down_fails_with_the_node_and_the_way_out() -> None:
@@ -32,7 +34,7 @@ def test_a_lock_on_a_node_that_is_down_fails_with_the_node_and_the_way_out() -> 
         pytest.param(api_with(DIRECTORY_LOCK, "running", (False, True, True)), id="alive"),
         pytest.param(api_with(DIRECTORY, "down", (True, True, False)), id="another queue"),
         pytest.param(api_with(DIRECTORY_LOCK, "down", (True, False, False)), id="in a minority"),
-        pytest.param(Mock(get=Mock(side_effect=Unreachable("away"))), id="no answer"),
+        pytest.param(Mock(read=Mock(side_effect=Unreachable("away"))), id="no answer"),
     ],
 )
 def test_a_lock_whose_command_may_be_alive_is_waited_for(api: Any) -> None:
