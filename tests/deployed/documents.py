@@ -12,7 +12,7 @@ VERSION: Final[str] = tomllib.loads((ROOT / "pyproject.toml").read_text())["proj
 NEWER: Final = re.sub(r"\d+$", lambda last: str(int(last[0]) + 1), VERSION)
 BROKEN: Final = f"{NEWER}.dev0"
 """A version whose router does not start."""
-LAST_RELEASE, LAST_RELEASE_COMMIT = "4.6.0", "672d9cf2"
+LAST_RELEASE, LAST_RELEASE_COMMIT = "5.0.0", "816bb874"
 """Where the upgrades start (docs/how-to/contributors/make-a-release.md).
 
 They end at `NEWER`, because `VERSION` equals the last release's until the next one is made.
