@@ -46,8 +46,8 @@ def is_position(message: DeliveredMessage) -> bool:
 def raw_properties(message: DeliveredMessage) -> bytes:
     """Return the undecoded AMQP properties of a message that aiormq read on a `FrameTransport`."""
     value = (message.header.properties.headers or {})[RAW_HEADER]
-    assert isinstance(value, bytes | bytearray)  # which of them depends on the version of pamqp
-    return bytes(value)
+    assert isinstance(value, bytes)
+    return value
 
 
 def cut(transport: asyncio.Transport) -> None:
