@@ -85,13 +85,12 @@ def read_record(api: Management, user: str) -> tuple[Record, bool]:
 
     Raises ManagementError.
     """
-    record = _read_parameter(api, _PARAMETER_PREFIX + user, Record)
-    earlier_name = _PARAMETER_PREFIX_OF_5_0 + user
-    if record is not None:
-        # An import of definitions can bring the weak hashes back.
-        return record, _read_parameter(api, earlier_name, object) is not None
-    earlier = _read_parameter(api, earlier_name, list[BrokerHash])
-    return _migrated(earlier or []), earlier is not None
+    record = _read_parameter(api, _PARAMETER_PREFIX + user, Record) or Record(())
+    entries = _read_parameter(api, _PARAMETER_PREFIX_OF_5_0 + user, list[BrokerHash])
+    # A machine with 5.0 may have changed the password since. But an entry that repeats, with its
+    # salt, came back by an import of definitions and by nobody's choice.
+    hashes = dict.fromkeys((*record.hashes, *map(_hardened, (entries or [])[-MOST_PASSWORDS:])))
+    return Record(tuple(hashes)[-MOST_PASSWORDS:]), entries is not None
 
 
 def write_record(api: Management, user: str, record: Record) -> None:
@@ -101,17 +100,11 @@ def write_record(api: Management, user: str, record: Record) -> None:
     api.delete_if_there("global-parameters", _PARAMETER_PREFIX_OF_5_0 + user)
 
 
-def _migrated(entries: list[BrokerHash]) -> Record:
-    # An entry that repeats, with its salt, came back by an import of definitions and by nobody's
-    # choice. It is not the current password.
-    unique = [*dict.fromkeys(entries)][-MOST_PASSWORDS:]
-    hashes = []
-    for entry in unique:
-        salt = entry.password_hash[:_BROKER_SALT_BYTES]
-        digest = entry.password_hash[_BROKER_SALT_BYTES:]
-        algorithm = entry.hashing_algorithm.removeprefix("rabbit_password_hashing_")
-        hashes.append(PasswordHash(cast(Algorithm, algorithm), salt, _scrypt(digest, salt)))
-    return Record(tuple(hashes))
+def _hardened(entry: BrokerHash) -> PasswordHash:
+    salt = entry.password_hash[:_BROKER_SALT_BYTES]
+    digest = entry.password_hash[_BROKER_SALT_BYTES:]
+    algorithm = entry.hashing_algorithm.removeprefix("rabbit_password_hashing_")
+    return PasswordHash(cast(Algorithm, algorithm), salt, _scrypt(digest, salt))
 
 
 def _read_parameter(api: Management, name: str, shape: type[T]) -> T | None:

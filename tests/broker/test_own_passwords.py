@@ -123,19 +123,26 @@ def test_the_record_has_no_hash_that_is_quick_to_try(account):
     assert weak not in json.dumps(record)
 
 
-def test_the_record_of_5_0_still_counts_and_is_hardened(site, account):
+@pytest.mark.parametrize("has_own_record", (False, True))
+def test_a_change_that_5_0_has_recorded_counts_and_is_hardened(site, account, has_own_record):
     exported = [account.exported()]
-    account.apply("new")
+    site.api.put("users", account.user, body={"password": "new", "tags": "monitoring"})
     exported.append(account.exported())
     fields = "password_hash", "hashing_algorithm"
     value = [{field: user[field] for field in fields} for user in exported]
-    site.api.delete("global-parameters", account.record)
     site.api.put("global-parameters", account.record_of_5_0, body={"value": value})
+    if not has_own_record:
+        site.api.delete("global-parameters", account.record)
 
     for _ in range(2):
         assert f"{account.file} is old" in account.apply("leaked")
         assert list(account.parameters()) == [account.record]
     assert account.apply("new") == "nothing to change" and account.works("new")
+
+    account.apply("newest")
+    site.api.put("global-parameters", account.record_of_5_0, body={"value": value})
+    assert account.apply("newest") == "nothing to change"
+    assert f"{account.file} is old" in account.apply("new")
 
 
 @pytest.mark.parametrize("value", ("x", [1], {"hashes": [{"salt": "!"}]}))
