@@ -15,6 +15,7 @@ _LENGTH_BY_DIGITS_OF_TIME: Final = {
     4: timedelta(minutes=1),
     6: timedelta(seconds=1),
 }
+_FRACTION: Final = timedelta(milliseconds=1)
 
 
 class Moment(NamedTuple):
@@ -41,7 +42,7 @@ def parse_moment(text: str, now: datetime) -> Moment:
             start = datetime.fromisoformat(text)
             start = start.replace(tzinfo=start.tzinfo or PARIS)
             digits = sum(map(str.isdigit, date["time"] or ""))
-            return Moment(start, start + _LENGTH_BY_DIGITS_OF_TIME.get(digits, timedelta()))
+            return Moment(start, start + _LENGTH_BY_DIGITS_OF_TIME.get(digits, _FRACTION))
     except (ValueError, OverflowError):
         pass
     raise ValueError(

@@ -11,6 +11,7 @@ from bench.reports.benchmark_result import (
 )
 from cli.bench.outcome import EXPECTED_ERRORS, reporting_own_failure
 from cli.parts.fail import fail, failing, when_terminated
+from cli.parts.local_broker import install_broker
 from cli.parts.terminal import progress_bar, say
 from deploy.local import LocalCluster, Shape
 from deploy.local.layout import NODES
@@ -50,6 +51,7 @@ def private_broker(
 
     The cluster is temporary. An expected error in the block ends the command with one line.
     """
+    install_broker()
     # SIGTERM must end the router and the broker too.
     when_terminated(lambda number, _: sys.exit(128 + number))
     with (

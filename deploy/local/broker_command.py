@@ -141,7 +141,8 @@ def find_broker() -> Broker:
         if os.access(folder / "rabbitmq-server", os.X_OK) and not broker.version().startswith("3."):
             return broker
     raise BrokerNotFound(
-        "RabbitMQ 4 is not installed. On x86-64 Linux, ./hubex installs it. Elsewhere,\n"
+        "RabbitMQ 4 is not installed. On x86-64 Linux, hubex installs it, with the help of pip or "
+        "of its extra `hubex[broker]`. Elsewhere,\n"
         f"install it yourself, and name the folder of its tools in {VARIABLE}."
     )
 

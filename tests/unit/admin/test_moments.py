@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from admin.report.period import period_of
+from admin.report.period import ReportError, period_of
 from admin.trace.period import moment_of
 
 NOW = datetime(2026, 11, 2, 12, tzinfo=UTC)
@@ -42,3 +42,9 @@ def test_an_end_includes_what_it_names(text):
 def test_anything_else_is_refused_with_examples(text):
     with pytest.raises(ValueError, match="such as 7d"):
         traced(text)
+
+
+@pytest.mark.parametrize("text", ["2026-10-30T14:30", "2026-10-30T14:30:00.000Z"])
+def test_a_report_does_not_begin_within_a_day(text):
+    with pytest.raises(ReportError, match="whole days"):
+        period_of("", text, "", NOW)
