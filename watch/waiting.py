@@ -6,11 +6,13 @@ before its message, so the table `ended` remembers answers. Each event costs a f
 whatever its id. The column `stamp` is event time (see `watch.event_time`), and `at` is the epoch
 time in an event.
 
-A message beyond the limits of `watch.rate_limit` does not begin to wait. But every event that ends
-a wait is processed, so a flood never makes a recipient that acknowledges look late.
+A message beyond the limits of `watch.rate_limit` begins to wait only if it is a real case; `trim`
+bounds those. Every event that ends a wait is processed, so a flood never makes a recipient that
+acknowledges look late.
 """
 
 import sqlite3
+from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import starmap
 from typing import Any, Final
@@ -20,7 +22,12 @@ from msgspec import Struct
 
 from router import names
 from router.conversions.context import own_id
-from router.core.protocol.traffic import HARMLESS_USE_CASES, Traffic, traffic_of
+from router.core.protocol.traffic import (
+    HARMLESS_USE_CASES,
+    TRAFFIC_OF_USE_CASE,
+    Traffic,
+    traffic_of,
+)
 from router.names import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 from watch.failures import DeliveredCase, FailureTable
@@ -75,11 +82,9 @@ The answers to a flood fall into the first group, and must not evict the second 
 """
 _OF_REFUSALS: Final = (names.REASON_REPORT_REFUSED, names.REASON_REPORT_FAILED)
 """The reasons with which a refused message is parked or retried, when its error report fails."""
-_DROPPED_FIRST: Final = (
-    "use_case NOT LIKE 'GEO-%', "
-    "row_number() OVER (PARTITION BY sender, use_case LIKE 'GEO-%' ORDER BY rowid DESC) DESC"
-)
-"""The order in which a client loses rows: positions, then the oldest of its busiest sender."""
+_NO_CASES: Final = ", ".join(f"'{each}'" for each in TRAFFIC_OF_USE_CASE)
+_WORTH: Final = f"iif(use_case LIKE 'GEO-%', 0, iif(use_case IN ({_NO_CASES}) OR {{}}, 1, 2))"
+"""What a row is worth, given whether it is an exercise: positions least, and real cases most."""
 
 
 class WaitingMessage(Struct, frozen=True, gc=False):
@@ -152,6 +157,8 @@ class WaitingTable:
         self._database = database
         self._execute = database.execute
         self.failures = FailureTable(database)
+        self._untraced: OrderedDict[int, bool] = OrderedDict()
+        """The hashed ids of the latest cases that wait although they were beyond the rate limit."""
 
     def take(
         self,
@@ -171,14 +178,19 @@ class WaitingTable:
                 is_kept = is_kept and all(admit(event) for _ in event.more_references)
                 event = event if is_kept else self._with_awaited_references(event)
             if event.kind in ABOUT_ANOTHER:
-                # The answer to a waiting message is always kept, or the trace would call that
-                # message unacknowledged.
+                # The answer to a waiting message that has a trace is always kept, or the trace
+                # would call that message unacknowledged.
                 for answer in event.per_reference():
                     if _is_accepted_answer(answer):
-                        is_kept |= self._answer(answer, now, followed.waits)
+                        was_waiting = self._answer(answer, now, followed.waits)
+                        is_traced = not self._untraced.pop(hash(answer.references), False)
+                        is_kept |= was_waiting and is_traced
             elif event.action != Action.RECEIVED and event.distribution_id:
-                followed.waits += self._step(event, now, may_wait=is_kept)
-                is_untracked_delivery = not is_kept and event.action == Action.FORWARDED
+                may_wait = is_kept or _is_real_case(event.use_case, event.exercise)
+                followed.waits += self._step(event, now, may_wait=may_wait)
+                if may_wait and not is_kept:
+                    self._note_untraced(event)
+                is_untracked_delivery = not may_wait and event.action == Action.FORWARDED
                 is_position = traffic_of(event.kind, event.use_case) is Traffic.POSITION
                 if is_untracked_delivery and not is_position:
                     followed.untracked += 1
@@ -192,6 +204,11 @@ class WaitingTable:
             "INSERT OR REPLACE INTO acknowledged VALUES (?, ?, ?)", acknowledgers
         )
         return followed
+
+    def _note_untraced(self, event: MessageEvent) -> None:
+        self._untraced[hash(own_id(event.distribution_id))] = True
+        if len(self._untraced) > CLIENT_ROWS_MAX:
+            self._untraced.popitem(last=False)
 
     def origin_of(self, dead_letter: MessageEvent) -> tuple[str, str] | None:
         """Return the use case and the sender's vhost of the waiting message of a dead letter."""
@@ -456,20 +473,22 @@ class WaitingTable:
             )
             delete = f"DELETE FROM ended WHERE {pool} AND rowid <= ({last_dropped})"  # noqa: S608
             self._execute(delete, (ROWS_MAX,))
-        self._drop_surplus("ended", _HAS_FAILED)
+        self._drop_surplus("ended", _HAS_FAILED, _WORTH.format("FALSE"))
         self._execute("DELETE FROM waiting WHERE stamp < ?", (now - WAITING_SECONDS,))
-        return self._drop_surplus("waiting", "TRUE")
+        return self._drop_surplus("waiting", "TRUE", _WORTH.format("is_exercise"))
 
-    def _drop_surplus(self, table: str, condition: str) -> int:
+    def _drop_surplus(self, table: str, condition: str, worth: str) -> int:
         """Limit the rows that meet a condition, per client and in all. Return the number dropped.
 
-        The client with the most rows loses rows first, in the order `_DROPPED_FIRST`.
+        The client with the most rows loses rows first: those of least `worth`, and among them the
+        oldest of its busiest sender.
         """
         query = f"SELECT client, count(*) FROM {table} WHERE {condition}"  # noqa: S608
         counts = self._execute(f"{query} GROUP BY client ORDER BY 2 DESC").fetchall()
         oldest = (
             f"SELECT rowid FROM {table} WHERE {condition} AND client = ? "  # noqa: S608
-            f"ORDER BY {_DROPPED_FIRST} LIMIT ?"
+            f"ORDER BY {worth}, "
+            f"row_number() OVER (PARTITION BY sender, {worth} ORDER BY rowid DESC) DESC LIMIT ?"
         )
         delete = f"DELETE FROM {table} WHERE rowid IN ({oldest})"  # noqa: S608
         total_surplus = sum(count for _, count in counts) - ROWS_MAX
@@ -491,14 +510,17 @@ class WaitingTable:
 
 def _real_cases(rows: Iterable[Sequence[Any]]) -> list[DeliveredCase]:
     """Return the real cases that have reached an inbox, among rows with the columns `_CASE`."""
-    actual = (DeliveredCase(*columns) for *columns, is_exercise in rows if not is_exercise)
+    cases = ((DeliveredCase(*columns), is_exercise) for *columns, is_exercise in rows)
     return [
         case
-        for case in actual
-        if case.vhost
-        and case.use_case not in HARMLESS_USE_CASES
-        and traffic_of("", case.use_case) is Traffic.CASE
+        for case, is_exercise in cases
+        if case.vhost and _is_real_case(case.use_case, is_exercise)
     ]
+
+
+def _is_real_case(use_case: str, is_exercise: bool) -> bool:
+    is_harmless = is_exercise or use_case in HARMLESS_USE_CASES
+    return not is_harmless and traffic_of("", use_case) is Traffic.CASE
 
 
 def _is_accepted_answer(event: MessageEvent) -> bool:

@@ -105,15 +105,31 @@ def test_the_rate_limiter_keeps_the_outcome_event_of_each_message_whose_arrival_
 
 
 @pytest.mark.usefixtures("small_limits")
-def test_a_flood_is_counted_in_full_but_indexed_and_tracked_only_up_to_the_limit(
-    store: Store,
+@pytest.mark.parametrize(
+    "harmless", [{"use_case": "GEO-REQ"}, {"use_case": "RS-SR"}, {"exercise": True}]
+)
+def test_a_flood_is_counted_in_full_and_tracked_up_to_the_limit_but_hides_no_real_case(
+    store: Store, harmless: dict
 ) -> None:
-    taken = take(
-        store, *(event(f"flood-{number}") for number in range(100)), event("honest", **FROM_SAMU)
-    )
-    assert len(store.index.following(0, 1000).events) == len(waiting_ids(store)) == 11
-    assert "honest" in waiting_ids(store) and taken.untracked == 90
-    assert store.daily.clients([HUB.id])[0].sent == 100
+    flood = [event(f"flood-{number}", **harmless) for number in range(100)]
+    taken = take(store, *flood, event("real"), event("honest", **FROM_SAMU))
+    assert waiting_ids(store) == sorted([*(f"flood-{n}" for n in range(10)), "honest", "real"])
+    assert taken.untracked == 90 and len(store.index.following(0, 1000).events) <= 12
+    assert store.daily.clients([HUB.id])[0].sent == 101
+
+
+@pytest.mark.usefixtures("small_limits")
+def test_a_flood_of_real_cases_is_followed_within_bounds_and_its_traces_stay_limited(
+    store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    take(store, *(event(f"case-{number}") for number in range(100)))
+    assert len(waiting_ids(store)) == 100
+    take(store, *(answer(f"case-{number}") for number in range(90)))
+    assert len(waiting_ids(store)) == 10 and len(store.index.following(0, 1000).events) == 20
+
+    monkeypatch.setattr("watch.waiting.CLIENT_ROWS_MAX", 3)
+    assert store.waiting.trim(0.0) == 7
+    assert waiting_ids(store) == ["case-97", "case-98", "case-99"]
 
 
 @pytest.mark.usefixtures("small_limits")

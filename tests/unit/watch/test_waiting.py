@@ -294,15 +294,18 @@ def test_pending_messages_are_evicted_from_the_heaviest_client_first_and_expire_
     assert store.database.execute("SELECT * FROM ended").fetchall() == []
 
 
-def test_an_overfull_tracking_table_drops_vehicle_positions_before_emergency_cases(
-    store: Store, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(
+    "lesser", [{"use_case": "GEO-POS"}, {"use_case": "RS-SR"}, {"exercise": True}]
+)
+def test_an_overfull_tracking_table_drops_real_cases_last(
+    store: Store, monkeypatch: pytest.MonkeyPatch, lesser: dict
 ) -> None:
     monkeypatch.setattr(waiting, "CLIENT_ROWS_MAX", 2)
     take(
         store,
         event("own", **TO_PARTNER),
         event("case"),
-        *(event(f"at-{n}", use_case="GEO-POS") for n in range(3)),
+        *(event(f"at-{n}", **lesser) for n in range(3)),
     )
     assert store.waiting.trim(1.0) == 2 and waiting_ids(store) == ["at-2", "case", "own"]
 
@@ -445,7 +448,8 @@ def test_a_message_resent_long_after_a_refusal_is_tracked_even_if_its_clock_is_b
 def test_messages_skipped_by_the_rate_limit_are_counted_only_if_delivered_and_not_positions(
     store: Store,
 ) -> None:
-    events = [event("1"), event("2", action="parked"), event("3", use_case="GEO-POS")]
+    events = [event("1", exercise=True), event("3", use_case="GEO-POS")]
+    events.append(event("2", action="parked", exercise=True))
     followed = store.waiting.take(events, 0.0, lambda _: False)
     assert (followed.untracked, followed.kept, waiting_ids(store)) == (1, [], [])
 
