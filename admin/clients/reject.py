@@ -4,6 +4,7 @@ The management API cannot serve: it rejects whichever message comes next, and th
 another one expires.
 """
 
+from admin.directory.inboxes import reject_matching
 from admin.directory.writer import DirectoryWriter
 from admin.topology.apply import version_in_force
 from admin.topology.command import Say
@@ -33,14 +34,15 @@ def reject_message(
         return summary(body).distribution_id == distribution_id
 
     vhosts = [vhost.name for vhost in content.vhosts if client.is_on(vhost.name)]
-    with DirectoryWriter(config, say, alone=False) as broker:
+    with DirectoryWriter(config, say) as broker:
+        broker.lock()
         for vhost in vhosts:
             for inbox in client.inboxes:
                 depth = broker.depth(vhost, inbox)
                 # A search beside a consumer would change the order in which that consumer reads.
                 if depth is None or depth.consumers:
                     continue
-                if broker.reject_matching(vhost, inbox, is_wanted):
+                if reject_matching(api, broker, vhost, inbox, is_wanted):
                     say(f"[{vhost}] {distribution_id} is taken out of {inbox}")
                     return
     raise NotPossible(

@@ -20,7 +20,9 @@ Facts = dict[str, Any]
 
 VERSIONS: Final = "versions of "
 _HARMLESS: Final = {
-    "lrm_test": "lrm_test is for the national test interface, and makes no test client here"
+    "lrm_test": "lrm_test makes no test client here, and the national test interface can read "
+    "only test clients, because it acknowledges automatically. Set `test = true` for each client "
+    "that is no real room"
 }
 _FLAGS: Final = {
     **dict.fromkeys(("true", "1", "yes", "on", "oui", "vrai"), True),

@@ -8,6 +8,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from admin.directory.inboxes import reject_all
 from admin.directory.writer import DirectoryWriter
 from admin.topology.broker_state import Actual, read_depth
 from router import names
@@ -129,7 +130,9 @@ def may_have_delayed(api: Management, writer: DirectoryWriter, member: Membershi
     return False
 
 
-def send_back(writer: DirectoryWriter, member: Membership, say: Callable[[str], None]) -> None:
+def send_back(
+    api: Management, writer: DirectoryWriter, member: Membership, say: Callable[[str], None]
+) -> None:
     """Reject the messages in a removed client's inboxes, so that their senders get error reports.
 
     The client's own error reports stay in its `info` inbox, in case the client is added again.
@@ -137,7 +140,9 @@ def send_back(writer: DirectoryWriter, member: Membership, say: Callable[[str], 
     for kind in (names.MESSAGE, names.ACK):
         inbox = member.client.inbox(kind)
         depth = writer.depth(member.vhost, inbox)
-        if depth is not None and depth.ready and (count := writer.reject_all(member.vhost, inbox)):
+        if depth is None or not depth.ready:
+            continue
+        if count := reject_all(api, writer, member.vhost, inbox):
             say(f"  [{member.vhost}] {count} messages of {inbox} go back to their senders")
 
 

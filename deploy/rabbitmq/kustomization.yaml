@@ -12,6 +12,7 @@ configMapGenerator:
       - hubex/hubex_guard.erl
       - hubex/hubex_members.erl
       - hubex/hubex_node.erl
+      - hubex/hubex_order.erl
       - hubex/hubex_publishes.erl
       - hubex/hubex_storage.erl
       - hubex/hubex_tls.erl

@@ -82,7 +82,6 @@ class Properties(Struct, eq=False):
     content_type: str | None = None
     headers: Table = _NO_HEADERS
     persistent: bool = False
-    priority: int = 0
     correlation_id: bytes = b""
     expiration: bytes = b""
     message_id: bytes = b""
@@ -154,7 +153,6 @@ def _read(raw: bytes) -> Properties:
         parsed.persistent = raw[at] == 2
         at += 1
     if flags & _PRIORITY:
-        parsed.priority = raw[at]
         at += 1
     if flags & _CORRELATION_ID:
         start = at

@@ -126,6 +126,11 @@ INBOX_PATTERN: Final = r"^(?!hub\.|dispatch\.).+\.(message|ack|info)$"
 
 It also matches the inboxes of the ids in `directory.extra_ids`.
 """
+ADMINISTRATOR_READ: Final = r"^(hub\.|(?!dispatch\.|.+\.(message|ack|info)$))"
+"""The administrator's read permission: everything but the dispatch queues and the inboxes.
+
+The buttons of RabbitMQ's management pages use it (docs/concepts/broker.md#rabbitmqs-own-tools).
+"""
 
 
 def hub_exchanges() -> Iterable[Exchange]:

@@ -263,9 +263,8 @@ class Pipeline:
         )
         flagged_by_partner = decision.client.speaks_for and delivery.has_duplicate_header
         inbox_unresponsive = decision.queue in self._shared.breaker.open
-        has_high_priority = delivery.overtakes
 
-        if seen_before or flagged_by_partner or inbox_unresponsive or has_high_priority:
+        if seen_before or flagged_by_partner or inbox_unresponsive:
             delivery.possible_duplicate = True
 
     def _admit(

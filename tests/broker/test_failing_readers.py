@@ -13,6 +13,7 @@ from router.broker.monitor import Monitor
 from router.broker.queues import DELIVERY_LIMIT, NACK_DELAY
 from router.core.directory.clients import Client
 from router.settings.sections import MIB
+from tests.support.amqp import Closed
 from tests.support.hub import Hub
 from tests.support.messages import inner, position
 from tests.support.needs import RABBITMQ_4_3
@@ -22,6 +23,7 @@ from tests.support.waiting import wait_until
 
 FLEET, SAMU, ROOM = (f"fr.health.{name}" for name in ("fleet", "samu010", "room"))
 INBOX = Client(ROOM).inbox("message")
+LONG_DELAY = {"delayed-retry-min": 600_000, "delayed-retry-max": 600_000}
 needs_4_3 = pytest.mark.needs(RABBITMQ_4_3)
 
 
@@ -113,6 +115,44 @@ def test_a_case_passes_the_positions_that_a_listener_keeps_nacking(hub: Hub) -> 
     assert bodies.index(case) <= 2 * 300
 
 
+def nack_first(hub: Hub, count: int) -> None:
+    """Stop as a library does: cancel, and nack what was prefetched."""
+    with hub.party(ROOM).another_connection() as stopping:
+        consumer = stopping.consume(INBOX, prefetch=count)
+        prefetched = [stopping.next() for _ in range(count)]
+        stopping.cancel(consumer)
+        for each in prefetched:
+            stopping.nack(each)
+        stopping.depth(INBOX)
+
+
+def delay_for_long(hub: Hub) -> None:
+    policy = hub.management.get("policies", hub.vhost, "hub-inbox")
+    policy["definition"] |= LONG_DELAY
+    hub.management.put("policies", hub.vhost, "hub-inbox", body=policy)
+
+
+def test_a_reader_that_stops_cleanly_and_returns_at_once_gets_its_cases_in_order(hub: Hub) -> None:
+    cases = send_cases(hub, 30)
+    nack_first(hub, 20)
+    with hub.party(ROOM).another_connection() as amqp:
+        assert [each.body for each in amqp.take_many(INBOX, len(cases))] == cases
+
+
+@needs_4_3
+def test_only_a_login_that_may_read_an_inbox_ends_its_delays(hub: Hub) -> None:
+    delay_for_long(hub)
+    cases = send_cases(hub, 2)
+    with hub.party(ROOM).another_connection() as staying:
+        staying.consume(INBOX)
+        staying.nack(staying.next())
+        assert staying.next().body == cases[1]
+        with pytest.raises(Closed, match="403"):
+            hub.party(SAMU).amqp.consume(INBOX)
+        assert hub.admin.depth(INBOX) == 0
+        hub.party(ROOM).receives(cases[0])
+
+
 def test_a_reader_that_sets_no_prefetch_is_given_only_100_positions(hub: Hub) -> None:
     send_positions(hub, 300)
     hub.party(ROOM).amqp.call("basic_consume", queue=INBOX, on_message_callback=lambda *_: None)
@@ -170,9 +210,8 @@ def test_a_report_for_an_inbox_that_is_full_of_delayed_messages_is_logged_as_und
         time.sleep(0.5)
         return bool(hub.events("refused", unreported="inbox_full", unreported_to=SAMU))
 
-    long_delay = {"delayed-retry-min": 600_000, "delayed-retry-max": 600_000}
     with Policies(hub) as policies, giving_back(samu, info, by_nack=True):
-        policies.change(info, "hub-inbox", **long_delay, **{"max-length-bytes": 1})
+        policies.change(info, "hub-inbox", **LONG_DELAY, **{"max-length-bytes": 1})
         samu.send(samu.message("fr.health.nobody"))
         wait_for_delayed(hub, info)
         wait_until("a report is given up", send_and_find_unreported)

@@ -45,6 +45,7 @@ from tests.support.amqp import Amqp
 from tests.support.listening import free_port
 from tests.support.pages import page
 from tests.support.party import KINDS, Party
+from tests.support.tester import log_in_as_tester
 from tests.support.tls import secret_of
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from validators import load_pack
@@ -425,11 +426,7 @@ class Hub:
     def admin(self) -> Amqp:
         """A connection that may do everything."""
         if self._admin is None:
-            self._admin = Amqp(
-                *self._address,
-                self.cluster.admin_user,
-                secret_of(self.cluster, self.cluster.admin_user),
-            )
+            self._admin = log_in_as_tester(self.cluster, self.management, self._address)
         return self._admin
 
     @property

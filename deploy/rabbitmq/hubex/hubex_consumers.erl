@@ -1,15 +1,16 @@
-%% Refuses a `basic.consume` on an inbox if it is exclusive, has large arguments, or is one too many.
-%% Also refuses a client's `queue.purge` of an inbox. An inbox is a queue from which a client of the
-%% hub reads. See docs/concepts/broker.md#consumers and docs/concepts/broker.md#purges.
+%% Refuses the ways of reading a hub's queue that lose messages or hurt the broker: automatic
+%% acknowledgement, a client's purge, a shovel without a login, and a `basic.consume` on an inbox that
+%% is exclusive, has large arguments, or is one too many. An inbox is a queue from which a client of
+%% the hub reads. See docs/concepts/broker.md#consumers and docs/concepts/broker.md#lost-reads.
 %%
 %% RabbitMQ limits only the consumers of one channel, and limits their arguments only to the size of
 %% a frame. It copies all consumers with their arguments whenever those of a vhost are listed.
 %%
-%% Invariant: the module closes the channel that asks, and nothing else. Queues that are not inboxes
-%% of a hub are left alone.
+%% Invariant: a refusal closes the channel that asks, and nothing else. Queues that are not a hub's
+%% are left alone.
 %%
-%% It relies on the ETS table `consumer_created`, and on the layout of the records `basic.consume`
-%% and `queue.purge`.
+%% It relies on the ETS table `consumer_created`, and on the layout of the records `basic.consume`,
+%% `basic.get` and `queue.purge`.
 -module(hubex_consumers).
 -behaviour(rabbit_channel_interceptor).
 -export([run/0, description/0, init/1, applies_to/0, intercept/3]).
@@ -21,6 +22,10 @@
 %% bytes.
 -define(ARGUMENTS_MAX_BYTES, 1024).
 -define(INBOX_POLICIES, [<<"hub-inbox">>, <<"hub-partner">>]).
+%% The policies of the queues whose messages nobody misses.
+-define(DISPOSABLE_POLICIES, [<<"hub-bench">>, <<"hub-probe">>]).
+%% A test client's inbox has a binding with this key; see `TEST_INBOX_KEY` in router/names.py.
+-define(TEST_INBOX_KEY, <<"hub.test">>).
 
 run() -> hubex_node:intercept_channels(?MODULE, [{consumer_created, 7}]).
 
@@ -36,9 +41,17 @@ init(Channel) ->
 %% plugin lists basic.consume.
 applies_to() -> [].
 
-intercept({'basic.consume', _, Queue, _, _, _, IsExclusive, _, Arguments} = Method, Content, {Vhost, _}) ->
+intercept({'basic.consume', _, Queue, _, _, IsAutomatic, IsExclusive, _, Arguments} = Method, Content, {Vhost, Login}) ->
     Name = {resource, Vhost, queue, Queue},
-    hubex_node:attempt(?MODULE, fun() -> is_inbox(Name) andalso check(Name, IsExclusive, Arguments) end, ok),
+    hubex_node:attempt(?MODULE, fun() ->
+        IsAutomatic andalso refuse_automatic(Name),
+        Login =:= rabbit_auth_backend_dummy:user() andalso refuse_move(Name),
+        is_inbox(Name) andalso check(Name, IsExclusive, Arguments),
+        hubex_order:before_subscription(Name, Login, Arguments)
+    end, ok),
+    {Method, Content};
+intercept({'basic.get', _, Queue, _IsAutomatic = true} = Method, Content, {Vhost, _}) ->
+    hubex_node:attempt(?MODULE, fun() -> refuse_automatic({resource, Vhost, queue, Queue}) end, ok),
     {Method, Content};
 %% The right to read a queue includes its purge, which deletes confirmed messages without a report.
 %% The broker has already replaced an empty name by that of the last declared queue.
@@ -51,6 +64,22 @@ intercept({'queue.purge', _, Queue, _} = Method, Content, {Vhost, Login}) ->
 intercept(Method, Content, _) ->
     {Method, Content}.
 
+%% The broker would delete each message as it sends it, so a broken line would lose those on their way.
+refuse_automatic(Name) ->
+    is_hub_queue(Name) andalso not is_disposable(Name) andalso hubex_node:close_channel_once(precondition_failed,
+        "pas d'acquittement automatique : il perd des messages, envoyez basic.ack"
+        " / no automatic acknowledgement: it loses messages, send basic.ack").
+
+is_disposable({resource, Vhost, queue, _} = Name) ->
+    Bindings = rabbit_binding:list_for_source_and_destination({resource, Vhost, exchange, <<"hub.inbox">>}, Name),
+    has_policy(Name, ?DISPOSABLE_POLICIES) orelse lists:keymember(?TEST_INBOX_KEY, 3, Bindings).
+
+%% The button "Move messages" makes a shovel without a login, which no permission binds. A moved
+%% message loses its routing key, and so its sender. The shovels of links have a login.
+refuse_move(Name) ->
+    is_hub_queue(Name) andalso hubex_node:close_channel_once(access_refused,
+        "pas de shovel sans utilisateur sur les files du hub / no shovel without a login on the hub's queues").
+
 %% Of a hub's queues, a client can read only its inboxes. Those of the bench have their own policy.
 is_hub_queue(Name) ->
     case hubex_node:policy(Name) of
@@ -58,9 +87,11 @@ is_hub_queue(Name) ->
         _ -> false
     end.
 
-is_inbox(Name) ->
+is_inbox(Name) -> has_policy(Name, ?INBOX_POLICIES).
+
+has_policy(Name, Policies) ->
     case hubex_node:policy(Name) of
-        {_, Policy} -> lists:member(Policy, ?INBOX_POLICIES);
+        {_, Policy} -> lists:member(Policy, Policies);
         none -> false
     end.
 

@@ -7,14 +7,14 @@
 %% RabbitMQ lacks, or crashes. The node still serves clients, provided that the modules for TLS work.
 -module(hubex_node).
 -export([start/0, run/0, tell/2, attempt/3, report_broken/2, expect_rows/2, intercept_channels/2]).
--export([is_client/2, close_channel_once/2, members/0, policy/1, queue_members/0, now_ms/0]).
+-export([may/3, is_client/2, close_channel_once/2, members/0, policy/1, queue_members/0, now_ms/0]).
 
 %% The modules in the order in which they start, each with the RabbitMQ versions that need it: from
 %% the first version, up to but not including the second. hubex_check makes the balancer send
 %% clients, so the modules that enforce limits start before it.
 -define(ALL, {[0], [infinity]}).
 -define(MODULES, [
-    {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_guard, ?ALL},
+    {hubex_order, ?ALL}, {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_guard, ?ALL},
     {hubex_check, ?ALL}, {hubex_storage, ?ALL}, {hubex_members, ?ALL},
     {hubex_tls, ?ALL}, {hubex_tls_x509, ?ALL}, {hubex_tls_trial, ?ALL}, {hubex_tls_verdict, ?ALL},
     {hubex_tls_lists, ?ALL}, {hubex_tls_revoked, ?ALL}, {hubex_tls_files, ?ALL}, {?MODULE, ?ALL},
@@ -169,10 +169,11 @@ intercept_channels(Module, Tables) ->
 %% A client may publish to the hub, and may declare nothing. That leaves out the hub's workers, its
 %% administrator, and other applications that declare their own exchanges.
 is_client(Login, Vhost) ->
-    May = fun(Permission) ->
-        ok =:= (catch rabbit_access_control:check_resource_access(Login, {resource, Vhost, exchange, <<"hubsante">>}, Permission, #{}))
-    end,
-    May(write) andalso not May(configure).
+    Entrance = {resource, Vhost, exchange, <<"hubsante">>},
+    may(Login, write, Entrance) andalso not may(Login, configure, Entrance).
+
+may(Login, Permission, Resource) ->
+    ok =:= (catch rabbit_access_control:check_resource_access(Login, Resource, Permission, #{})).
 
 %% Close the channel that calls an interceptor. A closing channel drops the methods that were under
 %% way, but it still shows them to the interceptors. A second error would send a second

@@ -128,11 +128,12 @@ wait_if_delayed(User) ->
         _ -> ok
     end.
 
-%% Raise a low priority to the normal one. RabbitMQ 4.3 has strict priorities: a message with
-%% priority 0, which is Spring's default, would wait behind all messages without a priority.
+%% Give every priority the value of none, so that a client's messages keep their order. Otherwise
+%% one with priority 0, which is Spring's default, would wait behind all others, and one with 9
+%% would overtake them.
 level_priority(Properties) ->
     case element(?PRIORITY, Properties) of
-        Low when is_integer(Low), Low < ?NORMAL_PRIORITY -> setelement(?PRIORITY, Properties, ?NORMAL_PRIORITY);
+        Priority when is_integer(Priority) -> setelement(?PRIORITY, Properties, ?NORMAL_PRIORITY);
         _ -> Properties
     end.
 

@@ -31,9 +31,8 @@ HARMLESS_USE_CASES: Final = frozenset(("GEO-POS", "GEO-RES", "GEO-REQ"))
 POSITION_PRIORITY: Final = 0
 """The AMQP priority of positions in an inbox (docs/delivery/order.md#priority).
 
-All other messages have no priority, which the broker counts as `NORMAL_PRIORITY`.
+All other messages have no priority, which the broker counts as 4.
 """
-NORMAL_PRIORITY: Final = 4
 
 # A global is faster to read than an Enum member.
 _CASE: Final = Traffic.CASE

@@ -4,6 +4,7 @@ priorities."""
 import re
 from collections.abc import Callable
 
+import pytest
 from msgspec.structs import replace
 
 from bench.generator.load_run import LoadRun
@@ -11,9 +12,9 @@ from bench.private_hub.hub import make_clients
 from deploy.local.hubex_process import HubexProcess
 from router import names
 from router.core.assignment import NOBODY
-from router.core.directory.clients import Client, Format, Ordering
+from router.core.directory.clients import Client, Ordering
 from tests.support.bench_load import is_in_order, wait_confirmed, wait_more
-from tests.support.hub import A2, FENCE, TWIN, A, Hub, S
+from tests.support.hub import A2, FENCE, TWIN, A, Hub
 from tests.support.log_lines import plain
 from tests.support.loss import SMALL_INBOX_MESSAGES, kill9, make_inbox_small, workers_of
 from tests.support.scale import Scale
@@ -122,24 +123,14 @@ def test_a_held_strict_order_message_does_not_block_other_clients_after_a_worker
         wait_until("they are still held", lambda: held(router) > 1)
 
 
-def test_a_high_priority_message_is_refused_in_strict_order_and_otherwise_gets_the_duplicate_flag(
-    make_hub: Callable[..., Hub],
+@pytest.mark.parametrize("ordering", Ordering)
+def test_a_cancellation_with_a_high_priority_follows_its_case_without_a_flag(
+    make_hub: Callable[..., Hub], ordering: Ordering
 ) -> None:
-    hub = make_hub(
-        [
-            Client(A, ordering=Ordering.STRICT),
-            Client(S, format=Format.JSON),
-            Client(A2),
-            Client(FENCE),
-        ]
-    )
-    strict, relaxed, first, second = (hub.party(client.id) for client in hub.clients)
-    reports = strict.send(strict.message(first)), relaxed.send(relaxed.message(second))
-    refused = strict.message(first, "Cancel")
-    strict.send(refused, priority=9)
-    cancel = relaxed.send(relaxed.message(second, "Cancel"), priority=9)
+    hub = make_hub([Client(A, ordering=ordering), Client(A2)], workers={"count": 1})
+    sender, room = hub.party(A), hub.party(A2)
+    case = sender.send(sender.message(room))
+    cancel = sender.send(sender.message(room, "Cancel"), priority=9)
     hub.start()
-    strict.reported(300, refused["distributionID"], "priority")
-    first.receives(reports[0])
-    second.receives(cancel, marked=True)
-    second.receives(reports[1])
+    room.receives(case)
+    room.receives(cancel)

@@ -27,6 +27,7 @@ from tests.support.amqp import Amqp, Properties
 from tests.support.hub import FENCE, A, Hub, S, wait_until
 from tests.support.listening import free_port
 from tests.support.secret_files import secret_file
+from tests.support.tester import TESTER
 from tests.support.waiting import PATIENCE_SECONDS
 
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
@@ -185,7 +186,7 @@ def test_the_health_check_names_a_consumer_that_never_acks_until_its_connection_
         "it is named", lambda: [why for why in report(hub)["why"] if "stands still" in why], 180
     )
     holder = (
-        rf"a foreign consumer \(user {hub.cluster.admin_user}, connection (.+), "
+        rf"a foreign consumer \(user {TESTER}, connection (.+), "
         rf"node {hub.cluster.nodes[0].name}\)"
     )
     found = re.fullmatch(

@@ -36,8 +36,8 @@ def party(hub: Hub) -> Party:
     return hub.party(client.id)
 
 
-def test_low_priorities_do_not_reorder_the_messages_of_a_client(hub: Hub, party: Party) -> None:
-    priorities = [0, None, 3, 4] * 25
+def test_priorities_do_not_reorder_the_messages_of_a_client(hub: Hub, party: Party) -> None:
+    priorities = [0, None, 3, 4, 5, 9, 255] * 15
     for number, priority in enumerate(priorities):
         party.publish(b"%d" % number, priority=priority)
     assert party.amqp.confirm()

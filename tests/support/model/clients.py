@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
 
+from router.broker.management import Unauthorized
 from tests.support.amqp import Amqp, Arrived, Closed, Lost, Properties
 from tests.support.model import bodies
 from tests.support.model.ledger import Ledger, Sent, Violation
@@ -28,6 +29,8 @@ BALLAST = bytes(INBOX_MAX_BYTES // 5)
 GIVEN_SECONDS = 1.0
 """If an inbox delivers nothing for so long, it is taken for empty, and its link breaks no more."""
 HUB_ID = "fr.health.hub"
+PRIORITIES = (None, 0, 9)
+"""The clients use these in turn, because no priority may change an order."""
 
 
 class Link:
@@ -51,6 +54,8 @@ class Clients:
         """Forget the story before. The connections stay."""
         self._story, self._ledger, self._words = story, ledger, words
         self._payloads: dict[str, bytes] = {}
+        self._given_back: set[bytes] = set()
+        """The bodies that a clean stop has given back, and that were not read since."""
         self.paused: set[str] = set()
         """The clients that have stopped reading."""
         self.absent: set[str] = set()
@@ -122,11 +127,31 @@ class Clients:
                 if amqp.next(GIVEN_SECONDS) is None:
                     return
 
-    def expect_purge_refused(self, inbox: Inbox) -> None:
+    def stop_cleanly(self, inbox: Inbox) -> None:
+        """Subscribe to an inbox, cancel, and nack what has come. It must still come first."""
+        with self._site.log_in(self._directory.login_of(inbox.client), inbox.vhost) as amqp:
+            consumer = amqp.consume(self.queue(inbox), prefetch=2)
+            arrived = amqp.next(GIVEN_SECONDS)
+            amqp.cancel(consumer)
+            while arrived is not None:
+                self._given_back.add(arrived.body)
+                amqp.nack(arrived)
+                arrived = amqp.next(0.0)
+            amqp.depth(self.queue(inbox))
+
+    def expect_losing_reads_refused(self, inbox: Inbox) -> None:
+        """The client tries a purge and automatic acknowledgement, the operator the page's purge."""
+        queue, invariant = self.queue(inbox), "nobody empties an inbox unreported"
         with self._site.log_in(self._directory.login_of(inbox.client), inbox.vhost) as amqp:
             with contextlib.suppress(Closed):
-                amqp.call("queue_purge", queue=self.queue(inbox))
-                raise Violation("a client cannot purge an inbox", f"{inbox} was purged")
+                amqp.call("queue_purge", queue=queue)
+                raise Violation(invariant, f"{inbox} was purged")
+            with contextlib.suppress(Closed):
+                amqp.consume(queue, auto_ack=True)
+                raise Violation(invariant, f"{inbox} is read with automatic acknowledgement")
+        with contextlib.suppress(Unauthorized):
+            self._site.press_purge(inbox.vhost, queue)
+            raise Violation(invariant, f"the administrator has purged {inbox}")
 
     def disconnect(self) -> None:
         for link in self._links.values():
@@ -241,7 +266,9 @@ class Clients:
         if message.flaw == "content_type":
             content_type = "text/plain"
         properties = Properties(
-            content_type=content_type, delivery_mode=1 if message.flaw == "transient" else 2
+            content_type=content_type,
+            delivery_mode=1 if message.flaw == "transient" else 2,
+            priority=PRIORITIES[len(self._payloads) % len(PRIORITIES)],
         )
         amqp = self._links[message.client, message.vhost].amqp
         amqp.publish("hubsante", key, self._payloads[identifier], properties)
@@ -290,10 +317,10 @@ class Clients:
             )
             return True
         self._outcomes["marked" if is_marked(arrived) else "delivered"] += 1
-        text, may_be_copy = (
-            f"{read.text} {arrived.headers}",
-            is_marked(arrived) or arrived.redelivered,
-        )
+        text = f"{read.text} {arrived.headers}"
+        is_excused = arrived.redelivered and arrived.body not in self._given_back
+        may_be_copy = is_marked(arrived) or is_excused
+        self._given_back.discard(arrived.body)
         self._ledger.read(
             sent, inbox, int(part or 1) - 1, read.use_case, text, is_marked=may_be_copy
         )

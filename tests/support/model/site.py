@@ -20,6 +20,7 @@ from tests.support.model.oracle import (
     WITH_DEADLINE,
 )
 from tests.support.sabotage import POISON
+from tests.support.tester import log_in_as_tester
 
 WORKERS = 2
 RETRY_QUEUES = ("hub.retry.1s", "hub.retry.10s", "hub.retry.60s")
@@ -86,9 +87,12 @@ class Site:
     def admin(self, vhost: str) -> Amqp:
         if vhost not in self._admins:
             cluster = self._hub.cluster
-            login = self.name(vhost), cluster.admin_user, cluster.admin_password
-            self._admins[vhost] = Amqp(cluster.address, cluster.amqp_port, *login)
+            address = cluster.address, cluster.amqp_port, self.name(vhost)
+            self._admins[vhost] = log_in_as_tester(cluster, self._hub.management, address)
         return self._admins[vhost]
+
+    def press_purge(self, vhost: str, queue: str) -> None:
+        self._hub.management.delete("queues", self.name(vhost), queue, "contents")
 
     def disconnect(self) -> None:
         for amqp in self._admins.values():

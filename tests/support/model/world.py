@@ -161,7 +161,7 @@ class World(Stage):
         self.expect_due()
 
     def break_repeatedly(self, client: str, times: int) -> None:
-        """Let a client's link break so many times after it was given its waiting messages."""
+        """Let a client's link break so many times with its waiting messages, and then stop it."""
         member = self.directory.members.get(client)
         if member is None or member.blocked or client in self.clients.absent:
             return
@@ -169,6 +169,7 @@ class World(Stage):
         for vhost in member.vhosts:
             inbox = Inbox(client, vhost, "message")
             self.clients.break_link(inbox, times)
+            self.clients.stop_cleanly(inbox)
 
     def expect_settled(self) -> None:
         """Wait until the hub is done with each message that nothing holds up.
@@ -233,11 +234,11 @@ class World(Stage):
         return [each for each in self.ledger.unsettled() if each in messages]
 
     def purge(self, client: str, vhost: str, waiting: tuple[Message, ...]) -> None:
-        """Let a client try to purge its inboxes while these messages wait there. All must come."""
+        """Try to empty a client's inboxes while these messages wait there. All must come."""
         self.stop_reading(client)
         self._expect_settled(SERVED, {*self.send(*waiting)})
         for kind in KINDS:
-            self.clients.expect_purge_refused(Inbox(client, vhost, kind))
+            self.clients.expect_losing_reads_refused(Inbox(client, vhost, kind))
         self.resume_reading(client)
         self.expect_due()
 

@@ -152,7 +152,7 @@ def test_clients_import_keeps_yaml_versions_that_look_like_numbers_as_text(shell
 def test_clients_import_reads_vhosts_from_csv_version_columns_and_ignores_the_test_flag(
     shell: Shell,
 ) -> None:
-    assert "lrm_test" in imports(shell, WIDE)
+    assert "can read only test clients" in imports(shell, WIDE)
     vhosts = (V3, V1, SMUR)
     assert client(shell, A) == Client(
         A, "X", Naming.FLAT, Format.XML, vhosts=vhosts, receives=vhosts, notices=False

@@ -32,7 +32,7 @@ MESSAGE, ACK, INFO = A.inboxes
 
 
 class Counts:
-    """What AMQP (`depth`, `reject_all`) and the management API (`get`) say about `VHOST`.
+    """What AMQP (`depth`) and the management API (`get`) say about `VHOST`.
 
     `ready` has the queues that exist. `counted` is what the API answers, one after the other.
     """
@@ -43,9 +43,6 @@ class Counts:
 
     def depth(self, vhost: str, queue: str) -> QueueCounts | None:
         return QueueCounts(self.ready[queue], 0) if vhost == VHOST and queue in self.ready else None
-
-    def reject_all(self, vhost: str, queue: str) -> int:
-        return self.ready.pop(queue)
 
     def get(self, kind: str, vhost: str, queue: str, columns: str) -> dict[str, int | None]:
         assert (kind, vhost) == ("queues", VHOST) and queue in self.ready
@@ -99,10 +96,11 @@ def test_a_leaving_client_is_kept_if_the_depth_of_its_inbox_is_unknown() -> None
 @pytest.mark.parametrize("inbox", [MESSAGE, ACK])
 @pytest.mark.parametrize("others", [{}, {MESSAGE: 0, ACK: 0}], ids=["missing", "empty"])
 def test_the_messages_of_a_removed_client_go_back_but_its_error_reports_stay(
-    inbox: str, others: dict[str, int]
+    inbox: str, others: dict[str, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     counts, said = Counts({**others, inbox: 2, INFO: 5}), []
-    send_back(counts, Membership(A, VHOST), said.append)
+    monkeypatch.setattr(departures, "reject_all", lambda *where: counts.ready.pop(where[-1]))
+    send_back(counts, counts, Membership(A, VHOST), said.append)
     assert said == [f"  [v] 2 messages of {inbox} go back to their senders"]
     assert inbox not in counts.ready and counts.ready[INFO] == 5
 

@@ -309,7 +309,7 @@ def test_a_dispatch_queue_gets_the_dispatch_policy_and_no_client_reader_whatever
     readers = {
         rights.user for rights in vhost.rights if re.search(rights.read, client.dispatch_queue)
     }
-    assert readers == {"hubex-admin", "hubex-router"}
+    assert readers == {"hubex-router"}
 
 
 def test_a_partner_hub_gets_a_larger_dispatch_queue_that_also_rejects_publishes_when_full() -> None:

@@ -311,7 +311,7 @@ def test_forwarding_keeps_content_type_correlation_id_and_message_id_out_of_all_
     before = kind + struct.pack(">I", len(number)) + number + b"\x02" + correlation
     assert forwarded(raw) == b"\xb4\x80" + before + identifier
     assert forwarded(raw, expiration_ms=7) == b"\xb5\x80" + before + text(b"7") + identifier
-    assert (parse(raw).priority, parse(raw).expiration) == (9, b"60000")
+    assert parse(raw).expiration == b"60000"
 
 
 @pytest.mark.parametrize(

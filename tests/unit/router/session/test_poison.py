@@ -144,14 +144,6 @@ def test_a_dead_letter_is_decoded_and_reported_at_once_whatever_its_inherited_de
     assert (stage.kinds, stage.acked_tags(), stage.isolated) == (["report"], [1], [])
 
 
-@pytest.mark.parametrize("priority, is_marked", ((None, False), (4, False), (5, True)))
-def test_a_high_priority_message_is_flagged_as_a_possible_duplicate(
-    stage: Stage, priority: int | None, is_marked: bool
-) -> None:
-    stage.deliver(stage.pipelines[0], priority=priority)
-    assert stage.kinds == ["forward"] and stage.last.possible_duplicate is is_marked
-
-
 @pytest.mark.parametrize(
     "series, failed, acquired, first",
     (

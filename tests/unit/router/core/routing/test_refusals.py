@@ -406,19 +406,10 @@ def test_a_message_with_a_cc_header_is_refused_as_sender_mismatch_before_any_oth
             assert (decision.code, decision.cause) == (Code.SENDER_INCONSISTENCY, cause("copies"))
 
 
-@pytest.mark.parametrize(
-    "priority, is_refused", ((None, False), (4, False), (5, True), (255, True))
-)
-def test_a_high_priority_message_is_refused_only_from_a_strict_order_client(
-    priority: int | None, is_refused: bool
-) -> None:
+@pytest.mark.parametrize("priority", (None, 4, 5, 255))
+def test_no_priority_is_refused_even_in_strict_order(priority: int | None) -> None:
     strict = rules(EasyPack(), (replace(SAMU, ordering=Ordering.STRICT), SDIS))
-    decision = decide(delivery(body(), priority=priority), strict, NOW)
-    assert isinstance(decision, Refuse if is_refused else Forward)
-    assert not is_refused or (decision.code, "priority" in decision.cause) == (
-        Code.INVALID_MESSAGE,
-        True,
-    )
+    assert isinstance(decide(delivery(body(), priority=priority), strict, NOW), Forward)
     assert forwarded(body(), priority=priority)
 
 
