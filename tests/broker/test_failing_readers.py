@@ -153,6 +153,22 @@ def test_only_a_login_that_may_read_an_inbox_ends_its_delays(hub: Hub) -> None:
         hub.party(ROOM).receives(cases[0])
 
 
+@needs_4_3
+def test_a_subscription_does_not_wait_for_the_delays_of_a_queue_that_is_silent(hub: Hub) -> None:
+    """The queue stays silent until the module has returned, or has waited as long as RabbitMQ."""
+    program = f"""
+        Name = {{resource, <<"{hub.vhost}">>, queue, <<"{INBOX}">>}},
+        {{ok, Queue}} = rabbit_amqqueue:lookup(Name),
+        {{ok, Login}} = rabbit_access_control:check_user_login(<<"{ROOM}">>, []),
+        sys:suspend(amqqueue:get_pid(Queue)),
+        Result = hubex_order:before_subscription(Name, Login, []),
+        sys:resume(amqqueue:get_pid(Queue)),
+        Result."""
+    assert hub.cluster.ctl("eval", program).strip() == "timeout"
+    (case,) = send_cases(hub, 1)
+    hub.party(ROOM).receives(case)
+
+
 def test_a_reader_that_sets_no_prefetch_is_given_only_100_positions(hub: Hub) -> None:
     send_positions(hub, 300)
     hub.party(ROOM).amqp.call("basic_consume", queue=INBOX, on_message_callback=lambda *_: None)
