@@ -107,6 +107,15 @@ class Consumer(Struct, frozen=True):
     With empty details, the API may still list a deleted queue's consumer as active, even beside the
     consumer of a new queue of the same name.
     """
+    ack_required: bool = True
+    """False with automatic acknowledgement. Only `Monitor.reading_of` requests it."""
+
+
+class QueueReading(Struct, frozen=True):
+    """How a queue is read: its subscriptions, and its counters, which are a few seconds old."""
+
+    consumer_details: tuple[Consumer, ...] = ()
+    message_stats: Counters = Counters()
 
 
 BY_THE_BROKER: Final = "direct"

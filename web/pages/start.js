@@ -97,6 +97,11 @@ const WORDS = {
     "For your own software: address, queues and keys",
   ),
   success: say("Votre premier message est acquitté", "Your first message is acknowledged"),
+  automaticAck: say("À corriger : acquittement automatique", "To fix: automatic acknowledgement"),
+  untilMended: say(
+    "Cet avis reste jusqu'à ce que chacune de ces files soit lue correctement.",
+    "This notice stays until each of these queues is read properly.",
+  ),
   byHand: say("Envoyez un dossier depuis cette page.", "Send a case from this page."),
 };
 
@@ -138,7 +143,8 @@ function page({ client, sheet, problem }) {
   return html`<div class="stack">
     <h1>${say("Raccorder", "Connect")} ${short(client.id)}</h1>
     <p class="quiet">${WORDS.introduction}</p>
-    ${alertLine(problem, "note bad")} ${isAnswered ? success(client) : ""}
+    ${alertLine(problem, "note bad")} ${automaticAck(sheet.automatic_ack)}
+    ${isAnswered ? success(client) : ""}
     <div class="columns">
       <ol class="box steps">
         ${kitStep(state)} ${runStep(state)}
@@ -198,6 +204,16 @@ function tick({ name, done, what }, isNext) {
     <p class="hint">${what} ${isNext ? advice : ""}</p>
   </li>`;
 }
+
+/** `texts` is the server's account of the fault in French and English, or null. */
+const automaticAck = (texts) =>
+  texts
+    ? html`<div class="note bad fault" role="alert">
+        <h2>✕ ${WORDS.automaticAck}</h2>
+        <p>${say(...texts)}</p>
+        <p>${WORDS.untilMended}</p>
+      </div>`
+    : "";
 
 const success = (client) =>
   html`<div class="note good row" role="status">

@@ -1,9 +1,10 @@
 """The state that the sandbox's request handlers share."""
 
-from msgspec import Struct
+from msgspec import Struct, field
 from starlette.requests import Request
 
 from validators import Pack
+from web.sandbox.connection.automatic_ack import AutomaticReaders
 from web.sandbox.connection.mailboxes import Mailboxes
 from web.sandbox.messages.following import Following
 from web.sandbox.messages.history import History
@@ -21,6 +22,7 @@ class Sandbox(Struct):
     following: Following
     packs: dict[str, Pack]
     """Every installed pack of message models, by name, whether or not a vhost uses it."""
+    automatic_readers: AutomaticReaders = field(default_factory=AutomaticReaders)
 
 
 def sandbox_of(request: Request) -> Sandbox:

@@ -5,6 +5,7 @@ import asyncio
 from starlette.requests import Request
 from starlette.responses import Response
 
+from web.sandbox.connection.automatic_ack import fault_texts, read_inboxes
 from web.sandbox.connection.players import Player
 from web.sandbox.connection.sheet import checklist, connected_and_reading, facts
 from web.sandbox.specs.kit import COMMANDS, robot_for
@@ -14,7 +15,7 @@ from web.shared.requests import ApiError, answer, party_of, playable_of
 
 
 async def sheet(request: Request) -> Response:
-    """Return the settings needed to connect this client, and its checklist of first steps."""
+    """Return the settings needed to connect this client, its checklist, and its faults."""
     party = await party_of(request)
     sandbox = sandbox_of(request)
     receiving_vhosts = [
@@ -26,6 +27,10 @@ async def sheet(request: Request) -> Response:
         by, readers = await asyncio.to_thread(
             connected_and_reading, sandbox.parties.config, party, receiving_vhosts
         )
+        readings = await asyncio.to_thread(
+            read_inboxes, sandbox.parties.config, party.client, receiving_vhosts
+        )
+        faulty = sandbox.automatic_readers.faulty_queues(readings)
         steps = checklist(
             by, readers, sandbox.history.lists.by_software(party.vhost, party.client.id)
         )
@@ -37,6 +42,7 @@ async def sheet(request: Request) -> Response:
         {
             "facts": values,
             "steps": steps,
+            "automatic_ack": fault_texts(faulty) if faulty else None,
             "commands": COMMANDS,
             "player": sandbox.mailboxes.player(party),
         }
