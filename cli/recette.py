@@ -183,7 +183,9 @@ def run(
     for then, now in zip(played, summary["runs"], strict=True):
         for old, step in zip(then["steps"], now["steps"], strict=True):
             if old["verdict"] != step["verdict"]:
-                say(printable(f"a later message changes {now['category']}: {now['label']}"))
+                say(
+                    printable(f"a later message or check changes {now['category']}: {now['label']}")
+                )
                 _say_step(step)
     steps = ", ".join(
         f"{number} {_name_verdict(verdict)}"

@@ -44,6 +44,7 @@ from web.sandbox.messages.following import Following
 from web.sandbox.messages.history import History
 from web.sandbox.messages.sent_copies import SentCopies
 from web.sandbox.recette import api as recette_api
+from web.sandbox.recette.ack_check import AckCheck
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import RunStore
 from web.sandbox.robot import api as robot_api
@@ -149,6 +150,7 @@ def application(config: Config) -> Starlette:
     mailboxes = Mailboxes(parties, history, players, parts)
     robots = Robots(parties, history, parts)
     recette = Runner(RunStore(config.ihm.file), parties, robots, history)
+    ack_check = AckCheck(recette, parties)
     parties.before_use = partial(_forget_former_holders, config, access, history, recette.store)
     packs = Packs(config.packs.folder)
     folders = pack_folders(config.packs.folder)
@@ -159,6 +161,7 @@ def application(config: Config) -> Starlette:
         jobs: dict[str, Callable[[], Awaitable[None]]] = {
             "events": following.run,
             "acceptance runs": recette.run,
+            "acknowledgement checks": ack_check.run,
             "history trimming": partial(_trim_often, history),
         }
         if config.ihm.vhosts:
@@ -219,6 +222,7 @@ def application(config: Config) -> Starlette:
     app.state.sandbox = Sandbox(parties, history, mailboxes, robots, following, packs_by_name)
     app.state.robots = robots
     app.state.recette = recette
+    app.state.ack_check = ack_check
     app.state.specifications = Site(config, parties.vhosts)
     return app
 

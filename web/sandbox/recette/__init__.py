@@ -12,6 +12,7 @@ and ends with a verdict (docs/reference/acceptance-book.md).
   through `comparison`, `times` and `story`.
 - The modules above, except `book`, do no I/O. Neither do `values`, `texts` and `confirmation`.
 - `runner` executes runs through the robot, `store` saves them, and `api` serves them.
+- `ack_check` fails the steps that the software has read with automatic acknowledgement.
 - `actions` is what a tester can do in a run.
 - `view` and `report` present the results.
 - `remote` is the API's client, for `hubex recette run` and for the simulated vendor in `play`.

@@ -16,6 +16,8 @@ from web.shared.requests import ApiError
 
 _ACCEPTABLE: Final = (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.SURPLUS)
 """The kinds of failed values that a tester may accept by giving a reason."""
+MOVES: Final = ("resume", "go", "redo", "resend")
+"""The actions after which messages are exchanged."""
 
 
 class Action(Struct, forbid_unknown_fields=True):
@@ -50,7 +52,7 @@ def apply(runner: Runner, run: Run, asked: Action, name: str) -> None:
             _go_on(runner, run, asked.step)
         case "redo" | "resend":
             _repeat(runner, run, asked)
-    if asked.action in ("resume", "go", "redo", "resend"):
+    if asked.action in MOVES:
         runner.play(run)
     else:
         runner.save(run)

@@ -32,6 +32,7 @@ from validators import Lang
 from web.sandbox.connection.players import Player
 from web.sandbox.connection.software import software_connections
 from web.sandbox.recette import actions, report, view
+from web.sandbox.recette.ack_check import AckCheck
 from web.sandbox.recette.book import Shelved, own_book, read_book, shelved
 from web.sandbox.recette.confirmation import Confirmation, confirmation_of
 from web.sandbox.recette.offer import OfferedVhost, offer, stages_of
@@ -95,6 +96,11 @@ def _lang(request: Request) -> Lang:
 def _runner(request: Request) -> Runner:
     runner: Runner = request.app.state.recette
     return runner
+
+
+def _ack_check(request: Request) -> AckCheck:
+    check: AckCheck = request.app.state.ack_check
+    return check
 
 
 def _books(request: Request, party: Party) -> dict[str, Shelved]:
@@ -245,6 +251,8 @@ async def start(request: Request, sandbox: Sandbox, party: Party) -> Response:
         Audit.of(sandbox.parties.config, guest.person).note(
             "ihm recette", guest=guest.name, client=run.client, id=run.id
         )
+        if not run.is_closed:
+            await _ack_check(request).prepare(run)
         return await _shown(request, sandbox, _runner(request).start(run, asked.replaces))
 
 
@@ -288,6 +296,8 @@ async def act(request: Request, sandbox: Sandbox, party: Party) -> Response:
     async with turn(guest):
         is_unknown = asked.action == "go" and not _run(request, party, identifier).connected_as
         connected = (await _software(sandbox, party) if is_unknown else None) or {}
+        if asked.action in actions.MOVES:
+            await _ack_check(request).prepare(_run(request, party, identifier))
         run = _run(request, party, identifier)
         run.connected_as = run.connected_as or connected.get(run.vhost, "")
         actions.apply(_runner(request), run, asked, guest.name)
@@ -303,6 +313,7 @@ async def write_report(request: Request, sandbox: Sandbox, party: Party) -> Resp
     names = dict.fromkeys(
         name for each in request.query_params.getlist("run") for name in each.split(",")
     )
+    await _ack_check(request).wait_for(party.client.id, names)
     async with turn(guest_of(request)):
         runs = []
         size_bytes = 0

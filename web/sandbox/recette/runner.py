@@ -7,7 +7,7 @@ stored before it is published and until it is confirmed, so a run survives a res
 import asyncio
 import sqlite3
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, suppress
 from typing import Any, Final
 
@@ -57,6 +57,8 @@ class Runner:
         self.more = asyncio.Event()
         self.why_away = ""
         """The reason for which all timeouts are suspended, or "" while the hub is up."""
+        self.on_save: Callable[[Run], None] = lambda _: None
+        """A callback that gets each run that has just been stored."""
         self._started_at = time.time()
         self._heard = history.last_change
         self._back_at: dict[str, float] = {}
@@ -121,6 +123,7 @@ class Runner:
         run.changed_at = max(time.time(), run.changed_at + 0.001)
         self.store.save(run)
         self._maybe_busy.add((run.client, run.id))
+        self.on_save(run)
         self._wake()
 
     def is_paused(self, run: Run) -> bool:
