@@ -38,10 +38,18 @@ pytestmark = pytest.mark.long
 PLACE: Final = (
     'message.get("content/jsonContent/embeddedJsonContent/message/createCase/location/freetext")'
 )
-TABLE: Final = "create table received (n serial, room text, id text unique, place varchar(255))"
-INSERT: Final = (
-    "insert into received (room, id, place) values ({}, {}, {}) on conflict (id) do nothing"
+TABLE: Final = (
+    "create table received (n serial, room text, sender text, id text, digest text,"
+    " place varchar(255), unique (sender, id, digest))"
 )
+INSERT: Final = (
+    "insert into received (room, sender, id, digest, place) values ({}, {}, {}, {}, {})"
+    " on conflict (sender, id, digest) do nothing"
+)
+VALUES: Final = (
+    f'CLIENT, message.get("senderID"), message.get("distributionID"), message.digest(), {PLACE}'
+)
+"""The values for `INSERT`, which read the same in all three languages."""
 TIMEOUT_SECONDS: Final = 3
 """How long each driver waits for the database."""
 OUTAGE_LINE: Final = "reconnexion (lecture, kit-database) : stockage en panne"
@@ -56,7 +64,7 @@ def with_psycopg(folder: Path, port: int) -> list[str]:
     instead_of_storing(
         source,
         f'with psycopg.connect("{address}") as database: '
-        f'database.execute("{INSERT.format("%s", "%s", "%s")}", (CLIENT, identifier, {PLACE}))',
+        f'database.execute("{INSERT.replace("{}", "%s")}", ({VALUES}))',
     )
     return python(folder, False)
 
@@ -74,7 +82,7 @@ def with_pg(folder: Path, port: int) -> list[str]:
     replace_once(source, "const HOST", f"{pool}\nconst HOST")
     instead_of_storing(
         source,
-        f'await pool.query("{INSERT.format("$1", "$2", "$3")}", [CLIENT, id, {PLACE}])',
+        f'await pool.query("{INSERT.format("$1", "$2", "$3", "$4", "$5")}", [{VALUES}])',
     )
     return node(folder, False)
 
@@ -98,7 +106,7 @@ def with_jdbc_template(folder: Path, port: int) -> list[str]:
     instead_of_storing(
         source,
         f"new org.springframework.jdbc.core.JdbcTemplate({data_source})"
-        f'.update("{INSERT.format("?", "?", "?")}", CLIENT, id, {PLACE})',
+        f'.update("{INSERT.replace("{}", "?")}", {VALUES})',
     )
     return java(folder, False)
 
@@ -227,3 +235,13 @@ def test_each_example_client_acknowledges_a_case_again_that_its_database_already
             hub.party(A).send(case)
             wait_acknowledged(hub.party(A), ids_of([case]))
         assert room.stored_once_it_has([case]) == ids_of([case])
+
+
+def test_each_example_client_inserts_a_new_case_with_a_used_id(hub: Hub, rooms: list[Room]) -> None:
+    for room in rooms:
+        first = room.case()
+        second = room.case("Gare routière") | {"distributionID": first["distributionID"]}
+        for case in (first, second):
+            hub.party(A).send(case)
+            wait_acknowledged(hub.party(A), ids_of([case]))
+        assert room.stored_once_it_has([first]) == ids_of([first, second])
