@@ -3,6 +3,7 @@
 No router runs, so a client's dispatch queue shows all that the client has published, in order.
 """
 
+import itertools
 import json
 import re
 from collections.abc import Iterator
@@ -18,19 +19,13 @@ from router.names import dispatch_queue
 from tests.support.hub import A, Hub, removed_afterwards
 from tests.support.kit import SECONDS, Kit, Program, put, replace_once, with_each_client
 from tests.support.messages import Body, encoded, inner, message, position
-from tests.support.unconfirmed import nacking, storing_nothing
+from tests.support.unconfirmed import storing_nothing
 from tests.support.waiting import wait_until
 
 pytestmark = with_each_client
 
 NOT_UTF8: Final = b"\0\0\0\1\xff"
 POSITION_OUTBOX: Final = "positions-a-envoyer"
-ANNOUNCED_LISTINGS: Final = {
-    "client.py": (r"def files\(folder\):", r'\g<0>\n    say(f"lists {folder.name}")'),
-    "client.js": (r"function files\(folder\) {", r'\g<0> say("lists " + basename(folder));'),
-    "Client.java": (r"files\(Path folder\) .*{", r'\g<0> say("lists " + folder.getFileName());'),
-}
-"""The replacement that makes each client name a folder whenever it lists that folder."""
 
 
 @pytest.fixture(scope="module")
@@ -56,12 +51,9 @@ def labelled(label: str, body: bytes) -> bytes:
 
 def published_labels(hub: Hub, kit: Kit, count: int) -> list[str]:
     """Take the next messages that the client has published, and return their labels."""
-    labels = []
-    for _ in range(count):
-        arrived = hub.admin.take(dispatch_queue(kit.id), SECONDS)
-        assert arrived is not None, labels
-        labels.append(re.findall(r"label:([\w-]+)", arrived.body.decode())[0])
-    return labels
+    taken = hub.admin.take_many(dispatch_queue(kit.id), count, SECONDS)
+    found = (re.search(r"label:([\w-]+)", each.body.decode()) for each in taken)
+    return [each[1] if each else "no label" for each in found]
 
 
 def leave_file(kit: Kit, path: str, body: bytes) -> Path:
@@ -76,25 +68,69 @@ def labelled_position(label: str) -> bytes:
     return labelled(label, encoded(position(A, A)))
 
 
-def write_own_positions(kit: Kit, count: int) -> list[str]:
-    """Write positions for the client's command line. Return their labels, which name the files."""
-    labels = [f"position-{number}" for number in range(count)]
-    for label in labels:
-        (kit.folder / label).write_bytes(labelled_position(label))
-    return labels
+def labelled_case(label: str) -> bytes:
+    return labelled(label, encoded(message(A, A)))
+
+
+def labelled_positions(count: int) -> dict[str, bytes]:
+    """Return positions by their labels, which sort in the same order."""
+    labels = [f"position-{number:03}" for number in range(count)]
+    return {label: labelled_position(label) for label in labels}
+
+
+def leave_files(kit: Kit, folder: str, bodies: dict[str, bytes]) -> None:
+    for name, body in bodies.items():
+        leave_file(kit, f"{folder}/{name}", body)
+
+
+def announce_publishes(kit: Kit) -> None:
+    """Make the client say `begins` before each publish."""
+    replace_once(kit.source, r"(?m)^( +)channel\.(basic_?)?[pP]ublish", r'\1say("begins");\n\g<0>')
+
+
+def batch_sizes(program: Program) -> list[int]:
+    """Return how many messages the client has published before each wait for confirms."""
+    words = re.findall(r"(?m)^(begins|envoyé)", "\n".join(program.said("")))
+    return [len(list(run)) for word, run in itertools.groupby(words) if word == "begins"]
 
 
 @contextmanager
-def awaiting_first_confirm(
-    hub: Hub, kit: Kit, stack: ExitStack, files: list[str]
+def awaiting_confirm(
+    hub: Hub, kit: Kit, stack: ExitStack, folder: str, bodies: dict[str, bytes]
 ) -> Iterator[Program]:
-    """Run the client until `stack` closes, and withhold its first confirm during this block."""
+    """Run the client until `stack` closes, and give it these files to send, all at once.
+
+    During the block, the client has begun to publish them and gets no confirm. It has sent its
+    sample before, because the broker nacks a channel's first publish to a queue that stays
+    suspended for 15 s. Later publishes wait for as long as it takes.
+    """
     replace_once(kit.source, r"(CONFIRM_\w+ = )30", r"\g<1>600")
-    replace_once(kit.source, r"(?m)^( +)channel\.(basic_?)?[pP]ublish", r'\1say("begins");\n\g<0>')
+    announce_publishes(kit)
+    leave_files(kit, "staged", bodies)
+    program = stack.enter_context(kit.run())
+    program.wait("envoyé")
+    hub.admin.call("queue_purge", queue=dispatch_queue(kit.id))
+    begun = len(program.said("begins"))
     with storing_nothing(hub, dispatch_queue(kit.id)):
-        program = stack.enter_context(kit.run(*files))
-        program.wait("begins")
+        (kit.folder / "boite" / "staged").replace(kit.folder / "boite" / folder)
+        program.wait("begins", begun + 1)
         yield program
+
+
+@contextmanager
+def nacking_above(hub: Hub, kit: Kit, size: int) -> Iterator[None]:
+    """Make the broker nack the client's messages of more bytes, and confirm its small ones.
+
+    The nacks come from a second queue, so the dispatch queue still stores every message.
+    """
+    api, queue = hub.management, "test.small"
+    limit = {"x-queue-type": "classic", "x-max-length-bytes": size, "x-overflow": "reject-publish"}
+    api.put("queues", hub.vhost, queue, body={"durable": True, "arguments": limit})
+    try:
+        api.post("bindings", hub.vhost, "e", "hubsante", "q", queue, body={"routing_key": kit.id})
+        yield
+    finally:
+        api.delete("queues", hub.vhost, queue)
 
 
 def json_envelope(*contents: Body) -> bytes:
@@ -159,76 +195,107 @@ def test_an_example_client_sends_its_positions_last_and_all_else_in_order(
 def test_an_example_client_answers_a_new_case_before_the_positions_that_already_wait(
     hub: Hub, kit: Kit
 ) -> None:
-    """The messages arrive while the first of three own positions waits for its confirm."""
-    own = write_own_positions(kit, 3)
+    """The messages arrive while 100 own positions wait for their confirms, and two more behind."""
+    own = labelled_positions(102)
+    on_the_line, waiting = list(own)[:100], list(own)[100:]
+    # The client names its own files after the time, and these must sort before them.
+    files = {f"0-{label}": body for label, body in own.items()}
     received = mixed_messages(kit)
-    expected = [own[0], *with_positions_last([*own[1:], *received])]
+    expected = [*on_the_line, *with_positions_last([*waiting, *received])]
     with ExitStack() as stack:
-        with awaiting_first_confirm(hub, kit, stack, own) as program:
+        with awaiting_confirm(hub, kit, stack, POSITION_OUTBOX, files) as program:
             for body in (*received.values(), encoded(message(A, A, "Ack", about="the last"))):
                 put(hub, f"{kit.id}.message", body)
             program.wait("acquitté the last")
         assert published_labels(hub, kit, len(expected)) == expected
 
 
-def test_an_example_client_sends_the_100_oldest_positions_from_each_listing(
+def test_an_example_client_sends_100_positions_in_a_batch_and_each_new_case_alone_and_first(
     hub: Hub, kit: Kit
 ) -> None:
-    replace_once(kit.source, *ANNOUNCED_LISTINGS[kit.source.name])
-    own = write_own_positions(kit, 250)
-    with kit.run(*own) as program:
-        program.wait("envoyé", len(own))
-        output = "\n".join(program.said(""))
-    sent_per_listing = [part.count("envoyé") for part in output.split(f"lists {POSITION_OUTBOX}")]
-    assert [count for count in sent_per_listing if count] == [100, 100, 50]
-    assert published_labels(hub, kit, len(own)) == own
+    own = labelled_positions(250)
+    cases = {label: labelled_case(label) for label in ("case-1", "case-2")}
+    expected = [*list(own)[:100], *cases, *list(own)[100:]]
+    with ExitStack() as stack:
+        with awaiting_confirm(hub, kit, stack, POSITION_OUTBOX, own) as program:
+            leave_files(kit, "a-envoyer", cases)
+            assert kit.count(POSITION_OUTBOX) == len(own)
+        program.wait("envoyé", 1 + len(expected))
+        assert batch_sizes(program)[1:] == [100, 1, 1, 100, 50]
+    assert published_labels(hub, kit, len(expected)) == expected
+    assert kit.count(POSITION_OUTBOX) == 0
+
+
+def test_an_example_client_ends_a_batch_once_it_has_256_kib(hub: Hub, kit: Kit) -> None:
+    """The last position is larger than that by itself."""
+    sizes_kib = (100, 100, 100, 200, 100, 300)
+    own = labelled_positions(len(sizes_kib))
+    for (label, body), size_kib in zip(own.items(), sizes_kib, strict=True):
+        own[label] = body.ljust(size_kib * 1024)
+    with ExitStack() as stack:
+        with awaiting_confirm(hub, kit, stack, POSITION_OUTBOX, own) as program:
+            assert kit.count(POSITION_OUTBOX) == len(own)
+        program.wait("envoyé", 1 + len(own))
+        assert batch_sizes(program)[1:] == [3, 2, 1]
+    assert published_labels(hub, kit, len(own)) == list(own)
 
 
 def test_an_example_client_sends_a_case_that_its_last_listing_missed_before_later_cases(
     hub: Hub, kit: Kit
 ) -> None:
     """A listing can miss a file that is being added, and still show a later one."""
-
-    def leave_case(label: str) -> None:
-        leave_file(kit, f"a-envoyer/{label}", labelled(label, encoded(message(A, A))))
-
-    leave_case("case-1")
-    leave_case("case-3")
-    own = write_own_positions(kit, 1)
+    listed = {label: labelled_case(label) for label in ("case-1", "case-3")}
+    own = labelled_positions(1)
     with ExitStack() as stack:
-        with awaiting_first_confirm(hub, kit, stack, own):
-            leave_case("case-2")
+        with awaiting_confirm(hub, kit, stack, "a-envoyer", listed):
+            leave_files(kit, POSITION_OUTBOX, own)
+            leave_file(kit, "a-envoyer/case-2", labelled_case("case-2"))
         assert published_labels(hub, kit, 4) == ["case-1", "case-2", "case-3", *own]
 
 
-def test_an_example_client_begins_a_new_connection_with_its_unconfirmed_position(
+def test_an_example_client_keeps_a_whole_batch_after_one_nack_and_sends_it_again_in_order(
     hub: Hub, kit: Kit
 ) -> None:
-    own = write_own_positions(kit, 3)
+    own = labelled_positions(3)
+    own["position-001"] = own["position-001"].ljust(200_000)
+    leave_files(kit, POSITION_OUTBOX, own)
     with ExitStack() as stack:
-        with nacking(hub, dispatch_queue(kit.id)):
-            program = stack.enter_context(kit.run(*own))
-            assert published_labels(hub, kit, 2) == [own[0], own[0]]
-        program.wait("envoyé", len(own))
+        with nacking_above(hub, kit, 100_000):
+            program = stack.enter_context(kit.run("exemples/RC-EDA.xml"))
+            program.wait("envoyé")
+            program.wait("reconnexion (envoi", 2)
+            assert kit.count(POSITION_OUTBOX) == len(own)
+        program.wait("envoyé", 1 + len(own))
     assert kit.count(POSITION_OUTBOX) == 0
+    labels = published_labels(hub, kit, hub.admin.depth(dispatch_queue(kit.id)))
+    assert labels[-len(own) :] == list(own)
 
 
-@pytest.mark.parametrize(
-    ("deleted", "published"),
-    [((0,), (0, 1, 2, 3, 4)), ((1, 3), (0, 2, 4))],
-    ids=["awaiting its confirm", "only listed"],
-)
-def test_an_example_client_sends_the_other_positions_in_order_after_a_file_is_deleted(
-    hub: Hub, kit: Kit, deleted: tuple[int, ...], published: tuple[int, ...]
+def test_an_example_client_sends_the_other_positions_once_and_in_order_after_files_are_deleted(
+    hub: Hub, kit: Kit
 ) -> None:
-    own = write_own_positions(kit, 5)
+    """One file is deleted while it waits for its confirm, and one before its batch."""
+    own = labelled_positions(103)
+    expected = [label for label in own if label != "position-101"]
     with ExitStack() as stack:
-        with awaiting_first_confirm(hub, kit, stack, own) as program:
-            files = sorted((kit.folder / "boite" / POSITION_OUTBOX).iterdir())
-            for index in deleted:
-                files[index].unlink()
-        assert published_labels(hub, kit, len(published)) == [own[index] for index in published]
-        assert len(program.said("reconnexion")) <= 1
+        with awaiting_confirm(hub, kit, stack, POSITION_OUTBOX, own):
+            for label in ("position-000", "position-101"):
+                (kit.folder / "boite" / POSITION_OUTBOX / label).unlink()
+        assert published_labels(hub, kit, len(expected)) == expected
+
+
+def test_an_example_client_ends_a_batch_before_an_unreadable_position_and_then_names_it(
+    hub: Hub, kit: Kit
+) -> None:
+    own = labelled_positions(4) | {"position-002": NOT_UTF8}
+    with ExitStack() as stack:
+        with awaiting_confirm(hub, kit, stack, POSITION_OUTBOX, own) as program:
+            assert kit.count(POSITION_OUTBOX) == len(own)
+        errors = program.wait(f"reconnexion (envoi, {hub.vhost}) : fichier illisible")
+        assert "position-002" in errors[0]
+        assert batch_sizes(program)[1:] == [2] and kit.count(POSITION_OUTBOX) == 2
+        (kit.folder / "boite" / POSITION_OUTBOX / "position-002").unlink()
+        assert published_labels(hub, kit, 3) == ["position-000", "position-001", "position-003"]
 
 
 def test_an_example_client_ignores_hidden_files_in_its_outbox_and_in_its_reminder(kit: Kit) -> None:
