@@ -74,12 +74,14 @@ Il garde les messages en clair et ne se vide pas seul.
 après une coupure ou 30 s |
 | 2. Lire les trois files de chaque vhost | ne fait `basic.ack` qu'une fois le message dans \
 `recus/` |
-| 3. Traiter une seule fois | écrit `doublon` pour un message qui est déjà dans `recus/` |
+| 3. Traiter une seule fois | écrit `doublon` pour un message qui est déjà dans `recus/`, \
+avec le même émetteur, le même identifiant et le même contenu |
 | 4. Acquitter | répond par un RC-REF, et écrit toutes les 30 s ce qui reste `sans acquittement` |
 | 5. Montrer les erreurs | écrit `non remis`, puis une faute par ligne |
 
 Le client envoie un message par aller-retour, ce qui garde l'ordre des messages.
-Les positions et leurs acquittements attendent dans `positions-a-envoyer/`, et passent en dernier.
+Les positions et leurs acquittements attendent dans `positions-a-envoyer/`, et passent en dernier,
+par lots de 100 au plus.
 
 `en retard, téléphonez` n'est pas un refus : le message peut encore arriver, et reste `sans \
 acquittement`.
