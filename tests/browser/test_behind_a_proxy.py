@@ -2,13 +2,13 @@
 
 import time
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import Final
 from urllib.parse import parse_qs, urlencode, urlsplit
 
 import pytest
 from joserfc.jwk import RSAKey
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, Error, Page, expect
 
 from router.core.directory.clients import Client
 from router.core.directory.vhosts import HEALTH, Vhost
@@ -110,7 +110,9 @@ def test_a_second_attempt_and_a_session_that_ended_keep_the_page(
     expect_operator_at(page, url + SEARCH)
     with closing(Access(config.ihm.file)) as access:
         access.revoke("marie")
-    page.evaluate("import('/pages/api.js').then(({ get }) => void get('/api/operations'))")
+    # The page may notice by itself, and reload during this call.
+    with suppress(Error):
+        page.evaluate("import('/pages/api.js').then(({ get }) => void get('/api/operations'))")
     page.get_by_role("button", name="Se connecter").click()
     expect_operator_at(page, url + SEARCH)
 
