@@ -187,9 +187,9 @@ class WaitingTable:
                         is_kept |= was_waiting and is_traced
             elif event.action != Action.RECEIVED and event.distribution_id:
                 may_wait = is_kept or _is_real_case(event.use_case, event.exercise)
-                followed.waits += self._step(event, now, may_wait=may_wait)
                 if may_wait and not is_kept:
                     self._note_untraced(event)
+                followed.waits += self._step(event, now, may_wait=may_wait)
                 is_untracked_delivery = not may_wait and event.action == Action.FORWARDED
                 is_position = traffic_of(event.kind, event.use_case) is Traffic.POSITION
                 if is_untracked_delivery and not is_position:
@@ -206,6 +206,9 @@ class WaitingTable:
         return followed
 
     def _note_untraced(self, event: MessageEvent) -> None:
+        """Remember a case that has no trace. One that already waits may have one."""
+        if self.origin_of(event) is not None:
+            return
         self._untraced[hash(own_id(event.distribution_id))] = True
         if len(self._untraced) > CLIENT_ROWS_MAX:
             self._untraced.popitem(last=False)

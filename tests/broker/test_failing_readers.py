@@ -132,7 +132,7 @@ def delay_for_long(hub: Hub) -> None:
     hub.management.put("policies", hub.vhost, "hub-inbox", body=policy)
 
 
-def test_a_reader_that_stops_cleanly_and_returns_at_once_gets_its_cases_in_order(hub: Hub) -> None:
+def test_no_later_case_passes_those_that_a_reader_has_nacked_as_it_stopped(hub: Hub) -> None:
     cases = send_cases(hub, 30)
     nack_first(hub, 20)
     with hub.party(ROOM).another_connection() as amqp:

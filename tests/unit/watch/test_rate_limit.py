@@ -119,6 +119,13 @@ def test_a_flood_is_counted_in_full_and_tracked_up_to_the_limit_but_hides_no_rea
 
 
 @pytest.mark.usefixtures("small_limits")
+def test_a_case_with_a_trace_keeps_its_answer_there_during_a_flood(store: Store) -> None:
+    take(store, event("real"), *(event(f"flood-{n}", use_case="GEO-REQ") for n in range(50)))
+    take(store, *(answer(f"flood-{n}") for n in range(50)), event("real"))
+    assert len(take(store, answer("real")).kept) == 1
+
+
+@pytest.mark.usefixtures("small_limits")
 def test_a_flood_of_real_cases_is_followed_within_bounds_and_its_traces_stay_limited(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
