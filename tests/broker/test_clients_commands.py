@@ -518,14 +518,14 @@ def test_topology_apply_prints_and_audits_each_manual_edit_of_the_client_directo
     site.done("topology", "apply")
     rule = '[[sharing.rule]]\nname = "{}"\nallow = false\nto = ["fr.fire.*"]\n'
     text = site.directory.read_text().replace(
-        f'id = "{B}"', f'id = "{B}"\ngroups = ["g"]\ntest = true'
+        f'id = "{B}"', f'id = "{B}"\ngroups = ["g"]\neditor = "X"'
     )
     first = site.version().number
     for number, (more, told) in enumerate(
         (
             (
                 rule.format("one") + rule.format("two"),
-                f"~ client {B} (test, groups), + rule one, + rule two",
+                f"~ client {B} (editor, groups), + rule one, + rule two",
             ),
             (rule.format("two") + rule.format("one"), "~ order of the rules"),
             (rule.format("two").replace("false", "true"), "~ rule two (allow), - rule one"),

@@ -26,6 +26,7 @@ from tests.support.cutting import CUT, VERSION_WRITTEN, Cutter, Ended
 from tests.support.hub import MIB, Hub, removed_afterwards, wait_until
 from tests.support.messages import Body
 from tests.support.party import Party, error_of, is_marked
+from tests.support.tester import log_in_as_tester
 from tests.support.tls import secret_of
 
 pytestmark = pytest.mark.long
@@ -154,13 +155,12 @@ class Stage:
             WITNESS.id,
             *(client for client in dict.fromkeys(self._subjects) if client not in gone),
         ]
-        cluster, admin = self.hub.cluster, self.hub.cluster.admin_user
+        cluster = self.hub.cluster
         with ExitStack() as stack:
             inboxes = []
             for vhost in VHOSTS:
-                amqp = Amqp(
-                    cluster.address, cluster.amqp_port, vhost, admin, secret_of(cluster, admin)
-                )
+                address = cluster.address, cluster.amqp_port, vhost
+                amqp = log_in_as_tester(cluster, self.hub.management, address)
                 stack.enter_context(amqp)
                 queues = {queue["name"] for queue in self.hub.management.get("queues", vhost)}
                 inboxes += [

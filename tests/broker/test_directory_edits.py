@@ -12,10 +12,12 @@ from msgspec.structs import replace
 from admin.topology import apply
 from deploy.local import LocalCluster
 from router import names
+from router.broker.management import Management
 from router.core.directory.clients import Client
 from router.directory.file import read_directory, write_directory
 from tests.support.amqp import Amqp, Properties
 from tests.support.site import Site
+from tests.support.tester import log_in_as_tester
 from tests.support.waiting import wait_until
 
 PREFIX = "fr.health.edit."
@@ -64,9 +66,8 @@ def in_force(site: Site, client_id: str) -> Client:
 
 
 def admin(cluster: LocalCluster, vhost: str) -> Amqp:
-    return Amqp(
-        cluster.address, cluster.amqp_port, vhost, cluster.admin_user, cluster.admin_password
-    )
+    api = Management(cluster.management_url, cluster.admin_user, cluster.admin_password)
+    return log_in_as_tester(cluster, api, (cluster.address, cluster.amqp_port, vhost))
 
 
 def deliver(amqp: Amqp, inbox: str) -> None:
@@ -186,7 +187,7 @@ def test_a_client_switches_between_test_and_real_only_when_its_inboxes_are_empty
     assert (
         in_force(site, A).test
         and site.rights("a")
-        and site.done("topology", "plan") == ["nothing to change"]
+        and site.done("topology", "plan")[0] == "nothing to change"
     )
 
 

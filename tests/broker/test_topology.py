@@ -27,10 +27,11 @@ from admin.topology.broker_state import read_depth
 from admin.topology.command import Edit, Options, TopologyRefused
 from deploy.local import LocalCluster
 from router import names
-from router.broker.management import NotFound
+from router.broker.management import NotFound, management_of
 from router.core.directory.clients import Client, Naming
 from router.core.directory.version import Content
 from tests.support.hub import Hub
+from tests.support.tester import TESTER
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 A = Client("fr.health.topo.samu57")
@@ -114,6 +115,14 @@ class Planner:
         finally:
             await connection.close()
 
+    def reading_channel(self):
+        """A channel that may read every queue, as the administrator's may not."""
+        api, password = management_of(self.config), self.config.directory.clients_password()
+        api.put("users", TESTER, body={"password": password, "tags": ""})
+        rights = {"configure": ".*", "write": "^$", "read": ".*"}
+        api.put("permissions", self.vhost, TESTER, body=rights)
+        return self.channel(TESTER)
+
 
 @pytest.fixture
 def hub(cluster: LocalCluster, tmp_path: Path) -> Iterator[Planner]:
@@ -145,7 +154,7 @@ async def into_inbox(hub: Planner, queue: str, *bodies: bytes) -> None:
 
 async def taken(hub: Planner, queue: str, user: str = "") -> list[DeliveredMessage]:
     """Everything in a queue, settled."""
-    async with hub.channel(user) as channel:
+    async with hub.channel(user) if user else hub.reading_channel() as channel:
         messages: list[DeliveredMessage] = []
         while not isinstance((message := await channel.basic_get(queue)).delivery, Basic.GetEmpty):
             messages.append(message)
@@ -161,7 +170,7 @@ async def consumed(hub: Planner, queue: str, at_least: int) -> list[DeliveredMes
     """
     messages: asyncio.Queue[DeliveredMessage] = asyncio.Queue()
     found: list[DeliveredMessage] = []
-    async with hub.channel() as channel, asyncio.timeout(PATIENCE_SECONDS):
+    async with hub.reading_channel() as channel, asyncio.timeout(PATIENCE_SECONDS):
         depth = 0
         while depth < at_least:
             await asyncio.sleep(0.05)

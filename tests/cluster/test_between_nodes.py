@@ -24,7 +24,8 @@ from router.tls.contexts import read_certificates
 from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.hub import A, Hub, wait_until
 from tests.support.needs import RABBITMQ_4_3
-from tests.support.tls import context, secret_of
+from tests.support.tester import log_in_as_tester
+from tests.support.tls import context
 from tests.support.waiting import PATIENCE_SECONDS
 
 pytestmark = pytest.mark.long
@@ -174,8 +175,7 @@ def test_a_dead_consumer_left_after_two_leader_changes_stalls_its_queue_until_fa
 
 def connected(hub: Hub, node: Node) -> Amqp:
     """Return a connection to one node, past the balancer."""
-    user = hub.cluster.admin_user
-    return Amqp(node.address, node.ports.amqp, hub.vhost, user, secret_of(hub.cluster, user))
+    return log_in_as_tester(hub.cluster, hub.management, (node.address, node.ports.amqp, hub.vhost))
 
 
 def subscribed(hub: Hub, node: Node, queue: str = QUEUE) -> Amqp:
