@@ -1,7 +1,7 @@
 # The hub as an image: `docker run hubex` is `hubex run`; other commands are its arguments.
 # Configuration, clients and topology are read from /etc/hubex; keys are overridden by HUBEX_<SECTION>__<KEY>.
 
-FROM python:3.11-slim-bookworm AS build
+FROM python:3.14-slim-bookworm AS build
 WORKDIR /src
 COPY requirements/hub.lock requirements/otel.lock requirements/build.lock requirements/
 # What runs, and apart from it what builds: only the first goes into the image.
@@ -16,7 +16,7 @@ RUN /opt/build/bin/python -P -m hatchling build -t wheel -d /dist \
  && /opt/hubex/bin/pip install --no-cache-dir --no-deps --no-index /dist/*.whl \
  && /opt/hubex/bin/hubex schemas check
 
-FROM python:3.11-slim-bookworm
+FROM python:3.14-slim-bookworm
 # Docker gives a new volume the owner of the folder that it covers: so deploy/compose.yaml needs no root.
 RUN groupadd --gid 10001 hubex \
  && useradd --system --uid 10001 --gid hubex --home-dir /nonexistent --shell /usr/sbin/nologin hubex \

@@ -26,7 +26,7 @@ def verdict(found: str, said: str) -> tuple[int, list[str]]:
     """
     try:
         packages = json.loads(found)["dependencies"]
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         last = (said.strip().splitlines() or ["no word"])[-1][:200]
         if not any(words in said for words in SERVICE_FAILED):
             return 1, [

@@ -43,7 +43,7 @@ def parse_moment(text: str, now: datetime) -> Moment:
             start = start.replace(tzinfo=start.tzinfo or PARIS)
             digits = sum(map(str.isdigit, date["time"] or ""))
             return Moment(start, start + _LENGTH_BY_DIGITS_OF_TIME.get(digits, _FRACTION))
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         pass
     raise ValueError(
         "say a number and s, m, h, d or w, such as 7d, or a date, such as 2026-12-31 or "

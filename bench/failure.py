@@ -8,14 +8,12 @@ import asyncio
 import traceback
 from collections.abc import Callable, Coroutine
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from bench.accounting.ledger import LedgerResult
 from router.tasks import TaskScope, until_one_ends
 
 BENCH_FOLDER: Final = Path(__file__).parent
-
-T = TypeVar("T")
 
 
 class LoadError(Exception):
@@ -29,7 +27,7 @@ class BenchFailure(LoadError):
     """The failures of the hub that came first, and that may have caused this one."""
 
 
-async def run_with_tasks(work: Callable[[TaskScope], Coroutine[Any, Any, T]]) -> T:
+async def run_with_tasks[T](work: Callable[[TaskScope], Coroutine[Any, Any, T]]) -> T:
     """Await `work(tasks)`, and then cancel the tasks that it has started.
 
     If one of them ends unexpectedly, the work is cancelled and the task's error is raised.

@@ -57,6 +57,6 @@ def _count_late(settings: Config) -> int:
     """Return how many messages are late for real clients, or 0 if the watch does not say."""
     try:
         statuses = WatchClient(settings.watch, WATCH_TIMEOUT_SECONDS).summary().verdicts
-    except (EventsError, SettingsError):
+    except EventsError, SettingsError:
         return 0
     return sum(max(each.overdue, each.waiting) for each in statuses if not each.is_test)

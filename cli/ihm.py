@@ -150,7 +150,7 @@ def revoke(
         fail(f"nobody is invited or logged in by this name: {printable(guest)}")
 
 
-def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
+def _key_advice(settings: Config, keys: list[Download]) -> Iterator[str]:
     """Yield lines that list a guest's certificates, then commands to disable the valid ones."""
     from cli.parts.authority import authority_of
 
@@ -196,7 +196,7 @@ def guests(context: typer.Context, json: AsJson = False, config: ConfigFile = No
         say(f"{printable(guest.name)}  until {until}  {who}")
 
 
-def _as_json(guest: "Guest") -> dict[str, object]:
+def _as_json(guest: Guest) -> dict[str, object]:
     """Return what a list may show of a guest, which has nothing of its token."""
     return {
         "name": guest.name,
@@ -207,7 +207,7 @@ def _as_json(guest: "Guest") -> dict[str, object]:
 
 
 @contextmanager
-def _access(context: typer.Context, config: Path | None) -> Iterator[tuple[Config, "Access"]]:
+def _access(context: typer.Context, config: Path | None) -> Iterator[tuple[Config, Access]]:
     from web.shared.access import Access
     from web.shared.signed_invitations import signing_key
 

@@ -84,7 +84,7 @@ def show(
             _missing({id})
 
 
-async def _look(settings: Config, vhost: str) -> AsyncGenerator[Held, None]:
+async def _look(settings: Config, vhost: str) -> AsyncGenerator[Held]:
     for name in _vhosts(await directory_in_force(settings), vhost):
         async with opened(settings, name, tell) as queue, aclosing(queue.look()) as messages:
             async for held in messages:

@@ -210,7 +210,7 @@ def _name_verdict(verdict: str) -> str:
     return name_verdict(verdict, locale_language())
 
 
-def _write_reports(remote: "Remote", runs: str, folder: Path | None) -> dict[str, Any]:
+def _write_reports(remote: Remote, runs: str, folder: Path | None) -> dict[str, Any]:
     """Fetch and return the report of `runs`. If `folder` is given, also write the report there.
 
     The files are in HTML, JSON and XML. They are written again if the report's steps have changed
@@ -242,7 +242,7 @@ def _has(case: dict[str, Any], text: str) -> bool:
     return text.lower() in f"{case['category']}: {case['label']}".lower()
 
 
-def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dict[str, Any]:
+def _listed_book(remote: Remote, book: Path | None, files: Path | None) -> dict[str, Any]:
     """Return the hub's entry for an acceptance book, with the book's test cases.
 
     Without `book`, or for hubex's own book, return the hub's first book, and end the command if the
@@ -265,7 +265,7 @@ def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dic
 
 
 def _play_cases(
-    remote: "Remote", cases: list[dict[str, Any]], asked: dict[str, Any]
+    remote: Remote, cases: list[dict[str, Any]], asked: dict[str, Any]
 ) -> Iterator[dict[str, Any]]:
     """Run each test case, and yield the final state of its run.
 
@@ -324,7 +324,7 @@ def play(
 
 
 @contextmanager
-def _remote(invitation: str, client: str, config: Path | None) -> Iterator["Remote"]:
+def _remote(invitation: str, client: str, config: Path | None) -> Iterator[Remote]:
     """Yield a client of the test interface's API.
 
     Without an invitation, create a temporary one for the duration of the block. That needs write

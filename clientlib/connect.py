@@ -333,10 +333,6 @@ def _code(error: Exception) -> int:
     return error.args[0] if error.args and isinstance(error.args[0], int) else 0
 
 
-# On Python 3.11 `asyncio.wait_for`, and so every aiormq call with a timeout, loses a cancel that
-# coincides with the answer. Tasks are therefore cancelled repeatedly, and closing has a time limit.
-
-
 async def close_quietly(part: AbstractConnection | AbstractChannel) -> None:
     """Close a connection or a channel within 2 s, ignoring errors."""
     await run_within(part.close(), CLOSE_TIMEOUT_SECONDS)

@@ -9,13 +9,11 @@ import asyncio
 import math
 import time
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from clientlib.connect import BrokerRefusal, ClientError
 from clientlib.inboxes import InboxInUse
 from router.broker.backoff import Backoff
-
-T = TypeVar("T")
 
 PAUSE_MAX_SECONDS: Final = 30.0
 """The longest pause. It is longer than a worker's, because a hub has many clients."""
@@ -52,7 +50,7 @@ class Retries:
         self._was_connected = False
         self._lost_at: float | None = None
 
-    async def run(self, work: Callable[[], Awaitable[T]], deadline: float | None = None) -> T:
+    async def run[T](self, work: Callable[[], Awaitable[T]], deadline: float | None = None) -> T:
         """Return the result of `work`, retrying after transient errors until `deadline`.
 
         `deadline` is a time on the event loop's clock. Raises the last error when it stops

@@ -81,7 +81,7 @@ class DemoHub:
         *,
         tls: bool = True,
         site: Site = ALONE,
-        partner: "DemoHub | None" = None,
+        partner: DemoHub | None = None,
     ) -> None:
         """Describe the hub without starting it.
 

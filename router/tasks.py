@@ -12,11 +12,9 @@ import math
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import contextmanager
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from router.errors import HubError
-
-T = TypeVar("T")
 
 CANCEL_AGAIN_SECONDS: Final = 0.1
 """How long `cancel_all` waits before it cancels a task again."""
@@ -41,11 +39,11 @@ class TaskScope:
         self._failed = failed
         self._tasks: set[asyncio.Task[Any]] = set()
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Start a task that may return when its work is done."""
         return self._start(work, may_return=True)
 
-    def spawn_forever(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def spawn_forever[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Start a task that must run until it is cancelled, so that even returning is a failure."""
         return self._start(work, may_return=False)
 
@@ -54,7 +52,7 @@ class TaskScope:
         while self._tasks:
             await cancel_all(*self._tasks)
 
-    def _start(self, work: Coroutine[Any, Any, T], *, may_return: bool) -> asyncio.Task[T]:
+    def _start[T](self, work: Coroutine[Any, Any, T], *, may_return: bool) -> asyncio.Task[T]:
         def ended(task: asyncio.Task[T]) -> None:
             self._tasks.discard(task)
             error = _error_of(task)
@@ -71,7 +69,7 @@ class TaskScope:
         return task
 
 
-def _error_of(task: "asyncio.Task[Any]") -> BaseException | None:
+def _error_of(task: asyncio.Task[Any]) -> BaseException | None:
     """Return the error with which a task has ended, even if that is a CancelledError."""
     try:
         return task.exception()
@@ -79,7 +77,7 @@ def _error_of(task: "asyncio.Task[Any]") -> BaseException | None:
         return error
 
 
-async def until_one_ends(*work: Coroutine[Any, Any, T]) -> T:
+async def until_one_ends[T](*work: Coroutine[Any, Any, T]) -> T:
     """Run the coroutines until one ends, cancel the others, and return or raise what that one did.
 
     If several end at the same moment, the first in the order of the arguments counts.
@@ -149,7 +147,7 @@ def is_cancelled() -> bool:
     return task is not None and task.cancelling() > 0
 
 
-async def cancel_all(*tasks: "asyncio.Task[Any]") -> None:
+async def cancel_all(*tasks: asyncio.Task[Any]) -> None:
     """Cancel the tasks and wait for them to end, ignoring their errors.
 
     The cancel is repeated, because aiormq may swallow it. If the caller is cancelled meanwhile,

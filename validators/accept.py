@@ -184,7 +184,7 @@ def generate_check(
         writer.lines("value", parts, 1)
         writer.add(1, "return are_date_times(dates)")
         return _made(writer.source, writer.names)
-    except (_TooLong, SyntaxError):
+    except _TooLong, SyntaxError:
         return lambda value: False
 
 
@@ -382,7 +382,7 @@ class Acceptor:
             # each element has one message and one use case; more means a duplicate field
             if len(self._made) != 2 * len(elements):
                 return None
-        except (msgspec.DecodeError, ValueError, RecursionError):
+        except msgspec.DecodeError, ValueError, RecursionError:
             return None
         finally:
             self._made.clear()

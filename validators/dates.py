@@ -24,7 +24,7 @@ STRICT: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9](?:\.[0-9]+)?(?:Z|{_OFFSET})\Z"
 """Matches valid date-times, except those of 29 February or in lower case."""
 
 _is_strict: Final = re.compile(STRICT).match
-# It bounds the hour, because `fromisoformat` takes 24:00 since Python 3.14.
+# It bounds the hour, because `fromisoformat` takes 24:00.
 _SHAPE: Final = re.compile(
     rf"[0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}[Tt]{_CLOCK}:[0-9]{{2}}(?:\.[0-9]+)?(?:[Zz]|{_OFFSET})"
 ).fullmatch

@@ -49,7 +49,7 @@ class Boolean:
 class Array:
     """A repeated field."""
 
-    items: "Node"
+    items: Node
     min_items: int = 0
     max_items: int | None = None
 
@@ -59,7 +59,7 @@ class Object:
     """A JSON object, also called a class. If `closed` is set, unlisted fields are refused."""
 
     name: str
-    fields: dict[str, "Node"] = field(default_factory=dict)
+    fields: dict[str, Node] = field(default_factory=dict)
     required: frozenset[str] = frozenset()
     closed: bool = True
 

@@ -5,7 +5,7 @@ Other programs read these responses: add fields, never rename them. Each request
 """
 
 from collections.abc import Collection, Iterator
-from typing import Annotated, Final, Literal, TypeVar
+from typing import Annotated, Final, Literal
 from urllib.parse import quote_plus, urlencode
 from zlib import crc32
 
@@ -217,9 +217,6 @@ class Summary(Struct, frozen=True):
     numbering: int = 0
 
 
-_Answer = TypeVar("_Answer", bound=Struct)
-
-
 class WatchClient(WatchHttp):
     """An HTTP client for the API of `hubex watch`.
 
@@ -299,7 +296,9 @@ class SameWatchClient(WatchClient):
         self.was_cut |= len(answer.events) == MOST_EVENTS and not is_asked_again
         return answer
 
-    def _get(self, page: str, shape: type[_Answer], wait_seconds: float = 0.0) -> _Answer:
+    def _get[Answer: Struct](
+        self, page: str, shape: type[Answer], wait_seconds: float = 0.0
+    ) -> Answer:
         answer = super()._get(page, shape, wait_seconds)
         numbering = getattr(answer, "numbering", self._numbering)
         if self._numbering not in (None, numbering):

@@ -3,7 +3,7 @@
 This is apart from `watch.api` so that `hubex report` starts without importing the validators.
 """
 
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 from msgspec import Struct
@@ -12,8 +12,6 @@ from router import http_client
 from router.settings.sections import ConfigError, WatchConfig, host_and_port
 
 TIMEOUT_SECONDS: Final = 5.0
-
-_Answer = TypeVar("_Answer", bound=Struct)
 
 
 class EventsError(Exception):
@@ -28,7 +26,9 @@ class WatchHttp:
         self._address = host_and_port(watch.host, watch.port)
         self._timeout_seconds = timeout_seconds
 
-    def _get(self, page: str, shape: type[_Answer], wait_seconds: float = 0.0) -> _Answer:
+    def _get[Answer: Struct](
+        self, page: str, shape: type[Answer], wait_seconds: float = 0.0
+    ) -> Answer:
         try:
             answer = http_client.request(
                 "GET",

@@ -120,7 +120,7 @@ class ClientObservation(Struct, frozen=True):
     def is_returning(self) -> bool:
         return self.since_redelivered_seconds < RETURNING_SECONDS
 
-    def after(self, before: "ClientObservation", seconds: float) -> "ClientObservation":
+    def after(self, before: ClientObservation, seconds: float) -> ClientObservation:
         """Return this observation, with durations continued from one taken `seconds` earlier."""
         # A shorter inbox is no proof of reading, because messages also expire.
         is_comparable = before.messages is not None

@@ -39,7 +39,7 @@ class Stamp(Struct, frozen=True):
     sent_at: float
 
     @classmethod
-    def of(cls, key: str) -> "Stamp":
+    def of(cls, key: str) -> Stamp:
         """Parse a routing key. Raises ValueError."""
         stream, number, complete_ms, sent_ms = key.split(":")
         return cls(stream, int(number), int(complete_ms) / 1000, int(sent_ms) / 1000)

@@ -14,7 +14,7 @@ from itertools import islice
 from math import inf
 from operator import attrgetter
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from msgspec.structs import replace
@@ -50,7 +50,6 @@ POLL_SECONDS: Final = 0.02
 OPEN_PATHS: Final = ("/metrics", "/livez", "/readyz")
 
 _FIELDS: Final = ("id", "sender", "client", "recipient", "use_case", "at")
-_T = TypeVar("_T")
 _MessageTest = Callable[[dict[str, Any]], bool]
 
 
@@ -175,7 +174,7 @@ class WatchPages:
         is_ready = self._findings.heard_at > -inf
         return json_response({"ready": is_ready}, 200 if is_ready else 503)
 
-    def _read(self, read: Callable[[Store], _T]) -> _T:
+    def _read[T](self, read: Callable[[Store], T]) -> T:
         """Open the store and return the result of `read`. Raises EventsError.
 
         If the file is damaged, also ask the event loop to rebuild it.

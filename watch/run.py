@@ -409,7 +409,7 @@ def _least_rest_seconds(content: Content | None) -> float:
     return min(clients * REST_SECONDS_PER_CLIENT, LARGE_REST_MAX_SECONDS)
 
 
-def _spans(settings: OtlpConfig) -> "Spans | None":
+def _spans(settings: OtlpConfig) -> Spans | None:
     """Start exporting spans if `otlp.url` is set. Raises SettingsError if the SDK is missing."""
     if not settings.url:
         return None

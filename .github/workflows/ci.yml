@@ -23,8 +23,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The oldest and the newest. On 3.15 pip compiles three packages; the build of orjson fetches Rust for itself.
-        python: ["3.11", "3.15"]
+        # That of .python-version, and the newest. On 3.15 pip compiles two packages; the build of orjson fetches Rust for itself.
+        python: ["3.14", "3.15"]
     container:
       # The tests install Debian's tools, and make network and mount namespaces as root.
       image: python:${{ matrix.python }}-bookworm

@@ -19,7 +19,7 @@ jobs:
       matrix:
         tier: ["", --ci, --long]
     container:
-      image: python:3.11-bookworm
+      image: python:3.14-bookworm
       options: --privileged --init --shm-size 1g # as in ci.yml
     steps:
       - uses: actions/checkout@v7

@@ -18,6 +18,8 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with: {persist-credentials: false}
+      - uses: actions/setup-python@v6
+        with: {python-version-file: .python-version}
       - run: ./hubex --help && bash requirements/update --upgrade
       - uses: actions/upload-artifact@v7
         with: {name: locks, path: requirements/*.lock}

@@ -8,7 +8,7 @@ any other command would take that right away again.
 import time
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from aiormq.abc import AbstractChannel
 from aiormq.exceptions import ChannelAccessRefused
@@ -25,8 +25,6 @@ from router.names import exactly
 RIGHT_ATTEMPTS: Final = 25
 RIGHT_PAUSE_SECONDS: Final = 0.2
 """The pause after a refusal: the connection's node may learn of a right later than the API's."""
-
-T = TypeVar("T")
 
 
 def reject_all(api: Management, writer: DirectoryWriter, vhost: str, inbox: str) -> int:
@@ -49,7 +47,7 @@ def reject_matching(
     return _with_right(api, writer, vhost, inbox, partial(_reject_matching, inbox, is_wanted))
 
 
-def _with_right(
+def _with_right[T](
     api: Management,
     writer: DirectoryWriter,
     vhost: str,

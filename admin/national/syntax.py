@@ -64,6 +64,6 @@ def parse_yaml(text: str) -> object:
         raise Unreadable(f"{line}is not YAML ({error.problem})") from None
     except Unreadable:
         raise
-    except (yaml.YAMLError, RecursionError, ValueError, KeyError):
+    except yaml.YAMLError, RecursionError, ValueError, KeyError:
         # ValueError and KeyError come from a value that does not fit its explicit `!!tag`.
         raise Unreadable("is not YAML") from None

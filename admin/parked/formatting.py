@@ -57,5 +57,5 @@ def moment(ms: int) -> str:
     """Format epoch milliseconds as `2026-01-31 12:00:00Z`, or as "?" if the value is invalid."""
     try:
         return f"{datetime.fromtimestamp(ms / 1000, UTC):%Y-%m-%d %H:%M:%S}Z" if ms > 0 else "?"
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         return "?"

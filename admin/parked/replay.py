@@ -51,7 +51,7 @@ async def replay(
     directory: Directory,
     wanted: Callable[[Parked], bool],
     tell: Tell = nobody,
-) -> AsyncGenerator[Replayed, None]:
+) -> AsyncGenerator[Replayed]:
     """Replay the parked messages that `wanted` selects, one at a time and oldest first.
 
     A message that cannot be replayed stays parked. The replay ends early if the broker does not

@@ -62,7 +62,7 @@ class ParkedQueue:
         self._channel = channel
         self._unsettled = 0
 
-    async def look(self) -> AsyncGenerator[Held, None]:
+    async def look(self) -> AsyncGenerator[Held]:
         """Yield each parked message once, oldest first. Raises BrokerRefusal."""
         left = 1
         first = True
@@ -143,7 +143,7 @@ async def opened(config: Config, vhost: str, tell: Tell = nobody) -> AsyncIterat
 
 async def drop(
     config: Config, vhost: str, wanted: Callable[[Parked], bool], tell: Tell = nobody
-) -> AsyncGenerator[Parked, None]:
+) -> AsyncGenerator[Parked]:
     """Delete the parked messages that `wanted` selects, and yield each once it is deleted.
 
     A message gets the event `dropped` unless another copy of it stays parked. Raises the same

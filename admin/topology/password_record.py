@@ -7,7 +7,7 @@ it holds only hashes of scrypt. See docs/how-to/change-a-secret.md.
 import hashlib
 import hmac
 import secrets
-from typing import Annotated, Final, Literal, Self, TypeVar, cast
+from typing import Annotated, Final, Literal, Self, cast
 
 import msgspec
 from msgspec import Meta, Struct
@@ -21,7 +21,6 @@ _PARAMETER_PREFIX_OF_5_0: Final = "hubex-passwords-of-"
 _BROKER_SALT_BYTES: Final = 4
 
 Algorithm = Literal["md5", "sha256", "sha512"]
-T = TypeVar("T")
 
 
 class DamagedRecord(ManagementError):
@@ -61,7 +60,7 @@ class Record(Struct, frozen=True):
         """Return whether a password that is not the current one has been so before."""
         return any(each.is_of(password) for each in reversed(self.hashes[:-1]))
 
-    def with_current(self, password: str) -> "Record":
+    def with_current(self, password: str) -> Record:
         return Record((*self.hashes, PasswordHash.of(password))[-MOST_PASSWORDS:])
 
 
@@ -107,7 +106,7 @@ def _hardened(entry: BrokerHash) -> PasswordHash:
     return PasswordHash(cast(Algorithm, algorithm), salt, _scrypt(digest, salt))
 
 
-def _read_parameter(api: Management, name: str, shape: type[T]) -> T | None:
+def _read_parameter[T](api: Management, name: str, shape: type[T]) -> T | None:
     try:
         parameter = api.read(_Parameter, "global-parameters", name)
     except NotFound:

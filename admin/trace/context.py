@@ -31,7 +31,7 @@ def remarks(config: Config, messages: Sequence[TracedMessage]) -> list[str]:
         if messages:
             return list(_blocked_recipients(version.content, unanswered))
         return list(_unrouted_messages(config, version.content))
-    except (SettingsError, ManagementError):
+    except SettingsError, ManagementError:
         return []
 
 

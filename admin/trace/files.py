@@ -155,7 +155,7 @@ class LocalLogs:
                     elif passes(event):
                         self._has_read(event.at.timestamp())
                         yield text, event
-        except (EOFError, zlib.error, gzip.BadGzipFile):
+        except EOFError, zlib.error, gzip.BadGzipFile:
             self._tell_once(f"{path} is damaged: not all of it can be read")
         if unreadable:
             self._tell_once(
@@ -242,7 +242,7 @@ def _with_ids(ids: set[str], lines: bytes) -> Iterator[bytes]:
     for line in lines.split(b"\n"):
         try:
             its = _decode_ids(line[line.index(_EVENT_START) :])
-        except (ValueError, RecursionError, msgspec.MsgspecError):
+        except ValueError, RecursionError, msgspec.MsgspecError:
             yield from line.splitlines()
             continue
         main_ids = its.distribution_id, its.message_id, its.case_id, its.references

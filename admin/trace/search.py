@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from math import inf
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from msgspec import Struct
@@ -64,7 +64,6 @@ _BY_STATE: Final[dict[str, list[dict[str, Any]]]] = {
 """For each state, the query filters with which the watch finds messages that may be in it."""
 
 _ANY_PARTY: Final = Query()
-_T = TypeVar("_T")
 _Find = Callable[[Collection[str]], list[MessageEvent]]
 
 
@@ -144,7 +143,7 @@ def has_state(message: TracedMessage, state: str) -> bool:
     return state in ("", message.outcome)
 
 
-def _on_one_watch(settings: Config, search: Callable[[WatchSource], _T]) -> _T:
+def _on_one_watch[T](settings: Config, search: Callable[[WatchSource], T]) -> T:
     """Run a search, and start it again if another watch answers halfway. Raises EventsError."""
     for _ in range(RESTARTS):
         with suppress(WatchChanged):

@@ -191,7 +191,7 @@ class ChaosRun:
             seconds,
         )
 
-    def _strikes(self, striker: "Striker") -> Iterator[Strike]:
+    def _strikes(self, striker: Striker) -> Iterator[Strike]:
         """Inject faults and yield their records.
 
         Stop when the time is up and every kind has been injected, or when the hub or a node fails

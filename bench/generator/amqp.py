@@ -10,7 +10,7 @@ import random
 import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from itertools import cycle
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 import aiormq
 from msgspec import Struct
@@ -34,8 +34,6 @@ FAILOVER_QUERY: Final = {"heartbeat": "4"}
 _CONTENT_TYPE = 0x8000
 _DELIVERY_MODE = 0x1000
 _MESSAGE_ID = 0x0080
-
-Note = TypeVar("Note")
 
 
 class Address(Struct, frozen=True):
@@ -161,7 +159,7 @@ class _Connection:
         await self._link.close()
 
 
-class Publisher(_Connection, Generic[Note]):
+class Publisher[Note](_Connection):
     """A connection that publishes in confirm mode.
 
     `on_confirm(note, stored)` is called once for each publish that the broker confirms or nacks.

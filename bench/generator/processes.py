@@ -23,7 +23,7 @@ import traceback
 from collections import Counter
 from collections.abc import Callable, Coroutine
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 import uvloop
@@ -53,8 +53,6 @@ POLL_SECONDS: Final = 0.05
 JOB_MAX_BYTES: Final = 64 * 1024 * 1024
 CRASH_PREFIX: Final = "crashed: "
 """This begins the line of a child's standard error that describes its crash."""
-
-Job = TypeVar("Job")
 
 
 def wait_until(
@@ -214,7 +212,7 @@ class Commands:
             await asyncio.wait_for(self._changed.wait(), seconds)
 
 
-def main(kind: type[Job], work: Callable[[Job, Commands], Coroutine[Any, Any, None]]) -> None:
+def main[Job](kind: type[Job], work: Callable[[Job, Commands], Coroutine[Any, Any, None]]) -> None:
     """Run a child process: read the job from standard input, then do the work."""
     try:
         uvloop.run(until_one_ends(_raise_callback_error(), _run(kind, work)))
@@ -242,7 +240,9 @@ async def _raise_callback_error() -> None:
     await raise_first(errors)
 
 
-async def _run(kind: type[Job], work: Callable[[Job, Commands], Coroutine[Any, Any, None]]) -> None:
+async def _run[Job](
+    kind: type[Job], work: Callable[[Job, Commands], Coroutine[Any, Any, None]]
+) -> None:
     reader = asyncio.StreamReader(JOB_MAX_BYTES)
     transport, _ = await asyncio.get_running_loop().connect_read_pipe(
         lambda: asyncio.StreamReaderProtocol(reader), sys.stdin

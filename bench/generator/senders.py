@@ -67,7 +67,7 @@ class Sender:
     `due` has the scheduled times (ns) of its unsent messages, and `again` the publishes to resend.
     """
 
-    def __init__(self, index: int, route: SenderRoute, run: "Load") -> None:
+    def __init__(self, index: int, route: SenderRoute, run: Load) -> None:
         self._index = index
         self._route = route
         self._run = run
@@ -373,7 +373,7 @@ class Load:
         )
 
 
-def _once(future: "asyncio.Future[str]") -> Callable[[str], None]:
+def _once(future: asyncio.Future[str]) -> Callable[[str], None]:
     def lost(reason: str) -> None:
         if not future.done():
             future.set_result(reason)

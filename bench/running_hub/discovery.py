@@ -102,7 +102,7 @@ async def _present(login: Login, indices: Iterable[int], at_least: int) -> list[
                 await _refuse_other_readers(channel, inbox, own_readers=0)
                 # Before RabbitMQ 4.2.7, a passive declaration needs no permission.
                 await channel.basic_get(inbox, no_ack=True, timeout=RPC_TIMEOUT_SECONDS)
-            except (ChannelAccessRefused, ChannelNotFoundEntity):
+            except ChannelAccessRefused, ChannelNotFoundEntity:
                 break
             found.append(index)
     if len(found) < at_least:

@@ -16,7 +16,7 @@ import stat
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from itertools import groupby
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 
@@ -37,8 +37,6 @@ WORKER_BYTES: Final = 1024 * 1024
 _OPENING_BYTES: Final = 1024
 """What a file counts beside its size, because even an empty file takes time."""
 
-T = TypeVar("T")
-
 
 class Report(Struct, frozen=True):
     """What a command says about one file: its exit code, lines for standard error, and output."""
@@ -55,7 +53,7 @@ class _Chunk(Struct):
     size_bytes: int | None
 
 
-def run_batch(
+def run_batch[T](
     files: list[str], work: Callable[[str], T], finish: Callable[[T], Report], *, effort: int = 1
 ) -> int:
     """Print `finish(work(file))` for each file, and return the highest exit code.
@@ -75,7 +73,7 @@ def run_batch(
                 show(f"{done} of {len(files)} files", done / len(files))
             try:
                 results = pipes[number].recv() if number in pipes else map(work, chunk.files)
-            except (EOFError, OSError):
+            except EOFError, OSError:
                 break
             reports = []
             try:
@@ -129,9 +127,9 @@ def _share_count(sizes_bytes: list[int]) -> int:
 
 
 @contextmanager
-def _workers(
+def _workers[T](
     chunks: list[_Chunk], work: Callable[[str], T], effort: int
-) -> Iterator[dict[int, "Connection"]]:
+) -> Iterator[dict[int, Connection]]:
     """Start the workers, and yield the pipe that brings each chunk's results, by chunk number.
 
     A chunk without a pipe is left to the caller. No worker outlives the block.
@@ -149,9 +147,9 @@ def _workers(
         yield pipes
 
 
-def _start(
-    share: list[_Chunk], work: Callable[[str], T], others: set["Connection"], stack: ExitStack
-) -> "Connection":
+def _start[T](
+    share: list[_Chunk], work: Callable[[str], T], others: set[Connection], stack: ExitStack
+) -> Connection:
     """Fork a worker that `stack` will end, and return its pipe. `others` are the earlier pipes."""
     import multiprocessing  # slow to import
 

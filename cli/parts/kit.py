@@ -75,7 +75,7 @@ def _let_software_play(config: Config, client_id: str) -> None:
     try:
         with closing(Players(config.ihm.file)) as players:
             players.set(client_id, Player.SOFTWARE)
-    except (SettingsError, sqlite3.Error):
+    except SettingsError, sqlite3.Error:
         # The sandbox has another account, and may run on another machine.
         say(
             f"The test interface still reads the inboxes of {client_id}: "

@@ -67,7 +67,7 @@ def fit(text: str, *, err: bool = False) -> str:
     return "\n".join(part for line in text.split("\n") for part in _wrap(line, console))
 
 
-def _wrap(line: str, console: "Console") -> list[str]:
+def _wrap(line: str, console: Console) -> list[str]:
     from rich.text import Text
 
     if len(line) <= console.width or _COPIED.match(line):
@@ -114,7 +114,7 @@ def print_table(
     # rich's Table would take a second for 2 000 rows.
     last_at = sum(widths[:-1]) + 2 * (len(widths) - 1)
     for *cells, last in lines:
-        start = "".join(map(set_cell_size, cells, (width + 2 for width in widths)))
+        start = "".join(map(set_cell_size, cells, (width + 2 for width in widths), strict=False))
         parts = [last]
         if wrap_last:
             wrapped = Text(last).wrap(console, console.width - last_at, overflow="fold")
@@ -152,7 +152,7 @@ def progress_bar() -> Iterator[Callable[[str, float], None] | None]:
         bar.stop()
 
 
-def _console(*, err: bool = False) -> "Console":
+def _console(*, err: bool = False) -> Console:
     from rich.console import Console
 
     return Console(stderr=err, width=None if is_terminal(err) else _UNWRAPPED_WIDTH)

@@ -81,7 +81,7 @@ class Layout:
         return str(ipaddress.IPv4Interface(f"{self.host}/{BRIDGE_BITS}").network)
 
     @property
-    def shape(self) -> "Shape":
+    def shape(self) -> Shape:
         shape = Shape(len(self.nodes), lb=bool(self.balancer), netns=bool(self.host), tls=self.tls)
         usual = self.host or shape.layout(LOWEST).nodes == self.nodes
         return shape if usual else replace(shape, addresses=self.nodes)

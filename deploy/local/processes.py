@@ -149,7 +149,7 @@ def _environment(pid: int) -> dict[str, str]:
     """
     try:
         return psutil.Process(pid).environ()
-    except (psutil.Error, OSError):
+    except psutil.Error, OSError:
         return {}
 
 

@@ -71,7 +71,7 @@ class Books(Struct, frozen=True):
         )
         return (*known, *self.unknown_revoked)
 
-    def with_revocations(self, revocations: Iterable[Revocation]) -> "Books":
+    def with_revocations(self, revocations: Iterable[Revocation]) -> Books:
         """Return a copy of the register with these revocations added.
 
         A revocation that the register already has keeps its date.
@@ -90,7 +90,7 @@ class Books(Struct, frozen=True):
         """Return the newest certificate of a name, even if it is revoked or expired."""
         return next((each for each in reversed(self.issued) if each.name == name), None)
 
-    def with_revoked(self, name: str, now: datetime) -> "Books":
+    def with_revoked(self, name: str, now: datetime) -> Books:
         """Return a copy in which every valid certificate of the name is revoked."""
         issued = tuple(
             structs.replace(each, revoked=now) if each.name == name and each.valid(now) else each

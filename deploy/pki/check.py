@@ -317,7 +317,7 @@ def _usage(certificate: x509.Certificate, use: CertificateUse) -> Iterable[str]:
         yield "extended key usage lacks clientAuth"
     try:
         key = certificate.public_key()
-    except (UnsupportedAlgorithm, ValueError):
+    except UnsupportedAlgorithm, ValueError:
         yield "its key is of an unknown kind"
         return
     if isinstance(key, ec.EllipticCurvePublicKey) and key.curve.name not in TLS_CURVES:

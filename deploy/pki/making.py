@@ -184,7 +184,7 @@ def _host(host: str) -> x509.GeneralName:
         return x509.DNSName(host)
 
 
-def _canonical(attribute: "x509.NameAttribute[str | bytes]") -> bytes:
+def _canonical(attribute: x509.NameAttribute[str | bytes]) -> bytes:
     value = attribute.value.encode() if isinstance(attribute.value, str) else attribute.value
     first, second, *others = map(int, attribute.oid.dotted_string.split("."))
     oid = b"".join(map(_base_128, (40 * first + second, *others)))

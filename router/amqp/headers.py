@@ -150,7 +150,7 @@ def decode_value(raw: bytes) -> Any:
         return None
     try:
         return embedded_value(raw)[1]
-    except (ValueError, IndexError, StructError, UnicodeError, OverflowError, RecursionError):
+    except ValueError, IndexError, StructError, UnicodeError, OverflowError, RecursionError:
         return None
 
 

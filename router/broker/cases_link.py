@@ -78,7 +78,7 @@ class CasesLink(PersistentLink):
                     return False  # the connection closed right after it opened
                 async with broker_errors(), self._published(self._channel, _new_barrier()) as read:
                     await read.wait()
-        except (TimeoutError, BrokerError):
+        except TimeoutError, BrokerError:
             return False
         return True
 
@@ -138,7 +138,7 @@ class CasesLink(PersistentLink):
         try:
             await copy_channel.basic_qos(prefetch_count=COPY_PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
             await copy_channel.basic_consume(CASES_COPY, collect, timeout=RPC_TIMEOUT_SECONDS)
-        except (ChannelNotFoundEntity, ChannelAccessRefused):
+        except ChannelNotFoundEntity, ChannelAccessRefused:
             return []  # `hubex topology apply` has not made the copy's queue yet
 
         async with self._published(stream_channel, barrier) as read:

@@ -29,7 +29,7 @@ from yarl import URL
 from router.amqp.reader import OFFERED_FRAME_BYTES, Event, Inbound
 from router.broker.backoff import Backoff
 from router.broker.objects import series_of
-from router.broker.transport import FrameTransport, cut
+from router.broker.transport import FrameTransport
 from router.errors import BrokerError
 from router.settings.sections import BrokerConfig, host_and_port
 from router.tasks import is_cancelled, until_one_ends
@@ -259,7 +259,7 @@ class Link:
     def abort(self) -> None:
         """Cut the socket now; the broker redelivers what was unsettled."""
         if self._transport.transport is not None:
-            cut(self._transport.transport)
+            self._transport.transport.abort()
 
     async def close(self) -> None:
         """Close gracefully for at most 2 s, then cut the socket. A cancel cuts it at once."""

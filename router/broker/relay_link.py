@@ -144,7 +144,7 @@ class RelayLink(PersistentLink):
                     self._ledger.returned(publish_number(event.raw_properties))
                 elif isinstance(event, Blocked):
                     self._block(event.blocked)
-        except (FrameError, MalformedProperties):
+        except FrameError, MalformedProperties:
             self._link.abort()
         for output, _ in answers:
             del self._unanswered[output]

@@ -5,7 +5,6 @@ in the same call that received their bytes, before the event loop does anything 
 """
 
 import asyncio
-import contextlib
 import os
 import socket
 import ssl as tls
@@ -48,14 +47,6 @@ def raw_properties(message: DeliveredMessage) -> bytes:
     value = (message.header.properties.headers or {})[RAW_HEADER]
     assert isinstance(value, bytes)
     return value
-
-
-def cut(transport: asyncio.Transport) -> None:
-    """Abort a transport, even if it is already closed."""
-    # Debian 12's Python (3.11.2) raises this for a TLS transport that was closed twice, as after a
-    # refused handshake.
-    with contextlib.suppress(AttributeError):
-        transport.abort()
 
 
 class FrameProtocol(asyncio.StreamReaderProtocol):
@@ -134,7 +125,7 @@ class FrameProtocol(asyncio.StreamReaderProtocol):
         on_lost = self._on_lost
         self._on_lost = _nothing
         if self._socket_transport is not None:
-            cut(self._socket_transport)
+            self._socket_transport.abort()
         on_lost(reason)
 
 

@@ -170,7 +170,7 @@ Names = Mapping[str, Mapping[str, str]]
 
 def label_of(way: tuple[str, ...]) -> str:
     """Return the label for a text about the field at a path."""
-    *parents, own = map(LABELS.get, way, way)
+    *parents, own = map(LABELS.get, way, way, strict=True)
     parent = next(filter(None, reversed(parents)), "")
     label = f"{own} ({parent})" if parent and way[-1] in _VAGUE else own or parent
     return label[:1].upper() + label[1:]

@@ -53,7 +53,7 @@ def write_xml(
             for name, value in message.items():
                 message[name] = _repair(value, "" if name in roots else safe_name(name), lost)
         repaired = orjson.dumps(document)
-    except (RecursionError, orjson.JSONEncodeError):
+    except RecursionError, orjson.JSONEncodeError:
         raise unwritable from None
     if judge(pack, repaired).faults:  # for example, the empty list was required
         raise unwritable

@@ -76,7 +76,7 @@ async def copied_version(channel: AbstractChannel) -> Version | None:
     """
     try:
         body = await _peek(channel)
-    except (ChannelNotFoundEntity, ChannelAccessRefused):
+    except ChannelNotFoundEntity, ChannelAccessRefused:
         return None
     await channel.close()  # the broker puts the message back
     return None if body is None else _decode_or_raise(body)

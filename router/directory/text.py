@@ -97,7 +97,7 @@ def _parts(text: str) -> tuple[str, dict[tuple[str, ...], _Table], list[str]]:
         try:
             ((kind, (values,)),) = tomllib.loads(piece).items()
             listed[kind, *(str(values[key]) for key in _KEYS[kind])] = _Table(piece, values)
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             others.append(piece)
     return head, listed, others
 

@@ -9,7 +9,7 @@ import os
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Final, Self, TypeVar
+from typing import Final, Self
 
 import msgspec
 
@@ -25,7 +25,6 @@ _ITEMS_IN_A_LINE: Final = 16
 """The most items of each list in one shipped line, because rsyslog cuts a line at 8 KiB."""
 
 AuditFact = str | bool | Sequence[str]
-_Entry = TypeVar("_Entry")
 
 
 class AuditError(OSError):
@@ -70,7 +69,7 @@ class Audit:
         if self._target:
             self._ship(b"".join(_log_lines(at, person, action, known | facts)))
 
-    def read(self, action: str, shape: type[_Entry]) -> list[_Entry]:
+    def read[Entry](self, action: str, shape: type[Entry]) -> list[Entry]:
         """Return the entries of one action, decoded as `shape`, the oldest first.
 
         Raises AuditError if the file is missing or unreadable, or one of these entries is damaged.

@@ -275,14 +275,14 @@ class MessageEvent(Event):
         ids = {self.distribution_id, self.message_id, self.case_id, self.references, *answered}
         return ids - {""}
 
-    def steps(self) -> list["MessageEvent"]:
+    def steps(self) -> list[MessageEvent]:
         """Return the event, preceded by its `received` event if that was left out of the log."""
         if self.action != Action.FORWARDED or not self.body_sha256:
             return [self]
         shared = {name: getattr(self, name) for name in _FIELDS_OF_RECEIVED}
         return [message_event(Action.RECEIVED, queue=dispatch_queue(self.client), **shared), self]
 
-    def per_reference(self) -> list["MessageEvent"]:
+    def per_reference(self) -> list[MessageEvent]:
         """Return one copy of the event for each message that it answers, with only that answer."""
         if not self.more_references:
             return [self]

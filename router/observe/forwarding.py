@@ -60,7 +60,7 @@ class Store:
                 (int(item["status"]), item.get("error"))
                 for item, _ in zip(items, lines, strict=True)
             ]
-        except (ValueError, LookupError, TypeError):
+        except ValueError, LookupError, TypeError:
             raise NotTaken("the answer is not that of Elasticsearch's bulk API") from None
 
     def _connection(self) -> HTTPConnection:

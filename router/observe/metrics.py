@@ -76,7 +76,12 @@ class Latencies:
             seconds.sort()
             up_to = (bisect_right(seconds, bound) for bound in LATENCY_BOUNDS_SECONDS)
             self.gained = tuple(
-                map(add, self.gained or _NOTHING_OBSERVED, (*up_to, len(seconds), sum(seconds)))
+                map(
+                    add,
+                    self.gained or _NOTHING_OBSERVED,
+                    (*up_to, len(seconds), sum(seconds)),
+                    strict=True,
+                )
             )
             seconds.clear()
 

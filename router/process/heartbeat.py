@@ -86,7 +86,7 @@ class SupervisorLink:
         self.lag_seconds = 0.0
 
     @classmethod
-    def from_environment(cls, environ: Mapping[str, str]) -> "SupervisorLink":
+    def from_environment(cls, environ: Mapping[str, str]) -> SupervisorLink:
         named = environ.get(FD_VARIABLE)
         return cls(int(named) if named else None)
 
@@ -171,7 +171,7 @@ class SupervisorLink:
         while self._socket is not None and self._rest:
             try:
                 sent = self._socket.send(self._rest, socket.MSG_NOSIGNAL)
-            except (BlockingIOError, TimeoutError):
+            except BlockingIOError, TimeoutError:
                 return False
             except OSError:
                 self._gone()

@@ -266,7 +266,7 @@ class SignalQueue:
         self.reader.setblocking(False)
         self._writer.setblocking(False)
 
-    def __enter__(self) -> "SignalQueue":
+    def __enter__(self) -> SignalQueue:
         self._former_fd = signal.set_wakeup_fd(self._writer.fileno(), warn_on_full_buffer=False)
         for number in self._numbers:
             self._former[number] = signal.signal(number, _noted)

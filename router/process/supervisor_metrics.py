@@ -56,7 +56,9 @@ class WorkerMetrics(Collector):
                     gauges[series] = values
                 elif kind is not None:
                     before = counted.get(series)
-                    counted[series] = values if before is None else tuple(map(add, before, values))
+                    counted[series] = (
+                        values if before is None else tuple(map(add, before, values, strict=False))
+                    )
 
     def ended(self, worker: int) -> None:
         """Drop the gauges of a worker whose process has ended."""
@@ -89,7 +91,9 @@ class WorkerMetrics(Collector):
             for series, values in of_worker.items():
                 merge = max if BY_NAME[series[0]].merge == "max" else add
                 merged[series] = (
-                    tuple(map(merge, merged[series], values)) if series in merged else values
+                    tuple(map(merge, merged[series], values, strict=False))
+                    if series in merged
+                    else values
                 )
         by_name: defaultdict[str, list[tuple[tuple[str, ...], Values]]] = defaultdict(list)
         for (name, *labels), values in merged.items():

@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import uvloop
 from yarl import URL
@@ -76,8 +76,6 @@ OUTAGE_SECONDS: Final = 10.0
 EVENTS_PART: Final = "events"
 SANDBOX_PART: Final = "sandbox"
 FLUSH_PART: Final = "log and metrics"
-
-T = TypeVar("T")
 
 
 class Worker:
@@ -336,7 +334,7 @@ class Worker:
         self._part_faults = self._part_faults | self._parts.faults()
         self._report_state()
 
-    def _contained(self, part: str, offer: Callable[[T], None]) -> Callable[[T], None]:
+    def _contained[T](self, part: str, offer: Callable[[T], None]) -> Callable[[T], None]:
         """Wrap a part's function that routing calls, so that its errors do not reach routing."""
 
         def contained(value: T) -> None:

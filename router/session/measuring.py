@@ -197,7 +197,7 @@ class Measuring:
         size_bytes = min(ready.size_bytes, most_bytes)
         return replace(depth, size_bytes=size_bytes, positions=ready.positions, delayed=delayed)
 
-    async def _renew(self, known: "_Statistics", vhost: str, inbox: str) -> None:
+    async def _renew(self, known: _Statistics, vhost: str, inbox: str) -> None:
         try:
             known.ready = await self._ask_statistics(vhost, inbox)
         finally:

@@ -4,13 +4,11 @@ import asyncio
 import math
 import time
 from collections.abc import Callable, Coroutine
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from router.core.publishing.outcomes import SCOPES, Failure, Scope
 from router.errors import BrokerError
 from router.tasks import TaskScope, until_one_ends
-
-T = TypeVar("T")
 
 
 class ConnectionScope(TaskScope):
@@ -66,7 +64,9 @@ class ConnectionScope(TaskScope):
             self.end(type(error).__name__)
             self._log_bug(error)
 
-    async def answer(self, work: Coroutine[Any, Any, T], timeout_seconds: float, silent: str) -> T:
+    async def answer[T](
+        self, work: Coroutine[Any, Any, T], timeout_seconds: float, silent: str
+    ) -> T:
         """Await a call on the publishing connection, with a timeout that allows for alarms.
 
         On timeout, end the scope and raise BrokerError with the text `silent`. While the broker

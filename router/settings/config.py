@@ -9,7 +9,7 @@ service is named hubex.
 import ipaddress
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from urllib.parse import urlsplit
 
 import msgspec
@@ -30,8 +30,6 @@ _VARIABLES: Final = {
 }
 
 DEFAULT_FILE: Final = "hubex.toml"
-
-T = TypeVar("T", bound=Struct)
 
 
 def find_config(option: Path | None, environ: Mapping[str, str]) -> Path | None:
@@ -223,7 +221,7 @@ def _is_loopback(host: str) -> bool:
         return host == "localhost"
 
 
-def _with_absolute_paths(section: T, base: Path) -> T:
+def _with_absolute_paths[T: Struct](section: T, base: Path) -> T:
     """Return the section with its paths resolved against `base`, except for "" and "-"."""
     changed: dict[str, Any] = {}
     for field in fields(section):

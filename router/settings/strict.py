@@ -9,13 +9,11 @@ from collections.abc import Iterable, Mapping
 from enum import Enum
 from functools import cache
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec import Struct, inspect
 from msgspec.structs import FieldInfo, fields
-
-S = TypeVar("S", bound=Struct)
 
 
 class SettingsFault(Struct, frozen=True):
@@ -52,7 +50,9 @@ def fields_of(cls: type[Struct]) -> tuple[FieldInfo, ...]:
     return fields(cls)
 
 
-def read_struct(cls: type[S], table: object, path: str, faults: list[SettingsFault]) -> S | None:
+def read_struct[S: Struct](
+    cls: type[S], table: object, path: str, faults: list[SettingsFault]
+) -> S | None:
     """Convert `table` to a `cls`, or append all its errors to `faults` and return None.
 
     `path` is the table's location in the file, for the errors; "" for the top level.

@@ -197,7 +197,7 @@ def handshake_failure(error: ssl.SSLError) -> str:
 # certificates pay for it.
 
 
-def read_certificates(file: Path) -> "list[x509.Certificate]":
+def read_certificates(file: Path) -> list[x509.Certificate]:
     """Read all certificates of a PEM file in order, ignoring keys. Raises PkiError."""
     from cryptography import x509
 
@@ -224,7 +224,7 @@ def file_ends(file: str, ca_file: str) -> int:
         return 0
 
 
-def common_names(certificate: "x509.Certificate") -> Sequence[str]:
+def common_names(certificate: x509.Certificate) -> Sequence[str]:
     """Return every CN of the certificate's subject, usually one."""
     from cryptography.x509.oid import NameOID
 

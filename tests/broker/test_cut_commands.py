@@ -139,7 +139,7 @@ class Stage:
                 body = party.message(witness)
                 party.send(body)
                 self._note(vhost, body, f"from {subject.id}")
-            except (Closed, Lost):
+            except Closed, Lost:
                 pass  # it is locked out, or not there yet
             finally:
                 party.close()

@@ -106,11 +106,11 @@ class Software:
         assert root in inner(whole), whole
         return whole["distributionID"], {root: inner(whole)[root]}
 
-    def acknowledges(self, identifier: str, sender: "Software") -> None:
+    def acknowledges(self, identifier: str, sender: Software) -> None:
         self.send(sender.id, {"reference": {"distributionID": identifier}}, "Ack")
         assert sender.take("reference", "ack")[1]["reference"]["distributionID"] == identifier
 
-    def passes(self, use_case: Body, recipient: "Software", root: str) -> Body:
+    def passes(self, use_case: Body, recipient: Software, root: str) -> Body:
         """Send a message, see it arrive and be acknowledged, and return it as it arrived."""
         sent = self.send(recipient.id, use_case)
         identifier, arrived = recipient.take(root)

@@ -1,6 +1,5 @@
 """Nothing that a client announces about itself fails an operator's command or a vendor's page."""
 
-import json
 import struct
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
@@ -82,15 +81,6 @@ def connect(hub: Hub, client: Client, properties: dict[Any, Any]) -> closing[Amq
     return closing(Amqp(*address, client.id, secret, client_properties=properties))
 
 
-def python_reads_deep_nesting() -> bool:
-    """Return whether this Python parses JSON of that depth. Python 3.13 does, and 3.11 does not."""
-    try:
-        json.loads("[" * NESTING_LEVELS + "]" * NESTING_LEVELS)
-    except RecursionError:
-        return False
-    return True
-
-
 def wait_until_unusable(hub: Hub, *path: str) -> None:
     """Wait until the broker's statistics have the oddity, so that the whole answer fails."""
 
@@ -132,8 +122,7 @@ def test_odd_properties_of_one_connection_hide_no_client_from_the_list_or_the_pa
                 >= {ODD.id, USUAL.id, ON_PAGE.id}
             ),
         )
-        stays_usable = oddity == DEEP_NESTING and python_reads_deep_nesting()
-        if not stays_usable:
+        if oddity != DEEP_NESTING:  # which Python's parser reads
             wait_until_unusable(hub, "connections")
 
         rows = run(hub, "clients", "list")[1:]

@@ -372,7 +372,7 @@ def test_a_client_removed_while_it_publishes_loses_no_confirmed_message(hub: Pla
                         if len(confirmed) == 100:
                             many.set()
                         await asyncio.sleep(0.005)
-            except (aiormq.exceptions.AMQPError, OSError, RuntimeError):
+            except aiormq.exceptions.AMQPError, OSError, RuntimeError:
                 await asyncio.sleep(0.05)
 
     async def play() -> Applied:

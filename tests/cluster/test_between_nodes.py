@@ -56,7 +56,7 @@ def test_inter_node_tls_trusts_only_the_cluster_certificate_in_both_directions(
                 try:
                     tls.sendall(len(ERLANG_HELLO).to_bytes(4) + ERLANG_HELLO)
                     return bool(tls.recv(1))
-                except (ssl.SSLError, ConnectionError):
+                except ssl.SSLError, ConnectionError:
                     return False
 
     shown = (secret, None, three.certificates.client(A), foreign)

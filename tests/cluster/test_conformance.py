@@ -41,7 +41,7 @@ PROGRAMS: Final = CHECKOUT / "tests" / "support" / "conformance"
 LIBRARIES: Final = ("spring", "spring3", "java", "amqplib", "go", "pika", "aiopika", "php")
 # requirements/dev.lock pins the Python libraries, and Debian's release pins php-amqplib.
 SPRING_VERSION, SPRING_3_VERSION, JAVA_VERSION = "4.2.1", "3.2.12", "5.39.0"
-AMQPLIB_VERSION, GO_VERSION = "2.4.4", "1.17.0"
+AMQPLIB_VERSION, GO_VERSION = "2.4.6", "1.17.0"
 PREFETCH: Final = 100
 """The prefetch of each program but Spring's, which keeps its default of 250."""
 BAD_POSITIONS: Final = [f"bad-{number}" for number in range(260)]

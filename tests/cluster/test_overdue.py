@@ -127,7 +127,7 @@ class Software:
                 party.publish(body | {"dateTimeExpires": in_seconds(4 * HOUR_SECONDS)})
             if amqp.confirm(20.0):
                 self.unconfirmed.clear()
-        except (Closed, Lost, OSError):
+        except Closed, Lost, OSError:
             party.close()
             self._kinds = {}
 

@@ -59,7 +59,7 @@ def confirmed(sender: Party, payload: bytes) -> bool:
     try:
         sender.publish(payload)
         return sender.amqp.confirm()
-    except (OSError, Lost, Closed):
+    except OSError, Lost, Closed:
         return False
 
 
@@ -81,7 +81,7 @@ def taken(recipient: Party) -> bytes | None:
     recipient.close()
     try:
         arrived = recipient.amqp.take(recipient.inbox("message"), 1)
-    except (OSError, Lost, Closed):
+    except OSError, Lost, Closed:
         return None
     return arrived.body if arrived else None
 

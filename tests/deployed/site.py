@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -26,13 +26,12 @@ NO_HOURLY_BACKUP: Final = """
   - target: {kind: CronJob, name: backup}
     patch: '[{"op": "add", "path": "/spec/suspend", "value": true}]'"""
 """Until a test sets up the backup, its hourly pod would wait for a Secret."""
-_T = TypeVar("_T")
 
 
-def eventually(what: str, test: Callable[[], _T | None]) -> _T:
+def eventually[T](what: str, test: Callable[[], T | None]) -> T:
     """Wait as `wait_until` does, with a pause: each look starts a program in a pod."""
 
-    def look() -> _T | None:
+    def look() -> T | None:
         if not (found := test()):
             time.sleep(3)
         return found

@@ -8,15 +8,13 @@ import re
 from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec import Struct, inspect
 
-AnyStruct = TypeVar("AnyStruct", bound=Struct)
 
-
-def with_known_fields(kind: type[AnyStruct], /, **fields: Any) -> AnyStruct:
+def with_known_fields[AnyStruct: Struct](kind: type[AnyStruct], /, **fields: Any) -> AnyStruct:
     """Build a struct, without the fields that its commit does not have yet."""
     return kind(**{name: fields[name] for name in kind.__struct_fields__ if name in fields})
 

@@ -180,7 +180,7 @@ class Amqp:
             self.close()
             raise
 
-    def __enter__(self) -> "Amqp":
+    def __enter__(self) -> Amqp:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -19,7 +19,16 @@ class Clock:
         need(COMPILER)
         self._file, library = file, file.with_suffix(".so")
         subprocess.run(
-            ["cc", "-shared", "-fPIC", "-o", library, Path(__file__).with_suffix(".c"), "-ldl"],
+            [
+                "cc",
+                "-std=gnu23",
+                "-shared",
+                "-fPIC",
+                "-o",
+                library,
+                Path(__file__).with_suffix(".c"),
+                "-ldl",
+            ],
             check=True,
         )
         file.write_bytes(struct.pack("q", 0))

@@ -30,7 +30,7 @@ class Collector:
         )
         self._thread.start()
 
-    def __enter__(self) -> "Collector":
+    def __enter__(self) -> Collector:
         return self
 
     def __exit__(self, *_: object) -> None:

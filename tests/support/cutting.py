@@ -49,7 +49,7 @@ class Cutter:
             start_new_session=True,
         )
 
-    def __enter__(self) -> "Cutter":
+    def __enter__(self) -> Cutter:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs the README's two commands as a newcomer would: on a minimal Debian, without root, sudo or python3-venv.
-# It tries the checkout's last commit, and needs root to make the systems, which it deletes afterwards.
+# It tries the checkout's last commit, and needs root and micromamba to make the systems, which it deletes afterwards.
 # This is a step of docs/how-to/contributors/make-a-release.md.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
@@ -32,7 +32,7 @@ make_debian() {
 
 # `try_readme SUITE STEPS` runs the shell text STEPS as the newcomer, and then both commands in the folder where it ends.
 try_readme() {
-    local environment=(PATH=/usr/bin HOME=/home/newcomer USER=newcomer LANG=C.UTF-8 "PIP_CERT=$certificates")
+    local environment=(PATH=/usr/local/bin:/usr/bin HOME=/home/newcomer USER=newcomer LANG=C.UTF-8 "PIP_CERT=$certificates")
     for name in http_proxy https_proxy no_proxy PIP_INDEX_URL; do
         if [[ -v $name ]]; then environment+=("$name=${!name}"); fi
     done
@@ -44,15 +44,18 @@ try_readme() {
         "$scratch/$1" env -i "${environment[@]}" sh -ec "cd; $2; ./hubex demo --once; ./hubex test -rsfE"
 }
 
-echo "== Debian 12: a plain clone"
+echo "== Debian 12: a plain clone, and conda-forge's Python beside the distribution's older one"
 make_debian bookworm python3,ca-certificates,git
+micromamba create --yes --quiet --override-channels --channel conda-forge --always-copy \
+    --prefix "$scratch/bookworm/opt/python" --relocate-prefix /opt/python "python=$(<.python-version)"
+ln -s "/opt/python/bin/python$(<.python-version)" "$scratch/bookworm/usr/local/bin/"
 git bundle create --quiet "$scratch/bookworm/srv/hubex.bundle" HEAD
 try_readme bookworm 'git -c advice.detachedHead=false clone --quiet /srv/hubex.bundle; cd hubex'
 
-echo "== Debian 13: no git, no package lists, umask 077, and an unusual path"
-make_debian trixie python3,ca-certificates
-find "$scratch/trixie/var/lib/apt/lists" -type f -delete
-git archive --prefix="Téléchargements/hubex (1)/" HEAD >"$scratch/trixie/srv/hubex.tar"
-try_readme trixie 'umask 077; tar -xf /srv/hubex.tar; cd "Téléchargements/hubex (1)"'
+echo "== Debian unstable: its own Python, no git, no package lists, umask 077, and an unusual path"
+make_debian sid python3,ca-certificates
+find "$scratch/sid/var/lib/apt/lists" -type f -delete
+git archive --prefix="Téléchargements/hubex (1)/" HEAD >"$scratch/sid/srv/hubex.tar"
+try_readme sid 'umask 077; tar -xf /srv/hubex.tar; cd "Téléchargements/hubex (1)"'
 
-echo "== Both commands pass on Debian 12 and 13."
+echo "== Both commands pass on Debian 12 and unstable."

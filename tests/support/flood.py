@@ -115,7 +115,7 @@ def flood(login: Login, body: bytes, style: Style, enough: Path, most: int) -> t
                 line.wait_for_answers()
             elif len(line.numbers) % 100 == 0:
                 line.amqp.look()
-        except (Closed, Lost):
+        except Closed, Lost:
             confirmed |= line.close()
             lines[number % len(lines)] = _connect_again(login)
     for line in lines:

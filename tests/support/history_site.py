@@ -30,7 +30,7 @@ class HistorySite:
 
     @classmethod
     @contextmanager
-    def on(cls, cluster: LocalCluster, folder: Path, old_days: int = 0) -> Iterator["HistorySite"]:
+    def on(cls, cluster: LocalCluster, folder: Path, old_days: int = 0) -> Iterator[HistorySite]:
         """Start the site. Its watch already has one message on each of `old_days` earlier days."""
         with Hub(cluster, folder, CLIENTS, vhost="history") as hub, Watch(hub) as watch:
             site = cls(hub, watch)

@@ -184,7 +184,7 @@ class Hub:
         self._admin: Amqp | None = None
         self.write_clients(clients)
 
-    def __enter__(self) -> "Hub":
+    def __enter__(self) -> Hub:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -126,7 +126,7 @@ def java(folder: Path, oldest: bool) -> list[str]:
         "-DoutputDirectory=lib",
     ]
     installed([*copy, *versions], "the libraries of pom.xml")
-    return ["java", *SHORT_LIVED_JVM, "-Dfile.encoding=UTF-8", "-cp", "lib/*", "Client.java"]
+    return ["java", *SHORT_LIVED_JVM, "-Dstdout.encoding=UTF-8", "-cp", "lib/*", "Client.java"]
 
 
 Install = Callable[[Path, bool], list[str]]

@@ -47,12 +47,12 @@ def listeners(pids: Iterable[int]) -> set[Listener]:
 def _socket_inodes(pid: int) -> Iterator[str]:
     try:
         descriptors = os.listdir(f"/proc/{pid}/fd")
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return
     for descriptor in descriptors:
         try:
             target = os.readlink(f"/proc/{pid}/fd/{descriptor}")
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             continue
         if target.startswith("socket:["):
             yield target.removeprefix("socket:[").removesuffix("]")

@@ -77,7 +77,7 @@ class Load:
             Sender(sender, recipient, self._stop, self._go, pause_seconds) for sender in senders
         ]
 
-    def __enter__(self) -> "Load":
+    def __enter__(self) -> Load:
         for sender in self.senders:
             sender.start()
         return self

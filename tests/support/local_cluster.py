@@ -45,7 +45,7 @@ def leader_of(cluster: LocalCluster, vhost: str, queue: str) -> Node:
             found = node.api(f"queues/{path}")
             # For a stream, the API names the leader "node".
             return cluster.node(found.get("leader") or found["node"])
-        except (OSError, ValueError, KeyError):
+        except OSError, ValueError, KeyError:
             continue
     raise LocalClusterError(
         f"no node of {cluster.name} names the leader of {queue}: run `hubex local status`"

@@ -43,7 +43,7 @@ def _has(*commands: str) -> bool:
 def _finds(search: Callable[..., object], *arguments: str) -> bool:
     try:
         search(*arguments)
-    except (BrokerNotFound, LocalClusterError):
+    except BrokerNotFound, LocalClusterError:
         return False
     return True
 
@@ -92,8 +92,8 @@ PDF_READER: Final = Need(
 )
 KUSTOMIZE: Final = Need(
     "kustomize 5",
-    # Debian's kubectl has an older one. 5.8.3 needs Go 1.27.
-    "sigs.k8s.io/kustomize/kustomize/v5@v5.8.1",
+    # Debian's kubectl has an older one.
+    "sigs.k8s.io/kustomize/kustomize/v5@v5.8.3",
     lambda: _has(f"{sys.prefix}/bin/kustomize"),
 )
 OPENSSL: Final = Need("the command openssl", "openssl", lambda: _has("openssl"))
@@ -185,15 +185,15 @@ def in_node(folder: Path, package: str) -> Path:
 
 def in_java(folder: Path) -> Path:
     """Install RabbitMQ's Java client in a folder; return the folder of its jars."""
-    for jar in ("com.rabbitmq:amqp-client:5.25.0", "org.slf4j:slf4j-api:2.0.17"):
-        command = ["mvn", "--batch-mode", "--quiet", "dependency:copy", f"-Dartifact={jar}"]
-        installed([*command, f"-DoutputDirectory={folder / 'lib'}"], jar)
+    shutil.copy(ROOT / "examples/pom.xml", folder)
+    command = ["mvn", "--batch-mode", "--quiet", "--file", str(folder / "pom.xml")]
+    installed([*command, "dependency:copy-dependencies", "-DoutputDirectory=lib"], "amqp-client")
     return folder / "lib"
 
 
 def in_go(folder: Path, source: Path, version: str) -> Path:
     """Build a program with this version of amqp091-go in a folder; return the program."""
-    module = f"module client\ngo 1.20\nrequire github.com/rabbitmq/amqp091-go v{version}\n"
+    module = f"module client\ngo 1.27\nrequire github.com/rabbitmq/amqp091-go v{version}\n"
     (folder / "go.mod").write_text(module)
     shutil.copy(source, folder)
     installed(["go", "build", "-C", str(folder), "-mod=mod", "-o", "client"], "amqp091-go")

@@ -75,7 +75,7 @@ class StandIn:
         try:
             with connection, context.wrap_socket(connection, server_side=True) as encrypted:
                 return BELIEVED if encrypted.recv(4) == b"AMQP" else ""
-        except (ssl.SSLEOFError, ConnectionError):
+        except ssl.SSLEOFError, ConnectionError:
             return ""
         except ssl.SSLError as error:
             assert "ALERT" in error.reason, f"the stand-in itself has failed: {error}"

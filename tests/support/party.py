@@ -77,7 +77,7 @@ class Party:
 
     # ---- sending ---------------------------------------------------------------------------------
 
-    def message(self, recipient: "Party | str", kind: str = "Report", **more: Any) -> Body:
+    def message(self, recipient: Party | str, kind: str = "Report", **more: Any) -> Body:
         """A valid message from this client."""
         return message(
             self.id, recipient.id if isinstance(recipient, Party) else recipient, kind, **more

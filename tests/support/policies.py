@@ -13,7 +13,7 @@ class Policies:
         self._hub = hub
         self._made: list[str] = []
 
-    def __enter__(self) -> "Policies":
+    def __enter__(self) -> Policies:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -55,7 +55,7 @@ class RunningHub:
         assert self.process.stdout is not None
         self.port = int(self.process.stdout.readline())
 
-    def __enter__(self) -> "RunningHub":
+    def __enter__(self) -> RunningHub:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -9,10 +9,9 @@ import selectors
 import socket
 import time
 from collections.abc import Coroutine
-from typing import Any, TypeVar
+from typing import Any
 from unittest import mock
 
-_T = TypeVar("_T")
 _SHORTEST_WAIT_SECONDS = 1e-6
 """A shorter wait could be lost in rounding, and the clock would then stand still."""
 
@@ -47,7 +46,7 @@ class _Loop(asyncio.SelectorEventLoop):
         return socket.getaddrinfo(host, port, **options)
 
 
-def run_in_virtual_time(main: Coroutine[Any, Any, _T]) -> _T:
+def run_in_virtual_time[T](main: Coroutine[Any, Any, T]) -> T:
     """Like `asyncio.run`. Meanwhile `time.monotonic` and `time.sleep` use the virtual clock."""
     _clock.now = max(_clock.now, time.monotonic())
     selector = _SkippingSelector()

@@ -3,7 +3,6 @@
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TypeVar
 
 PATIENCE_SECONDS = 60.0
 """A busy machine takes ten times as long as an idle one. Whoever passes waits no longer than it
@@ -14,12 +13,10 @@ STALL_CPU_SECONDS = 5.0
 """Twenty times the cost of the worst message. Quadratic work on an input of a mebibyte takes
 minutes."""
 
-_T = TypeVar("_T")
 
-
-def wait_until(
-    what: str, test: Callable[[], _T | None], patience_seconds: float = PATIENCE_SECONDS
-) -> _T:
+def wait_until[T](
+    what: str, test: Callable[[], T | None], patience_seconds: float = PATIENCE_SECONDS
+) -> T:
     """The first true value of `test`; an AssertionError that names `what` after the patience."""
     began = time.monotonic()
     while not (value := test()):

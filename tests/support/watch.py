@@ -48,7 +48,7 @@ class Watch:
         ]
         self.process: subprocess.Popen[bytes] | None = None
 
-    def __enter__(self) -> "Watch":
+    def __enter__(self) -> Watch:
         return self
 
     def __exit__(self, *_: object) -> None:

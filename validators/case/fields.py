@@ -22,7 +22,7 @@ class JsonField(Struct, frozen=True, gc=False):
     value: Any
     path: str = "$"
 
-    def get(self, *spellings: str) -> "JsonField":
+    def get(self, *spellings: str) -> JsonField:
         """Return the first field that is present at these dotted paths, or else an absent field.
 
         Callers give several paths when the packs spell a field differently.
@@ -50,7 +50,7 @@ class JsonField(Struct, frozen=True, gc=False):
         except ValueError:
             return None
 
-    def each(self, *spellings: str) -> list["JsonField"]:
+    def each(self, *spellings: str) -> list[JsonField]:
         """Return the elements of the list at a dotted path.
 
         A single object counts as a list of one, because a list in one pack may be an object in

@@ -67,7 +67,7 @@ class QuickReader:
         # The check comes last, so that an irregular document is not parsed twice.
         try:
             root = _read_root(_split_at_tags(source.markup), self._roots)
-        except (LookupError, OverflowError, StopIteration, ValueError):  # it is not well-formed
+        except LookupError, OverflowError, StopIteration, ValueError:  # it is not well-formed
             raise Irregular from None
         if not is_well_formed(source):
             raise Irregular

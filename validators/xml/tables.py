@@ -84,9 +84,9 @@ class Class:
     """
 
     namespace: str
-    order: list["Slot"] = field(default_factory=list)
-    by_tag: dict[str, "Slot"] = field(default_factory=dict)
-    by_element: dict[str, "Slot"] = field(default_factory=dict)
+    order: list[Slot] = field(default_factory=list)
+    by_tag: dict[str, Slot] = field(default_factory=dict)
+    by_element: dict[str, Slot] = field(default_factory=dict)
     open: bool = False
     lists: frozenset[str] = frozenset()
     unheaded: frozenset[str] = frozenset()
@@ -98,7 +98,7 @@ class Class:
     wrapped: str | None = None
     """The name of the JSON list, if this element only wraps that list's items."""
 
-    def add(self, slot: "Slot") -> None:
+    def add(self, slot: Slot) -> None:
         self.order.append(slot)
         self.by_tag[f"{{{slot.namespace}}}{slot.element}"] = slot
         self.by_element[slot.element] = slot

@@ -102,14 +102,14 @@ class Coverage(Struct):
         )
         return min(silent, default=self.unsent_since or None)
 
-    def is_ahead_of(self, other: "Coverage") -> bool:
+    def is_ahead_of(self, other: Coverage) -> bool:
         """Return whether this covers a batch that the other does not."""
         return any(
             worker not in other.workers or last.number > other.workers[worker].number
             for worker, last in self.workers.items()
         )
 
-    def take_over(self, other: "Coverage") -> None:
+    def take_over(self, other: Coverage) -> None:
         """Also cover what another watch had counted, whose counts have been taken."""
         for worker, last in other.workers.items():
             if worker not in self.workers or last.number > self.workers[worker].number:

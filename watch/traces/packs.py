@@ -151,7 +151,7 @@ class Packs:
                 for some in needles:
                     lines = _with_any(lines, some)
                 found += [(pack + place, decode_event(line)) for place, line in lines.items()]
-            except (zlib.error, struct.error, TypeError, ValueError):
+            except zlib.error, struct.error, TypeError, ValueError:
                 raise msgspec.DecodeError("a block of events is damaged") from None
         return sorted(found, key=itemgetter(0))
 

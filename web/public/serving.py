@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from html import escape
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 import orjson
 from starlette.middleware import Middleware
@@ -57,15 +57,13 @@ TIMEOUT_SECONDS: Final = 4.0
 It is short, so that a monitoring system gets the answer DOWN before its own timeout.
 """
 
-_T = TypeVar("_T")
-
 
 def is_public(path: str) -> bool:
     """Return whether a URL path belongs to /health or to the public list of recipients."""
     return path == "/health" or path.startswith("/annuaire/")
 
 
-class CachedResult(Generic[_T]):
+class CachedResult[T]:
     """Shares one result among all callers until the result is `KEPT_SECONDS` old.
 
     Cancelling a caller does not cancel the computation.
@@ -73,16 +71,16 @@ class CachedResult(Generic[_T]):
 
     def __init__(
         self,
-        read: Callable[[], Coroutine[Any, Any, _T]],
+        read: Callable[[], Coroutine[Any, Any, T]],
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._read = read
         self._clock = clock
         self._scope = TaskScope(partial(log_failure, "public pages"))
-        self._task: asyncio.Task[_T] | None = None
+        self._task: asyncio.Task[T] | None = None
         self._ended_at = float("-inf")
 
-    async def get(self) -> _T:
+    async def get(self) -> T:
         if self._task is None or (
             self._task.done() and self._clock() - self._ended_at >= KEPT_SECONDS
         ):
@@ -93,7 +91,7 @@ class CachedResult(Generic[_T]):
         """Stop a computation that is still running."""
         await self._scope.cancel_tasks()
 
-    async def _take(self) -> _T:
+    async def _take(self) -> T:
         try:
             return await self._read()
         finally:

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from html import escape
-from typing import Final, TypeVar
+from typing import Final
 from urllib.parse import quote, unquote
 
 from starlette.requests import Request
@@ -55,7 +55,6 @@ _PAGE: Final = re.compile(r"/(?![/\\]|api/|login)[!-~]+")
 _PAGE_MAX_CHARACTERS: Final = 3000
 """The longest such address, percent-encoded. A browser drops a cookie of more than 4096 bytes."""
 
-_T = TypeVar("_T")
 
 _TELL_ADMINISTRATOR: Final = "Prévenez l'administrateur du hub.", "Tell the hub's administrator."
 _SENTENCES: Final = {
@@ -336,7 +335,7 @@ class LoginRoutes:
                 "ihm login refused", reason=refusal.name.lower(), **facts
             )
 
-    async def _ask(self, question: Callable[[], _T]) -> _T:
+    async def _ask[T](self, question: Callable[[], T]) -> T:
         """Call the provider in a thread. Raises LoginError, also after `PROVIDER_SECONDS`."""
         asked = asyncio.get_running_loop().run_in_executor(self._threads, question)
         try:

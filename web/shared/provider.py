@@ -8,7 +8,7 @@ a token, a code or a claim's value.
 
 from collections.abc import Mapping
 from enum import Enum, auto
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 from authlib.oauth2 import ClientAuth
@@ -44,8 +44,6 @@ HEADERS: Final = {
     "User-Agent": "hubex",
 }
 """The headers of each request. Web application firewalls refuse Python's default User-Agent."""
-
-_T = TypeVar("_T")
 
 
 class LoginRefusal(Enum):
@@ -299,7 +297,7 @@ class Provider:
             f"no key of the provider has signed the {what}: {sorted(errors)}",
         )
 
-    def _ask(self, url: str, shape: type[_T]) -> _T:
+    def _ask[T](self, url: str, shape: type[T]) -> T:
         return _parse(url, self._fetch(url, {}), shape)
 
     def _fetch(self, url: str, headers: Mapping[str, str], form: bytes | None = None) -> bytes:
@@ -326,10 +324,10 @@ class Provider:
         return answer.body
 
 
-def _parse(url: str, answer: bytes, shape: type[_T]) -> _T:
+def _parse[T](url: str, answer: bytes, shape: type[T]) -> T:
     try:
         return msgspec.json.decode(answer, type=shape)
-    except (msgspec.MsgspecError, ValueError):
+    except msgspec.MsgspecError, ValueError:
         raise LoginError(
             LoginRefusal.SETTINGS, f"{url} does not answer as OpenID Connect says"
         ) from None
@@ -354,7 +352,7 @@ def _valid(what: str, claims: JWTClaims) -> JWTClaims:
 def _refused(url: str, answer: http_client.Response) -> LoginError:
     try:
         word = msgspec.json.decode(answer.body, type=dict).get("error")
-    except (msgspec.MsgspecError, ValueError):
+    except msgspec.MsgspecError, ValueError:
         word = None
     refusal = (
         LoginRefusal.UNREACHABLE

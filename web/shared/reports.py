@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from datetime import UTC, datetime
-from typing import TypeVar
 
 from starlette.requests import Request
 
@@ -11,10 +10,8 @@ from watch.api import EventsError
 from watch.history.api import HistoryClient
 from web.shared.requests import ApiError, hub_of, off_loop
 
-_T = TypeVar("_T")
 
-
-async def from_history(request: Request, read: Callable[[HistoryClient, Period], _T]) -> _T:
+async def from_history[T](request: Request, read: Callable[[HistoryClient, Period], T]) -> T:
     """Run `read` in a thread, for the parameters `month`, `since` and `until`.
 
     Raises ApiError (400, 502).

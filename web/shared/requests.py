@@ -5,7 +5,7 @@ gets the same 404 as for a client that does not exist.
 """
 
 from collections.abc import Callable
-from typing import Any, Final, Literal, TypeVar
+from typing import Any, Final, Literal
 
 import msgspec
 import orjson
@@ -21,8 +21,6 @@ from web.shared.hub import Hub
 from web.shared.parties import Party
 
 COOKIE: Final = "hubex"
-
-_T = TypeVar("_T")
 
 
 class ApiError(HTTPException):
@@ -107,7 +105,7 @@ def guest_of(request: Request, party: Party | None = None) -> Guest:
     return guest
 
 
-async def off_loop(request: Request, work: Callable[[], _T]) -> _T:
+async def off_loop[T](request: Request, work: Callable[[], T]) -> T:
     """Run costly work in a thread, after the same guest's earlier work (`web.shared.fairness`).
 
     All visitors without an invitation count as one guest.
@@ -116,7 +114,7 @@ async def off_loop(request: Request, work: Callable[[], _T]) -> _T:
         return await run_in_threadpool(work)
 
 
-async def body_of(request: Request, shape: type[_T]) -> _T:
+async def body_of[T](request: Request, shape: type[T]) -> T:
     """Decode the request's JSON body. Raises ApiError (400)."""
     try:
         return msgspec.json.decode(await request.body() or b"{}", type=shape)

@@ -190,7 +190,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     def receives_on(self, vhost: str) -> bool:
         return vhost in self.receives if self.receives else self.is_on(vhost)
 
-    def may_exchange_with(self, other: "Client") -> bool:
+    def may_exchange_with(self, other: Client) -> bool:
         """Return whether messages may pass between the two clients (docs/protocol.md#test-clients).
 
         A test client and a real client may exchange messages only if `real_peers` allows it. The

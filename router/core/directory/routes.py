@@ -28,7 +28,7 @@ class Route(Struct, frozen=True):
     inboxes: Mapping[str, str]
 
     @classmethod
-    def to(cls, reader: Client, vhost: str) -> "Route":
+    def to(cls, reader: Client, vhost: str) -> Route:
         """Return the route to a client's inboxes in a vhost."""
         return cls(
             vhost, reader, reader.wire_format, {kind: reader.inbox(kind) for kind in names.KINDS}

@@ -68,7 +68,7 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
     listings: tuple[Listing, ...] = field(default=(), name="listing")
 
     @classmethod
-    def of(cls, entries: Iterable[Entry]) -> "Content":
+    def of(cls, entries: Iterable[Entry]) -> Content:
         """Build a `Content` from its entries, which must include exactly one policy."""
         kinds = (Client, Vhost, Perimeter, PartnerLink, Deadline, Listing, SharingPolicy)
         found: dict[type, list[Any]] = {kind: [] for kind in kinds}

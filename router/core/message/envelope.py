@@ -158,7 +158,7 @@ def fast_read(body: bytes) -> tuple[Envelope, float] | None:
         envelope = _decode(body)
         parse_date_time(envelope.dateTimeSent)
         expires = parse_date_time(envelope.dateTimeExpires)
-    except (msgspec.DecodeError, ValueError, RecursionError):
+    except msgspec.DecodeError, ValueError, RecursionError:
         return None
     if (
         envelope.distributionKind not in KIND_OF_DISTRIBUTION
@@ -196,7 +196,7 @@ def slow_read(body: bytes) -> tuple[Envelope, float] | None:
             {**whole, "content": Raw(orjson.dumps(whole["content"]))}, Envelope
         )
         expires = parse_date_time(envelope.dateTimeExpires)
-    except (ValueError, TypeError, KeyError, RecursionError, msgspec.ValidationError):
+    except ValueError, TypeError, KeyError, RecursionError, msgspec.ValidationError:
         return None
     return (envelope, expires) if envelope.distributionKind in KIND_OF_DISTRIBUTION else None
 
@@ -216,7 +216,7 @@ def reference_id(body: bytes) -> str:
     """
     try:
         return cut(_decode_id(body).distributionID) or scan_reference(body)
-    except (ValueError, RecursionError):  # msgspec's errors too
+    except ValueError, RecursionError:  # msgspec's errors too
         return scan_reference(body)
 
 

@@ -47,7 +47,7 @@ def use_cases_in(text: bytes, pack: Pack) -> tuple[str, ...]:
     """Return the models whose root elements stand where a JSON body has its use cases."""
     try:
         contents = _decode_body(text).content
-    except (ValueError, RecursionError):  # msgspec's errors too
+    except ValueError, RecursionError:  # msgspec's errors too
         return ()
     roots = {name for each in contents for name in each.jsonContent.embeddedJsonContent.message}
     return tuple(each.model for each in pack.manifest.use_cases if each.root in roots)

@@ -223,7 +223,7 @@ class Relay(Struct, frozen=True):
     """The validator's warnings about the original message, before its conversion."""
     filled: tuple[str, ...] = ()
     """The fields whose values the hub supplied."""
-    left_out: "Refuse | None" = None
+    left_out: Refuse | None = None
     """The error report that lists the vehicles or statuses that the conversion had to omit."""
 
 

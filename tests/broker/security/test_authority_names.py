@@ -21,7 +21,7 @@ COUNTRY = x509.NameAttribute(NameOID.COUNTRY_NAME, "FR")
 ORGANIZATION_IDENTIFIER = x509.NameAttribute(x509.ObjectIdentifier("2.5.4.97"), "NTRFR-187512751")
 
 
-def called(text: str, encoding: _ASN1Type = _ASN1Type.UTF8String) -> "x509.NameAttribute[str]":
+def called(text: str, encoding: _ASN1Type = _ASN1Type.UTF8String) -> x509.NameAttribute[str]:
     return x509.NameAttribute(NameOID.COMMON_NAME, text, encoding)
 
 

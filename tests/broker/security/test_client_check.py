@@ -106,8 +106,8 @@ def test_the_revoked_clients_of_both_keys_stay_out_if_their_authority_is_constra
     for at, key in enumerate(keys):
         site.put(key, at, made_list(key, -1, 99, revoked=[stolen[at]]))
     site.wait_in(good[0], keys[0])
-    assert list(map(site.verdict, good, keys)) == ["in", "in"]
-    assert list(map(site.verdict, stolen, keys)) == ["revoked", "revoked"]
+    assert list(map(site.verdict, good, keys, strict=True)) == ["in", "in"]
+    assert list(map(site.verdict, stolen, keys, strict=True)) == ["revoked", "revoked"]
 
 
 def test_the_list_of_another_key_does_not_answer_for_a_client_that_names_its_issuers_serial(

@@ -106,7 +106,7 @@ def _of(*clients: Client) -> dict[str, set[str]]:
 def _is_closed(amqp: Amqp) -> bool:
     try:
         amqp.next(PATIENCE_SECONDS)
-    except (Closed, Lost):
+    except Closed, Lost:
         return True
     return False
 

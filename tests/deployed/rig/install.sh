@@ -37,7 +37,11 @@ ingress() {
 base() {
     rm -rf base
     unshare --mount --pid --fork debootstrap --variant=minbase \
-        --include=python3,python3-venv,python-is-python3,ca-certificates,procps,curl bookworm base
+        --include=ca-certificates,procps,curl bookworm base
+    micromamba create --yes --quiet --override-channels --channel conda-forge --always-copy \
+        --prefix "$PWD/base/opt/python" --relocate-prefix /opt/python "python=$(<"$RIG/../../../.python-version")"
+    ln -s /opt/python/bin/python{,3} base/usr/local/bin/
+    ln -sf /etc/ssl/certs/ca-certificates.crt base/opt/python/ssl/cert.pem
 }
 
 for step; do

@@ -1,7 +1,7 @@
 #!/bin/bash
 # machine-root.sh CACHE RABBITMQ_4_2 LAST_RELEASE: makes CACHE/machines, with all that the test machines need offline.
 #
-#   root      Debian 13 with systemd, SSH and no broker. It holds a mirror of the packages that the playbook installs.
+#   root      Debian 13 with systemd, SSH, the Python of hubex, and no broker. It holds a mirror of the packages that the playbook installs.
 #   source    a signed package source with RabbitMQ 4.2 and 4.3, in the place of that of RabbitMQ's makers
 #   tools     Debian 13 with the server of the backups
 #   wheels    what the guide's own commands install on the operator's machine
@@ -13,6 +13,7 @@ checkout=$(realpath "$(dirname "$0")/../../..")
 cache=$1/machines
 rabbitmq_4_2=$2
 last_release=$3
+python=python$(<"$checkout/.python-version")
 mkdir -p "$cache"
 cd "$cache"
 
@@ -83,6 +84,10 @@ source() {
 root() {
     cp -a base root
     cp source/pool/rabbitmq-server_4.3.* root/tmp/rabbitmq.deb
+    micromamba create --yes --quiet --override-channels --channel conda-forge --always-copy \
+        --prefix "$cache/root/opt/$python" --relocate-prefix "/opt/$python" "${python/python/python=}"
+    ln -s "/opt/$python/bin/$python" root/usr/local/bin/
+    ln -sf /etc/ssl/certs/ca-certificates.crt "root/opt/$python/ssl/cert.pem"
     inside root 'apt-get update
         apt-get install --yes systemd-sysv dbus openssh-server sudo python3-apt apt-utils procps
         apt-get clean
@@ -112,7 +117,10 @@ locks=("$checkout"/requirements/{ansible,build,hub,otel}.lock last-release.lock)
 cat "${locks[@]}" | cmp -s - locks.done && exit
 download=(python3 -m pip download --quiet --no-deps --require-hashes --only-binary :all:)
 "${download[@]}" -r "${locks[0]}" -r "${locks[1]}" --dest wheels
-for_machines=(--python-version "$(inside root 'python3 -V' | cut -d' ' -f2)" --dest root/srv/wheels)
-"${download[@]}" -r "${locks[2]}" -r "${locks[3]}" "${for_machines[@]}"
-"${download[@]}" -r last-release.lock "${for_machines[@]}"
+version_of() { inside root "$1 -V" | cut -d' ' -f2; }
+"${download[@]}" -r "${locks[2]}" -r "${locks[3]}" --python-version "$(version_of "$python")" --dest root/srv/wheels
+# The last release's own playbook uses Debian's Python, and this one may install that release too.
+for each in python3 "$python"; do
+    "${download[@]}" -r last-release.lock --python-version "$(version_of "$each")" --dest root/srv/wheels
+done
 cat "${locks[@]}" >locks.done

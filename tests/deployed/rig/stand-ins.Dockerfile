@@ -1,6 +1,6 @@
 # The programs of others, for images in the place of their makers' (images.py). Users and places are those of the makers'
 # images. The context is a root of Debian unstable with its RabbitMQ (tests/support/unstable.sh).
-FROM python:3.11-slim-bookworm AS others
+FROM python:3.14-slim-bookworm AS others
 RUN apt-get update && apt-get install --yes --no-install-recommends haproxy prometheus prometheus-alertmanager \
  && rm -rf /var/lib/apt/lists /var/cache/apt /etc/prometheus/* \
  && cp /mnt/restic /usr/bin && mkdir /prometheus /alertmanager && chown 65534 /prometheus /alertmanager

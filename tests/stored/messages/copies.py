@@ -42,7 +42,7 @@ class Copy(Struct):
     body: str
 
     @classmethod
-    def of(cls, output: Output) -> "Copy":
+    def of(cls, output: Output) -> Copy:
         return cls(output.exchange, output.queue, output.properties(7), output.body.decode())
 
     def decoded(self) -> dict[str, Any]:
@@ -65,7 +65,7 @@ class Copy(Struct):
             return self._delivery(names.DEAD_PARKED, names.PARKED, names.DEAD_PARKED, raw)
         return self._delivery(names.SHARD_EXCHANGE, self.routing_key, self.routing_key, raw)
 
-    def replayed(self) -> "Copy":
+    def replayed(self) -> Copy:
         output = replay_of(self.fetched(), rules().directory)
         assert not isinstance(output, str), output
         return Copy.of(output)

@@ -47,7 +47,7 @@ class Violation(AssertionError):
     """The hub broke an invariant. `invariant` names it, so that a shorter story can be held to the
     same one."""
 
-    def __init__(self, invariant: str, detail: str, *about: "Sent") -> None:
+    def __init__(self, invariant: str, detail: str, *about: Sent) -> None:
         super().__init__("\n".join((f"{invariant}: {detail}", *map(str, about))))
         self.invariant = invariant
         self.messages = [sent.message for sent in about]
@@ -91,7 +91,7 @@ class Sent:
     """It was acknowledged, its sender has declined notices or was removed, or a killed worker may
     have lost its events.
     """
-    ahead_of: list["Sent"] = field(default_factory=list)
+    ahead_of: list[Sent] = field(default_factory=list)
     """The positions that lay unread in an inbox, as it did, when their recipient began to read."""
     notice_id: str = ""
     is_notice_recorded: bool = False

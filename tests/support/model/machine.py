@@ -11,7 +11,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import MISSING, fields, replace
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from unittest import mock
 
 import hypothesis
@@ -77,8 +77,6 @@ NOBODY = "fr.health.model.nobody"
 """Who writes to it gets a report."""
 HOSTILE_VHOST = "v3"
 BEHIND_PARTNERS = {*itertools.chain(*SPOKEN_FOR.values())}
-
-_T = TypeVar("_T")
 
 
 class Step(NamedTuple):
@@ -545,7 +543,7 @@ class Story(RuleBasedStateMachine):
             self._do("expect_due")
 
     @staticmethod
-    def _pick(data: Any, choices: Sequence[_T]) -> _T:
+    def _pick[T](data: Any, choices: Sequence[T]) -> T:
         return choices[data.draw(st.sampled_from(range(len(choices))))]
 
     def _do(self, name: str, *arguments: Any) -> None:

@@ -237,12 +237,12 @@ class Directory:
 
     # ---- changes ---------------------------------------------------------------------------------
 
-    def with_member(self, client: str, **changes: Any) -> "Directory":
+    def with_member(self, client: str, **changes: Any) -> Directory:
         return replace(
             self, members=self.members | {client: replace(self.members[client], **changes)}
         )
 
-    def added(self, client: str, vhost: str) -> "Directory":
+    def added(self, client: str, vhost: str) -> Directory:
         """Return it after `clients add`: a right changes no route that exists."""
         member = self.members.get(client)
         if member is None:
@@ -251,7 +251,7 @@ class Directory:
         receives = member.receives if member.route(vhost) else (*member.receives, vhost)
         return self.with_member(client, vhosts=(*member.vhosts, vhost), receives=receives)
 
-    def moved(self, client: str, *to: str) -> "Directory":
+    def moved(self, client: str, *to: str) -> Directory:
         """Return it with the client receiving on these vhosts, and on no other one of their
         perimeter."""
         member = self.members[client]
@@ -260,7 +260,7 @@ class Directory:
             client, receives=(*(vhost for vhost in member.receives if vhost not in left), *to)
         )
 
-    def without(self, client: str) -> "Directory":
+    def without(self, client: str) -> Directory:
         return replace(
             self, members={name: member for name, member in self.members.items() if name != client}
         )

@@ -49,7 +49,7 @@ def written(folder: Path, messages: dict[str, Any]) -> list[str]:
 
 
 @contextmanager
-def under_way() -> Iterator[tuple["subprocess.Popen[bytes]", list[psutil.Process]]]:
+def under_way() -> Iterator[tuple[subprocess.Popen[bytes], list[psutil.Process]]]:
     """Yield a command that has printed a line, and its workers."""
     with subprocess.Popen(
         hubex(3, "validate", "--format", "json", *MANY * 2),

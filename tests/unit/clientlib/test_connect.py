@@ -115,7 +115,7 @@ def test_bugs_and_cancellations_are_not_turned_into_broker_errors() -> None:
 
 @pytest.mark.parametrize("fails", (False, True))
 def test_a_cancellation_that_races_with_a_broker_reply_is_not_lost(fails: bool) -> None:
-    """Both Python 3.11's `asyncio.wait_for` and a failing call can swallow a cancellation."""
+    """A failing call can swallow a cancellation."""
 
     async def asked(answer: asyncio.Future[None]) -> None:
         async with refusals(LOGIN):

@@ -168,7 +168,7 @@ def test_the_launcher_makes_the_venv_again_when_its_python_is_another_program(
     run: Run, calls: Path, checkout: Path, tmp_path: Path, is_old_one_gone: bool
 ) -> None:
     # As in a real venv, `python` leads through the system's `python3` to one version's program.
-    old, new = (_script(tmp_path / name, PYTHON) for name in ("python3.11", "python3.13"))
+    old, new = (_script(tmp_path / name, PYTHON) for name in ("python3.14", "python3.15"))
     (system := tmp_path / "python3").symlink_to(old)
     (inside := checkout / ".venv/bin/python").parent.mkdir(parents=True)
     inside.symlink_to(system)
@@ -191,6 +191,24 @@ def test_the_launcher_makes_the_venv_again_when_its_python_is_gone(
     (checkout / ".venv/bin/python").unlink()
     assert run("run").returncode == 0
     assert "-m venv --clear" in calls.read_text() and "pip install" in calls.read_text()
+
+
+def test_the_launcher_makes_the_venv_again_when_its_python_is_too_old_for_a_new_release(
+    run: Run, calls: Path, checkout: Path
+) -> None:
+    run("run")
+    _script(checkout / ".venv/bin/python", PYTHON.replace('[ -z "$OLD" ]', "false"))
+    (checkout / "pyproject.toml").write_text("# changed")
+    assert run("run").returncode == 0
+    assert "-m venv --clear" in calls.read_text()
+
+
+def test_the_launcher_prefers_the_python_of_the_file_python_version(
+    run: Run, checkout: Path
+) -> None:
+    name = f"python{(ROOT / '.python-version').read_text().strip()}"
+    assert run("run", stubs={name: f"{PYTHON}# {name}\n"}).returncode == 0
+    assert name in (checkout / ".venv/bin/python").read_text()
 
 
 def test_the_launcher_installs_dev_dependencies_only_for_test_and_bench(
@@ -230,7 +248,7 @@ def test_the_launcher_removes_the_metadata_of_a_half_unpacked_package_so_that_pi
     run: Run, checkout: Path
 ) -> None:
     run("run")
-    packages = checkout / ".venv/lib/python3.11/site-packages"
+    packages = checkout / ".venv/lib/python3.14/site-packages"
     for name in ("whole-1.dist-info/INSTALLER", "half-1.dist-info/METADATA"):
         (packages / name).parent.mkdir(parents=True)
         (packages / name).touch()
@@ -242,7 +260,7 @@ def test_the_launcher_removes_the_metadata_of_a_half_unpacked_package_so_that_pi
 def test_the_launcher_refuses_a_python_older_than_the_minimum_supported_version(run: Run) -> None:
     done = run("--help", OLD="1")
     assert (done.returncode, done.stdout) == (2, "")
-    assert done.stderr == "hubex: Python 3.11 or newer is needed; python3 is 3.9.2\n"
+    assert done.stderr == "hubex: Python 3.14 or newer is needed; python3 is 3.9.2\n"
 
 
 @pytest.mark.parametrize(
@@ -354,7 +372,7 @@ class TestSettingsThatSendPipElsewhere:
 def test_the_launcher_gives_python_utf_8_and_the_callers_language_if_the_locale_has_no_accents(
     run: Run, tmp_path: Path, locale: str
 ) -> None:
-    """Python 3.11 reads the checkout's path from the venv in the locale's encoding."""
+    """Python reads file names in the locale's encoding."""
     program = "import locale, os; print(locale.getencoding(), os.environ['LC_MESSAGES'])"
     (tmp_path / "console").write_text(f'#!/bin/sh\n"$PYTHON" -I -S -c "{program}"\n')
     assert (

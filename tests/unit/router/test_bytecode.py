@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.needs import OPTIONAL, need_mounts
+from tests.support.needs import need_mounts
 
 ROOT = Path(__file__).parents[3]
 START_TWICE = """
@@ -41,17 +41,3 @@ def test_starting_on_a_full_disk_leaves_no_truncated_bytecode_that_breaks_the_ne
         text=True,
     )
     assert done.returncode == 0, done.stderr[-300:]
-
-
-def test_bytecode_caching_stays_enabled_when_the_disk_has_free_space() -> None:
-    free = os.statvfs(ROOT)
-    if free.f_bavail * free.f_frsize < 2**30:
-        pytest.skip(f"{OPTIONAL}needs a GiB of free disk space")
-    code = "import sys, router.process; print(sys.dont_write_bytecode)"
-    environment = {
-        name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"
-    }
-    said = subprocess.run(
-        [sys.executable, "-c", code], cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True
-    )
-    assert said.stdout == "False\n"

@@ -7,7 +7,6 @@ accept something that its clients cannot read.
 
 import json
 import re
-import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -38,7 +37,6 @@ def noreq(fields: str) -> bytes:
 
 
 DEEP = "[" * 1_100 + "]" * 1_100
-IS_DEEP_READ = sys.version_info >= (3, 12)  # by the reference, whose parser is Python's
 REFERENCE_BODY = json.dumps(own_bodies()["reference"])
 
 # entry, body, whether the reference takes it, our rule
@@ -48,7 +46,7 @@ ENTRIES = [
     (2, whole('{"customContent": {"x": 1e999}}'), True, "json"),
     (3, noreq(r'"optionalStringField": "\ud800"'), True, "surrogate"),
     (4, b"\xef\xbb\xbf" + noreq(""), True, "json"),
-    (5, whole(f'{{"customContent": {{"x": {DEEP}}}}}'), IS_DEEP_READ, "json"),
+    (5, whole(f'{{"customContent": {{"x": {DEEP}}}}}'), True, "json"),
     (5, whole(f'{{"customContent": {{"x": {"[" * 700 + "]" * 700}}}}}'), True, TAKEN),
     (6, whole('{"technicalNoreq": {}}', "utf-16"), True, "utf8"),
     (7, whole('{"technicalNoreq": {}, "reference": {}}'), False, "use_case"),

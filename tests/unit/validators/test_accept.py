@@ -28,7 +28,7 @@ def decodes(node: Node, text: bytes) -> bool:
         return False
     try:
         value = msgspec.json.decode(b'{"held":%s}' % text, type=made)
-    except (msgspec.DecodeError, ValueError):
+    except msgspec.DecodeError, ValueError:
         return False
     return generate_check([], maker.fields[id(holder)], maker)(value)
 

@@ -170,7 +170,7 @@ def _parse(copies: Sequence[Copy], packs_by_vhost: Mapping[str, Pack]) -> list[A
     try:
         bodies = [judge(packs_by_vhost[each.vhost], each.body).json or b"" for each in copies]
         envelopes = [orjson.loads(body) for body in bodies]
-    except (orjson.JSONDecodeError, KeyError):
+    except orjson.JSONDecodeError, KeyError:
         return []
     return envelopes if all(isinstance(each, dict) for each in envelopes) else []
 

@@ -36,7 +36,7 @@ async def stream(request: Request) -> Response:
     return ServerSentEvents(request, _changes(sandbox_of(request), party, number))
 
 
-async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerator[bytes, None]:
+async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerator[bytes]:
     """Yield the server-sent events for a party's changes after change `number`, for ever."""
     last_state: object = None
     with ExitStack() as stack:

@@ -19,7 +19,7 @@ class ServerSentEvents(StreamingResponse):
 
     media_type = "text/event-stream"
 
-    def __init__(self, request: Request, events: AsyncGenerator[bytes, None]) -> None:
+    def __init__(self, request: Request, events: AsyncGenerator[bytes]) -> None:
         super().__init__(events, headers={"X-Accel-Buffering": "no"})  # or nginx holds events back
         self._request = request
         self._events = events

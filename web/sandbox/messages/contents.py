@@ -95,7 +95,7 @@ def cause_in(body: bytes, pack: Pack) -> str:
         content = orjson.loads(judge(pack, body).json or b"")["content"][0]
         message = content["jsonContent"]["embeddedJsonContent"]["message"]
         return _text(message["error"]["errorCause"])
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return ""
 
 

@@ -345,7 +345,7 @@ def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
     """
     try:
         categories = msgspec.json.decode(decode(text), type=_Raw)
-    except (Unreadable, msgspec.MsgspecError, RecursionError):
+    except Unreadable, msgspec.MsgspecError, RecursionError:
         return {}
     cases = [case for category in categories for case in category.test_cases]
     named = {str(step.get("file")) for case in cases for step in case.steps}

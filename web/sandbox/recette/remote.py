@@ -142,5 +142,5 @@ class Remote:
 def _reason(refusal: http_client.Response) -> str:
     try:
         return str(orjson.loads(refusal.body)["error"]["en"])
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return f"the test interface answers {refusal.status}"

@@ -14,7 +14,7 @@ from contextlib import contextmanager, suppress
 from enum import Enum, StrEnum, auto
 from functools import partial
 from hashlib import sha256
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import orjson
 from aiormq.abc import AbstractChannel
@@ -59,8 +59,6 @@ MOST_REMEMBERED: Final = 10_000
 PREFETCH: Final = 2 * MOST_WAITING
 """A robot's prefetch. It exceeds `MOST_WAITING`, so the robot sees the messages behind a flood."""
 
-_Value = TypeVar("_Value")
-
 
 class Behaviour(StrEnum):
     """How the robots treat one client."""
@@ -104,7 +102,7 @@ def surviving(then: Callable[[str], None] = lambda _: None) -> Iterator[None]:
     """
     try:
         yield
-    except (ClientError, SettingsError, sqlite3.Error):
+    except ClientError, SettingsError, sqlite3.Error:
         raise
     except Exception as error:
         complain_on_stderr(
@@ -405,7 +403,7 @@ def _key(*parts: str) -> bytes:
     return sha256(orjson.dumps(parts)).digest()
 
 
-def _remember(memory: OrderedDict[bytes, _Value], key: bytes, value: _Value) -> None:
+def _remember[Value](memory: OrderedDict[bytes, Value], key: bytes, value: Value) -> None:
     """Store a value, and forget the least recently stored one if there are too many."""
     memory[key] = value
     memory.move_to_end(key)

@@ -38,7 +38,7 @@ COMMANDS: Final = {
     ),
     "Node": "npm install amqplib @xmldom/xmldom && node client.js",
     "Java": "mvn -q dependency:copy-dependencies -DoutputDirectory=lib"
-    ' && java -Dfile.encoding=UTF-8 -cp "lib/*" Client.java',
+    ' && java -Dstdout.encoding=UTF-8 -cp "lib/*" Client.java',
 }
 """The shell command that runs each example program from the kit's folder."""
 _FIRST: Final = ("RC-EDA", "RS-EDA")
@@ -51,7 +51,9 @@ _CLIENTS: Final = """\
    {commands}
    ```
 
-   Sur Debian et Ubuntu, la première commande demande le paquet `python3-venv`.
+   Il faut Python 3.14, Node 26 ou Java 25, ou plus récent. Sur Debian et Ubuntu, la première \
+commande demande
+   le paquet `python3-venv`.
    Les plus anciennes versions éprouvées : pika {PIKA} ; amqplib {AMQPLIB} (la 0.10.5 ne peut \
 pas se connecter) et
    xmldom {XMLDOM} ; amqp-client {AMQP_CLIENT} et gson {GSON}.

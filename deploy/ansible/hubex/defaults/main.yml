@@ -31,6 +31,9 @@ hubex_backup_repository: ""
 hubex_backup_password: ""
 hubex_backup_environment: {}
 
+# The Python that runs hubex on the machines, by its name or its path (docs/how-to/install-on-machines.md#python).
+hubex_python: python3.14
+
 # The version of the package rabbitmq-server. A machine keeps what it has while that fits, and apt installs no other.
 hubex_rabbitmq: 4.3.*
 # The package source of RabbitMQ's makers, or your mirror of it, and its signing key. With "", the machine's own sources serve.

@@ -43,7 +43,8 @@
     ask() { name=$1 && shift && if "$@" >/dev/null 2>&1; then echo "$name: true"; else echo "$name: false"; fi; }
     list() { echo "$1: [$(sed 's/.*/"&"/' | paste -sd,)]"; }
     echo 'name: "{{ inventory_hostname }}"'
-    echo "python: $(python3 -V | cut -d. -f1,2)"
+    echo "python: '$({{ hubex_python | quote }} -Ic 'import os; print(os.path.realpath(os.__file__))')'"
+    ask has_python {{ hubex_python | quote }} -Ic 'import ensurepip, sys; sys.exit(sys.version_info < (3, 14))'
     echo "release: $(. /etc/os-release && echo "$VERSION_CODENAME")"
     ask has_router systemctl is-enabled hubex
     ask has_secrets test -s /etc/hubex/admin.password
@@ -59,6 +60,15 @@
 
 - name: Note what was found
   ansible.builtin.set_fact: {found: "{{ look.stdout | from_yaml }}"}
+
+# The services cannot see the folders of users.
+- name: Require a Python for hubex
+  ansible.builtin.assert:
+    that: found.has_python and found.python is not match('/(home|root)/')
+    fail_msg: >-
+      {{ hubex_python }} must be Python 3.14 or newer, with venv, outside /home and /root. Install it, or name another in
+      hubex_python (docs/how-to/install-on-machines.md#python).
+    quiet: true
 
 - name: Require a majority of the machines
   ansible.builtin.assert:

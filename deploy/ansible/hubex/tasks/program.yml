@@ -1,6 +1,6 @@
 - name: Install Debian's packages, and start none
   ansible.builtin.apt:
-    name: "{{ ['python3-venv', 'haproxy', 'logrotate', 'openssl', 'ca-certificates'] + (['restic'] if has_backup else []) }}"
+    name: "{{ ['haproxy', 'logrotate', 'openssl', 'ca-certificates'] + (['restic'] if has_backup else []) }}"
     update_cache: true
     install_recommends: false
     policy_rc_d: 101
@@ -99,7 +99,7 @@
       umask 022
       cat >requirements.lock
       rm -rf bin lib
-      python3 -P -m venv .
+      {{ hubex_python | quote }} -P -m venv .
       bin/pip install --quiet --no-deps --only-binary :all: --require-hashes -r requirements.lock
       bin/pip install --quiet --no-deps hubex-*.whl
       bin/pip check

@@ -20,7 +20,7 @@ URL_ = URL("amqp://127.0.0.1:1/v")
 class FakeLink:
     """A fake connection that exposes its callbacks and records the bytes written."""
 
-    made: "list[FakeLink]" = []
+    made: list[FakeLink] = []
 
     def __init__(
         self,

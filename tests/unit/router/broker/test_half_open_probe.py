@@ -24,7 +24,7 @@ from tests.unit.router.session.stage import Channel, Publish, publishes
 class FakeLink:
     """A stand-in for the `Link` that a probe uses."""
 
-    made: list["FakeLink"] = []
+    made: list[FakeLink] = []
     refuses = False
 
     def __init__(

@@ -1,8 +1,6 @@
 """Tests of the transport, which turns deliveries into events and passes other frames to aiormq."""
 
 import asyncio
-import ssl
-from asyncio.sslproto import SSLProtocol
 from collections.abc import Callable
 from typing import Any
 
@@ -11,7 +9,7 @@ from pamqp import frame
 from pamqp.commands import Basic
 
 from router.amqp.reader import HEARTBEAT_FRAME
-from router.broker.transport import KEEPALIVE_SECONDS, FrameProtocol, cut
+from router.broker.transport import KEEPALIVE_SECONDS, FrameProtocol
 from tests.unit.router.amqp import wire
 
 
@@ -153,16 +151,3 @@ def test_the_transport_handles_frame_events_before_other_event_loop_callbacks() 
         protocol.connection_lost(None)
 
     asyncio.run(run())
-
-
-def test_aborting_a_tls_transport_that_was_closed_twice_does_not_raise() -> None:
-    loop = asyncio.new_event_loop()
-    protocol = SSLProtocol(
-        loop, asyncio.Protocol(), ssl.create_default_context(), None, server_hostname="broker"
-    )
-    transport: Any = protocol._get_app_transport()
-    transport.close()
-    transport.close()
-    cut(transport)
-    loop.close()
-    assert transport.is_closing()

@@ -53,7 +53,7 @@ class Bulk(BaseHTTPRequestHandler):
         status = self.server.request_status
         answer: dict[str, Any] = {"status": status}
         if status == 200:
-            answer = {"items": list(map(self.server.take, rows[::2], rows[1::2]))}
+            answer = {"items": list(map(self.server.take, rows[::2], rows[1::2], strict=False))}
         self.server.login = self.headers["Authorization"]
         self.server.requests += 1
         self.send_response(status)

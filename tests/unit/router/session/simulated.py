@@ -21,7 +21,7 @@ class Sleep:
     def __init__(self, seconds: float) -> None:
         self._seconds = seconds
 
-    def __await__(self) -> Generator[float, None, None]:
+    def __await__(self) -> Generator[float]:
         yield self._seconds
 
 

@@ -154,7 +154,7 @@ class Wire:
 class Unplugged(Connections):
     """The real `Connections` logic for a flow and its outbox, without sockets."""
 
-    def __init__(self, stage: "Stage") -> None:
+    def __init__(self, stage: Stage) -> None:
         self.flow, self.scope, self._loop, self._resumes = stage.flow, stage, stage, False  # type: ignore[assignment]
         self._publishing, self._consuming = Wire(stage.write_publishes), Wire(stage.write_acks)  # type: ignore[assignment]
         self._measuring = stage.measuring

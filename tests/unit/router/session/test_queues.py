@@ -30,7 +30,7 @@ class Worker:
 
     isolates = False
 
-    def __init__(self, hub: "Hub", name: str) -> None:
+    def __init__(self, hub: Hub, name: str) -> None:
         self._hub, self.name = hub, name
         self.flow = Stage(hub.rules).flow
         self.queues = queues.Queues(Assignment(name, {name}, (), "v"), hub, PREFETCH)  # type: ignore[arg-type]
