@@ -140,6 +140,42 @@ def test_no_later_case_passes_those_that_a_reader_has_nacked_as_it_stopped(hub: 
 
 
 @needs_4_3
+def test_returned_messages_come_again_by_age_and_cases_before_positions(hub: Hub) -> None:
+    """A library that cancels gives back the deliveries in flight before the older ones."""
+    send_positions(hub, 5)
+    samu = hub.party(SAMU)
+    cases = [samu.send(samu.message(ROOM)) for _ in range(10)]
+    wait_for_ready(hub, 15)
+    with hub.party(ROOM).another_connection() as stopping:
+        consumer = stopping.consume(INBOX, prefetch=15)
+        prefetched = [stopping.next() for _ in range(15)]
+        stopping.cancel(consumer)
+        for number, each in enumerate(reversed(prefetched)):
+            stopping.nack(each) if number % 2 else stopping.reject(each, requeue=True)
+        stopping.depth(INBOX)
+    positions = [each.body for each in prefetched if each.body not in cases]
+    later_case = samu.send(samu.message(ROOM))
+
+    with hub.party(ROOM).another_connection() as amqp:
+        again = amqp.take_many(INBOX, 16)
+    assert [each.body for each in again] == [*cases, *positions, later_case]
+
+
+@needs_4_3
+def test_a_reader_that_comes_back_with_a_smaller_prefetch_keeps_the_order(hub: Hub) -> None:
+    samu = hub.party(SAMU)
+    cases = [samu.send(samu.message(ROOM)) for _ in range(10)]
+    for prefetch in (10, 3):
+        wait_for_ready(hub, 10)
+        with hub.party(ROOM).another_connection() as amqp:
+            amqp.consume(INBOX, prefetch=prefetch)
+            assert [amqp.next().body for _ in range(prefetch)] == cases[:prefetch]
+    wait_for_ready(hub, 10)
+    with hub.party(ROOM).another_connection() as amqp:
+        assert [each.body for each in amqp.take_many(INBOX, 10)] == cases
+
+
+@needs_4_3
 def test_only_a_login_that_may_read_an_inbox_ends_its_delays(hub: Hub) -> None:
     delay_for_long(hub)
     cases = send_cases(hub, 2)

@@ -13,6 +13,9 @@
 %% This is longer than hubex_failover.erl needs to remove the consumers of a lost node.
 -define(TAKEOVER_MS, 3000).
 -define(POLL_MS, 50).
+%% The most returned messages that are sorted. This is the largest prefetch that the broker grants.
+-define(SORT_MAX_MESSAGES, 2000).
+-define(SORT_TAG, <<"hubex-order">>).
 
 %% The broker checks the login's permission only after its interceptors.
 before_subscription(Name, Login, Arguments) ->
@@ -20,7 +23,8 @@ before_subscription(Name, Login, Arguments) ->
         {Queue, Policy} ->
             Link = lists:keyfind(?LINK_ARGUMENT, 1, Arguments),
             Link =/= false andalso hubex_node:may(Login, read, Name) andalso take_over(Queue, element(2, Login), Link),
-            delays_nacks(Queue, Policy) andalso hubex_node:may(Login, read, Name) andalso end_delays(Queue);
+            delays_nacks(Queue, Policy) andalso hubex_node:may(Login, read, Name) andalso
+                within(?ASK_MS, fun() -> end_delays(Queue), sort_returned(Queue) end);
         none ->
             ok
     end.
@@ -32,7 +36,45 @@ delays_nacks(_, _) -> false.
 %% The module is looked up, because RabbitMQ 4.2 has neither the delay nor this function.
 end_delays(Queue) ->
     Type = amqqueue:get_type(Queue),
-    within(?ASK_MS, fun() -> Type:retry_delayed(Queue, all) end).
+    Type:retry_delayed(Queue, all).
+
+%% Returned messages wait in the order of their return, and a library that cancels gives back the
+%% newest ones first. But the queue sorts by age the messages that one command delays. So take the
+%% returned ones, and give them back: first the cases, and then the positions.
+sort_returned(Queue) ->
+    case ra:leader_query(amqqueue:get_pid(Queue), {rabbit_fifo, overview, []}) of
+        {ok, {_, Overview}, Leader} ->
+            #{num_ready_messages_return := Count, num_active_consumers := Consumers} = Overview,
+            Consumers =:= 0 andalso Count > 1 andalso Count =< ?SORT_MAX_MESSAGES andalso sort(Queue, Leader, Count);
+        {_, _WhyNoLeader} ->
+            false
+    end.
+
+sort(Queue, Leader, Count) ->
+    {Consumer, Priorities} = take(Queue, Leader, Count),
+    {Positions, Cases} = lists:partition(fun({_, Priority}) -> Priority =:= 0 end, Priorities),
+    [give_back(Queue, Leader, Consumer, proplists:get_keys(Each)) || Each <- [Cases, Positions], Each =/= []].
+
+%% Return a cancelled consumer that holds the first messages, and the id and the priority of each.
+take(Queue, Leader, Count) ->
+    {ok, Idle} = rabbit_quorum_queue:init(Queue),
+    {ok, #{key := Consumer}, Client} = rabbit_fifo_client:checkout(?SORT_TAG, {simple_prefetch, Count}, #{}, Idle),
+    {ok, {ok, Held}, _} = ra:process_command(Leader, rabbit_fifo:make_checkout({?SORT_TAG, self()}, cancel, #{})),
+    {Consumer, receive_priorities(Client, maps:get(num_checked_out, Held, 0))}.
+
+receive_priorities(_, 0) ->
+    [];
+receive_priorities(Client, Missing) ->
+    receive
+        {'$gen_cast', {queue_event, Name, {From, Event}}} ->
+            {ok, Next, Actions} = rabbit_fifo_client:handle_ra_event(Name, From, Event, Client),
+            Arrived = [{Id, mc:priority(Message)} || {deliver, _, _, Messages} <- Actions, {_, _, Id, _, Message} <- Messages],
+            Arrived ++ receive_priorities(Next, Missing - length(Arrived))
+    end.
+
+give_back(Queue, Leader, Consumer, Ids) ->
+    ra:process_command(Leader, rabbit_fifo:make_return(Consumer, Ids)),
+    end_delays(Queue).
 
 %% A link has one shovel for each queue, so its older consumer belongs to a dead connection. Until
 %% that one has ended, the new one is refused, and the shovel tries again.
@@ -58,12 +100,12 @@ end_older(Queue, User, Link, Deadline) ->
     end.
 
 %% Return what `Work` returns, or `timeout`. A queue without a leader answers only after half a minute.
+%% The process has ended by then, so the queue takes back what it held before the subscription comes.
 within(Ms, Work) ->
     {Pid, Monitor} = spawn_monitor(fun() -> exit(hubex_node:attempt(?MODULE, Work, failed)) end),
     receive
         {'DOWN', Monitor, _, _, Result} -> Result
     after Ms ->
-        demonitor(Monitor, [flush]),
         exit(Pid, kill),
-        timeout
+        receive {'DOWN', Monitor, _, _, _} -> timeout end
     end.

@@ -1,5 +1,5 @@
 """Six AMQP libraries read messages whose sender used every field type and property
-(docs/delivery.md#hub-headers)."""
+(docs/delivery.md#hub-headers), and two stop under a backlog (docs/delivery/failures.md)."""
 
 import os
 import struct
@@ -18,7 +18,7 @@ from tests.support.amqp import EVERY_TYPE, RawProperties
 from tests.support.hub import A2, CHECKOUT, A, Hub, removed_afterwards
 from tests.support.kit import SHORT_LIVED_JVM
 from tests.support.messages import encoded
-from tests.support.needs import in_go, in_java, in_node, in_python
+from tests.support.needs import RABBITMQ_4_3, in_go, in_java, in_node, in_python
 from tests.support.tls import secret_of
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
@@ -94,10 +94,10 @@ def senders_properties() -> list[bytes]:
     ]
 
 
-def python(package: str) -> Callable[[Path], list[str]]:
+def python(package: str, program: str = "read.py") -> Callable[[Path], list[str]]:
     def install(folder: Path) -> list[str]:
         in_python(folder, package)
-        return ["env", f"PYTHONPATH={folder}", sys.executable, str(READERS / "read.py"), package]
+        return ["env", f"PYTHONPATH={folder}", sys.executable, str(READERS / program), package]
 
     return install
 
@@ -137,6 +137,17 @@ LIBRARIES = {
 }
 
 
+def read_with(command: list[str], hub: Hub, count: int) -> bytes:
+    """Let a program read the second client's inbox, and return what it has printed."""
+    cluster = hub.cluster
+    login = f"{A2}:{quote(str(secret_of(cluster, A2)), safe='')}"
+    url = f"amqp://{login}@{cluster.address}:{cluster.amqp_port}/{hub.vhost}"
+    arguments = [url, Client(A2).inbox("message"), str(count)]
+    read = subprocess.run([*command, *arguments], capture_output=True, timeout=PATIENCE_SECONDS)
+    assert read.returncode == 0, read.stderr
+    return read.stdout
+
+
 @pytest.mark.parametrize("library", LIBRARIES)
 def test_each_amqp_library_reads_forwarded_messages_whatever_properties_the_sender_set(
     hub: Hub, tmp_path: Path, library: str
@@ -150,13 +161,20 @@ def test_each_amqp_library_reads_forwarded_messages_whatever_properties_the_send
     assert a.amqp.confirm()
     wait_until("all are in the inbox", lambda: hub.admin.depth(b.inbox("message")) == len(sent))
 
-    cluster = hub.cluster
-    login = f"{b.id}:{quote(str(secret_of(cluster, b.id)), safe='')}"
-    url = f"amqp://{login}@{cluster.address}:{cluster.amqp_port}/{hub.vhost}"
-    read = subprocess.run(
-        [*command, url, b.inbox("message"), str(len(sent))],
-        capture_output=True,
-        timeout=PATIENCE_SECONDS,
-    )
-    assert read.returncode == 0, read.stderr
-    assert read.stdout == b"".join(b"%b %b\n" % (TRACE.encode(), body) for body, _ in sent)
+    read = read_with(command, hub, len(sent))
+    assert read == b"".join(b"%b %b\n" % (TRACE.encode(), body) for body, _ in sent)
+
+
+@pytest.mark.needs(RABBITMQ_4_3)
+@pytest.mark.parametrize("library", ("pika", "aio-pika"))
+def test_a_library_that_stops_cleanly_under_a_backlog_goes_on_in_order(
+    hub: Hub, tmp_path: Path, library: str
+) -> None:
+    command = python(library, "stop_cleanly.py")(tmp_path)
+    a, b = hub.party(A), hub.party(A2)
+    hub.admin.call("queue_purge", queue=b.inbox("message"))
+    sent = [a.send(a.message(b)) for _ in range(150)]
+    wait_until("all are in the inbox", lambda: hub.admin.depth(b.inbox("message")) == len(sent))
+
+    read = b"".join(read_with(command, hub, 30) for _ in range(5))
+    assert read.splitlines() == sent

@@ -50,7 +50,6 @@ async def main() -> None:
     await channel.set_qos(prefetch_count=100)
     # The library recovers only the consumers of queues that it has declared.
     inbox = await channel.declare_queue(os.environ["INBOX"], passive=True)
-    # `iterator()` would nack its prefetched messages when it stops, which reorders them.
     await inbox.consume(read)
     exchange = await channel.get_exchange("hubsante", ensure=False)
     number = 0
