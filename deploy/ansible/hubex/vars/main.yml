@@ -60,6 +60,7 @@ text_settings:
   - hubex_prometheus_folder
   - hubex_backup_repository
   - hubex_backup_password
+  - hubex_python
   - hubex_rabbitmq
   - hubex_rabbitmq_key_url
   - hubex_metrics_address
