@@ -449,7 +449,7 @@ def _say_rule(verb: str, line: Line) -> tuple[str, str, str] | None:
         case "read":
             return f'the hub\'s line "{line["label"]} : …"', "the value in that line", "filled"
         case "erase":
-            return f'a line "{line["label"]} : …"', "nothing", "lost"
+            return f'"{line["label"]} : " and its id', "nothing", "lost"
         case "differ":
             return (
                 "any value",

@@ -203,11 +203,23 @@ def test_a_patients_id_in_joined_texts_stays_behind_and_the_other_lines_arrive(
         ([f"a\r\n{ID_LINE}\n{ID_LINE}"], ["a"]),
         ([f"{ID_LINE}\ra \r\n{ID_LINE}\nb\n"], ["a \r\nb\n"]),
         ([f"a\r{ID_LINE}\n\n{ID_LINE}"], ["a\r"]),
-        ([f"{ID_LINE}{MANY_BLANKS}2\na"], ["a"]),
+        ([f"{ID_LINE}{MANY_BLANKS}2\na"], ["2\na"]),
+        ([f"Par la cour {ID_LINE}"], ["Par la cour"]),
+        ([f"{ID_LINE} 2 blessés"], ["2 blessés"]),
+        ([f"Par la cour; {ID_LINE}; portail vert."], ["Par la cour;; portail vert."]),
+        ([f"Par la cour {ID_LINE}.\nPortail vert"], ["Par la cour.\nPortail vert"]),
+        ([f"a {ID_LINE} b {ID_LINE}\nc"], ["a b\nc"]),
+        (["a\n" + ID_LINE.replace(" : ", " : \r\n") + "\nb"], ["a\nb"]),
+        (["a " + ID_LINE.replace(" du ", " du\n").replace(" :", "\xa0:")], ["a"]),
+        (["a " + ID_LINE.replace(".patient.", ".\npatient.\n") + " b"], ["a b"]),
+        (["Identifiant du patient : DUPONT Jean\na"], ["a"]),
+        (["a Identifiant du patient : 1 85 05 44, b"], ["a, b"]),
+        (["Identifiant du patient : \nP-12\nb"], ["\nb"]),
+        ([f"a{MANY_BLANKS}b"], [f"a{MANY_BLANKS}b"]),
         (["Voir Identifiant du patient : au dos"], ["Voir Identifiant du patient : au dos"]),
     ],
 )
-def test_each_line_with_a_patients_id_is_removed_and_nothing_else(
+def test_a_patients_id_and_its_label_are_removed_wherever_they_stand_and_nothing_else(
     texts: list[str], kept: list[str] | None
 ) -> None:
     passed_on, _ = convert(V2, FIRE, vehicle_list(freetext=texts))
