@@ -247,3 +247,28 @@ def test_the_issuer_hash_in_revocation_list_file_names_matches_that_of_openssl(
         check=True,
     )
     assert making.issuer_hash(certificate.subject) == said.stdout.decode().strip()
+
+
+@pytest.mark.parametrize(
+    ("url", "shown"),
+    [
+        ("http://user:SECRET@HOST/list.crl", "http://HOST/list.crl"),
+        ("http://SECRET@HOST/list.crl", "http://HOST/list.crl"),
+        ("http://user:SECRET@SECRET@HOST/list.crl", "http://HOST/list.crl"),
+        ("http://HOST/SECRET/pki/list.crl", "http://HOST/…/list.crl"),
+        ("http://HOST/list.crl?token=SECRET/SECRET@SECRET#SECRET", "http://HOST/list.crl"),
+        ("http://HOST/list.crl;session=SECRET", "http://HOST/list.crl"),
+        ("HTTP://HOST?SECRET", "HTTP://HOST/"),
+        ("http://user:pass/SECRET@HOST/list.crl", "http://HOST/list.crl"),
+        ("http://user:pass#SECRET@HOST/list.crl", "http://HOST/list.crl"),
+        ("http://HOST/a b/list.crl?SECRET", "http://HOST/…/list.crl"),
+        ("ftp://user:SECRET@HOST/list.crl", "ftp://HOST/list.crl"),
+    ],
+)
+def test_a_failure_names_only_the_host_and_the_file_of_a_url(
+    site: Site, url: str, shown: str
+) -> None:
+    host = site.url.removeprefix("http://")
+    changes = fetch_lists([url.replace("HOST", host)], site.folder / "ca.pem", {}, "", print)
+    reason = changes[FAILED].decode()
+    assert f"{shown.replace('HOST', host)}: " in reason and "SECRET" not in reason
