@@ -53,9 +53,11 @@ class Site:
         guides = older_checkout or ROOT
         checkout = older_checkout or self.box.checkout
         self.box.run(f'cd "{checkout}"\n{commands("cp -r deploy", guides)}')
-        self.edit("kustomization.yaml", "release/kubernetes/components/logs", "pilot")
+        self.edit("kustomization.yaml", "components/backup\n", "components/backup\n  - pilot\n")
+        if older_checkout:
+            self.edit("kustomization.yaml", "  - release/kubernetes/components/logs\n", "")
+            self.edit("hubex.toml", r"\[elasticsearch\]\n.*\n", "")
         self.edit("kustomization.yaml", "patches:", f"patches:{NO_HOURLY_BACKUP}")
-        self.edit("hubex.toml", r"\[elasticsearch\]\n.*\n", "")
         self.edit("test-interface.yaml", "nginx", "traefik")
         self.box.run(f'cd "{self.folder}"\n{commands("pilot.sh", guides)}')
         self.run(commands("create secret generic test-clients", guides))

@@ -6,7 +6,6 @@ resources: [release/kubernetes/base, namespace.yaml]
 components:
   - release/kubernetes/components/broker
   - release/kubernetes/components/monitoring
-  - release/kubernetes/components/logs
   - release/kubernetes/components/pages
   - release/kubernetes/components/backup
 images:

@@ -28,7 +28,7 @@ VERSION: Final = tomllib.loads((DEPLOY.parent / "pyproject.toml").read_text())["
 KUBERNETES: Final = "1.37"
 EXAMPLE: Final = DEPLOY / "kubernetes" / "example"
 OPTIONAL: Final = ("revocation-lists", "prometheus-operator", "grafana")
-COMPONENTS: Final = ("broker", "monitoring", "logs", "pages", "backup", *OPTIONAL)
+COMPONENTS: Final = ("broker", "monitoring", "pages", "backup", *OPTIONAL)
 NAME: Final = "app.kubernetes.io/name"
 JOBS: Final = [
     job for job in load(PROMETHEUS / "prometheus.yml")["scrape_configs"] if "dns_sd_configs" in job
@@ -184,19 +184,14 @@ def test_router_pods_have_enough_memory_and_termination_grace_for_their_configur
 def asked(site: Cluster) -> Iterator[tuple[str, str | None, int | None]]:
     """Yield the pod, host and port of all that the configurations name."""
     for pod, container in site.containers():
-        urls = [
-            value
-            for name, value in environment(container).items()
-            if name.startswith("ELASTICSEARCH_")
-        ]
         if "/hubex:" in container["image"] and pod != "monitoring":
             config = configuration(container)
-            urls += [config.management.url, *[config.elasticsearch.url] * (pod == "router")]
+            management = urlsplit(config.management.url)
+            yield pod, management.hostname, management.port
             yield pod, config.broker.host, config.broker.port
             if pod in ("administration", "pages"):
                 yield pod, config.watch.host, config.watch.port
                 yield pod, config.http.host, config.http.port
-        yield from ((pod, urlsplit(url).hostname, urlsplit(url).port) for url in urls)
     for job in JOBS:
         for target in job["dns_sd_configs"]:
             yield from (("monitoring", name, target["port"]) for name in target["names"])
