@@ -108,7 +108,7 @@ kubernetes)
             tar -xf "$_pilot/.changed.tar" -C "$_pilot" --no-same-owner &&
             rm "$_pilot/.changed.tar" && on administration rm -r $folder </dev/null && _publish_pilot && return $code
     }
-    hubex() {
+    _hubex() {
         case ${1-}:${2-} in
         ihm:*) _as_operator ihm hubex "$@" ;; # the invitations are on the pages' volume
         pki:issue | pki:renew | pki:revoke | pki:list)
@@ -116,6 +116,17 @@ kubernetes)
             ;;
         *) _as_operator administration hubex "$@" ;;
         esac
+    }
+    # A site that comes back without a block lets the client in. A command that fails may have blocked too.
+    hubex() {
+        local code=0
+        _hubex "$@" || code=$?
+        case ${1-}:${2-} in
+        clients:block | pki:revoke)
+            if kubectl get cronjob/backup >/dev/null 2>&1; then start backup >&2 || echo "no backup was started: start backup" >&2; fi
+            ;;
+        esac
+        return $code
     }
     ;;
 *)

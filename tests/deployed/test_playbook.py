@@ -299,6 +299,46 @@ class TestPilot:
         for command in hub.on_each(f"ps -ww -o args= {pid}"):
             assert "--cluster.peer-timeout=3s" in command.split()
 
+    def test_only_the_hubs_machines_reach_alertmanager_whatever_the_firewall_does(
+        self, hub: Machines
+    ) -> None:
+        for step in ("status", "start", "reload", "restart", "stop"):
+            hub.on("mq1", f"systemctl {step} nftables || [ {step} = status ]")
+            for port in (9093, 9094):
+                connect = f"bash -c ': </dev/tcp/mq1/{port}' 2>&1 && echo reached || true"
+                assert "reached" in hub.on("mq2", connect), (step, port)
+                assert "refused" in hub.run(connect), (step, port)
+
+    def test_the_playbook_changes_nothing_with_an_erlang_that_lets_an_impostor_pass(
+        self, hub: Machines
+    ) -> None:
+        edit = (
+            "sed -i '/^Package: erlang-ssl$/,/^$/ s/^Version: .*/Version: {}/' /var/lib/dpkg/status"
+        )
+        installed = hub.on("mq2", "dpkg-query -W erlang-ssl").split()[1]
+        hub.on("mq2", edit.format("1:27.3.4.1+dfsg-1+deb13u3"))
+        try:
+            run = hub.play(fails=True)
+        finally:
+            hub.on("mq2", edit.format(installed))
+        assert "lets an impostor pass" in run.output and run.changed == NOTHING
+
+    def test_a_block_starts_a_backup(self, hub: Machines) -> None:
+        client = "fr.health.blocked.soon"
+        hub.on("mq2", f"hubex clients add {client} --editor X --vhost {VHOST} --test")
+        hub.on("mq2", f"hubex clients block {client}")
+        saved = "set -a; . /etc/default/hubex-backup; restic dump --no-cache --host mq2 latest"
+        wait_until(
+            "the backup has the block",
+            lambda: any(
+                each["id"] == client and each.get("blocked")
+                for each in tomllib.loads(
+                    hub.on("mq2", f"{saved} /etc/hubex/directory-backup.toml")
+                ).get("client", ())
+            ),
+        )
+        hub.on("mq2", f"hubex clients remove {client}")
+
     def test_certificate_commands_fail_on_other_machines_and_name_the_machine_of_the_authority(
         self, hub: Machines
     ) -> None:

@@ -92,7 +92,7 @@ root() {
         apt-get install --yes systemd-sysv dbus openssh-server sudo python3-apt apt-utils procps
         apt-get clean
         apt-get install --yes --download-only /tmp/rabbitmq.deb haproxy python3-venv logrotate ca-certificates restic \
-            prometheus promtool prometheus-alertmanager
+            prometheus promtool prometheus-alertmanager nftables
         mkdir /srv/debs
         cd /srv/debs
         mv /var/cache/apt/archives/*.deb .

@@ -202,6 +202,15 @@ def test_a_running_backup_saves_a_change_of_the_authority_even_without_the_broke
     assert machine.restic("dump", "latest", str(machine.books)) == "changed"
 
 
+def test_a_running_backup_saves_a_block_that_comes_after_its_export(machine: Machine) -> None:
+    clients = machine.etc / "clients.toml"
+    clients.write_text("open")
+    machine.etc.with_name("hubex").write_text(f"#!/bin/sh\ncat {clients}\n")
+    machine.run_after("backup", f"printf blocked >{clients}")
+    assert machine.run("backup.sh") == 0
+    assert machine.restored_directory() == "blocked"
+
+
 def test_a_restore_brings_the_history_of_the_newest_directory_back(machine: Machine) -> None:
     assert machine.back_up('"$@"') == 0  # so each export is its own command line
     shutil.rmtree(machine.etc)

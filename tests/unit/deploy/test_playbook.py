@@ -4,6 +4,7 @@ it."""
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import time
@@ -20,6 +21,7 @@ from deploy.ansible.filter_plugins import monitoring
 from deploy.ansible.hubex.files import check_network
 from router.settings.config import Config
 from router.status.health import Health, Part, PartKind, report
+from tests.support.needs import optional
 from tests.support.waiting import PATIENCE_SECONDS
 
 DEPLOY = Path(__file__).parents[3] / "deploy"
@@ -214,3 +216,28 @@ def test_any_fault_beside_other_policies_stops_the_playbook_between_machines(
     tmp_path: Path, fault: Part
 ) -> None:
     assert not passes_the_wait(tmp_path, [policies(OTHER_POLICY), fault], "--rolling")
+
+
+@pytest.mark.parametrize(
+    ("installed", "candidate", "passes"),
+    [
+        ("1:27.3.4.1+dfsg-1+deb13u4", "1:27.3.4.1+dfsg-1+deb13u4", True),
+        ("1:27.3.4.1+dfsg-1+deb13u10", "1:27.3.4.1+dfsg-1+deb13u10", True),
+        ("1:27.3.4.1+dfsg-1+deb13u3", "1:27.3.4.1+dfsg-1+deb13u4", False),
+        ("(none)", "1:27.3.4.1+dfsg-1+deb13u4", True),
+        ("(none)", "1:27.3.4.1+dfsg-1", False),
+        ("1:27.3.4.17-1", "1:27.3.4.18-1", False),
+        ("1:27.3.4.18-1", "1:27.3.4.18-1", True),
+        ("(none)", "(none)", False),
+    ],
+)
+@optional(bool(shutil.which("dpkg")), "dpkg")
+def test_the_playbook_takes_only_an_erlang_with_its_security_updates(
+    tmp_path: Path, installed: str, candidate: str, passes: bool
+) -> None:
+    answer = f"erlang-ssl:\n  Installed: {installed}\n  Candidate: {candidate}\n  Version table:"
+    (tmp_path / "apt-cache").write_text(f"#!/bin/sh\necho '{answer}'\n")
+    (tmp_path / "apt-cache").chmod(0o755)
+    environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    done = subprocess.run(["sh", ROLE / "files/erlang-is-mended.sh"], env=environment)
+    assert (done.returncode == 0) is passes

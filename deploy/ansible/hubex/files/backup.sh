@@ -39,8 +39,11 @@ id=$(printf %s "$config" | sed -n 's/.*"id": *"\([0-9a-f]*\)".*/\1/p')
 [ "$id" = "${known_id:-$id}" ] || fail "This is not the repository that was set up. Is its storage mounted?"
 echo "$address $id" >.repository && mv .repository repository
 
-# A command of the authority locks the folder tls, so no half-made change is read.
-digest_of_books() { [ ! -e tls/books.json ] || flock tls sha256sum tls/books.json; }
+# These are the files of hubex-backup.path. A command of the authority locks the folder tls, so no half-made change is read.
+digest_of_watched() {
+    [ ! -e tls/books.json ] || flock tls sha256sum tls/books.json
+    [ ! -r clients.toml ] || sha256sum clients.toml
+}
 
 # Prints "NUMBER ID DAY HOST TAGS" for each backup, the last one first. A backup without a number has its date in seconds as one.
 list_backups() {
@@ -88,7 +91,7 @@ take_snapshot() (
 save() {
     # Before the export: a slow backup must not come after one that has a newer directory.
     number=$(next_number)
-    saved_books=$(digest_of_books)
+    saved_digest=$(digest_of_watched)
     # Keys and revocations are saved even while the broker is away. Only a complete backup counts for health.
     is_complete=true
     if hubex topology export >.export; then mv .export directory-backup.toml; else is_complete=false; fi
@@ -155,6 +158,6 @@ if $is_complete && [ "${HUBEX_BACKUP_PRUNES-}" = yes ] && is_first_of_its_day; t
     # A storage that only appends refuses this. The backup has succeeded all the same.
     prune || echo "Old backups were not removed."
 fi
-# systemd ignores a change of the books while this script runs, so this check comes last.
-until [ "$(digest_of_books)" = "$saved_books" ]; do save; done
+# systemd ignores a change of those files while this script runs, so this check comes last.
+until [ "$(digest_of_watched)" = "$saved_digest" ]; do save; done
 $is_complete

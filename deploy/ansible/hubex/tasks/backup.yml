@@ -23,6 +23,14 @@
     state: "{{ 'started' if has_backup else 'stopped' }}"
   loop: [hubex-backup.timer, hubex-backup.path]
 
+- name: Let the backup watch the files that its unit names now
+  ansible.builtin.shell: >-
+    since=$(systemctl show --timestamp=us+utc --value --property InactiveExitTimestamp hubex-backup.path);
+    [ -z "$(find /etc/systemd/system/hubex-backup.path -newerct "${since:-@0}")" ] || { systemctl restart hubex-backup.path && echo restarted; }
+  register: watching
+  changed_when: watching.stdout != ''
+  when: has_backup
+
 - name: Forget a backup that is not wanted
   ansible.builtin.file: {path: "{{ item }}", state: absent}
   loop: [/etc/hubex/last-backup, /etc/default/hubex-backup]

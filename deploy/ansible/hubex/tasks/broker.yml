@@ -1,6 +1,6 @@
 - name: Ask whether the node runs with its present files
   ansible.builtin.script: >-
-    state.sh rabbitmq-server /usr/lib/rabbitmq/bin /etc/rabbitmq/rabbitmq.conf /etc/rabbitmq/rabbitmq-env.conf
+    state.sh rabbitmq-server /usr/lib/erlang/lib /usr/lib/rabbitmq/bin /etc/rabbitmq/rabbitmq.conf /etc/rabbitmq/rabbitmq-env.conf
     /etc/rabbitmq/advanced.config /etc/rabbitmq/enabled_plugins /etc/rabbitmq/conf.d /etc/rabbitmq/hubex
   register: broker
   changed_when: false

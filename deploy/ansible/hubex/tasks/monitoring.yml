@@ -2,7 +2,7 @@
   block:
     - name: Install Prometheus and Alertmanager, and start neither
       ansible.builtin.apt:
-        name: [prometheus, promtool, prometheus-alertmanager]
+        name: [prometheus, promtool, prometheus-alertmanager, nftables]
         install_recommends: false
         policy_rc_d: 101
 
@@ -49,10 +49,33 @@
       ansible.builtin.template: {src: "{{ item }}.j2", dest: "/etc/default/{{ item }}", mode: "0644"}
       loop: [prometheus, prometheus-alertmanager]
 
+    - name: Let only the hub's machines reach Alertmanager
+      ansible.builtin.template: {src: alertmanager.nft.j2, dest: "{{ packet_filter }}", mode: "0644"}
+
+    - name: Make the folders for the units' additions
+      ansible.builtin.file: {path: "/etc/systemd/system/{{ item }}.service.d", state: directory, mode: "0755"}
+      loop: "{{ filter_steps | list }}"
+
+    # Debian's firewall empties all tables when it starts, reloads or stops.
+    - name: Load that filter before Alertmanager starts, and after each step of the firewall
+      ansible.builtin.copy:
+        content: |
+          {{ heading }}
+          [Service]
+          {% for step in item.value %}
+          {{ step }}/usr/sbin/nft --file {{ packet_filter }}
+          {% endfor %}
+        dest: /etc/systemd/system/{{ item.key }}.service.d/hubex.conf
+        mode: "0644"
+      loop: "{{ filter_steps | dict2items }}"
+
+    - name: Let systemd read that
+      ansible.builtin.systemd_service: {daemon_reload: true}
+
     - ansible.builtin.include_tasks: service.yml
       vars:
         unit: prometheus-alertmanager
-        reads: [/etc/prometheus/alertmanager.yml, /etc/default/prometheus-alertmanager]
+        reads: ["{{ packet_filter }}", /etc/prometheus/alertmanager.yml, /etc/default/prometheus-alertmanager]
 
     - ansible.builtin.include_tasks: service.yml
       vars:

@@ -50,6 +50,20 @@
   ansible.builtin.command: apt-get update --error-on=any
   when: not found.has_version
 
+- name: Ask for the version of Erlang
+  ansible.builtin.script: erlang-is-mended.sh
+  register: erlang
+  changed_when: false
+  failed_when: false
+
+- name: Require an Erlang with its security updates
+  ansible.builtin.assert:
+    that: erlang.rc == 0
+    fail_msg: >-
+      Erlang {{ erlang.stdout | trim }} lets an impostor pass for a partner hub. Install Debian's security updates, one machine
+      after the other (docs/how-to/upgrade.md#security-updates).
+    quiet: true
+
 # It is installed after its configuration, or a reboot would start it with guest:guest.
 - name: Download RabbitMQ
   ansible.builtin.command: >-

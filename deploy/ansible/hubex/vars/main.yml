@@ -96,6 +96,11 @@ shipped_prometheus: "{{ lookup('file', shipped ~ '/prometheus/prometheus.yml') }
 alertmanager: >-
   {{ lookup('file', shipped ~ '/alertmanager/alertmanager.yml') | alertmanager_config(
        hubex_pager_url, hubex_mail_address, {'smtp_from': 'hubex@' ~ hubex_name} | combine(hubex_mail_settings), hubex_watchdog_url) }}
+packet_filter: /etc/prometheus/alertmanager.nft
+# With +, a command runs as root. With -, its failure does not fail the site's firewall.
+filter_steps:
+  prometheus-alertmanager: [ExecStartPre=+]
+  nftables: [ExecStartPost=-, ExecReload=-, ExecStopPost=-]
 test_page_stamp: /var/lib/hubex-playbook.paged
 
 usual_settings:

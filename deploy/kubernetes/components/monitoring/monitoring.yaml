@@ -69,12 +69,11 @@ spec:
             - --config.file=/etc/alertmanager/alertmanager.yml
             - --storage.path=/alertmanager
             - --cluster.listen-address= # it is alone
-          ports:
-            - {name: alertmanager, containerPort: 9093}
-          readinessProbe:
-            httpGet: {path: /-/ready, port: alertmanager}
-          livenessProbe:
-            httpGet: {path: /-/healthy, port: alertmanager}
+            - --web.listen-address=127.0.0.1:9093 # it has no login, and whoever reaches it can silence every page
+          readinessProbe: &answers
+            exec: {command: [amtool, --alertmanager.url=http://127.0.0.1:9093, cluster, show]}
+            timeoutSeconds: 5
+          livenessProbe: *answers
           resources: {requests: {cpu: 10m, memory: 128Mi}, limits: {memory: 128Mi}} # 35 MB without alerts
           securityContext: *closed
           volumeMounts:
@@ -104,4 +103,3 @@ spec:
   selector: {app.kubernetes.io/name: monitoring}
   ports:
     - {name: prometheus, port: 9090, targetPort: prometheus}
-    - {name: alertmanager, port: 9093, targetPort: alertmanager}
