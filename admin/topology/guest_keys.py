@@ -17,7 +17,6 @@ from router.core.directory.version import Content, Version
 from router.observe.audit import Audit, AuditError
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
-from router.tls.contexts import certificate_file, read_certificates
 
 
 def guest_key_faults(
@@ -53,13 +52,7 @@ def _shares_audit_log(config: Config) -> bool:
 
 def _remedy(config: Config, login: str) -> str:
     """Return what must happen before a login may be real, or "" if no guest has a valid key."""
-    downloaded = None
-    if _shares_audit_log(config):
-        downloaded = {download.serial for download in downloads(Audit.of(config))}
-
-    def is_exposed(serials: set[str]) -> bool:
-        return bool(serials if downloaded is None else serials & downloaded)
-
+    handed_out = list(downloads(Audit.of(config))) if _shares_audit_log(config) else None
     revoke = f"`hubex pki revoke {shlex.quote(login)}`"
     authority = Authority(Path(config.broker.ca_file).parent)
     if config.broker.ca_file and authority.exists():
@@ -67,14 +60,12 @@ def _remedy(config: Config, login: str) -> str:
         valid = {
             each.serial for each in authority.issued() if each.name == login and each.valid(now)
         }
-        return f"this change after {revoke}; then issue a new key" if is_exposed(valid) else ""
+        if handed_out is not None:
+            valid &= {download.serial for download in handed_out}
+        return f"this change after {revoke}; then issue a new key" if valid else ""
     if (keeper := authority.folder / MACHINE_FILE).exists():
         return f"this change on {keeper.read_text().strip()}, after {revoke} there"
 
-    folder = config.directory.clients_certificates
-    file = certificate_file(folder, login)
-    if folder and file.exists() and is_exposed({f"{read_certificates(file)[0].serial_number:x}"}):
-        return (
-            f"this change after {revoke} or your PKI has revoked {file}, and that file is removed"
-        )
-    return ""
+    if handed_out is not None and all(download.client != login for download in handed_out):
+        return ""
+    return "another name in `logins`, because this command cannot see what your PKI has revoked"

@@ -72,8 +72,22 @@ def test_without_the_sandbox_audit_log_any_key_of_a_test_client_keeps_it_from_be
 ) -> None:
     assert "pki revoke" in refusal(config, REAL)
     (authority.folder / "books.json").unlink()
-    assert "that file is removed" in refusal(config, REAL)
     authority.file(TEST.id).unlink()
-    assert refusal(config, REAL) == ""
+    assert "another name in `logins`" in refusal(config, REAL)
+    assert refusal(config, replace(REAL, logins=("fr.health.samu050-live",))) == ""
+    assert refusal(replace(config, ihm=replace(config.ihm, vhosts=())), REAL) == ""
     (authority.folder / MACHINE_FILE).write_text("mq1\n")
     assert "on mq1" in refusal(config, REAL)
+
+
+def test_with_a_sites_pki_a_login_goes_live_only_if_the_audit_log_has_no_download_of_it(
+    config: Config, authority: Authority
+) -> None:
+    config.ihm.file.touch()
+    audit = Audit.of(config)
+    audit.note("ihm invite")
+    (authority.folder / "books.json").unlink()
+    assert refusal(config, REAL) == ""
+    note_download(audit, "marie", TEST.id, authority.file(TEST.id).read_bytes())
+    authority.file(TEST.id).unlink()
+    assert "another name in `logins`" in refusal(config, REAL)
