@@ -5,7 +5,7 @@ docs/delivery/workers.md#the-directory, and `planning` and `sides` enforce them.
 I/O.
 """
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from admin.topology.broker_state import Actual, ActualVhost
 from admin.topology.operations import (
@@ -61,6 +61,13 @@ def blocking_operations(
                 fits = patterns.fits(rights.read) and patterns.fits(rights.write)
                 if fits and operation.before is not None:
                     yield operation
+
+
+def idle_logins(content: Content, client_ids: Collection[str]) -> list[str]:
+    """Return those logins of these clients that serve only blocked clients."""
+    serving = {login for client in content.clients if not client.blocked for login in client.users}
+    logins = {login for each in content.clients if each.id in client_ids for login in each.users}
+    return sorted(logins - serving)
 
 
 def shut_out(actual: Actual, wanted: Content) -> list[str]:

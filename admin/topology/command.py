@@ -92,6 +92,8 @@ class Planned(Struct, frozen=True):
     """Whether the broker delays nacked messages."""
     password_records: Mapping[str, Record] = {}
     """The records of the hub's own passwords that must be written, by the user's name."""
+    begun_blocks: frozenset[str] = frozenset()
+    """The ids whose notes of a block this version settles (see `begun_blocks`)."""
 
     @property
     def is_new(self) -> bool:

@@ -1,7 +1,7 @@
 """Computes the directory's next version from an edit, or refuses the edit. Changes nothing."""
 
 import socket
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from datetime import UTC, datetime
 from typing import Final
 
@@ -10,9 +10,11 @@ from msgspec.structs import replace
 from admin.directory.capacity import capacity_faults, capacity_warnings
 from admin.directory.faults import declined_faults, directory_faults, kept_faults
 from admin.directory.writer import DirectoryWriter
+from admin.topology.begun_blocks import begun_blocks
 from admin.topology.broker_state import Actual
 from admin.topology.client_flags import (
     changing_sides,
+    idle_logins,
     shut_out,
     unblocked,
 )
@@ -27,6 +29,7 @@ from admin.topology.departures import (
 from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.forces import crossing_warnings
 from admin.topology.guest_keys import guest_key_faults
+from admin.topology.operations import LockOut
 from admin.topology.passwords import compare_passwords, created_users, own_users
 from admin.topology.reading import lock_and_read, read_broker
 from admin.topology.running import (
@@ -102,7 +105,12 @@ def plan_change(
     taken_from_hub = (
         changes(completed(options.file.content, before), wanted) if options.file else ()
     )
-    wanted, blocks = _with_blocks_kept(before, wanted, actual, options)
+    # After the broker's rights: if a block had taken some by then, its note is there by now.
+    noted = begun_blocks(config, api)
+    known = (current if before else wanted).clients
+    begun = noted.intersection(client.id for client in known) - {options.unblocks}
+    wanted, blocks = _with_blocks_kept(before, wanted, actual, options, begun)
+    current = _with_blocked(current, begun)  # A client that must be kept comes from here.
     is_lost = before is None and has_directory(actual.vhosts[config.hub.vhost])
     notes = (
         *(f"into the file: {change}" for change in listed_clients(taken_from_hub)),
@@ -173,6 +181,9 @@ def plan_change(
 
     routes = changed_routes(current.routes(config.hub.id), content.routes(config.hub.id))
     todo = plan(config, version, before, actual)
+    # A block may have died after it had taken the rights, and before it closed the connections.
+    closings = map(LockOut, idle_logins(content, begun))
+    todo = replace(todo, lock_out=(*todo.lock_out, *closings))
     # Only `topology` changes passwords: another command may run on a machine that lacks the files.
     users = own_users(config) if options.file is not None else created_users(config, todo.make)
     passwords = compare_passwords(config, api, users)
@@ -190,6 +201,7 @@ def plan_change(
         notes=notes + passwords.notes,
         can_delay=actual.can_delay,
         password_records=passwords.records,
+        begun_blocks=noted,
     )
 
 
@@ -295,11 +307,12 @@ def _models_of(manifests: Mapping[str, Manifest]) -> set[str]:
 
 
 def _with_blocks_kept(
-    before: Version | None, wanted: Content, actual: Actual, options: Options
+    before: Version | None, wanted: Content, actual: Actual, options: Options, begun: frozenset[str]
 ) -> tuple[Content, list[str]]:
     """Undo in `wanted` each unblocking that is not allowed; return it with a note for each.
 
-    Neither an outdated file nor the loss of the directory may unblock a client.
+    Neither an outdated file nor the loss of the directory may unblock a client. Nor may any change
+    undo the `begun` blocks, which the directory does not have yet.
     """
     if before is None:
         ids = [client_id for client_id in shut_out(actual, wanted) if client_id != options.unblocks]
@@ -311,14 +324,21 @@ def _with_blocks_kept(
             else []
         )
         reason = "the file is older than the directory"
-    clients = tuple(
-        replace(client, blocked=True) if client.id in ids else client for client in wanted.clients
-    )
+    reasons = dict.fromkeys(ids, reason) | {
+        client.id: "`hubex clients block` had begun that"
+        for client in wanted.clients
+        if client.id in begun and not client.blocked
+    }
     lines = [
-        f"{client_id} stays blocked: {reason}; `hubex clients unblock {client_id}` lets it in"
-        for client_id in ids
+        f"{client_id} stays blocked: {why}; `hubex clients unblock {client_id}` lets it in"
+        for client_id, why in reasons.items()
     ]
-    return replace(wanted, clients=clients), lines
+    return _with_blocked(wanted, reasons), lines
+
+
+def _with_blocked(content: Content, ids: Collection[str]) -> Content:
+    clients = (replace(each, blocked=True) if each.id in ids else each for each in content.clients)
+    return replace(content, clients=tuple(clients))
 
 
 def _guest_key_faults(config: Config, before: Version | None, wanted: Content) -> list[object]:

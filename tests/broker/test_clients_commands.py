@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from admin.directory.writer import DirectoryWriter
-from admin.topology.blocking import block
+from admin.topology.lockout import connections_of
 from admin.topology.rights import login_rights, permitted
 from cli.parts.fail import INTERRUPTED
 from deploy.local import LocalCluster
@@ -21,12 +21,12 @@ from router import patterns
 from router.broker.management import Management, Unreachable
 from router.core.directory.clients import Client, Format
 from router.directory.file import read_directory, read_directory_file
+from tests.support.amqp import Amqp
 from tests.support.site import Site
-from tests.support.waiting import PATIENCE_SECONDS, wait_until
+from tests.support.waiting import wait_until
 
 PREFIX = "fr.health.cmd."
 A, B, NEW = (PREFIX + name for name in ("a", "b", "new"))
-NOT_RECORDED = "lets it in again, unless you run this one once more"
 VHOSTS = ("commands", "commands/2")
 ADD = (
     "clients",
@@ -339,56 +339,91 @@ def test_topology_plan_names_a_client_of_no_known_force(site: Site) -> None:
     assert [line.split()[2] for line in warnings] == ["samu050", "fr.heath.samu050"]
 
 
-def test_clients_block_warns_as_soon_as_it_finds_the_lock_taken(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+def interrupt_block(site: Site, client_id: str, step: str) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(f"admin.topology.{step}", Mock(side_effect=KeyboardInterrupt))
+        assert site("clients", "block", client_id)[0] == INTERRUPTED
+
+
+def blocked(site: Site) -> list[str]:
+    return [client.id for client in site.version().content.clients if client.blocked]
+
+
+@pytest.mark.parametrize("step", ["blocking._cut_off", "apply.lock_and_read", "apply.forget_block"])
+@pytest.mark.parametrize(
+    "next_command", [ADD, ("topology", "apply", "--take")], ids=["add", "apply"]
+)
+def test_the_next_command_completes_an_interrupted_block_and_unblock_ends_it(
+    site: Site, step: str, next_command: tuple[str, ...]
 ) -> None:
     site.done("topology", "apply")
-    monkeypatch.setattr("admin.topology.block_warning.WARN_AFTER_SECONDS", 10 * PATIENCE_SECONDS)
-    said: list[str] = []
-    with ThreadPoolExecutor(1) as other_thread:
-        with DirectoryWriter(site.config, print) as writer:
-            writer.lock()
-            blocking = other_thread.submit(block, site.config, site.api, A, said.append)
-            wait_until("the command warns", lambda: any(NOT_RECORDED in line for line in said))
-            assert not blocking.done() and not site.rights("a")
-        blocking.result()
-    assert NOT_RECORDED in said[1] and not any(NOT_RECORDED in line for line in said[2:])
-    assert site.version().content.clients[0].blocked
+    interrupt_block(site, A, step)
+    site.done(*next_command)
+    assert blocked(site) == [A] and not site.rights("a") and site.rights("b")
+
+    site.done("clients", "unblock", A)
+    site.done("topology", "apply", "--take")
+    assert not blocked(site) and site.rights("a")
 
 
-def test_clients_block_warns_if_it_is_interrupted_before_the_block_is_recorded_but_not_after(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+def test_the_next_command_closes_the_connections_that_an_interrupted_block_has_left(
+    site: Site, cluster: LocalCluster
 ) -> None:
     site.done("topology", "apply")
-    monkeypatch.setattr("admin.topology.block_warning.WARN_AFTER_SECONDS", PATIENCE_SECONDS)
-    for step, is_recorded in ("lock_and_read", False), ("read_actual", True):
-        with monkeypatch.context() as patch:
-            patch.setattr(f"admin.topology.apply.{step}", Mock(side_effect=KeyboardInterrupt))
-            code, out, _ = site("clients", "block", A)
-        assert code == INTERRUPTED
-        assert site.version().content.clients[0].blocked is is_recorded
-        assert any(NOT_RECORDED in line for line in out) is not is_recorded
+    site.api.put("users", A, body={"password": "invented", "tags": ""})
+    with closing(Amqp(cluster.address, cluster.amqp_port, VHOSTS[0], A, "invented")):
+        wait_until("the broker lists the connection", lambda: connections_of(site.api, A))
+        interrupt_block(site, A, "lockout.close")
+        assert not site.rights("a") and connections_of(site.api, A)
+        assert f"- rights and connections of {A}" in site.done(*ADD)
 
 
-def test_clients_block_that_succeeds_without_a_wait_prints_no_warning(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+def test_a_client_that_is_kept_for_its_unread_messages_keeps_its_begun_block(site: Site) -> None:
+    site.done("topology", "apply")
+    into_inbox(site, VHOSTS[0], Client(A).inbox("message"))
+    interrupt_block(site, A, "apply.lock_and_read")
+    site("clients", "remove", A)
+    assert blocked(site) == [A] and not site.rights("a")
+
+
+def test_unblock_ends_a_block_that_was_only_begun(site: Site) -> None:
+    site.done("topology", "apply")
+    interrupt_block(site, A, "apply.lock_and_read")
+    site.done("clients", "unblock", A)
+    site.done(*ADD)
+    assert not blocked(site) and site.rights("a")
+
+
+@pytest.mark.parametrize("is_interrupted", [False, True])
+def test_a_block_of_an_id_that_is_no_client_does_not_block_a_later_client(
+    site: Site, is_interrupted: bool
 ) -> None:
     site.done("topology", "apply")
-    # On a busy machine even this block is slow.
-    monkeypatch.setattr("admin.topology.block_warning.WARN_AFTER_SECONDS", PATIENCE_SECONDS)
-    assert not any(NOT_RECORDED in line for line in site.done("clients", "block", A))
+    if is_interrupted:
+        interrupt_block(site, NEW, "apply.lock_and_read")
+    else:
+        site.refused("clients", "block", NEW)
+    site.done(*ADD)
+    site.done("topology", "apply")
+    assert not blocked(site) and site.rights("new")
 
 
-def test_clients_block_warns_when_it_cannot_record_the_block_in_the_directory(site: Site) -> None:
+def test_missing_rights_alone_are_no_block(site: Site) -> None:
+    site.done("topology", "apply")
+    site.api.delete("permissions", VHOSTS[0], A)
+    site.done(*ADD)
+    assert not blocked(site) and site.rights("a")
+
+
+def test_a_block_that_cannot_write_the_directory_is_completed_later(site: Site) -> None:
     site.done("topology", "apply")
     right = ("permissions", site.own_vhost, site.config.management.user)
     site.api.delete(*right)
-    code, out, err = site("clients", "block", A)
+    code, _, err = site("clients", "block", A)
     assert code == 2 and site.own_vhost in err and not site.rights("a")
-    assert sum(NOT_RECORDED in line for line in out) == 1
     site.api.put(*right, body={"configure": ".*", "write": ".*", "read": ".*"})
-    site.done("clients", "block", A)
-    assert site.version().content.clients[0].blocked
+    site.done(*ADD)
+    assert blocked(site) == [A] and not site.rights("a")
 
 
 def test_clients_block_refuses_the_broker_users_of_the_hub_itself(site: Site) -> None:
