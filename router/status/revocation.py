@@ -17,7 +17,7 @@ REVOKED: Final = (
     "this authority is revoked, and its clients are refused: replace it in ca.pem and the sources"
 )
 BY_ANOTHER_KEY: Final = (
-    "the list of another key answers for its certificates: give each key a source"
+    "another key's list answers for its certificates, or none does: give each key a source"
 )
 NOT_TRIED: Final = (
     "not tried, because its authority is unknown or not valid: add that to ca.pem or to a link's "

@@ -6,7 +6,7 @@ from typing import Final
 from cryptography import x509
 
 from router.tls.signatures import is_root, is_same_authority, is_signed
-from router.tls.x509_fields import issuers_serial, subject_of
+from router.tls.x509_fields import issuer_of, issuers_serial, subject_of
 
 DAY_SECONDS: Final = 86_400
 Certificates = Sequence[x509.Certificate]
@@ -36,19 +36,20 @@ def chain_ends(shown: Certificates, trusted: Certificates, *, is_server: bool = 
     )
 
 
-def authority_ends(trusted: Certificates, now: float) -> dict[str, int]:
+def authority_ends(trusted: Certificates, now: float, others: Certificates = ()) -> dict[str, int]:
     """Return the expiry time of each authority by name, leaving out replaced authorities.
 
-    A root that was issued again with the same name and key ends with its renewal. An intermediate
-    does not: the broker may still put the old certificate into a client's chain, and refuses that
-    client once it has expired (docs/how-to/renew-a-certificate.md#change-the-authority).
+    An authority that was issued again with the same name and key ends with its renewal. The broker
+    takes only a renewal in `trusted`, and none in `others`
+    (docs/how-to/renew-a-certificate.md#change-the-authority).
     """
     ends: dict[str, int] = {}
-    for each in trusted:
-        if any(_renews_root(other, each, now) for other in trusted):
+    known = (*trusted, *others)
+    for each in known:
+        if any(_renews(other, each, now) for other in trusted):
             continue
-        is_reissued = not is_root(each) and any(_reissues(other, each) for other in trusted)
-        if is_reissued or not any(_replaces(other, each, now) for other in trusted):
+        is_reissued = not is_root(each) and any(_reissues(other, each) for other in known)
+        if is_reissued or not any(_replaces(other, each, now) for other in known):
             names = subject_of(each).get_attributes_for_oid(x509.NameOID.COMMON_NAME)
             name = str(names[0].value) if names else subject_of(each).rfc4514_string()
             ends[name] = min(_ends(each), ends.get(name, _ends(each)))
@@ -69,10 +70,10 @@ def _reissues(new: x509.Certificate, old: x509.Certificate) -> bool:
     return is_later and is_same_authority(new, old)
 
 
-def _renews_root(new: x509.Certificate, old: x509.Certificate, now: float) -> bool:
-    """Return whether `new` is the root `old` issued again, and is valid in time to take over."""
+def _renews(new: x509.Certificate, old: x509.Certificate, now: float) -> bool:
+    """Return whether `new` is `old` issued again by its issuer, in time to take over."""
     is_in_time = new.not_valid_before_utc.timestamp() <= max(now, _ends(old))
-    return is_in_time and _reissues(new, old) and is_root(new) and is_root(old)
+    return is_in_time and _reissues(new, old) and issuer_of(new) == issuer_of(old)
 
 
 def _replaces(new: x509.Certificate, old: x509.Certificate, now: float) -> bool:

@@ -1,5 +1,6 @@
 """A broker with TLS, to which a test adds authorities, clients and revocation lists."""
 
+import secrets
 import socket
 import ssl
 from collections.abc import Iterator
@@ -44,6 +45,12 @@ class Site:
         write_atomically(
             self.authority.bundle, self._trusted + pem(*(each.certificate for each in authorities))
         )
+
+    def add_user(self, name: str) -> None:
+        """Health misses a list only for a certificate that names a user of the broker."""
+        (node,) = self.cluster.nodes
+        if name not in {user["name"] for user in node.api("users")}:
+            node.tool("rabbitmqctl", "add_user", name, secrets.token_hex())
 
     def client(self, by: Signer, path: str) -> Signer:
         return signed(by, "CN=client", self.url + path)

@@ -6,7 +6,7 @@
 %%
 %% Clients connect before hubex_node is loaded, so only `run` may call that module.
 -module(hubex_tls_lists).
--export([run/0, listener_options/0, listener_cache/0, in_force/1, kept/1, report_turned_away/2]).
+-export([run/0, listener_options/0, listener_cache/0, in_force/1, kept/1, report/2, authorities_of_links/0]).
 -import(hubex_tls_x509, [certificates/1, common_name/1, hash/1, now_seconds/0, read/1]).
 
 -define(JUDGE, hubex_tls_judge).
@@ -16,7 +16,8 @@
 -define(WAIT_MS, 3000).
 %% How often unchanged files are judged again, because authorities become valid and expire.
 -define(VERDICT_SECONDS, 60).
--define(TURNED_AWAY_SECONDS, 600).
+%% How long health names what a handshake has found.
+-define(FINDING_SECONDS, 600).
 %% How long handshakes may use a cached ca.pem: a second above `ssl_pem_cache_clean` in
 %% rabbitmq-env.conf.
 -define(TRUST_CACHE_SECONDS, 6).
@@ -26,9 +27,10 @@
 run() ->
     case proplists:get_value(crl_cache, listener_options()) of
         {Cache, {_, [{dir, Folder}]}} ->
-            {ok, #{lists := Lists} = Facts} = ask(Folder, infinity),
+            {ok, #{lists := Lists, crashes := Crashes} = Facts} = ask(Folder, infinity),
+            [hubex_node:report_broken(hubex_tls, Why) || Why <- Crashes],
             ChecksPartners = lists:member({verify_fun, {hubex_tls, verify_partner}}, application:get_env(amqp_client, ssl_options, [])),
-            hubex_node:tell(revocations, Facts#{lists := for_health(Lists), is_judge => Cache =:= hubex_tls andalso ChecksPartners});
+            hubex_node:tell(revocations, (maps:remove(crashes, Facts))#{lists := for_health(Lists), is_judge => Cache =:= hubex_tls andalso ChecksPartners});
         _ ->
             ok
     end,
@@ -53,6 +55,9 @@ for_health(Lists) ->
 
 has_signed_any(Issuers, Certificates) ->
     lists:any(fun(Issuer) -> lists:any(fun(Each) -> hubex_tls_x509:has_signed(Issuer, Each) end, Certificates) end, Issuers).
+
+authorities_of_links() ->
+    [Each || File <- authority_files_of_links(), Der <- certificates(read(File)), Each <- hubex_tls_x509:certificate(Der)].
 
 %% Return the `ca_file` of each link, which stands in the URIs of its shovels.
 authority_files_of_links() ->
@@ -79,8 +84,9 @@ in_force([]) -> [].
 %% The part `id` differs for each verdict.
 kept(Which) -> maps:get(Which, persistent_term:get(?MODULE, #{}), []).
 
-%% Tell the judge that no list covers a certificate of this authority.
-report_turned_away(Issuer, Cache) -> [judge(Folder) ! {turned_away, Issuer} || {dir, Folder} <- Cache].
+%% Tell the judge what health must say of a handshake: `{turned_away, Lack, Issuer, Login}` if no list
+%% answers for a client, or `{crashed, Kind, Places}`.
+report(Finding, Cache) -> [judge(Folder) ! Finding || {dir, Folder} <- Cache].
 
 %% ---- the judge's process -------------------------------------------------------------------------
 
@@ -108,29 +114,44 @@ judge(Folder) ->
             Pid
     end.
 
-%% The judge's loop. `TurnedAway` maps an authority's name to the last time at which one of its
-%% certificates was refused for lack of a list.
-serve(Folder, Before, TurnedAway) ->
+%% The judge's loop. `Findings` has the last time of each `{turned_away, Authority}` and `{crashed, Why}`.
+serve(Folder, Before, Findings) ->
     receive
-        {turned_away, Issuer} ->
-            % On a busy node, a handshake may time out before the lists are first judged. The list
-            % that it lacked may be in force by now.
-            Its = [List || #{issuer := Of} = List <- kept(in_force), Of =:= hash(Issuer)],
-            case hubex_tls:whole(hash(Issuer), Its) =:= [] andalso (Its =/= [] orelse not has_new_trust()) of
-                true -> serve(Folder, Before, TurnedAway#{common_name(Issuer) => now_seconds()});
-                false -> serve(Folder, Before, TurnedAway)
+        {turned_away, Lack, Issuer, Login} ->
+            case is_user(Login) andalso is_lacking(Lack, Issuer) of
+                true -> serve(Folder, Before, Findings#{{turned_away, common_name(Issuer)} => now_seconds()});
+                false -> serve(Folder, Before, Findings)
             end;
+        {crashed, Kind, Places} ->
+            {Module, Function} = hd(Places ++ [{hubex_tls, check}]),
+            Why = io_lib:format("the check of a client has failed with ~s in ~s:~s, so Erlang's own check has decided", [Kind, Module, Function]),
+            serve(Folder, Before, Findings#{{crashed, iolist_to_binary(Why)} => now_seconds()});
         {look, First} ->
             Askers = [First | askers()],
             #{facts := Facts, digest := Digest} = Verdict = look(Folder, Before),
-            Since = now_seconds() - ?TURNED_AWAY_SECONDS,
-            Recent = maps:filter(fun(_, At) -> Digest =:= map_get(digest, Before) andalso At > Since end, TurnedAway),
+            Since = now_seconds() - ?FINDING_SECONDS,
+            % New files may have the list that was lacking.
+            Holds = fun({What, _}, At) -> At > Since andalso (What =:= crashed orelse Digest =:= map_get(digest, Before)) end,
+            Recent = maps:filter(Holds, Findings),
+            Found = fun(What) -> [Text || {Each, Text} <- maps:keys(Recent), Each =:= What] end,
             Failed = [Byte || <<Byte>> <= read(filename:join(Folder, "fetch-failed")), Byte >= 32, Byte < 127],
-            Told = Facts#{turned_away => maps:keys(Recent), failed => list_to_binary(lists:sublist(Failed, 400))},
+            Told = Facts#{turned_away => Found(turned_away), crashes => Found(crashed),
+                          failed => list_to_binary(lists:sublist(Failed, 400))},
             [Alias ! {Alias, Told} || Alias <- Askers],
             garbage_collect(),
             serve(Folder, Verdict, Recent)
     end.
+
+%% Anybody may show a certificate below a national root, so only the broker's users are missed.
+is_user(Login) -> try rabbit_auth_backend_internal:exists(Login) catch _:_ -> true end.
+
+is_lacking(only_of_another_key, _) ->
+    true;
+is_lacking(no_list, Issuer) ->
+    % On a busy node, a handshake may time out before the lists are first judged. The list
+    % that it lacked may be in force by now.
+    Its = [List || #{issuer := Of} = List <- kept(in_force), Of =:= hash(Issuer)],
+    hubex_tls:whole(hash(Issuer), Its) =:= [] andalso (Its =/= [] orelse not has_new_trust()).
 
 %% Return whether ca.pem has just changed. For some seconds, handshakes still trust an authority
 %% that was removed from it, and a missing list of that authority is not an error.

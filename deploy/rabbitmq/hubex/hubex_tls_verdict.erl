@@ -39,13 +39,15 @@ decide(Files, Trusted, Sources) ->
                              || File <- lists:usort(Files ++ remembered())]),
     Judged = fun(List) -> List#{refusal => refusal(List, Samples, Chains, Trust)} end,
     Before = [map_get(File, Parsed) || File <- remembered()],
-    Present = [unless_older(Judged(map_get(File, Parsed)), Before) || File <- Files],
+    Present = [unless_older(Judged(map_get(File, Parsed)), Before, Judged) || File <- Files],
     {Taken, Refused} = lists:partition(fun is_taken/1, Present),
     Former = [List || List <- Before, lists:any(fun(New) -> is_no_successor(New, List) end, Present)],
-    remember(lists:usort([File || #{origin := File} <- Taken ++ Former])),
+    % A list that passes no trial lets nobody in. But it refuses, also when an older edition has taken its place.
+    Overwritten = [List || List <- Before, is_current(List), lists:any(fun(Older) -> is_replaced(Older, [List]) end, signed(Present))],
+    remember(lists:usort([File || #{origin := File} <- Taken ++ Former ++ Overwritten ++ lists:filter(fun is_current/1, Refused)])),
     Good = Taken ++ lists:filter(fun is_taken/1, lists:map(Judged, Former)),
     InForce = [List || #{is_namesakes := false} = List <- Good],
-    Readable = [List || #{der := _} = List <- Good ++ Refused],
+    Readable = [List || #{der := _} = List <- Good ++ Refused ++ Overwritten],
     Signed = [List || #{keys := [_ | _], is_foreign := false} = List <- Readable],
     % Only the list of a client's own issuer is required, so an authority that stands above another needs none.
     Above = [Key || [#{key := Own} | Higher] <- Chains, #{key := Key} <- Higher, Key =/= Own],
@@ -53,7 +55,7 @@ decide(Files, Trusted, Sources) ->
     Needs = Samples ++ [stand_in(Chain, [List || #{keys := Keys} = List <- InForce, lists:member(Key, Keys)])
                         || [#{key := Key} | _] = Chain <- Chains, not lists:member(Key, Above ++ Sampled)],
     Unread = lists:usort([Hash || [#{subject := Hash} | _] <- Chains]) -- [Hash || #{issuer := Hash} <- Needs],
-    {Served, Unserved} = lists:partition(fun(Need) -> trial(Need, InForce, Trust) =:= ok end, Needs),
+    {Served, Unserved} = lists:partition(fun(Need) -> trial(Need, InForce, Trust) =:= ok andalso has_answer(Need, InForce, Signed) end, Needs),
     Names = fun(Some) -> lists:usort([Name || #{chain := [#{name := Name} | _]} <- Some]) end,
     Shown = Good ++ [List || #{issuer := Of, is_foreign := IsForeign} = List <- Refused, IsForeign orelse not lists:member(Of, Unread)],
     {#{in_force => InForce, signed => Signed, latest => [List || List <- Readable, not is_replaced(List, Readable)],
@@ -65,6 +67,11 @@ decide(Files, Trusted, Sources) ->
        by_another_key => Names([Need || Need <- Served, goes_by_another_key(Need, InForce)])}}.
 
 is_taken(#{refusal := Why}) -> Why =:= <<>>.
+
+signed(Lists) -> [List || #{keys := [_ | _]} = List <- Lists].
+
+is_current(#{keys := [_ | _], issued := Issued, ends := Ends}) -> Issued =< now_seconds() andalso now_seconds() < Ends;
+is_current(_Unsigned) -> false.
 
 %% Return these certificates, and all authorities that have a chain to one of them, valid or not.
 with_all_below(Some, Authorities) ->
@@ -106,14 +113,14 @@ is_replaced(#{issuer := Hash, keys := Keys, scope := Scope, urls := Urls, issued
 
 %% Refuse a list that is older than the last good list with the same key and source. Restoring a
 %% backup brings back such a list, which would let revoked certificates in again.
-unless_older(#{refusal := <<>>, origin := File, issued := Issued, keys := [_ | _] = Keys} = List, Before) ->
+unless_older(#{refusal := <<>>, origin := File, issued := Issued, keys := [_ | _] = Keys} = List, Before, Judged) ->
     Newer = [Each || #{origin := Origin, issued := At, ends := Ends, keys := Signers} = Each <- Before,
-                     At > Issued, Ends > now_seconds(), Signers =:= Keys, follows(File, Origin)],
+                     At > Issued, Ends > now_seconds(), Signers =:= Keys, follows(File, Origin), is_taken(Judged(Each))],
     case Newer of
         [] -> List;
         _ -> List#{refusal => <<"it is older than the list in force">>}
     end;
-unless_older(List, _) ->
+unless_older(List, _, _) ->
     List.
 
 %% Return the reason why a list is refused, or <<>>. The list is tried with the sources that name
@@ -133,6 +140,11 @@ refusal(#{der := _, issuer := Hash, ends := Ends} = List, Samples, Chains, Trust
     end;
 refusal(_, _, _, _) ->
     <<"it cannot be read">>.
+
+%% A trial takes any whole list of the authority's name, and a real handshake does not.
+has_answer(#{issuer := Hash, points := Points, chain := [#{key := Key} | _]}, InForce, Signed) ->
+    IsOfIssuer = fun(#{keys := Keys}) -> lists:member(Key, Keys) end,
+    hubex_tls:of_points(Points, Hash, InForce) ++ hubex_tls:answering(hubex_tls:whole(Hash, InForce), Points, IsOfIssuer, Signed) =/= [].
 
 %% Return whether a certificate is checked against a list that it does not name, and that its
 %% issuer's key has not signed. Such a list may lack the certificate's revocation.

@@ -13,10 +13,17 @@ from cryptography import x509
 from deploy.local.node import BOOT_SECONDS
 from deploy.pki.making import Signer
 from deploy.pki.revocation import Listed
-from router.status.revocation import BY_ANOTHER_KEY, NOT_TRIED, TURNED_AWAY
-from tests.support.modules import evaluate, restart_with_edited_module, running
+from router.status.revocation import BY_ANOTHER_KEY, LOCKED_OUT, NOT_TRIED, TURNED_AWAY
+from tests.support.modules import (
+    evaluate,
+    guard_of,
+    restart_with_edited_module,
+    running,
+    why_broken,
+)
 from tests.support.revocation import made_list, scope, signed
 from tests.support.tls_site import Site
+from tests.support.waiting import wait_until
 
 LONG_ENTRIES = 2000
 UNDETERMINED = "SSLV3_ALERT_BAD_CERTIFICATE"
@@ -120,6 +127,65 @@ def test_the_list_of_another_key_does_not_answer_for_a_client_that_names_its_iss
     with traced(site) as count:
         assert [site.verdict(each) for each in (with_list, without_list)] == ["in", UNDETERMINED]
     assert (count.handshakes, count.decoded_lists) == (4, 0)
+
+
+@pytest.mark.parametrize("place", ("ca.pem", "its own chain"))
+def test_a_list_from_another_url_answers_only_while_the_issuers_key_has_a_list(
+    site: Site, place: str
+) -> None:
+    root = signed(None, f"CN=root of a new key in {place}")
+    old, new = (signed(root, f"CN=new key in {place}", is_authority=True) for _ in range(2))
+    old_url, new_url = f"{site.url}/old", f"{site.url}/new"
+    good, stolen = clients_of(new, new_url)
+    site.add_user("client")
+    site.trust(root, old, *[new] * (place == "ca.pem"))
+    site.put(old, 0, as_fetched(made_list(old, -1, 99), old_url))
+    site.wait_in(signed(old, CLIENT, old_url), old)
+
+    assert all(site.refusals(stolen, new))
+    site.wait_health("DEGRADED", TURNED_AWAY)
+    assert site.verdict(signed(new, CLIENT, old_url), new) == "in", "the list at its own URL"
+    assert site.verdict(signed(new, CLIENT), new) == "in", "it names no URL"
+    assert site.verdict(signed(old, CLIENT, new_url), old) == "in", "its key has a list"
+    assert why_broken(site.cluster.nodes[0], "hubex_tls") is None
+
+    site.put_source(good, new)
+    site.put(new, 1, as_fetched(made_list(new, -1, 99, revoked=[stolen]), new_url))
+    site.wait_in(good, new)
+    assert site.verdict(stolen, new) == "revoked"
+
+
+def test_health_is_down_for_a_source_that_only_the_list_of_another_url_would_cover(
+    site: Site,
+) -> None:
+    site.trust(*(keys := [signed(None, "CN=a source without its list") for _ in range(2)]))
+    client = site.client(keys[1], "/new")
+    site.put_source(client)
+    site.put(keys[0], 0, as_fetched(made_list(keys[0], -1, 99), f"{site.url}/old"))
+    site.wait_health("DOWN", LOCKED_OUT)
+    assert all(site.refusals(client))
+
+    site.remove(keys[0], 0)
+    site.put(keys[0], 1, made_list(keys[0], -1, 99))
+    site.wait_in(client)  # by a list that the operator has installed
+
+
+def test_health_misses_the_list_of_a_user_and_not_that_of_a_stranger(site: Site) -> None:
+    root = signed(None, "CN=national root")
+    ours, of_persons, of_rooms = (
+        signed(root, f"CN={name}", is_authority=True) for name in ("ours", "persons", "rooms")
+    )
+    site.add_user("room")
+    site.trust(root, ours)
+    site.put(ours, 0, made_list(ours, -1, 99))
+    site.wait_in(signed(ours, CLIENT), ours)
+
+    def turned_away() -> tuple[str, ...]:
+        assert all(site.refusals(signed(of_persons, "CN=a passer-by"), of_persons))
+        assert all(site.refusals(signed(of_rooms, "CN=room"), of_rooms))
+        return guard_of(site.cluster.nodes[0]).revocations.turned_away
+
+    assert wait_until("health misses a list", turned_away) == ("rooms",)
 
 
 @pytest.mark.parametrize("has_points", (False, True), ids=("no points", "points"))
@@ -289,6 +355,7 @@ def test_a_certificate_outside_its_lists_scope_is_refused_without_decoding_and_h
 ) -> None:
     site.trust(authority := signed(None, "CN=only users"))
     url = f"{site.url}/users"
+    site.add_user("below")
     site.put(authority, 0, made_list(authority, -1, 99, scope(url, users=True)))
     site.wait_in(signed(authority, CLIENT, url))
     with traced(site) as count:
@@ -298,16 +365,24 @@ def test_a_certificate_outside_its_lists_scope_is_refused_without_decoding_and_h
 
 
 @pytest.mark.parametrize(
-    ("old", "new"),
+    ("old", "new", "error"),
     [
-        ("public_key:pkix_crls_validate(", "public_key:renamed_in_a_later_release("),
-        ("is_map_key(Serial, Serials)", "is_map_key(Serial, [Serials])"),
-        ("has_passed() -> get(?PASSED) =/= undefined", "has_passed() -> false"),
+        (
+            "public_key:pkix_crls_validate(",
+            "public_key:renamed_in_a_later_release(",
+            "renamed_in_a_later_release",
+        ),
+        (
+            "is_map_key(Serial, Serials)",
+            "is_map_key(Serial, [Serials])",
+            "badmap in erlang:is_map_key",
+        ),
+        ("has_passed() -> get(?PASSED) =/= undefined", "has_passed() -> false", ""),
     ],
     ids=["it fails in OTP", "it fails at the serial numbers", "OTP still gets the lists"],
 )
 def test_when_the_hubs_check_is_broken_otp_lets_a_good_client_in_and_no_revoked_one(
-    site: Site, old: str, new: str
+    site: Site, old: str, new: str, error: str
 ) -> None:
     (node,) = site.cluster.nodes
     site.trust(authority := signed(None, "CN=broken check"))
@@ -321,6 +396,8 @@ def test_when_the_hubs_check_is_broken_otp_lets_a_good_client_in_and_no_revoked_
             assert site.verdict(good) == "in"
         assert count.decoded_lists >= count.handshakes == 2, "OTP's own check has run"
         assert site.verdict(stolen) == "revoked"
+        if error:
+            wait_until("health names it", lambda: error in (why_broken(node, "hubex_tls") or ""))
     finally:
         # This installs the real module again, and restarts the node.
         site.cluster.up()

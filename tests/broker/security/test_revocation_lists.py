@@ -93,6 +93,7 @@ def test_a_partial_revocation_list_covers_only_certificates_naming_its_distribut
         signed(authority, "CN=a source that has ended", f"{site.url}/0", hours=-1), authority
     )
     site.wait_health("UP", f"partial: only for certificates that name {site.url}/0")
+    site.add_user("client")
     assert [site.gets_in(each, authority) for each in (*good, *stolen)] == [
         True,
         False,

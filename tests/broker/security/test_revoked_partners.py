@@ -2,9 +2,18 @@
 
 from collections.abc import Callable
 
+from cryptography import x509
+
 from tests.support.hub import Hub
 from tests.support.partner_tls import BELIEVED, REVOKED, server_of, stand_in
-from tests.support.revocation import in_loose_der, in_version_1, made_list, namesake_of, signed
+from tests.support.revocation import (
+    in_loose_der,
+    in_version_1,
+    made_list,
+    namesake_of,
+    signed,
+    with_only,
+)
 from tests.support.tls_site import Site
 
 
@@ -43,6 +52,24 @@ def test_a_certificate_that_is_not_strict_der_is_revoked_only_by_the_key_that_it
     with stand_in(site, make_hub, root) as partner:
         partner.wait_revoked(in_loose_der(stolen, root))
         assert partner.verdict(in_loose_der(good, root)) == BELIEVED
+
+
+def test_loose_der_without_a_key_id_is_revoked_by_the_only_root_of_that_name_that_links_trust(
+    site: Site, make_hub: Callable[..., Hub]
+) -> None:
+    root = signed(None, "CN=root of loose DER without a key id")
+    namesake = namesake_of(root)
+    good, stolen = (
+        in_loose_der(with_only(server_of(root), root, x509.SubjectAlternativeName), root)
+        for _ in range(2)
+    )
+    site.put_source(root, namesake)
+    site.put(namesake, 1, made_list(namesake, -1, 99, revoked=[good]))
+    site.put(root, 0, made_list(root, -1, 99, revoked=[stolen]))
+
+    with stand_in(site, make_hub, root) as partner:
+        partner.wait_revoked(stolen)
+        assert partner.verdict(good) == BELIEVED
 
 
 def test_a_link_believes_a_partner_unless_the_latest_list_of_its_issuers_key_names_it(

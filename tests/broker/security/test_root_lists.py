@@ -80,3 +80,21 @@ def test_a_list_in_that_form_revokes_nobody_if_a_stranger_or_a_namesake_has_sign
     site.put(root, 0, form.list_by(root.key, name, broken))
     wait_until("the last list counts", lambda: refusal_below(site, broken) == REVOKED)
     assert refusal_below(site, sound) == ""
+
+
+def test_an_older_pss_list_releases_no_intermediate_and_a_later_edition_does(site: Site) -> None:
+    form = FORMS["RSA-PSS"]
+    root, sound, broken = root_with_intermediates(site, "Autorité with editions", form)
+
+    def put_edition(hours_ago: int, *revoked: Signer) -> None:
+        edition = made_list(root, -hours_ago, 99, revoked=revoked, rsa_padding=form.rsa_padding)
+        site.put(root, 0, edition)
+
+    put_edition(2, broken)
+    site.wait_in(signed(sound, "CN=client"), sound)
+    assert refusal_below(site, broken) == REVOKED
+    put_edition(9, sound)
+    wait_until("the node has read the older list", lambda: refusal_below(site, sound) == REVOKED)
+    assert refusal_below(site, broken) == REVOKED
+    put_edition(1)
+    wait_until("the later edition counts", lambda: refusal_below(site, broken) == "")

@@ -56,14 +56,14 @@ def test_the_expiry_of_a_ca_is_reported_until_the_ca_is_replaced(
 
 @pytest.mark.parametrize("hours_later", [0, 13, 37])
 @pytest.mark.parametrize("others", [(), (REKEYED,), (RENAMED,)])
-def test_a_ca_that_was_issued_again_with_its_key_is_reported_until_it_is_removed(
+def test_a_ca_that_was_issued_again_with_its_key_ends_with_its_renewal_if_that_is_trusted(
     others: tuple[Signer, ...], hours_later: int
 ) -> None:
     now = time.time() + hours_later * 3600
     later = [each.certificate for each in (RENEWED, *others)]
-    assert authority_ends([OLD.certificate, *later], now)["issuing"] == ends_of(OLD)
-    assert authority_ends([*later, OLD.certificate], now)["issuing"] == ends_of(OLD)
-    assert authority_ends(later, now)["issuing"] == ends_of(RENEWED)
+    assert authority_ends([OLD.certificate, *later], now)["issuing"] == ends_of(RENEWED)
+    assert authority_ends(later, now, [OLD.certificate])["issuing"] == ends_of(RENEWED)
+    assert authority_ends([OLD.certificate], now, later)["issuing"] == ends_of(OLD)
 
 
 def test_an_expired_ca_that_is_listed_twice_still_counts_as_replaced() -> None:
