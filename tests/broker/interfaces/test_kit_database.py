@@ -52,12 +52,14 @@ VALUES: Final = (
 """The values for `INSERT`, which read the same in all three languages."""
 TIMEOUT_SECONDS: Final = 3
 """How long each driver waits for the database."""
+PSYCOPG_SESSIONS: Final = "select count(*) from pg_stat_activity where application_name = 'psycopg'"
 OUTAGE_LINE: Final = "reconnexion (lecture, kit-database) : stockage en panne"
 
 
 def with_psycopg(folder: Path, port: int) -> list[str]:
     in_python(folder, "psycopg[binary]")
     address = f"postgresql://{USER}@{HOST}:{port}/{DATABASE}?connect_timeout={TIMEOUT_SECONDS}"
+    address += "&application_name=psycopg"
     source = folder / "client.py"
     before_storing(source, f'if {PLACE} == "bug": None.strip()')
     replace_once(source, "import pika", "import pika, psycopg")
@@ -92,8 +94,8 @@ def with_jdbc_template(folder: Path, port: int) -> list[str]:
         f"<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId>"
         f"<version>{version}</version></dependency>"
         for group, artifact, version in (
-            ("org.postgresql", "postgresql", "42.7.4"),
-            ("org.springframework", "spring-jdbc", "6.2.1"),
+            ("org.postgresql", "postgresql", "42.7.15"),
+            ("org.springframework", "spring-jdbc", "7.1.1"),
         )
     )
     replace_once(folder / "pom.xml", "<dependencies>", f"<dependencies>{dependencies}")
@@ -194,6 +196,11 @@ def test_each_example_client_stores_every_case_in_order_through_an_outage_of_its
         return len(room.program.said(OUTAGE_LINE) + room.program.said("message refusé"))
 
     send_to_each(10)
+    if outage is Postgres.frozen:
+        # psycopg has no timeout for a query that is under way, so its client would only wait.
+        for room in rooms:
+            room.stored_once_it_has(sent[room.id])
+        wait_until("no session is left", lambda: database.query(PSYCOPG_SESSIONS) == ["0"])
     with outage(database):
         failures_before = list(map(count_failures, rooms))
         send_to_each(120)  # more than the prefetch

@@ -54,8 +54,7 @@ _CLIENTS: Final = """\
    Il faut Python 3.14, Node 26 ou Java 25, ou plus récent. Sur Debian et Ubuntu, la première \
 commande demande
    le paquet `python3-venv`.
-   Les plus anciennes versions éprouvées : pika {PIKA} ; amqplib {AMQPLIB} (la 0.10.5 ne peut \
-pas se connecter) et
+   Les plus anciennes versions éprouvées : pika {PIKA} ; amqplib {AMQPLIB} et
    xmldom {XMLDOM} ; amqp-client {AMQP_CLIENT} et gson {GSON}.
 4. Vous devez lire `envoyé`, puis `acquitté`. Un message refusé donne `non remis`, avec sa cause.
 5. Envoyez vos messages : `.venv/bin/python client.py mon-message.json`. Le client leur donne un \
