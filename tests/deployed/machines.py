@@ -146,7 +146,7 @@ def fresh_machines(folder: Path) -> Iterator[Machines]:
             "this machine refuses the containers"
         )
         machines = Machines(rig, folder)
-        machines.run(commands("python3 -m venv ~/site/ansible"))
+        machines.run(commands("python3.14 -m venv ~/site/ansible"))
         machines.set(**PACKAGE_SOURCE)
         machines.on_each("true")
         yield machines

@@ -1,6 +1,7 @@
 """What can be said of deploy/ansible without running it. tests/deployed/test_playbook.py runs
 it."""
 
+import ast
 import json
 import os
 import re
@@ -241,3 +242,10 @@ def test_the_playbook_takes_only_an_erlang_with_its_security_updates(
     environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     done = subprocess.run(["sh", ROLE / "files/erlang-is-mended.sh"], env=environment)
     assert (done.returncode == 0) is passes
+
+
+def test_debians_own_python_can_read_the_scripts_that_the_playbook_gives_it() -> None:
+    scripts = list((ROLE / "files").glob("*.py"))
+    assert scripts
+    for script in scripts:
+        ast.parse(script.read_text(), feature_version=(3, 13))

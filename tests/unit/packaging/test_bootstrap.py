@@ -260,7 +260,7 @@ def test_the_launcher_removes_the_metadata_of_a_half_unpacked_package_so_that_pi
 def test_the_launcher_refuses_a_python_older_than_the_minimum_supported_version(run: Run) -> None:
     done = run("--help", OLD="1")
     assert (done.returncode, done.stdout) == (2, "")
-    assert done.stderr == "hubex: Python 3.14 or newer is needed; python3 is 3.9.2\n"
+    assert done.stderr.startswith("hubex: Python 3.14 or newer is needed; python3 is 3.9.2. See ")
 
 
 @pytest.mark.parametrize(

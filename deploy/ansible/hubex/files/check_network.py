@@ -115,7 +115,7 @@ def probe(name: str, address: str, ports: dict[str, list[int]]) -> list[str]:
                     return 0.0
                 connection.sendall(GREETING)
                 theirs = float(connection.recv(64))
-        except OSError, ValueError:
+        except (OSError, ValueError):
             return None
         return max(0.0, before - theirs, theirs - time.time())
 
