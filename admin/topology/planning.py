@@ -205,11 +205,14 @@ def plan_change(
     )
 
 
-def plan_block(before: Version, client_id: str, hub_id: str) -> Planned:
+def plan_block(
+    before: Version, client_id: str, hub_id: str, begun: Collection[str] = ()
+) -> Planned:
     """Return the version in which one client is flagged as blocked, without any operations.
 
     Nothing is validated, so that no fault of another client can stop a block. The routers already
-    use the rest of the version. Raises NotPossible if the client is not in the directory.
+    use the rest of the version. The `begun` blocks are flagged too, or a login that those clients
+    share with this one would get their rights back. Raises NotPossible if the client is not in the directory.
     """
     is_client = any(client.id == client_id for client in before.content.clients)
     if not is_client and (partner := before.content.routes(hub_id).partner_of(client_id)):
@@ -218,6 +221,7 @@ def plan_block(before: Version, client_id: str, hub_id: str) -> Planned:
             "can still send for it. Stop it with a sharing rule: docs/alerts.md#hubclientfloods"
         )
     wanted = replace(before.content, clients=with_blocked(before.content.clients, client_id, True))
+    wanted = _with_blocked(wanted, begun)
     version = before
     if wanted != before.content:
         version = next_version(before, wanted, by=_author(), at=datetime.now(UTC))

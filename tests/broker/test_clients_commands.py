@@ -1,6 +1,7 @@
 """`hubex clients` and `hubex topology` on a broker: what they change, print and write down."""
 
 import json
+import re
 from collections.abc import Iterator
 from contextlib import closing
 from hashlib import sha256
@@ -384,6 +385,20 @@ def test_a_client_that_is_kept_for_its_unread_messages_keeps_its_begun_block(sit
     interrupt_block(site, A, "apply.lock_and_read")
     site("clients", "remove", A)
     assert blocked(site) == [A] and not site.rights("a")
+
+
+def test_a_block_gives_a_shared_login_no_right_back_that_a_begun_block_has_taken(
+    site: Site,
+) -> None:
+    site.write(A, B, NEW)
+    file = site.config.directory.file
+    file.write_text(re.sub(r"(?m)^id = .*$", rf'\g<0>\nlogins = ["{PREFIX}all"]', file.read_text()))
+    site.done("topology", "apply")
+    interrupt_block(site, A, "apply.lock_and_read")
+    site.done("clients", "block", B)
+    (read,) = site.rights("all").values()
+    inboxes = [Client(each).inbox("message") for each in (A, B, NEW)]
+    assert blocked(site) == [A, B] and list(permitted(read, inboxes)) == inboxes[2:]
 
 
 def test_unblock_ends_a_block_that_was_only_begun(site: Site) -> None:
