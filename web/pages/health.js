@@ -205,8 +205,9 @@ const REASONS = [
       "les sources",
   ],
   [
-    /^the list of another key answers for its certificates: .*$/,
-    "la liste d'une autre clé répond pour ses certificats : donnez une source à chaque clé",
+    /^another key's list answers for its certificates, or none does: .*$/,
+    "la liste d'une autre clé répond pour ses certificats, ou aucune : donnez une source à " +
+      "chaque clé",
   ],
   [
     /^not tried, because its authority is unknown or not valid: .*$/,
