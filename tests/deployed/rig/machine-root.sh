@@ -115,8 +115,8 @@ done
 git -C "$checkout" show "$last_release":requirements/{hub,otel}.lock >last-release.lock
 locks=("$checkout"/requirements/{ansible,build,hub,otel}.lock last-release.lock)
 cat "${locks[@]}" | cmp -s - locks.done && exit
-download=(python3 -m pip download --quiet --no-deps --require-hashes --only-binary :all:)
-"${download[@]}" -r "${locks[0]}" -r "${locks[1]}" --python-version "${python#python}" --dest wheels
+download=("$python" -m pip download --quiet --no-deps --require-hashes --only-binary :all:)
+"${download[@]}" -r "${locks[0]}" -r "${locks[1]}" --dest wheels
 version_of() { inside root "$1 -V" | cut -d' ' -f2; }
 "${download[@]}" -r "${locks[2]}" -r "${locks[3]}" --python-version "$(version_of "$python")" --dest root/srv/wheels
 # The last release's own playbook uses Debian's Python, and this one may install that release too.
