@@ -115,8 +115,8 @@ def five_steps(
 def test_amqplib_and_pika_clients_exchange_a_case_and_its_acknowledgement_over_mutual_tls(
     hub: Hub, tmp_path: Path
 ) -> None:
-    """amqplib 1.0.2 is the first with which Node 26 makes a TLS connection to an IP address."""
-    sdis = node_editor(hub, CLIENTS[0], tmp_path / "node", "1.0.2")
+    """amqplib 1.0.3 is the first sound one with which Node 26 reaches an IP address by TLS."""
+    sdis = node_editor(hub, CLIENTS[0], tmp_path / "node", "1.0.3")
     samu = Editor(hub, CLIENTS[1], [sys.executable, str(PROGRAMS / "editor.py")])
     case = message(S, A)
     five_steps(hub, sdis, samu, case, "message", MICROSECONDS)

@@ -12,7 +12,7 @@ from router.core.directory.clients import Client
 NAMES: Final = ("client.py", "client.js", "Client.java", "pom.xml")
 OLDEST: Final = {
     "PIKA": "1.2.0",
-    "AMQPLIB": "1.0.2",
+    "AMQPLIB": "1.0.3",
     "XMLDOM": "0.8.10",
     "AMQP_CLIENT": "5.7.3",
     "GSON": "2.8.9",
