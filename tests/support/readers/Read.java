@@ -10,12 +10,14 @@ public class Read {
         factory.setUri(arguments[0]);
         LinkedBlockingQueue<Delivery> deliveries = new LinkedBlockingQueue<>();
         try (Connection connection = factory.newConnection()) {
-            connection.createChannel().basicConsume(arguments[1], true, (tag, each) -> deliveries.add(each), tag -> {});
+            var channel = connection.createChannel();
+            channel.basicConsume(arguments[1], false, (tag, each) -> deliveries.add(each), tag -> {});
             for (int left = Integer.parseInt(arguments[2]); left > 0; left--) {
                 Delivery delivery = deliveries.take();
                 System.out.print(delivery.getProperties().getHeaders().get("traceparent") + " ");
                 System.out.write(delivery.getBody());
                 System.out.println();
+                channel.basicAck(delivery.getEnvelope().getDeliveryTag(), false);
             }
         }
     }

@@ -19,12 +19,13 @@ func must[T any](value T, err error) T {
 func main() {
 	connection := must(amqp.Dial(os.Args[1]))
 	defer connection.Close()
-	deliveries := must(must(connection.Channel()).Consume(os.Args[2], "", true, false, false, false, nil))
+	deliveries := must(must(connection.Channel()).Consume(os.Args[2], "", false, false, false, false, nil))
 	for left := must(strconv.Atoi(os.Args[3])); left > 0; left-- {
 		delivery, open := <-deliveries
 		if !open {
 			panic("the connection broke")
 		}
 		fmt.Println(delivery.Headers["traceparent"], string(delivery.Body))
+		must(0, delivery.Ack(false))
 	}
 }

@@ -7,9 +7,10 @@ const [, , url, queue, count] = process.argv;
   let left = Number(count);
   const print = (message) => {
     console.log(message.properties.headers.traceparent, message.content.toString());
+    channel.ack(message);
     if (--left === 0) {
-      connection.close();
+      channel.close().then(() => connection.close());
     }
   };
-  await channel.consume(queue, print, { noAck: true });
+  await channel.consume(queue, print);
 })();

@@ -12,10 +12,12 @@ def by_pika():
     import pika
 
     with pika.BlockingConnection(pika.URLParameters(url)) as connection:
-        deliveries = connection.channel().consume(queue, auto_ack=True)
+        channel = connection.channel()
+        deliveries = channel.consume(queue)
         for _ in range(count):
-            _, properties, body = next(deliveries)
+            method, properties, body = next(deliveries)
             print(properties.headers["traceparent"], body.decode())
+            channel.basic_ack(method.delivery_tag)
 
 
 async def by_aio_pika():
@@ -23,10 +25,11 @@ async def by_aio_pika():
 
     async with await aio_pika.connect(url) as connection:
         inbox = await (await connection.channel()).get_queue(queue, ensure=False)
-        async with inbox.iterator(no_ack=True) as deliveries:
+        async with inbox.iterator() as deliveries:
             for _ in range(count):
                 message = await anext(deliveries)
                 print(message.headers["traceparent"], message.body.decode())
+                await message.ack()
 
 
 def by_py_amqp():
@@ -37,9 +40,11 @@ def by_py_amqp():
     with amqp.Connection(
         f"{parts.hostname}:{parts.port}", *login, virtual_host=parts.path[1:]
     ) as connection:
-        connection.channel().basic_consume(queue, callback=read.append, no_ack=True)
+        channel = connection.channel()
+        channel.basic_consume(queue, callback=read.append)
         while len(read) < count:
             connection.drain_events()
+        channel.basic_ack(read[-1].delivery_tag, multiple=True)
     for message in read:
         print(message.headers["traceparent"], bytes(message.body).decode())
 
