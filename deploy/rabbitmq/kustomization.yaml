@@ -5,6 +5,7 @@ configMapGenerator:
   - name: rabbitmq-hubex
     files:
       - hubex/cluster-tls.config
+      - hubex/hubex_blocks.erl
       - hubex/hubex_check.erl
       - hubex/hubex_compaction.erl
       - hubex/hubex_consumers.erl

@@ -4,7 +4,9 @@ it changes."""
 import shlex
 import signal
 import threading
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -15,6 +17,8 @@ from deploy.local import LocalCluster
 from router import names
 from router.core.directory.clients import Client
 from router.settings.config import load_config
+from tests.support.amqp import Closed
+from tests.support.blocks import import_rights, reads, sends
 from tests.support.hub import Hub, started, wait_until
 from tests.support.listening import free_port
 from tests.support.local_cluster import leader_of
@@ -170,3 +174,51 @@ def test_no_directory_change_is_lost_and_a_router_starts_when_the_stream_leader_
         late.start()
         first_message(operator, A)
         assert late.stop() == 0
+
+
+def first_answer(ask: Callable[[], bool]) -> bool:
+    """Ask again and again while a node starts, and return its first answer."""
+    deadline = time.monotonic() + 3 * PATIENCE_SECONDS
+    while True:
+        try:
+            return ask()
+        except Closed, OSError:
+            assert time.monotonic() < deadline
+            time.sleep(0.02)
+
+
+def test_a_blocked_client_is_out_from_the_first_moment_after_an_import_and_a_power_cut(
+    three: LocalCluster, operator: Hub
+) -> None:
+    blocked, released = Client(A), Client("fr.health.node.released")
+    assert is_added(operator, released.id)
+    assert reads(operator, blocked) and reads(operator, released)
+    older = operator.management.get("definitions")
+
+    def run(command: str, client: Client) -> None:
+        done = operator.hubex("clients", command, client.id, "--config", str(operator.config))
+        assert done.returncode == 0, done.stderr
+
+    run("block", blocked)
+    run("block", released)
+    import_rights(operator, older)
+    before_the_unblock = [node.stream_sizes() for node in three.nodes]
+    run("unblock", released)
+    import_rights(operator, older)
+    for node in three.nodes:
+        node.kill9()
+    for node, sizes in zip(three.nodes, before_the_unblock, strict=True):
+        node.cut_streams_back(sizes)
+
+    with ThreadPoolExecutor(6) as callers:
+        answers = {
+            client.id: [
+                callers.submit(first_answer, partial(reads, operator, client, node.address))
+                for node in three.nodes
+            ]
+            for client in (blocked, released)
+        }
+        three.up()
+    assert [each.result() for each in answers[blocked.id]] == [False] * 3
+    assert [each.result() for each in answers[released.id]] == [True] * 3
+    assert not any(sends(operator, blocked, node.address) for node in three.nodes)

@@ -6,7 +6,7 @@
 %% release may change. A module is reported as broken if it is missing, calls a function that this
 %% RabbitMQ lacks, or crashes. The node still serves clients, provided that the modules for TLS work.
 -module(hubex_node).
--export([start/0, run/0, tell/2, attempt/3, report_broken/2, expect_rows/2, intercept_channels/2]).
+-export([before_boot/0, start/0, run/0, tell/2, attempt/3, report_broken/2, expect_rows/2, intercept_channels/2]).
 -export([may/3, is_client/2, close_channel_once/2, members/0, policy/1, queue_members/0, now_ms/0]).
 
 %% The modules in the order in which they start, each with the RabbitMQ versions that need it: from
@@ -14,7 +14,7 @@
 %% clients, so the modules that enforce limits start before it.
 -define(ALL, {[0], [infinity]}).
 -define(MODULES, [
-    {hubex_order, ?ALL}, {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_guard, ?ALL},
+    {hubex_order, ?ALL}, {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_blocks, ?ALL}, {hubex_guard, ?ALL},
     {hubex_check, ?ALL}, {hubex_storage, ?ALL}, {hubex_members, ?ALL},
     {hubex_tls, ?ALL}, {hubex_tls_x509, ?ALL}, {hubex_tls_trial, ?ALL}, {hubex_tls_verdict, ?ALL},
     {hubex_tls_lists, ?ALL}, {hubex_tls_revoked, ?ALL}, {hubex_tls_files, ?ALL}, {?MODULE, ?ALL},
@@ -25,11 +25,23 @@
 %% it disappears with the node.
 -define(APPLICATION, hubex_guard).
 -define(SHOW_MS, 200).
+-define(EARLY_MS, 50).
 -define(ROUND_MS, 1000).
 -define(RESTART_MS, 5000).
 %% How long a module counts as broken after a failure. This is longer than a restart and one round
 %% of the module together, so that a module that keeps failing stays broken.
 -define(FAILURE_MS, 15000).
+
+%% Clients connect before `start` is called. These two modules refuse what cannot be undone afterwards.
+before_boot() ->
+    catch hubex_blocks:start(),
+    spawn(fun() -> register_early([hubex_consumers, hubex_blocks]) end).
+
+%% The registry starts seconds before the listeners do, also after `rabbitmqctl stop_app`.
+register_early(Modules) ->
+    rabbit:is_running() orelse [catch register_interceptor(Module) || Module <- Modules, erlang:module_loaded(Module)],
+    timer:sleep(?EARLY_MS),
+    register_early(Modules).
 
 start() ->
     spawn(fun() ->
@@ -54,7 +66,7 @@ digest_of_sources() ->
 load(Module) ->
     case compile:file(filename:join(os:getenv("HUBEX_MODULES"), Module), [binary, report_errors]) of
         {ok, Module, Code} ->
-            % rabbitmq-env.conf has loaded this module, and those that a handshake needs.
+            % rabbitmq-env.conf has loaded this module, and those without which no client is served.
             erlang:module_loaded(Module) orelse code:load_binary(Module, "", Code),
             {ok, {_, [{imports, Called}]}} = beam_lib:chunks(Code, [imports]),
             Lacking = [name(Function) || Function <- Called, not exists(Function)],
@@ -159,12 +171,15 @@ expect_rows(Table, Size) ->
 %% row.
 intercept_channels(Module, Tables) ->
     rabbit:is_running() andalso begin
-        rabbit_registry:lookup_module(channel_interceptor, Module) =:= {ok, Module}
-            orelse rabbit_registry:register(channel_interceptor, atom_to_binary(Module), Module),
+        register_interceptor(Module),
         [expect_rows(Table, Size) || {Table, Size} <- Tables]
     end,
     timer:sleep(?ROUND_MS),
     intercept_channels(Module, Tables).
+
+register_interceptor(Module) ->
+    rabbit_registry:lookup_module(channel_interceptor, Module) =:= {ok, Module}
+        orelse rabbit_registry:register(channel_interceptor, atom_to_binary(Module), Module).
 
 %% A client may publish to the hub, and may declare nothing. That leaves out the hub's workers, its
 %% administrator, and other applications that declare their own exchanges.

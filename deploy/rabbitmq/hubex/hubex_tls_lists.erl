@@ -4,7 +4,7 @@
 %% One process, the "judge", has hubex_tls_verdict decide whenever a file has changed. A "source" is a
 %% certificate from which `hubex pki fetch` learned where a list is published.
 %%
-%% Clients connect before hubex_node is loaded, so only `run` may call that module.
+%% Clients connect before hubex_node has started, so only `run` may call that module.
 -module(hubex_tls_lists).
 -export([run/0, listener_options/0, listener_cache/0, in_force/1, kept/1, report/2, authorities_of_links/0]).
 -import(hubex_tls_x509, [certificates/1, common_name/1, hash/1, now_seconds/0, read/1]).
