@@ -93,7 +93,9 @@ class Planned(Struct, frozen=True):
     password_records: Mapping[str, Record] = {}
     """The records of the hub's own passwords that must be written, by the user's name."""
     begun_blocks: frozenset[str] = frozenset()
-    """The ids whose notes of a block this version settles (see `begun_blocks`)."""
+    """The ids whose notes of a block this version settles (see `broker_notes`)."""
+    test_logins: frozenset[str] = frozenset()
+    """The logins that the broker's notes call former test logins."""
 
     @property
     def is_new(self) -> bool:

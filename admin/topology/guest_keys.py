@@ -6,13 +6,16 @@ See docs/how-to/invite-testers.md#when-a-test-client-goes-live.
 """
 
 import shlex
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
 from admin.downloads import downloads
+from admin.topology.broker_notes import Notes
+from admin.topology.command import Planned
 from deploy.pki.authority import MACHINE_FILE, Authority
+from router.broker.management import Management
 from router.core.directory.version import Content, Version
 from router.observe.audit import Audit, AuditError
 from router.settings.config import Config
@@ -20,19 +23,18 @@ from router.settings.strict import SettingsFault
 
 
 def guest_key_faults(
-    config: Config, before: Version | None, wanted: Content
+    config: Config, before: Version | None, wanted: Content, noted: Collection[str] = ()
 ) -> Iterator[SettingsFault]:
     """Yield an error for each login of a test client that `wanted` would let read real messages.
 
     A login is reported only if a guest may still have a valid key for it, and never on a hub
-    without a sandbox. Raises AuditError, PkiError or OSError if the audit log or the certificates
-    cannot be read.
+    without a sandbox. `noted` are the former test logins of the broker's notes. Raises AuditError,
+    PkiError or OSError if the audit log or the certificates cannot be read.
     """
     if before is None or not config.ihm.vhosts:
         return
-    known = (*(former.client for former in before.former), *before.content.clients)
-    exposed = {login for client in known if client.test for login in client.users}
-    # The directory forgets a removed client after a day, and a guest's key lasts longer.
+    exposed = _test_logins(before) | (set(noted) - _real_logins(before))
+    # The notes lack what 5.0 has removed.
     if _shares_audit_log(config):
         with suppress(AuditError):
             exposed |= {download.client for download in downloads(Audit.of(config))}
@@ -44,6 +46,31 @@ def guest_key_faults(
             if remedy := _remedy(config, login):
                 problem = f"it would be real, but a guest of the sandbox may have a key of {login}"
                 yield SettingsFault(f"client {client.id}", problem, remedy)
+
+
+def note_test_logins(config: Config, api: Management, planned: Planned) -> None:
+    """Remember the logins that cease to be test logins, and forget those that are real.
+
+    The directory forgets a removed client after a day, and a guest's key lasts longer. Call this
+    before the plan's version is written. Raises ManagementError.
+    """
+    if planned.before is None or not config.ihm.vhosts:
+        return
+    clients = planned.version.content.clients
+    in_use = {login for client in clients for login in client.users}
+    for login in _test_logins(planned.before) - in_use - planned.test_logins:
+        Notes.TEST_LOGIN.add(config, api, login)
+    for login in planned.test_logins & _real_logins(planned.before):
+        Notes.TEST_LOGIN.discard(config, api, login)
+
+
+def _test_logins(version: Version) -> set[str]:
+    known = (*(former.client for former in version.former), *version.content.clients)
+    return {login for client in known if client.test for login in client.users}
+
+
+def _real_logins(version: Version) -> set[str]:
+    return {login for each in version.content.clients if not each.test for login in each.users}
 
 
 def _shares_audit_log(config: Config) -> bool:

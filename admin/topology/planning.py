@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from admin.directory.capacity import capacity_faults, capacity_warnings
 from admin.directory.faults import declined_faults, directory_faults, kept_faults
 from admin.directory.writer import DirectoryWriter
-from admin.topology.begun_blocks import begun_blocks
+from admin.topology.broker_notes import Notes
 from admin.topology.broker_state import Actual
 from admin.topology.client_flags import (
     changing_sides,
@@ -106,7 +106,7 @@ def plan_change(
         changes(completed(options.file.content, before), wanted) if options.file else ()
     )
     # After the broker's rights: if a block had taken some by then, its note is there by now.
-    noted = begun_blocks(config, api)
+    noted = Notes.BEGUN_BLOCK.read(config, api)
     known = (current if before else wanted).clients
     begun = noted.intersection(client.id for client in known) - {options.unblocks}
     wanted, blocks = _with_blocks_kept(before, wanted, actual, options, begun)
@@ -119,9 +119,10 @@ def plan_change(
         *slip_warnings,
         *(crossing_warnings(wanted, manifests) if manifests else ()),
     )
+    test_logins = Notes.TEST_LOGIN.read(config, api) if config.ihm.vhosts else frozenset[str]()
     if faults := (
         *side_faults(api, writer, actual, changing_sides(before, wanted)),
-        *_guest_key_faults(config, before, wanted),
+        *_guest_key_faults(config, before, wanted, test_logins),
     ):
         raise TopologyRefused(*faults)
 
@@ -202,6 +203,7 @@ def plan_change(
         can_delay=actual.can_delay,
         password_records=passwords.records,
         begun_blocks=noted,
+        test_logins=test_logins,
     )
 
 
@@ -212,7 +214,8 @@ def plan_block(
 
     Nothing is validated, so that no fault of another client can stop a block. The routers already
     use the rest of the version. The `begun` blocks are flagged too, or a login that those clients
-    share with this one would get their rights back. Raises NotPossible if the client is not in the directory.
+    share with this one would get their rights back. Raises NotPossible if the client is not in the
+    directory.
     """
     is_client = any(client.id == client_id for client in before.content.clients)
     if not is_client and (partner := before.content.routes(hub_id).partner_of(client_id)):
@@ -345,12 +348,14 @@ def _with_blocked(content: Content, ids: Collection[str]) -> Content:
     return replace(content, clients=tuple(clients))
 
 
-def _guest_key_faults(config: Config, before: Version | None, wanted: Content) -> list[object]:
+def _guest_key_faults(
+    config: Config, before: Version | None, wanted: Content, noted: Collection[str]
+) -> list[object]:
     """Return an error for each login that would be real although a guest may have its key.
 
     A file that cannot be read is an error too.
     """
     try:
-        return list(guest_key_faults(config, before, wanted))
+        return list(guest_key_faults(config, before, wanted, noted))
     except (AuditError, PkiError, OSError) as error:
         return [error]

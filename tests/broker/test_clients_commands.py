@@ -350,7 +350,9 @@ def blocked(site: Site) -> list[str]:
     return [client.id for client in site.version().content.clients if client.blocked]
 
 
-@pytest.mark.parametrize("step", ["blocking._cut_off", "apply.lock_and_read", "apply.forget_block"])
+@pytest.mark.parametrize(
+    "step", ["blocking._cut_off", "apply.lock_and_read", "apply.Notes.discard"]
+)
 @pytest.mark.parametrize(
     "next_command", [ADD, ("topology", "apply", "--take")], ids=["add", "apply"]
 )
@@ -421,6 +423,27 @@ def test_a_block_of_an_id_that_is_no_client_does_not_block_a_later_client(
     site.done(*ADD)
     site.done("topology", "apply")
     assert not blocked(site) and site.rights("new")
+
+
+@pytest.mark.parametrize("has_sandbox", [True, False])
+def test_the_login_of_a_test_client_that_was_removed_long_ago_does_not_become_real(
+    site: Site, monkeypatch: pytest.MonkeyPatch, has_sandbox: bool
+) -> None:
+    if has_sandbox:
+        monkeypatch.setenv("HUBEX_IHM__VHOSTS", json.dumps(VHOSTS[:1]))
+    site.done("topology", "apply")
+    site.done(*ADD, "--test")
+    site.done("clients", "remove", NEW)
+    with DirectoryWriter(site.config, print) as writer:  # as a day later
+        writer.lock()
+        last = writer.read()
+        writer.write(replace(last, number=last.number + 1, former=()))
+
+    if has_sandbox:
+        assert "a guest of the sandbox may have a key" in site.refused(*ADD)
+        site.done(*ADD, "--test")
+    else:
+        site.done(*ADD)
 
 
 def test_missing_rights_alone_are_no_block(site: Site) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from admin.topology.apply import version_in_force
-from admin.topology.begun_blocks import begun_blocks, forget_block
+from admin.topology.broker_notes import Notes
 from deploy.local import LocalCluster
 from router.broker.management import Management, management_of
 from router.core.directory.clients import Client
@@ -104,8 +104,9 @@ class Site(Shell):
             self.own_vhost,
         }:
             api.delete("vhosts", vhost)
-        for client_id in begun_blocks(self.config, api):
-            forget_block(self.config, api, client_id)
+        for notes in Notes:
+            for name in notes.read(self.config, api):
+                notes.discard(self.config, api, name)
         for user in api.get("users"):
             if user["name"].startswith(self.prefix):
                 api.delete("users", user["name"])
