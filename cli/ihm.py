@@ -122,8 +122,8 @@ def revoke(
 ) -> None:
     """End all invitations and logins of a name, at once, in every browser.
 
-    If several machines serve the operators' pages, run the command on each
-    (docs/how-to/open-the-pages.md).
+    Run it on the machine that has made the invitation. A login by the identity provider is on the
+    machine that has served it (docs/how-to/open-the-pages.md#on-three-machines).
 
     The command also lists the private keys that this guest downloaded, even if the invitation has
     expired. Those keys work until their certificates are revoked.

@@ -352,16 +352,18 @@ class TestPilot:
             "hubex clients remove fr.health.hub.samu610",
         )
 
-    def test_an_operator_invitation_from_one_machine_works_on_all_until_it_is_revoked(
+    def test_an_operator_invitation_works_on_the_first_machine_and_the_others_name_that_one(
         self, hub: Machines
     ) -> None:
-        address, _, token = hub.on("mq2", "hubex ihm invite --operator --for Bob").partition("#")
+        invite, revoke = "hubex ihm invite --operator --for Bob", "hubex ihm revoke Bob"
+        address, _, token = hub.on("mq1", invite).partition("#")
         assert address == "https://hub.example.org/"
-        assert [json.loads(web_page(hub, name, "/api/me", token))["name"] for name in NAMES] == [
-            "Bob"
-        ] * 3
-        hub.run(commands("hubex ihm revoke NAME").replace("NAME", "Bob"))
-        assert [web_page(hub, name, "/api/me", token) for name in NAMES] == ["null"] * 3
+        for command in (invite, revoke):
+            assert "the machine mq1 keeps" in hub.on("mq2", f"! {command} 2>&1")
+        first, *others = (json.loads(web_page(hub, name, "/api/me", token)) for name in NAMES)
+        assert first["name"] == "Bob" and others == [None, None]
+        hub.on("mq1", revoke)
+        assert web_page(hub, "mq1", "/api/me", token) == "null"
 
     def test_the_sandbox_has_its_own_port_on_one_machine_and_other_machines_name_that_machine(
         self, hub: Machines

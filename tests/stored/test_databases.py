@@ -40,6 +40,8 @@ def migrate(database: Database, file: Path) -> Path:
 def test_the_readers_return_every_value_that_was_written(database, fixture, tmp_path):
     file = database.restore(fixture, tmp_path)
     expected = recorded(fixture, "read")
+    if database is pages.DATABASE:
+        expected = pages.without_ended_access(expected)
     with stopped_clock():
         readings = database.read(file)
     assert list(differences(expected, {name: readings[name] for name in expected})) == []

@@ -10,9 +10,9 @@ session. Only digests of tokens and cookies are stored.
 A session refers to its invitation by the token and not by the row number, because SQLite may reuse
 a row number for a later invitation.
 
-An operator's invitation that names no client is signed if the hub has a key, so the hub's other
-machines accept it too. Its token also serves as the cookie, so the browser stays logged in when one
-machine is lost. It counts only while the key that signed it is the hub's key, whatever is stored
+An invitation is valid only on the machine that has made it, so that one revocation ends it. An
+operator's invitation that names no client is signed if the hub has a key. It counts only while the
+key that signed it is the hub's key, whatever is stored
 (docs/how-to/open-the-pages.md#on-three-machines).
 """
 
@@ -120,46 +120,25 @@ class Access:
             token = sign(SignedInvitation(name, now, ends_at), key)
         else:
             token = secrets.token_urlsafe(TOKEN_BYTES)
-        self._store(token, Guest(name, clients, is_operator, ends_at), now)
-        return token
-
-    def _store(self, token: str, guest: Guest, made_at: float) -> None:
-        clients = json.encode(guest.clients).decode()
-        is_operator = _SIGNED if _is_signed(token) else guest.is_operator
         self._database.execute(
             "INSERT OR IGNORE INTO invitation (token, name, clients, is_operator, ends_at, made_at)"
             " VALUES (?, ?, ?, ?, ?, ?)",
-            (_digest(token), guest.name, clients, is_operator, guest.ends_at, made_at),
+            (
+                _digest(token),
+                name,
+                json.encode(clients).decode(),
+                _SIGNED if _is_signed(token) else is_operator,
+                ends_at,
+                now,
+            ),
         )
-
-    def _accept_signed(self, token: str) -> bool:
-        """Store an invitation that another machine has signed, and return whether it was stored.
-
-        An invitation that may have been revoked is refused. A new database file, as on a replaced
-        machine, does not know earlier revocations, so it refuses every invitation older than
-        itself.
-        """
-        signed = verify(token, self._key())
-        if signed is None or signed.ends_at <= time.time():
-            return False
-        (refused_until,) = self._database.execute(
-            "SELECT max(since, coalesce((SELECT at FROM revocation WHERE name = ?), "
-            "0)) FROM revocations_known",
-            (signed.name,),
-        ).fetchone()
-        if signed.made_at <= refused_until:
-            return False
-        self._store(token, Guest(signed.name, (), True, signed.ends_at), signed.made_at)
-        return True
+        return token
 
     def revoke(self, name: str) -> int:
         """End all invitations, sessions and logins of the person with this name.
 
         Return the number of invitations and logins that were deleted from this machine's file.
         """
-        self._database.execute(
-            "INSERT OR REPLACE INTO revocation VALUES (?, ?)", (name, time.time())
-        )
         logins = self._database.execute("DELETE FROM login WHERE name = ?", (name,)).rowcount
         invitations = self._database.execute("DELETE FROM invitation WHERE name = ?", (name,))
         return logins + invitations.rowcount
@@ -209,10 +188,10 @@ class Access:
     def enter(self, token: str) -> str | None:
         """Exchange an invitation's token for a session cookie.
 
-        Return None if the token is unknown, revoked or expired. A signed token is its own cookie.
+        Return None if the token is unknown, revoked or expired.
         """
-        if _is_signed(token):
-            return token if self.bearer(token) else None
+        if self.bearer(token) is None:
+            return None
         cookie = secrets.token_urlsafe(TOKEN_BYTES)
         added = self._database.execute(
             "INSERT INTO session SELECT ?, token FROM invitation WHERE token = ? AND ends_at > ?",
@@ -222,38 +201,38 @@ class Access:
 
     def guest(self, cookie: str) -> Guest | None:
         """Return the guest that a cookie belongs to, or None if it is unknown or has expired."""
-        if _is_signed(cookie):
-            return self.bearer(cookie)
         if login := self._database.execute(
             f"{_LOGIN} AND cookie = ?", (time.time(), _digest(cookie))
         ).fetchone():
             return _operator(login)
         row = self._database.execute(
-            f"{_GUEST} JOIN session USING (token) WHERE cookie = ? AND ends_at > ?",
+            "SELECT token, made_at, name, clients, is_operator, ends_at"
+            " FROM invitation JOIN session USING (token) WHERE cookie = ? AND ends_at > ?",
             (_digest(cookie), time.time()),
         ).fetchone()
-        return None if row is None else _guest(row)
+        if row is None:
+            return None
+        digest, made_at, name, _, is_operator, ends_at = row
+        if is_operator == _SIGNED:
+            key = self._key()
+            if not key or digest != _digest(sign(SignedInvitation(name, made_at, ends_at), key)):
+                return None
+        return _guest(row[2:])
 
     def bearer(self, token: str) -> Guest | None:
         """Return the guest for an invitation's token, or None if it is unknown, revoked or expired.
 
-        An invitation that another machine has signed is stored at its first use. One that a former
-        key has signed is refused, even if it is stored.
+        One that a former key has signed is refused.
         """
         if _is_signed(token) and verify(token, self._key()) is None:
             return None
         row = self._database.execute(
             f"{_GUEST} WHERE token = ? AND ends_at > ?", (_digest(token), time.time())
         ).fetchone()
-        if row is None and self._accept_signed(token):
-            return self.bearer(token)
         return None if row is None else _guest(row)
 
     def leave(self, cookie: str) -> None:
-        """End a session. The invitation's link still works.
-
-        Nothing is deleted for a signed invitation, whose token is the cookie and so stays valid.
-        """
+        """End a session. The invitation's link still works."""
         self._database.execute("DELETE FROM session WHERE cookie = ?", (_digest(cookie),))
         self._database.execute("DELETE FROM login WHERE cookie = ?", (_digest(cookie),))
 

@@ -127,7 +127,7 @@ CREATE INDEX arrival_client ON arrival (client, case_id);
 - `sent_copy` has a body as the router received it from a client. A client may send several bodies
   under one id. `sha256` tells them apart, and is "" in rows that are older than that column.
 - `is_exercise` is NULL until a body or an event has told it.
-- `revocations_known` has one row: the time since which this file stores revoked names.
+- `revocation` and `revocations_known` are no longer used. Release 5.0 reads them, after a way back.
 """
 
 RECETTE_STEPS: Final = (

@@ -1,8 +1,6 @@
-"""Signs and verifies operators' invitations, so that every machine of a hub accepts them.
+"""Signs and verifies operators' invitations, so that they end when the hub's secret is replaced.
 
-Such an invitation stays valid when the machine that created it is lost.
-
-The token holds the invitation, and a signature with a secret that all machines share
+The token holds the invitation, and a signature with that secret
 (docs/how-to/open-the-pages.md).
 """
 

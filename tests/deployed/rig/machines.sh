@@ -84,7 +84,7 @@ boot() {
         echo 0 >"$group/cgroup.procs"
         SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1 exec systemd-nspawn --boot --directory "$own/root" --machine $1 \
             --register=no --keep-unit --resolv-conf=off --link-journal=no --console=read-only \
-            --network-namespace-path /run/netns/$1
+            --network-namespace-path /run/netns/$1 --capability=CAP_NET_ADMIN
     ) </dev/null >"$own/console" 2>&1 &
 }
 

@@ -35,6 +35,7 @@ SIGNED = {
 
 def fill(file: Path) -> None:
     _fill_access(file)
+    sql.query(file, f"INSERT OR REPLACE INTO revocation VALUES ('Revoked', {NOW})")
     # A new file takes this time from SQLite's own clock.
     sql.query(file, f"UPDATE revocations_known SET since = {NOW - DAY}")
     with closing(Players(file)) as players:
@@ -122,6 +123,15 @@ def read(file: Path) -> dict[str, list[Any]]:
             ],
             "copies": [(each, row.id, copies.copy(row, each)) for each, row in rows],
         }
+
+
+def without_ended_access(recorded: dict[str, list[Any]]) -> dict[str, list[Any]]:
+    """A signed token is no longer a cookie, nor valid on a machine that has not stored it."""
+    ended = {"by cookie": SIGNED.values(), "by token": [SIGNED["made elsewhere"]]}
+    return recorded | {
+        way: [[token, None if token in tokens else guest] for token, guest in recorded[way]]
+        for way, tokens in ended.items()
+    }
 
 
 DATABASE = Database("ihm.sqlite", IHM_STEPS, (MessageEvent, State, Player), fill, read)

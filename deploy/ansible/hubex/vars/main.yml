@@ -16,6 +16,8 @@ is_pilot: "{{ hubex_certificates == 'pilot' }}"
 has_backup: "{{ hubex_backup_repository != '' }}"
 has_paging: "{{ hubex_pager_url != '' or hubex_mail_address != '' }}"
 sandbox_machine: "{{ machines[0] }}"
+# An invitation is valid on one machine, so that one revocation ends it.
+invitations_machine: "{{ sandbox_machine }}"
 page_units: [hubex-ihm, hubex-sandbox]
 services: >-
   {{ ['hubex', 'hubex-watch']
