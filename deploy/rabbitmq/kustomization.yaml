@@ -19,6 +19,7 @@ configMapGenerator:
       - hubex/hubex_tls.erl
       - hubex/hubex_tls_files.erl
       - hubex/hubex_tls_lists.erl
+      - hubex/hubex_tls_partners.erl
       - hubex/hubex_tls_revoked.erl
       - hubex/hubex_tls_trial.erl
       - hubex/hubex_tls_verdict.erl

@@ -68,6 +68,8 @@ class Revocations(Struct, frozen=True):
     """
     authorities: tuple[bytes, ...] = ()
     """The authorities' certificates that the sources have but ca.pem lacks, in DER."""
+    partners: tuple[bytes, ...] = ()
+    """The certificates of the chains that the node has believed of its links' partners, in DER."""
     is_judge: bool = True
     """Whether the node's TLS listeners and its links act on the result of this check."""
 

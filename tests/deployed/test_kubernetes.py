@@ -207,12 +207,6 @@ def test_the_revocation_list_cron_job_makes_the_broker_refuse_a_revoked_certific
     site: Site,
 ) -> None:
     made = "pilot"
-    site.edit(
-        "kustomization.yaml",
-        "- pilot",
-        "- pilot\n  - release/kubernetes/components/revocation-lists",
-    )
-    site.run("kubectl apply -k .")
     # Outside the cluster `revoke` cannot block the client, and fails for that: only the list can
     # shut it out.
     site.run(

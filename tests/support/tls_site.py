@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from deploy.local import LocalCluster
-from deploy.pki.fetching import FAILED, fetch_lists
+from deploy.pki.fetching import FAILED, PARTNERS, fetch_lists
 from deploy.pki.list_stores import update_folder
 from deploy.pki.making import Signer, issuer_hash, key_pem, pem
 from router.broker.node_report import ListedNode
@@ -58,7 +58,11 @@ class Site:
     def fetch(self, *sources: Signer) -> None:
         (file := self.folder / "source").write_bytes(pem(*(each.certificate for each in sources)))
         update = partial(fetch_lists, [str(file)], self.authority.bundle, proxy="", say=print)
-        assert not update_folder(self.authority.crl_folder, update).get(FAILED)
+        # The node may still show the partner of the test before, whose lists are gone.
+        changes = update_folder(
+            self.authority.crl_folder, lambda files: update({**files, PARTNERS: b""})
+        )
+        assert not changes.get(FAILED)
 
     def put(self, of: Signer, number: int, content: bytes) -> None:
         write_atomically(self._list_file(of, number), content)

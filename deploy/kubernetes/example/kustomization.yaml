@@ -5,6 +5,7 @@ namespace: hubex
 resources: [release/kubernetes/base, namespace.yaml]
 components:
   - release/kubernetes/components/broker
+  - release/kubernetes/components/revocation-lists
   - release/kubernetes/components/monitoring
   - release/kubernetes/components/pages
   - release/kubernetes/components/backup

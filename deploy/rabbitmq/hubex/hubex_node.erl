@@ -17,7 +17,8 @@
     {hubex_order, ?ALL}, {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_blocks, ?ALL}, {hubex_guard, ?ALL},
     {hubex_check, ?ALL}, {hubex_storage, ?ALL}, {hubex_members, ?ALL},
     {hubex_tls, ?ALL}, {hubex_tls_x509, ?ALL}, {hubex_tls_trial, ?ALL}, {hubex_tls_verdict, ?ALL},
-    {hubex_tls_lists, ?ALL}, {hubex_tls_revoked, ?ALL}, {hubex_tls_files, ?ALL}, {?MODULE, ?ALL},
+    {hubex_tls_partners, ?ALL}, {hubex_tls_lists, ?ALL}, {hubex_tls_revoked, ?ALL},
+    {hubex_tls_files, ?ALL}, {?MODULE, ?ALL},
     {hubex_compaction, {[4, 3], [infinity]}}, {hubex_failover, {[4, 3], [4, 4]}}
 ]).
 %% The facts are published as the description of an empty OTP application with this name. A

@@ -10,6 +10,8 @@
 -import(hubex_tls_x509, [certificates/1, common_name/1, hash/1, now_seconds/0, read/1]).
 
 -define(JUDGE, hubex_tls_judge).
+%% The copy that `hubex pki fetch` keeps of what hubex_tls_partners has shown it.
+-define(OF_PARTNERS, <<"source-partners">>).
 -define(ROUND_MS, 2000).
 %% How long a handshake waits for new files to be judged. The broker allows a handshake five
 %% seconds.
@@ -27,10 +29,12 @@
 run() ->
     case proplists:get_value(crl_cache, listener_options()) of
         {Cache, {_, [{dir, Folder}]}} ->
-            {ok, #{lists := Lists, crashes := Crashes} = Facts} = ask(Folder, infinity),
+            {ok, #{lists := Lists, crashes := Crashes, believed := Believed} = Facts} = ask(Folder, infinity),
             [hubex_node:report_broken(hubex_tls, Why) || Why <- Crashes],
             ChecksPartners = lists:member({verify_fun, {hubex_tls, verify_partner}}, application:get_env(amqp_client, ssl_options, [])),
-            hubex_node:tell(revocations, (maps:remove(crashes, Facts))#{lists := for_health(Lists), is_judge => Cache =:= hubex_tls andalso ChecksPartners});
+            Partners = hubex_node:attempt(hubex_tls_partners, fun() -> hubex_tls_partners:keep(Believed, Folder) end, []),
+            hubex_node:tell(revocations, (maps:without([crashes, believed], Facts))#{
+                lists := for_health(Lists), partners => lists:map(fun base64:encode/1, Partners), is_judge => Cache =:= hubex_tls andalso ChecksPartners});
         _ ->
             ok
     end,
@@ -38,7 +42,8 @@ run() ->
     run().
 
 %% A list whose signer has no chain to ca.pem is in order if a link trusts that signer. Otherwise its
-%% root may have been forgotten in ca.pem. The answer is kept, because it verifies signatures.
+%% root may have been forgotten in ca.pem, or it was fetched for a link that is gone. The answer is kept,
+%% because it verifies signatures.
 for_health(Lists) ->
     HasForeign = lists:any(fun(#{foreign_signers := Signers}) -> Signers =/= [] end, Lists),
     Pems = [read(File) || HasForeign, File <- authority_files_of_links()],
@@ -47,8 +52,9 @@ for_health(Lists) ->
             Shown;
         _ ->
             OfLinks = [Each || Pem <- Pems, Der <- certificates(Pem), Each <- hubex_tls_x509:certificate(Der)],
-            Shown = [(maps:remove(foreign_signers, List))#{is_of_partner => has_signed_any(OfLinks, Signers)}
-                     || #{foreign_signers := Signers} = List <- Lists],
+            Shown = [(maps:without([foreign_signers, is_for_link], List))#{is_of_partner => IsOfPartner}
+                     || #{foreign_signers := Signers, is_for_link := IsForLink} = List <- Lists,
+                        IsOfPartner <- [has_signed_any(OfLinks, Signers)], IsOfPartner orelse not IsForLink],
             put(for_health, {Lists, Pems, Shown}),
             Shown
     end.
@@ -85,7 +91,7 @@ in_force([]) -> [].
 kept(Which) -> maps:get(Which, persistent_term:get(?MODULE, #{}), []).
 
 %% Tell the judge what health must say of a handshake: `{turned_away, Lack, Issuer, Login}` if no list
-%% answers for a client, or `{crashed, Kind, Places}`.
+%% answers for a client, or `{crashed, Kind, Places}`. Or tell it the `{believed, Chain}` of a partner.
 report(Finding, Cache) -> [judge(Folder) ! Finding || {dir, Folder} <- Cache].
 
 %% ---- the judge's process -------------------------------------------------------------------------
@@ -114,7 +120,7 @@ judge(Folder) ->
             Pid
     end.
 
-%% The judge's loop. `Findings` has the last time of each `{turned_away, Authority}` and `{crashed, Why}`.
+%% The judge's loop. `Findings` has the last time of each `{turned_away, Authority}`, `{crashed, Why}` and `{believed, Chain}`.
 serve(Folder, Before, Findings) ->
     receive
         {turned_away, Lack, Issuer, Login} ->
@@ -122,6 +128,8 @@ serve(Folder, Before, Findings) ->
                 true -> serve(Folder, Before, Findings#{{turned_away, common_name(Issuer)} => now_seconds()});
                 false -> serve(Folder, Before, Findings)
             end;
+        {believed, _} = Believed ->
+            serve(Folder, Before, Findings#{Believed => now_seconds()});
         {crashed, Kind, Places} ->
             {Module, Function} = hd(Places ++ [{hubex_tls, check}]),
             Why = io_lib:format("the check of a client has failed with ~s in ~s:~s, so Erlang's own check has decided", [Kind, Module, Function]),
@@ -131,11 +139,11 @@ serve(Folder, Before, Findings) ->
             #{facts := Facts, digest := Digest} = Verdict = look(Folder, Before),
             Since = now_seconds() - ?FINDING_SECONDS,
             % New files may have the list that was lacking.
-            Holds = fun({What, _}, At) -> At > Since andalso (What =:= crashed orelse Digest =:= map_get(digest, Before)) end,
+            Holds = fun({What, _}, At) -> At > Since andalso (What =/= turned_away orelse Digest =:= map_get(digest, Before)) end,
             Recent = maps:filter(Holds, Findings),
             Found = fun(What) -> [Text || {Each, Text} <- maps:keys(Recent), Each =:= What] end,
             Failed = [Byte || <<Byte>> <= read(filename:join(Folder, "fetch-failed")), Byte >= 32, Byte < 127],
-            Told = Facts#{turned_away => Found(turned_away), crashes => Found(crashed),
+            Told = Facts#{turned_away => Found(turned_away), crashes => Found(crashed), believed => Found(believed),
                           failed => list_to_binary(lists:sublist(Failed, 400))},
             [Alias ! {Alias, Told} || Alias <- Askers],
             garbage_collect(),
@@ -173,8 +181,9 @@ look(Folder, #{digest := Judged, until := Until} = Before) ->
         false ->
             % Clear the cache when ca.pem has changed, so that handshakes trust what the verdict does.
             put(trusted, Trusted) =:= Trusted orelse ssl:clear_pem_cache(),
-            OfSources = [Der || {_, Content} <- Sources, Der <- certificates(Content)],
-            {#{in_force := InForce} = Kept, Facts} = hubex_tls_verdict:decide(Files, certificates(Trusted), OfSources),
+            OfSources = [Der || {File, Content} <- Sources, File =/= ?OF_PARTNERS, Der <- certificates(Content)],
+            OfPartners = certificates(proplists:get_value(?OF_PARTNERS, Sources, <<>>)),
+            {#{in_force := InForce} = Kept, Facts} = hubex_tls_verdict:decide(Files, certificates(Trusted), OfSources, OfPartners),
             % In one term, a list that is in several parts keeps its serial numbers only once.
             persistent_term:put(?MODULE, Kept#{id => make_ref()}),
             Next = lists:min([now_seconds() + ?VERDICT_SECONDS | [Ends || #{ends := Ends} <- InForce]]),

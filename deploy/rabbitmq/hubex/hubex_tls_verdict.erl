@@ -8,12 +8,13 @@
 %% list looks. If it also has the name of one of our authorities, as those of pilots do, it is a
 %% "namesake's", and says nothing about our clients.
 -module(hubex_tls_verdict).
--export([decide/3]).
+-export([decide/4]).
 -import(hubex_tls_trial, [can_try/2, sample/2, stand_in/2, trial/3]).
 -import(hubex_tls_x509, [has_signed/2, now_seconds/0, urls/1]).
 
 %% Return what handshakes need, and the facts for health (`Revocations` in router/broker/node_report.py).
-%% `Trusted` and `Sources` are certificates in DER. Handshakes get:
+%% `Trusted`, `Sources` and `OfPartners` are certificates in DER. The last only show who has signed a list: the
+%% operator has not named them, so health asks for no list of theirs. Handshakes get:
 %%
 %%   in_force      the lists that may let a client in
 %%   signed        all lists that an authority with a chain to ca.pem has signed. One that covers only
@@ -21,8 +22,9 @@
 %%   latest        the last edition of every list, even if it has ended or its signer is not known
 %%   trusted       the valid certificates of ca.pem
 %%   authorities   those of ca.pem and of the sources
-decide(Files, Trusted, Sources) ->
-    Known = [Each || Der <- lists:usort(Trusted ++ Sources), Each <- hubex_tls_x509:certificate(Der)],
+decide(Files, Trusted, Sources, OfPartners) ->
+    IsNamed = fun(#{der := Der}) -> lists:member(Der, Trusted ++ Sources) end,
+    Known = [Each || Der <- lists:usort(Trusted ++ Sources ++ OfPartners), Each <- hubex_tls_x509:certificate(Der)],
     InCaFile = [Each || #{der := Der} = Each <- Known, lists:member(Der, Trusted)],
     % A root may lack basic constraints.
     IsAuthority = fun(#{is_authority := Is} = Each) -> Is orelse lists:member(Each, InCaFile) orelse has_signed(Each, Each) end,
@@ -32,7 +34,7 @@ decide(Files, Trusted, Sources) ->
     Trust = [Der || #{der := Der} <- Valid],
     Chains = [Chain || Each <- Authorities, Chain <- hubex_tls_x509:chains(Each, Authorities),
                        lists:member(lists:last(Chain), InCaFile), can_try(fun() -> stand_in(Chain, []) end, Trust)],
-    Samples = [sample(Client, Chain) || Client <- Clients, [Issuer | _] = Chain <- Chains, has_signed(Issuer, Client),
+    Samples = [sample(Client, Chain) || Client <- Clients, IsNamed(Client), [Issuer | _] = Chain <- Chains, has_signed(Issuer, Client),
                                         can_try(fun() -> sample(Client, Chain) end, Trust)],
     OurKeys = [Key || #{key := Key} <- with_all_below(InCaFile, Authorities)],
     Parsed = maps:from_list([{File, with_signers(hubex_tls_x509:list(File, Known), OurKeys, Chains, InCaFile)}
@@ -50,20 +52,22 @@ decide(Files, Trusted, Sources) ->
     Readable = [List || #{der := _} = List <- Good ++ Refused ++ Overwritten],
     Signed = [List || #{keys := [_ | _], is_foreign := false} = List <- Readable],
     % Only the list of a client's own issuer is required, so an authority that stands above another needs none.
-    Above = [Key || [#{key := Own} | Higher] <- Chains, #{key := Key} <- Higher, Key =/= Own],
+    NamedChains = [Chain || [Head | _] = Chain <- Chains, IsNamed(Head)],
+    Above = [Key || [#{key := Own} | Higher] <- NamedChains, #{key := Key} <- Higher, Key =/= Own],
     Sampled = [Key || #{chain := [#{key := Key} | _]} <- Samples],
     Needs = Samples ++ [stand_in(Chain, [List || #{keys := Keys} = List <- InForce, lists:member(Key, Keys)])
-                        || [#{key := Key} | _] = Chain <- Chains, not lists:member(Key, Above ++ Sampled)],
+                        || [#{key := Key} | _] = Chain <- NamedChains, not lists:member(Key, Above ++ Sampled)],
     Unread = lists:usort([Hash || [#{subject := Hash} | _] <- Chains]) -- [Hash || #{issuer := Hash} <- Needs],
     {Served, Unserved} = lists:partition(fun(Need) -> trial(Need, InForce, Trust) =:= ok andalso has_answer(Need, InForce, Signed) end, Needs),
     Names = fun(Some) -> lists:usort([Name || #{chain := [#{name := Name} | _]} <- Some]) end,
     Shown = Good ++ [List || #{issuer := Of, is_foreign := IsForeign} = List <- Refused, IsForeign orelse not lists:member(Of, Unread)],
     {#{in_force => InForce, signed => Signed, latest => [List || List <- Readable, not is_replaced(List, Readable)],
        trusted => Valid, authorities => Authorities},
-     #{lists => [shown(List, Chains, Authorities) || List <- Shown],
-       authorities => [base64:encode(Der) || #{der := Der} <- Authorities -- InCaFile],
+     #{lists => [(shown(List, Chains, Authorities))#{is_for_link => IsForeign andalso not lists:any(IsNamed, map_get(signed_by, List))}
+                 || #{is_foreign := IsForeign} = List <- Shown],
+       authorities => [base64:encode(Der) || #{der := Der} = Each <- Authorities -- InCaFile, IsNamed(Each)],
        locked_out => Names(Unserved),
-       revoked => lists:usort([Name || [#{name := Name, decoded := Its}, _ | _] <- Chains, hubex_tls:is_revoked(Its, Signed)]),
+       revoked => lists:usort([Name || [#{name := Name, decoded := Its}, _ | _] <- NamedChains, hubex_tls:is_revoked(Its, Signed)]),
        by_another_key => Names([Need || Need <- Served, goes_by_another_key(Need, InForce)])}}.
 
 is_taken(#{refusal := Why}) -> Why =:= <<>>.

@@ -1,10 +1,20 @@
 """A link does not believe a revoked partner (docs/concepts/broker.md#the-check-of-a-chain)."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
+import msgspec
+import pytest
 from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding
 
+from deploy.pki.fetching import FAILED, PARTNERS, Changes, fetch_lists
+from deploy.pki.list_stores import update_folder
+from deploy.pki.making import pem
+from deploy.pki.partners import with_partners
+from router.broker.node_report import ListedNode
+from router.settings.files import write_atomically
 from tests.support.hub import Hub
+from tests.support.modules import guard_of
 from tests.support.partner_tls import BELIEVED, REVOKED, server_of, stand_in
 from tests.support.revocation import (
     in_loose_der,
@@ -15,6 +25,7 @@ from tests.support.revocation import (
     with_only,
 )
 from tests.support.tls_site import Site
+from tests.support.waiting import wait_until
 
 
 def test_a_link_believes_no_partner_or_intermediate_that_a_fetched_list_names(
@@ -108,3 +119,65 @@ def test_the_list_of_a_root_of_version_1_revokes_a_partner(
     with stand_in(site, make_hub, root) as partner:
         partner.wait_revoked(stolen)
         assert partner.verdict(good) == BELIEVED
+
+
+def hourly_fetch(site: Site, store: Callable[..., Mapping[str, bytes]] = dict) -> bytes | None:
+    """Fetch as a pilot does, without any source. Return why that has failed."""
+
+    def update(files: Mapping[str, bytes]) -> Changes:
+        return fetch_lists([], site.authority.bundle, store(files), "", print)
+
+    return update_folder(site.authority.crl_folder, update).get(FAILED)
+
+
+@pytest.mark.parametrize("platform", ["machines", "Kubernetes"])
+def test_a_believed_chain_is_a_source_for_as_long_as_a_link_trusts_its_root(
+    site: Site, make_hub: Callable[..., Hub], platform: str
+) -> None:
+    (node,) = site.cluster.nodes
+    root = signed(None, f"CN=root that nobody has added on {platform}")
+    issuer = signed(root, f"CN=servers on {platform}", f"{site.url}/root", is_authority=True)
+    stolen, renewed = (server_of(issuer, f"{site.url}/servers") for _ in range(2))
+    site.answers["/root"] = made_list(root, -1, 99)
+    site.answers["/servers"] = made_list(issuer, -1, 99, revoked=[stolen])
+
+    def store(files: Mapping[str, bytes]) -> Mapping[str, bytes]:
+        if platform == "machines":
+            return files
+        nodes = msgspec.convert(node.api("nodes"), list[ListedNode])
+        return with_partners({name: files[name] for name in files.keys() - {PARTNERS}}, nodes)
+
+    def is_shown() -> bool:
+        return issuer.certificate.public_bytes(Encoding.DER) in guard_of(node).revocations.partners
+
+    site.wait_health("UP", "")
+    wait_until("no earlier test's partner is left", lambda: hourly_fetch(site, store) is None)
+    with stand_in(site, make_hub, root) as partner:
+        assert partner.verdict(stolen, issuer) == BELIEVED
+        wait_until("the node shows the chain", is_shown)
+        assert hourly_fetch(site, store) is None
+        partner.wait_revoked(stolen, issuer)
+        site.wait_health("UP", "for links only")
+
+        site.answers.clear()
+        assert b"404" in hourly_fetch(site, store)
+        assert partner.verdict(renewed, issuer) == BELIEVED
+        assert partner.verdict(stolen, issuer) == REVOKED
+
+        write_atomically(partner.ca_file, pem(namesake_of(root).certificate))
+        wait_until("the node no longer shows the chain", lambda: not is_shown())
+        site.wait_health("UP", "")
+        assert hourly_fetch(site, store) is None
+        assert not list(site.authority.crl_folder.glob("*.r[1-9]"))
+
+
+def test_health_asks_for_no_list_of_a_partner_whose_root_also_signs_our_clients(
+    site: Site, make_hub: Callable[..., Hub]
+) -> None:
+    site.trust(root := signed(None, "CN=root of both sides"))
+    site.put(root, 0, made_list(root, -1, 99))
+    issuer = signed(root, "CN=servers without a list", is_authority=True)
+    with stand_in(site, make_hub, root) as partner:
+        assert partner.verdict(server_of(issuer, f"{site.url}/away"), issuer) == BELIEVED
+        wait_until("its list is asked for", lambda: b"/away" in (hourly_fetch(site) or b""))
+        site.wait_health("UP", "the last fetch failed")

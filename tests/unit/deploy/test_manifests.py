@@ -27,8 +27,8 @@ pytestmark = pytest.mark.long
 VERSION: Final = tomllib.loads((DEPLOY.parent / "pyproject.toml").read_text())["project"]["version"]
 KUBERNETES: Final = "1.37"
 EXAMPLE: Final = DEPLOY / "kubernetes" / "example"
-OPTIONAL: Final = ("revocation-lists", "prometheus-operator", "grafana")
-COMPONENTS: Final = ("broker", "monitoring", "pages", "backup", *OPTIONAL)
+OPTIONAL: Final = ("prometheus-operator", "grafana")
+COMPONENTS: Final = ("broker", "monitoring", "pages", "backup", "revocation-lists", *OPTIONAL)
 NAME: Final = "app.kubernetes.io/name"
 JOBS: Final = [
     job for job in load(PROMETHEUS / "prometheus.yml")["scrape_configs"] if "dns_sd_configs" in job
@@ -188,7 +188,8 @@ def asked(site: Cluster) -> Iterator[tuple[str, str | None, int | None]]:
             config = configuration(container)
             management = urlsplit(config.management.url)
             yield pod, management.hostname, management.port
-            yield pod, config.broker.host, config.broker.port
+            if pod != "revocation-lists":
+                yield pod, config.broker.host, config.broker.port
             if pod in ("administration", "pages"):
                 yield pod, config.watch.host, config.watch.port
                 yield pod, config.http.host, config.http.port

@@ -26,11 +26,9 @@
       throttle: 1
       register: drained
 
+# A pilot fetches only the lists of its links' partners.
 - name: Set the timer of the revocation lists
-  ansible.builtin.systemd_service:
-    name: hubex-revocation-lists.timer
-    enabled: "{{ not is_pilot }}"
-    state: "{{ 'stopped' if is_pilot else 'started' }}"
+  ansible.builtin.systemd_service: {name: hubex-revocation-lists.timer, enabled: true, state: started}
 
 - name: Fetch the revocation lists, unless that has succeeded with these sources
   ansible.builtin.shell: |

@@ -91,7 +91,7 @@
     cmd: >-
       find /etc/rabbitmq/{{ item[0] }} -type f
       {% for each in item[1] %} ! -name {{ each | basename | regex_replace(special, escaped) | quote }} {% endfor %}
-      {% if item[0] == 'tls/crl' %} ! -name 'source-*' ! -name fetch-failed ! -exec grep -q '^Source: ' {} ';' {% endif %}
+      {% if item[0] == 'tls/crl' %} ! -name 'source-*' ! -name fetch-failed ! -name 'partners*' ! -exec grep -q '^Source: ' {} ';' {% endif %}
       -print -delete
     expand_argument_vars: false
   # find takes a name such as `igc[1].cer` for a pattern.

@@ -33,7 +33,7 @@ spec:
     # The management API for the hub.
     - from:
         - podSelector:
-            matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, watch, administration, pages, backup]}]
+            matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [router, watch, administration, pages, backup, revocation-lists]}]
       ports: [{port: 15671}]
   egress:
     - to: [{podSelector: {matchLabels: {app.kubernetes.io/name: broker}}}]

@@ -19,12 +19,15 @@ spec:
           securityContext:
             runAsNonRoot: true
             runAsUser: 10001 # the image's
+            fsGroup: 10001 # may read the Secrets
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: fetch
               image: hubex:5.0.0
               # Behind a proxy, add --proxy=http://HOST:PORT, and its port to network.yaml.
               args: [pki, fetch, /run/sources, --ca=/run/trusted/ca.pem, --config-map=revocation-lists]
+              env:
+                - {name: HUBEX_CONFIG, value: /etc/hubex/hubex.toml}
               resources: {requests: {cpu: 10m, memory: 128Mi}, limits: {memory: 256Mi}}
               securityContext:
                 allowPrivilegeEscalation: false
@@ -33,9 +36,18 @@ spec:
               volumeMounts:
                 - {name: sources, mountPath: /run/sources, readOnly: true}
                 - {name: trusted, mountPath: /run/trusted, readOnly: true}
+                - {name: site, mountPath: /etc/hubex, readOnly: true}
           volumes:
-            # A certificate of each authority's clients with its intermediate authorities, without a key; or URLs.
-            - {name: sources, configMap: {name: revocation-sources}}
+            # To ask the nodes which chains their links have believed.
+            - name: site
+              projected:
+                defaultMode: 0440
+                sources:
+                  - configMap: {name: hubex}
+                  - secret: {name: hubex-watch, items: [{key: ca.crt, path: tls/ca.pem}]}
+                  - secret: {name: hubex-passwords, items: [{key: monitor, path: monitor.password}]}
+            # A certificate of each authority's clients with its intermediate authorities, without a key; or URLs. A pilot has none.
+            - {name: sources, configMap: {name: revocation-sources, optional: true}}
             # The authorities that the broker trusts, and not its key.
             - {name: trusted, secret: {secretName: broker, items: [{key: ca.crt, path: ca.pem}]}}
 ---

@@ -7,5 +7,5 @@ spec:
     matchLabels: {app.kubernetes.io/name: revocation-lists}
   policyTypes: [Egress]
   egress:
-    # The distribution points, and the API server of Kubernetes.
-    - ports: [{port: 80}, {port: 443}, {port: 6443}]
+    # The distribution points, the API server of Kubernetes, and the broker's management API.
+    - ports: [{port: 80}, {port: 443}, {port: 6443}, {port: 15671}]

@@ -14,9 +14,11 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, pkcs7
 
 from deploy.pki import fetching, making
-from deploy.pki.fetching import FAILED, SOURCE, fetch_lists
+from deploy.pki.fetching import FAILED, PARTNERS, SOURCE, fetch_lists
 from deploy.pki.list_stores import update_folder
 from deploy.pki.making import Signer
+from deploy.pki.partners import with_partners
+from router.broker.node_report import ListedNode
 from tests.support.needs import OPENSSL
 from tests.support.revocation import Answer, distribution_point, made_list, signed
 from tests.support.waiting import PATIENCE_SECONDS
@@ -274,3 +276,9 @@ def test_a_failure_names_only_the_host_and_the_file_of_a_url(
     changes = fetch_lists([url.replace("HOST", host)], site.folder / "ca.pem", {}, "", print)
     reason = changes[FAILED].decode()
     assert f"{shown.replace('HOST', host)}: " in reason and "SECRET" not in reason
+
+
+def test_the_partners_of_the_last_fetch_stay_while_a_node_does_not_report() -> None:
+    kept = making.pem(OTHER.certificate)
+    for nodes in ([], [ListedNode("rabbit@down")]):
+        assert with_partners({SOURCE + PARTNERS: kept}, nodes)[PARTNERS] == kept
