@@ -3,6 +3,7 @@
 docs/how-to/contributors/run-the-tests.md describes the suite.
 """
 
+import gc
 import os
 import signal
 import time
@@ -214,3 +215,11 @@ def _short_wait_for_nacks(monkeypatch: pytest.MonkeyPatch) -> None:
     A test whose reader nacks runs its commands by `Hub.hubex`, which keeps the real wait.
     """
     monkeypatch.setattr(running_operations, "DELAYED_SECONDS", running_operations.SETTLE_SECONDS)
+
+
+def pytest_runtest_teardown() -> None:
+    """Undo the freeze of a command that ran in this process.
+
+    Hypothesis finds no frozen object's references, and then warns at its first test.
+    """
+    gc.unfreeze()

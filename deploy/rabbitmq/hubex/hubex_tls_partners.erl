@@ -16,9 +16,7 @@
 keep(Believed, Folder) ->
     Before = remembered(),
     Roots = [Root || Before ++ Believed =/= [], Root <- hubex_tls_lists:authorities_of_links()],
-    % A chain's root is looked for once, before the link's `ca_file` may have changed.
-    Fresh = case put({?MODULE, believed}, Believed) of undefined -> Believed; Seen -> Believed -- Seen end,
-    New = [{Place, Chain} || Certificates <- Fresh, Place <- [place(Certificates)], not is_known(Place, Before, Roots),
+    New = [{Place, Chain} || Certificates <- Believed, Place <- [place(Certificates)], not is_known(Place, Before, Roots),
                              Chain <- with_root(Certificates, Roots), element(2, Place) =/= []],
     All = lists:sublist(lists:ukeysort(1, New) ++ [Each || {Place, _} = Each <- Before, not lists:keymember(Place, 1, New)], ?MAX_CHAINS),
     put(?MODULE, All),
@@ -35,14 +33,14 @@ place([Own | _] = Certificates) ->
 
 is_known(Place, Chains, Roots) -> lists:any(fun({Its, Chain}) -> Its =:= Place andalso is_trusted(Chain, Roots) end, Chains).
 
-%% Return the chain in DER with its root last, as a list that is empty if no link trusts a root of that name.
-%% A certificate in loose DER does not show which of several namesakes has signed it.
+%% Return the chain in DER with its root last, as a list that is empty if no link trusts that root.
 with_root(Certificates, Roots) ->
     Highest = lists:last(Certificates),
     OfName = [Root || #{subject := Hash} = Root <- Roots, Hash =:= hash(hubex_tls_x509:issuer(Highest))],
-    {Signers, Others} = lists:partition(fun(#{decoded := Root}) -> hubex_tls_x509:has_issued(Root, Highest) end, OfName),
-    [[public_key:pkix_encode('OTPCertificate', Each, otp) || Each <- Certificates] ++ [Der]
-     || #{der := Der} <- lists:sublist(Signers ++ Others, 1)].
+    % A certificate in loose DER does not show its signer, but it may name that key.
+    Signers = [Root || #{decoded := Decoded} = Root <- OfName, hubex_tls_x509:has_issued(Decoded, Highest)]
+        ++ [Root || Root <- OfName, hubex_tls_x509:names_key_of(Highest, Root) orelse not hubex_tls_x509:names_a_key(Highest)],
+    [[public_key:pkix_encode('OTPCertificate', Each, otp) || Each <- Certificates] ++ [Der] || #{der := Der} <- lists:sublist(Signers, 1)].
 
 is_trusted(Chain, Roots) ->
     [] =/= [Key || #{key := Key} <- certificate(lists:last(Chain)), #{key := Trusted} <- Roots, Key =:= Trusted].

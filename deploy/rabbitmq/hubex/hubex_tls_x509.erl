@@ -5,7 +5,7 @@
 %% "head" is the decoded list without its entries.
 -module(hubex_tls_x509).
 -export([read/1, certificates/1, certificate/1, chains/2, has_signed/2, has_issued/2, likeness/2, template_extensions/1]).
--export([issuer/1, subject/1, serial/1, key/1, is_authority/1, has_safe_key/1, has_weak_digest/1, names_key_of/2, permits/2]).
+-export([issuer/1, subject/1, serial/1, key/1, is_authority/1, has_safe_key/1, has_weak_digest/1, names_key_of/2, names_a_key/1, permits/2]).
 -export([list/2, has_signed_list/2, urls/1, points/1, issuer_point/1, hash/1, common_name/1]).
 -export([holds/1, now_seconds/0]).
 
@@ -83,6 +83,8 @@ digest({_, Algorithm, _}) -> element(1, public_key:pkix_sign_types(Algorithm)).
 names_key_of(Decoded, #{decoded := Authority}) ->
     Named = [Id || {_, Id, _, _} <- extensions(?AUTHORITY_KEY, Decoded)],
     Named -- extensions(?SUBJECT_KEY, Authority) =/= Named.
+
+names_a_key(Decoded) -> extensions(?AUTHORITY_KEY, Decoded) =/= [].
 
 %% Return whether an authority's constraints on names, depth, usage and policies permit these certificates below it,
 %% highest first. Their signatures and dates are not checked.

@@ -62,11 +62,11 @@ text_settings:
   - hubex_prometheus_folder
   - hubex_backup_repository
   - hubex_backup_password
-  - hubex_python
   - hubex_rabbitmq
   - hubex_rabbitmq_key_url
   - hubex_metrics_address
   - hubex_repair
+  - hubex_python
 nested_settings:
   hubex_backup_environment: "{{ hubex_backup_environment }}"
   hubex_mail_settings: "{{ hubex_mail_settings }}"
