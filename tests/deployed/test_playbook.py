@@ -259,7 +259,8 @@ class TestPilot:
     def hub(wheels: dict[str, str], tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
         with fresh_machines(tmp_path_factory.mktemp("pilot")) as machines:
             machines.run(f"""{sys.executable} -c {shlex.quote(WEBHOOK)} >~/pager.log 2>/dev/null &
-                {sys.executable} -u -m aiosmtpd --nosetuid --listen {OPERATOR}:8025 &>~/mail.log &""")
+                {sys.executable} -u -m aiosmtpd --nosetuid \
+                    --listen {OPERATOR}:8025 &>~/mail.log &""")
             machines.set(**PILOT)
             assert "A test page was sent" in machines.play().output.splitlines()[-1]
             add_clients(machines)
