@@ -115,9 +115,10 @@ def pages(machines: Machines, name: str) -> list[dict[str, object]]:
     return [each for each in firing if each["commonLabels"]["alertname"].startswith(name)]
 
 
-def web_page(machines: Machines, name: str, path: str, cookie: str = "", port: int = 9449) -> str:
+def web_page(machines: Machines, name: str, path: str, token: str = "", port: int = 9449) -> str:
     """Return a page of one machine, as the site's proxy would ask for it."""
-    request = f"u.Request('http://127.0.0.1:{port}{path}', headers={{'Cookie': 'hubex={cookie}'}})"
+    headers = {"Authorization": f"Bearer {token}"} if token else {}
+    request = f"u.Request('http://127.0.0.1:{port}{path}', headers={headers})"
     ask = f"import urllib.request as u; print(u.urlopen({request}).read().decode())"
     return machines.on(name, f"python3 -c {shlex.quote(ask)}")
 
