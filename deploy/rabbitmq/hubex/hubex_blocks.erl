@@ -140,19 +140,21 @@ follow(Before, Deadline, Askers) ->
 
 askers() -> receive {read, Alias} -> [Alias | askers()] after 0 -> [] end.
 
-%% Return whether every directory has answered, and the readings. One that has not keeps its last reading.
+%% Return whether every directory has answered, and the readings. One that has not keeps its last reading, and
+%% so does one whose queue is emptied or deleted. The policy tells a hub's queue from another application's.
 read_all(Before) ->
     Names = [{resource, Vhost, queue, ?COPY} || Vhost <- rabbit_vhost:list_names()],
     Answers = #{Name => read(amqqueue:get_pid(Queue), maps:get(Name, Before, {none, #{}}))
-                || Name <- Names, {Queue, ?COPY_POLICY} <- [hubex_node:policy(Name)]},
-    {not lists:keymember(old, 1, maps:values(Answers)), #{Name => Reading || Name := {_, Reading} <- Answers}}.
+                || Name <- Names, {Queue, Policy} <- [hubex_node:policy(Name)], Policy =:= ?COPY_POLICY orelse is_map_key(Name, Before)},
+    {not lists:keymember(old, 1, maps:values(Answers)),
+     maps:merge(maps:with(Names, Before), #{Name => Reading || Name := {_, Reading} <- Answers})}.
 
 %% Return `{new, Reading}`, or `{old, Last}` if the queue does not answer or a router holds its message.
 read(Member, {Position, _} = Last) ->
     case overview(Member) of
-        {_, #{num_messages := 0}} -> {new, {none, #{}}};
-        {_, #{num_messages := 1, smallest_raft_index := Position}} -> {new, Last};
-        {Leader, #{num_messages := 1, smallest_raft_index := Now}} ->
+        {_, 0, _} -> {new, Last};
+        {_, 1, Position} -> {new, Last};
+        {Leader, 1, Now} ->
             case ra:aux_command(Leader, {peek, 1}) of
                 {ok, {_, Message}} -> try {new, {Now, blocked_in(rabbit_json:decode(body(Message)))}} catch error:_ -> {old, Last} end;
                 _ -> {old, Last}
@@ -160,13 +162,14 @@ read(Member, {Position, _} = Last) ->
         _ -> {old, Last}
     end.
 
-%% Return a queue's leader and its counts, or `none`. A member that has just started may be behind, so a
-%% consistent query, whose answer does not matter, first finds a leader that has applied all commands.
+%% Return a queue's leader, its number of messages and the position of the first, or `none`. The position
+%% has the log's id, because a queue that is made again counts from the start. A member that has just started
+%% may be behind, so a consistent query, whose answer does not matter, first finds a leader that is not.
 overview(Member) ->
     maybe
         {ok, _, Leader} ?= ra:consistent_query(Member, {erlang, is_list, []}, ?ASK_MS),
-        {ok, #{machine := Counts}, _} ?= ra:member_overview(Leader, ?ASK_MS),
-        {Leader, Counts}
+        {ok, #{uid := Log, machine := #{num_messages := Count} = Machine}, _} ?= ra:member_overview(Leader, ?ASK_MS),
+        {Leader, Count, {Log, maps:get(smallest_raft_index, Machine)}}
     else
         _ -> none
     end.
@@ -195,8 +198,8 @@ names(#{<<"id">> := Id} = Client) ->
 put_in_force(OfEachHub) ->
     All = lists:foldl(fun(Next, Sum) -> maps:merge_with(fun(_, Some, More) -> maps:merge(Some, More) end, Sum, Next) end, #{}, OfEachHub),
     persistent_term:put(?MODULE, #{Vhost => Names || Vhost := Names <- All, map_size(Names) > 0}),
-    % The tables are missing only before any client is served.
-    try end_blocked_consumers() catch error:badarg -> ok end.
+    % hubex_publishes and the tables are missing only before any client is served.
+    try end_blocked_consumers() catch error:_ -> ok end.
 
 %% A client may have subscribed while the directory was unread.
 end_blocked_consumers() ->

@@ -73,6 +73,11 @@ def test_a_user_that_is_no_client_reads_a_blocked_clients_inbox(hub: Hub) -> Non
     assert [each.body for each in hub.admin.take_many(ALONE.inbox("info"), 1)] == [b"kept"]
 
 
+def test_a_block_outlasts_the_loss_of_the_directorys_copy(hub: Hub) -> None:
+    hub.cluster.ctl("purge_queue", "-p", f"{hub.vhost}-hub", DIRECTORY_COPY)
+    assert not reads(hub, ALONE) and reads(hub, NEIGHBOUR)
+
+
 def test_an_unblocked_client_gets_in_at_once_and_after_an_import_from_the_time_of_its_block(
     hub: Hub,
 ) -> None:
