@@ -16,8 +16,8 @@ def with_partners(files: Mapping[str, bytes], nodes: Sequence[ListedNode]) -> di
 
     The chains of the last fetch stay unless every node has reported.
     """
-    reports = [guard.revocations if (guard := node.guard()) else None for node in nodes]
-    ders = {der for report in reports if report for der in report.partners}
-    kept = b"" if reports and all(reports) else files.get(SOURCE + PARTNERS, b"")
+    reports = [guard.partners if (guard := node.guard()) else None for node in nodes]
+    ders = {der for report in reports for der in report or ()}
+    kept = b"" if reports and None not in reports else files.get(SOURCE + PARTNERS, b"")
     pems = (ssl.DER_cert_to_PEM_cert(der).encode() for der in sorted(ders))
     return {**files, PARTNERS: kept + b"".join(pem for pem in pems if pem not in kept)}

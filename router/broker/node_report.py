@@ -68,8 +68,6 @@ class Revocations(Struct, frozen=True):
     """
     authorities: tuple[bytes, ...] = ()
     """The authorities' certificates that the sources have but ca.pem lacks, in DER."""
-    partners: tuple[bytes, ...] = ()
-    """The certificates of the chains that the node has believed of its links' partners, in DER."""
     is_judge: bool = True
     """Whether the node's TLS listeners and its links act on the result of this check."""
 
@@ -107,6 +105,8 @@ class Guard(Struct, frozen=True):
     revocations: Revocations | None = None
     """The state of the node's revocation lists; None if it does not use a folder of lists."""
     certificates: NodeCertificates = NodeCertificates()
+    partners: tuple[bytes, ...] | None = None
+    """The certificates of the chains of the links' partners, in DER; None until it has told."""
 
 
 class Application(Struct, frozen=True):

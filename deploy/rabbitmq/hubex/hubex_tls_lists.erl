@@ -6,7 +6,7 @@
 %%
 %% Clients connect before hubex_node has started, so only `run` may call that module.
 -module(hubex_tls_lists).
--export([run/0, listener_options/0, listener_cache/0, in_force/1, kept/1, report/2, authorities_of_links/0]).
+-export([run/0, listener_options/0, listener_cache/0, in_force/1, kept/1, report/2, links/0]).
 -import(hubex_tls_x509, [certificates/1, common_name/1, hash/1, now_seconds/0, read/1]).
 
 -define(JUDGE, hubex_tls_judge).
@@ -32,9 +32,9 @@ run() ->
             {ok, #{lists := Lists, crashes := Crashes, believed := Believed} = Facts} = ask(Folder, infinity),
             [hubex_node:report_broken(hubex_tls, Why) || Why <- Crashes],
             ChecksPartners = lists:member({verify_fun, {hubex_tls, verify_partner}}, application:get_env(amqp_client, ssl_options, [])),
-            Partners = hubex_node:attempt(hubex_tls_partners, fun() -> hubex_tls_partners:keep(Believed, Folder) end, []),
+            hubex_tls_partners:believed(Believed),
             hubex_node:tell(revocations, (maps:without([crashes, believed], Facts))#{
-                lists := for_health(Lists), partners => lists:map(fun base64:encode/1, Partners), is_judge => Cache =:= hubex_tls andalso ChecksPartners});
+                lists := for_health(Lists), is_judge => Cache =:= hubex_tls andalso ChecksPartners});
         _ ->
             ok
     end,
@@ -62,16 +62,20 @@ for_health(Lists) ->
 has_signed_any(Issuers, Certificates) ->
     lists:any(fun(Issuer) -> lists:any(fun(Each) -> hubex_tls_x509:has_signed(Issuer, Each) end, Certificates) end, Issuers).
 
-authorities_of_links() ->
-    [Each || File <- authority_files_of_links(), Der <- certificates(read(File)), Each <- hubex_tls_x509:certificate(Der)].
+%% Return the name that each link wants of its partner, with the authorities that it trusts.
+links() -> [{Name, [Each || Der <- certificates(read(File)), Each <- hubex_tls_x509:certificate(Der)]} || {Name, File} <- names_and_files()].
 
-%% Return the `ca_file` of each link, which stands in the URIs of its shovels.
-authority_files_of_links() ->
+authority_files_of_links() -> lists:usort([File || {_, File} <- names_and_files()]).
+
+%% Return the `tls_name` and the `ca_file` of each link, which stand in the URIs of its shovels.
+names_and_files() ->
     Definitions = [proplists:get_value(value, Each) || rabbit:is_running(), Each <- rabbit_runtime_parameters:list_component(<<"shovel">>)],
     Uris = [Uri || Definition <- Definitions, {Key, Value} <- rabbit_data_coercion:to_proplist(Definition),
                    Key =:= <<"src-uri">> orelse Key =:= <<"dest-uri">>, Uri <- lists:flatten([Value])],
-    lists:usort([File || Uri <- Uris, #{query := Query} <- [uri_string:parse(Uri)],
-                         [_ | _] = Options <- [uri_string:dissect_query(Query)], {<<"cacertfile">>, File} <- Options]).
+    lists:usort([{Name, File}
+                 || Uri <- Uris, #{host := Host, query := Query} <- [uri_string:parse(Uri)],
+                         [_ | _] = Options <- [uri_string:dissect_query(Query)], {<<"cacertfile">>, File} <- Options,
+                         <<Name/binary>> <- [proplists:get_value(<<"server_name_indication">>, Options, Host)]]).
 
 %% ---- for handshakes ------------------------------------------------------------------------------
 

@@ -1,55 +1,72 @@
-%% Remembers the chains that this node has believed of its links' partners, so that `hubex pki fetch`
-%% takes them for sources of revocation lists. hubex_tls_lists calls it once in each round. See
+%% Remembers the chains that the cluster's nodes have believed of their links' partners, so that
+%% `hubex pki fetch` takes them for sources of revocation lists. See
 %% docs/how-to/fetch-revocation-lists.md#a-links-partner.
 %%
-%% Invariant: a chain is shown only while a link trusts its root. It is kept beside the node's data, so
-%% that a restart does not drop the list that revokes it.
+%% Invariant: a chain is shown only while a link would accept it but for its revocation: it has not
+%% ended, and has the link's root and name. Each node keeps the chains beside its data, and learns those
+%% of its peers, so that neither a restart nor a link's move drops the list that revokes one.
 -module(hubex_tls_partners).
--export([keep/2]).
+-export([run/0, believed/1]).
 -import(hubex_tls_x509, [certificate/1, hash/1, read/1]).
 
-%% The most chains that are kept. One stands for all that have its issuer and its distribution points.
+-define(ROUND_MS, 2000).
+%% The most chains that are kept.
 -define(MAX_CHAINS, 64).
 
-%% Add the `Believed` chains, each with the partner's own certificate first. Return the certificates to fetch
-%% for, in DER, and leave them in the folder of lists, unless that is read-only, as on Kubernetes.
-keep(Believed, Folder) ->
-    Before = remembered(),
-    Roots = [Root || Before ++ Believed =/= [], Root <- hubex_tls_lists:authorities_of_links()],
-    New = [{Place, Chain} || Certificates <- Believed, Place <- [place(Certificates)], not is_known(Place, Before, Roots),
-                             Chain <- with_root(Certificates, Roots), element(2, Place) =/= []],
-    All = lists:sublist(lists:ukeysort(1, New) ++ [Each || {Place, _} = Each <- Before, not lists:keymember(Place, 1, New)], ?MAX_CHAINS),
-    put(?MODULE, All),
+%% Take chains of decoded certificates, each with the partner's own first, and without the root.
+believed(Chains) -> catch ?MODULE ! {believed, Chains}.
+
+run() -> keep(try binary_to_term(read(memory_file()), [safe]) catch error:badarg -> [] end).
+
+%% An entry is `{Ends, Place, Chain}`. The chain is in DER, with its root last. Of the chains with one place,
+%% a digest of their root, subject, issuer and distribution points, only the one that ends last is kept.
+keep(Before) ->
+    {Believed, OfPeers} = news([], []),
+    Links = [Link || Before ++ Believed ++ OfPeers =/= [], Link <- hubex_tls_lists:links()],
+    Current = [Entry || {Ends, _, _} = Entry <- Before ++ OfPeers ++ lists:append([entry(Each, Links) || Each <- Believed]),
+                        Ends > hubex_tls_x509:now_seconds()],
+    All = lists:sublist(lists:uniq(fun({_, Place, _}) -> Place end, lists:reverse(lists:sort(Current))), ?MAX_CHAINS),
     All =:= Before orelse replace(memory_file(), term_to_binary(All)),
-    Shown = lists:usort([Der || {_, Chain} <- All, is_trusted(Chain, Roots), Der <- Chain]),
-    Pem = public_key:pem_encode([{'Certificate', Der, not_encrypted} || Der <- Shown]),
-    File = filename:join(Folder, "partners"),
+    [erlang:send({?MODULE, Peer}, {of_peer, All}, [noconnect, nosuspend]) || All =/= [], Peer <- nodes()],
     % A node that is stopped lists no link.
-    not rabbit:is_running() orelse read(File) =:= Pem orelse replace(File, Pem),
-    Shown.
+    rabbit:is_running() andalso show(lists:usort([Der || {_, _, Chain} <- All, is_of_a_link(Chain, Links), Der <- Chain])),
+    timer:sleep(?ROUND_MS),
+    keep(All).
 
-place([Own | _] = Certificates) ->
-    {hash(hubex_tls_x509:issuer(Own)), hubex_tls_x509:points(lists:flatmap(fun public_key:pkix_dist_points/1, Certificates))}.
+news(Believed, OfPeers) ->
+    receive
+        {believed, Chains} -> news(Chains ++ Believed, OfPeers);
+        {of_peer, Entries} -> news(Believed, Entries ++ OfPeers)
+    after 0 ->
+        {lists:usort(Believed), OfPeers}
+    end.
 
-is_known(Place, Chains, Roots) -> lists:any(fun({Its, Chain}) -> Its =:= Place andalso is_trusted(Chain, Roots) end, Chains).
+%% Leave the certificates in the folder of lists. Where that is read-only, as on Kubernetes, the fetch reads the fact.
+show(Ders) ->
+    Pem = public_key:pem_encode([{'Certificate', Der, not_encrypted} || Der <- Ders]),
+    [read(File) =:= Pem orelse replace(File, Pem) || {dir, Folder} <- hubex_tls_lists:listener_cache(), File <- [filename:join(Folder, "partners")]],
+    hubex_node:tell(partners, lists:map(fun base64:encode/1, Ders)).
 
-%% Return the chain in DER with its root last, as a list that is empty if no link trusts that root.
-with_root(Certificates, Roots) ->
+%% Return a chain's entry as a list, which is empty if the chain names no list or no link trusts its root.
+entry([Own | _] = Certificates, Links) ->
     Highest = lists:last(Certificates),
-    OfName = [Root || #{subject := Hash} = Root <- Roots, Hash =:= hash(hubex_tls_x509:issuer(Highest))],
+    OfName = [Root || {_, Roots} <- Links, #{subject := Hash} = Root <- Roots, Hash =:= hash(hubex_tls_x509:issuer(Highest))],
     % A certificate in loose DER does not show its signer, but it may name that key.
     Signers = [Root || #{decoded := Decoded} = Root <- OfName, hubex_tls_x509:has_issued(Decoded, Highest)]
         ++ [Root || Root <- OfName, hubex_tls_x509:names_key_of(Highest, Root) orelse not hubex_tls_x509:names_a_key(Highest)],
-    [[public_key:pkix_encode('OTPCertificate', Each, otp) || Each <- Certificates] ++ [Der] || #{der := Der} <- lists:sublist(Signers, 1)].
+    Points = hubex_tls_x509:points(lists:flatmap(fun public_key:pkix_dist_points/1, Certificates)),
+    Ders = [public_key:pkix_encode('OTPCertificate', Each, otp) || Each <- Certificates],
+    Ends = lists:min([infinity | [Its || Der <- Ders, #{ends := Its} <- certificate(Der)]]),
+    Place = {hash(hubex_tls_x509:subject(Own)), hash(hubex_tls_x509:issuer(Own)), Points},
+    [{Ends, crypto:hash(sha256, term_to_binary({Root, Place})), Ders ++ [Root]} || Points =/= [], #{der := Root} <- lists:sublist(Signers, 1)].
 
-is_trusted(Chain, Roots) ->
-    [] =/= [Key || #{key := Key} <- certificate(lists:last(Chain)), #{key := Trusted} <- Roots, Key =:= Trusted].
+is_of_a_link([Own | _] = Chain, Links) ->
+    [] =/= [Name || #{key := Key} <- certificate(lists:last(Chain)), {Name, Roots} <- Links, #{key := Trusted} <- Roots,
+                    Key =:= Trusted, has_name(Own, binary_to_list(Name))].
 
-remembered() ->
-    case get(?MODULE) of
-        undefined -> try binary_to_term(read(memory_file()), [safe]) catch error:badarg -> [] end;
-        Chains -> Chains
-    end.
+has_name(Der, Name) ->
+    Ids = [{dns_id, Name} | [{ip, Address} || {ok, Address} <- [inet:parse_strict_address(Name)]]],
+    public_key:pkix_verify_hostname(Der, Ids, [{match_fun, public_key:pkix_verify_hostname_match_fun(https)}]).
 
 memory_file() -> application:get_env(rabbit, data_dir, application:get_env(mnesia, dir, "")) ++ "-partners".
 

@@ -1,5 +1,6 @@
 """A link does not believe a revoked partner (docs/concepts/broker.md#the-check-of-a-chain)."""
 
+import json
 from collections.abc import Callable, Mapping
 
 import msgspec
@@ -9,13 +10,13 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from deploy.pki.fetching import FAILED, PARTNERS, Changes, fetch_lists
 from deploy.pki.list_stores import update_folder
-from deploy.pki.making import pem
+from deploy.pki.making import Signer, pem
 from deploy.pki.partners import with_partners
 from router.broker.node_report import ListedNode
 from router.settings.files import write_atomically
 from tests.support.hub import Hub
 from tests.support.modules import guard_of
-from tests.support.partner_tls import BELIEVED, REVOKED, server_of, stand_in
+from tests.support.partner_tls import BELIEVED, REVOKED, TLS_NAME, server_of, stand_in
 from tests.support.revocation import (
     in_loose_der,
     in_version_1,
@@ -148,7 +149,7 @@ def test_a_believed_chain_is_a_source_for_as_long_as_a_link_trusts_its_root(
         return with_partners({name: files[name] for name in files.keys() - {PARTNERS}}, nodes)
 
     def is_shown() -> bool:
-        return issuer.certificate.public_bytes(Encoding.DER) in guard_of(node).revocations.partners
+        return issuer.certificate.public_bytes(Encoding.DER) in (guard_of(node).partners or ())
 
     site.wait_health("UP", "")
     wait_until("no earlier test's partner is left", lambda: hourly_fetch(site, store) is None)
@@ -181,3 +182,28 @@ def test_health_asks_for_no_list_of_a_partner_whose_root_also_signs_our_clients(
         assert partner.verdict(server_of(issuer, f"{site.url}/away"), issuer) == BELIEVED
         wait_until("its list is asked for", lambda: b"/away" in (hourly_fetch(site) or b""))
         site.wait_health("UP", "the last fetch failed")
+
+
+def test_a_chain_is_no_source_once_it_has_ended_or_no_link_has_its_name(
+    site: Site, make_hub: Callable[..., Hub]
+) -> None:
+    (node,) = site.cluster.nodes
+    root = signed(None, "CN=root of several partners")
+    names = [x509.SubjectAlternativeName([x509.DNSName(TLS_NAME)])]
+
+    def wait_shown(*wanted: Signer) -> None:
+        ders = {each.certificate.public_bytes(Encoding.DER) for each in wanted}
+        wait_until("the node shows them", lambda: set(guard_of(node).partners or ()) == ders)
+
+    site.wait_health("UP", "")
+    with stand_in(site, make_hub, root) as partner:
+        ending = signed(root, "CN=ending", f"{site.url}/old", hours=20 / 3600, extensions=names)
+        lasting = server_of(root, f"{site.url}/new")
+        assert [partner.verdict(each) for each in (ending, lasting)] == [BELIEVED] * 2
+        wait_shown(root, ending, lasting)
+        wait_shown(root, lasting)
+
+        for shovel in node.api("parameters/shovel/stand-in"):
+            value = json.dumps(shovel["value"]).replace(TLS_NAME, "another.partner.example.org")
+            site.cluster.ctl("set_parameter", "-p", "stand-in", "shovel", shovel["name"], value)
+        wait_shown()
