@@ -32,7 +32,8 @@ run() ->
             {ok, #{lists := Lists, crashes := Crashes, believed := Believed} = Facts} = ask(Folder, infinity),
             [hubex_node:report_broken(hubex_tls, Why) || Why <- Crashes],
             ChecksPartners = lists:member({verify_fun, {hubex_tls, verify_partner}}, application:get_env(amqp_client, ssl_options, [])),
-            hubex_tls_partners:believed(Believed),
+            % A link may have connected before that module ran.
+            Believed =/= [] andalso tell_partners(Believed),
             hubex_node:tell(revocations, (maps:without([crashes, believed], Facts))#{
                 lists := for_health(Lists), is_judge => Cache =:= hubex_tls andalso ChecksPartners});
         _ ->
@@ -132,7 +133,8 @@ serve(Folder, Before, Findings) ->
                 true -> serve(Folder, Before, Findings#{{turned_away, common_name(Issuer)} => now_seconds()});
                 false -> serve(Folder, Before, Findings)
             end;
-        {believed, _} = Believed ->
+        {believed, Chain} = Believed ->
+            tell_partners([Chain]),
             serve(Folder, Before, Findings#{Believed => now_seconds()});
         {crashed, Kind, Places} ->
             {Module, Function} = hd(Places ++ [{hubex_tls, check}]),
@@ -153,6 +155,8 @@ serve(Folder, Before, Findings) ->
             garbage_collect(),
             serve(Folder, Verdict, Recent)
     end.
+
+tell_partners(Chains) -> catch hubex_tls_partners ! {believed, Chains}.
 
 %% Anybody may show a certificate below a national root, so only the broker's users are missed.
 is_user(Login) -> try rabbit_auth_backend_internal:exists(Login) catch _:_ -> true end.

@@ -6,22 +6,20 @@
 %% ended, and has the link's root and name. Each node keeps the chains beside its data, and learns those
 %% of its peers, so that neither a restart nor a link's move drops the list that revokes one.
 -module(hubex_tls_partners).
--export([run/0, believed/1]).
+-export([run/0]).
 -import(hubex_tls_x509, [certificate/1, hash/1, read/1]).
 
 -define(ROUND_MS, 2000).
 %% The most chains that are kept.
 -define(MAX_CHAINS, 64).
 
-%% Take chains of decoded certificates, each with the partner's own first, and without the root.
-believed(Chains) -> catch ?MODULE ! {believed, Chains}.
-
 run() -> keep(try binary_to_term(read(memory_file()), [safe]) catch error:badarg -> [] end).
 
 %% An entry is `{Ends, Place, Chain}`. The chain is in DER, with its root last. Of the chains with one place,
 %% a digest of their root, subject, issuer and distribution points, only the one that ends last is kept.
+%% hubex_tls_lists sends the believed chains decoded, with the partner's own certificate first, and without the root.
 keep(Before) ->
-    {Believed, OfPeers} = news([], []),
+    {Believed, OfPeers} = receive {believed, Chains} -> news(Chains, []) after ?ROUND_MS -> news([], []) end,
     Links = [Link || Before ++ Believed ++ OfPeers =/= [], Link <- hubex_tls_lists:links()],
     Current = [Entry || {Ends, _, _} = Entry <- Before ++ OfPeers ++ lists:append([entry(Each, Links) || Each <- Believed]),
                         Ends > hubex_tls_x509:now_seconds()],
@@ -30,7 +28,6 @@ keep(Before) ->
     [erlang:send({?MODULE, Peer}, {of_peer, All}, [noconnect, nosuspend]) || All =/= [], Peer <- nodes()],
     % A node that is stopped lists no link.
     rabbit:is_running() andalso show(lists:usort([Der || {_, _, Chain} <- All, is_of_a_link(Chain, Links), Der <- Chain])),
-    timer:sleep(?ROUND_MS),
     keep(All).
 
 news(Believed, OfPeers) ->
