@@ -175,8 +175,9 @@ def test_reusing_the_message_id_of_another_client_gives_no_access_to_that_messag
         return message["publisher"], message["state"]
 
     wait_until("it is delivered", lambda: seen(owner, S) == (S, "delivered"))
-    with pytest.raises(HTTPError, match="404"):
+    with pytest.raises(HTTPError, match="404") as refused:
         seen(copier, A)
+    refused.value.close()
     copier.ask(f"/api/c/{A}/messages", body)
     wait_until("the copy is refused", lambda: seen(copier, A) == (A, "refused"))
     assert seen(owner, S) == (S, "delivered")

@@ -278,7 +278,8 @@ def test_without_the_delivery_watch_the_trace_command_uses_only_the_local_log_an
     assert bool(by_page["messages"]) == bool(found[0].stdout)
     with pytest.raises(urllib.error.HTTPError) as listing:
         operator.ask("/api/operations")
-    assert listing.value.code == 502 and "This machine only" in listing.value.read().decode()
+    with listing.value as error:
+        assert error.code == 502 and "This machine only" in error.read().decode()
     listed = hub.hubex("trace", "--from", A, "--config", str(hub.config))
     assert listed.returncode == 2 and "`hubex watch` does not answer" in listed.stderr
     wait_until(
