@@ -6,7 +6,6 @@ during the search, and a line that cannot be read is counted aloud.
 """
 
 import codecs
-import glob
 import gzip
 import os
 import re
@@ -25,13 +24,11 @@ import msgspec
 
 from router.core.protocol.reference import Reference
 from router.observe.events import MessageEvent, field_name, read_line
+from router.observe.log_files import EVENT_START, PACKED, files_of
 from watch.api import EventsError
 
-PACKED: Final = ".gz"
 CHUNK_BYTES: Final = 4 * 1024 * 1024
 """How many bytes are read from a file at once. A search needs memory for two such chunks."""
-_EVENT_START: Final = b'{"@timestamp":"'
-"""How the hub begins each line. It cannot occur within an event, where quotes are escaped."""
 ALWAYS: Final = ((-inf, inf),)
 MOST_NEEDLES: Final = 5
 """For more ids than this, decoding the ids of each line is faster than searching for each id."""
@@ -54,25 +51,6 @@ class _Ids(msgspec.Struct, rename=field_name, gc=False):
 
 
 _decode_ids: Final = msgspec.json.Decoder(_Ids).decode
-
-
-def files_of(log: Path) -> list[Path]:
-    """Return the log and its rotated files (`log.1`, `log-20260102`, `log.2.gz`), oldest first.
-
-    A file that is being compressed exists in both forms; only the plain form is returned.
-    """
-    candidates = [
-        path
-        for path in log.parent.glob(f"{glob.escape(log.name)}*")
-        if path == log or path.name[len(log.name)] in ".-"
-    ]
-    plain = {path for path in candidates if path != log}
-    unique = [
-        path for path in candidates if path.suffix != PACKED or path.with_suffix("") not in plain
-    ]
-    return sorted(
-        (path for path in unique if path.is_file()), key=lambda path: path.stat().st_mtime_ns
-    )
 
 
 class LocalLogs:
@@ -194,8 +172,8 @@ def _whole_lines(file: BufferedReader | gzip.GzipFile) -> Iterator[bytes]:
 def _outer_times(lines: bytes) -> list[float]:
     """Return the times of the first and the last event of some lines, if they can be read."""
     times = []
-    for start in (lines.find(_EVENT_START), lines.rfind(_EVENT_START)):
-        text = lines[start + len(_EVENT_START) :][:40].partition(b'"')[0] if start >= 0 else b""
+    for start in (lines.find(EVENT_START), lines.rfind(EVENT_START)):
+        text = lines[start + len(EVENT_START) :][:40].partition(b'"')[0] if start >= 0 else b""
         with suppress(ValueError, OverflowError):
             times.append(datetime.fromisoformat(text.decode()).timestamp())
     return times
@@ -203,7 +181,7 @@ def _outer_times(lines: bytes) -> list[float]:
 
 def _look_whole(lines: bytes) -> bool:
     """Return whether there is one beginning and one end of an event for each line."""
-    return lines.count(b"\n") == lines.count(_EVENT_START) == lines.count(b"}\n")
+    return lines.count(b"\n") == lines.count(EVENT_START) == lines.count(b"}\n")
 
 
 def _event_texts(line: bytes) -> list[bytes]:
@@ -211,9 +189,9 @@ def _event_texts(line: bytes) -> list[bytes]:
 
     A line has several if one was cut, and the next was written behind it.
     """
-    prefix, *rests = line.split(_EVENT_START)
+    prefix, *rests = line.split(EVENT_START)
     if rests:
-        return [_EVENT_START + rest.rstrip() for rest in rests]
+        return [EVENT_START + rest.rstrip() for rest in rests]
     return [prefix] if prefix.strip() else []
 
 
@@ -241,7 +219,7 @@ def _with_ids(ids: set[str], lines: bytes) -> Iterator[bytes]:
     """Yield each line that has one of `ids` or several answers, or whose ids cannot be read."""
     for line in lines.split(b"\n"):
         try:
-            its = _decode_ids(line[line.index(_EVENT_START) :])
+            its = _decode_ids(line[line.index(EVENT_START) :])
         except ValueError, RecursionError, msgspec.MsgspecError:
             yield from line.splitlines()
             continue

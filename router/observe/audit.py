@@ -22,7 +22,7 @@ from router.settings.config import Config
 FILE_NAME: Final = "audit.log"
 _MODE: Final = 0o600
 _ITEMS_IN_A_LINE: Final = 16
-"""The most items of each list in one shipped line, because rsyslog cuts a line at 8 KiB."""
+"""The most items of each list in one shipped line, because many collectors cut a line at 8 KiB."""
 
 AuditFact = str | bool | Sequence[str]
 

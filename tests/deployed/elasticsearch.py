@@ -1,8 +1,6 @@
-"""The makers' bare server of Elasticsearch, from Maven, in the version of deploy/kubernetes, on
-loopback."""
+"""The makers' bare server of Elasticsearch, from Maven, on loopback."""
 
 import json
-import re
 import subprocess
 import urllib.request
 from collections.abc import Iterator
@@ -16,8 +14,7 @@ from tests.support.listening import free_port
 from tests.support.waiting import wait_until
 
 ELK: Final = ROOT / "deploy" / "elk"
-MANIFEST: Final = ROOT / "deploy" / "kubernetes" / "components" / "logs" / "elasticsearch.yaml"
-VERSION: Final = re.findall(r"/elasticsearch:(\S+)", MANIFEST.read_text())[0]
+VERSION: Final = "8.19.16"
 START_SECONDS: Final = 400.0
 SETTINGS: Final = (
     "discovery.type=single-node",
@@ -27,12 +24,54 @@ SETTINGS: Final = (
     "cluster.routing.allocation.disk.threshold_enabled=false",
     "action.destructive_requires_name=false",
 )
+APART: Final = (
+    "unshare",
+    "--map-user=1000",
+    "--map-group=1000",
+    "--pid",
+    "--fork",
+    "--kill-child",
+    "--mount-proc",
+)
+"""It refuses to run as root, and all its processes must end with the first."""
 
 
 class Elasticsearch:
-    def __init__(self) -> None:
+    def __init__(self, home: Path) -> None:
+        self._home = home
         self.port = free_port()
         self.url = f"http://127.0.0.1:{self.port}"
+        self._process: subprocess.Popen[bytes] | None = None
+
+    def start(self) -> None:
+        java = outside('dirname "$(dirname "$(readlink -f "$(command -v java)")")"').strip()
+        environment = {
+            "ES_JAVA_HOME": java,
+            "ES_JAVA_OPTS": "-Xms512m -Xmx512m -XX:TieredStopAtLevel=1",
+            "ES_TMPDIR": str(self._home / "logs"),
+            "PATH": "/usr/bin:/bin",
+        }
+        settings = (*SETTINGS, f"http.port={self.port}", f"transport.port={free_port()}")
+        command = [
+            *APART,
+            str(self._home / "bin" / "elasticsearch"),
+            *(f"-E{each}" for each in settings),
+        ]
+        self._process = process = subprocess.Popen(
+            command, env=environment, stdin=subprocess.DEVNULL
+        )
+        wait_until(
+            "Elasticsearch answers",
+            lambda: process.poll() is not None or self.answers(),
+            START_SECONDS,
+        )
+        assert process.poll() is None, "it has ended"
+
+    def stop(self) -> None:
+        if self._process is not None:
+            self._process.kill()
+            self._process.wait()
+            wait_until("Elasticsearch is away", lambda: not self.answers())
 
     def ask(self, method: str, path: str, body: object = None) -> Any:
         data = None if body is None else json.dumps(body).encode()
@@ -52,6 +91,12 @@ class Elasticsearch:
                 for hit in self.ask("POST", "hubex-logs-*/_search", search)["hits"]["hits"]
             ]
         return []
+
+    def count(self) -> int:
+        with _unless_starting():
+            self.ask("POST", "hubex-logs-*/_refresh")
+            return self.ask("GET", "hubex-logs-*/_count")["count"]
+        return 0
 
     def answers(self) -> bool:
         with _unless_starting():
@@ -74,34 +119,13 @@ def running(folder: Path) -> Iterator[Elasticsearch]:
             f'-DoutputDirectory="{zipped.parent}"'
         )
     outside(f'unzip -q "{zipped}" -d "{folder}"')
-    home, server = folder / f"elasticsearch-{VERSION}", Elasticsearch()
-    java = outside('dirname "$(dirname "$(readlink -f "$(command -v java)")")"').strip()
-    environment = {"ES_JAVA_HOME": java, "ES_TMPDIR": str(home / "logs"), "PATH": "/usr/bin:/bin"}
-    environment["ES_JAVA_OPTS"] = "-Xms512m -Xmx512m -XX:TieredStopAtLevel=1"
-    settings = (*SETTINGS, f"http.port={server.port}", f"transport.port={free_port()}")
-    # It refuses to run as root; all its processes end with the first.
-    apart = (
-        "unshare",
-        "--map-user=1000",
-        "--map-group=1000",
-        "--pid",
-        "--fork",
-        "--kill-child",
-        "--mount-proc",
-    )
-    command = [*apart, str(home / "bin" / "elasticsearch"), *(f"-E{each}" for each in settings)]
-    with subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL) as process:
-        try:
-            wait_until(
-                "Elasticsearch answers",
-                lambda: process.poll() is not None or server.answers(),
-                START_SECONDS,
-            )
-            assert process.poll() is None, "it has ended"
-            server.ask("PUT", "_index_template/hubex-logs", _template())
-            yield server
-        finally:
-            process.kill()
+    server = Elasticsearch(folder / f"elasticsearch-{VERSION}")
+    try:
+        server.start()
+        server.ask("PUT", "_index_template/hubex-logs", _template())
+        yield server
+    finally:
+        server.stop()
 
 
 def _template() -> Any:

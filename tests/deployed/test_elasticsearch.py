@@ -2,10 +2,7 @@
 what health asks."""
 
 import json
-import signal
 import socket
-import subprocess
-import sys
 from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
@@ -18,76 +15,15 @@ from router.observe.logs import EventLog
 from router.observe.person import NameOrigin, Person
 from router.observe.shipping import newest_shipped
 from router.settings.sections import ElasticsearchConfig
-from tests.deployed.box import CACHE, IN_RIG, ROOT, outside
+from tests.deployed.box import outside
 from tests.deployed.documents import commands
 from tests.deployed.elasticsearch import ELK, Elasticsearch, running
-from tests.support.relay import Relay
+from tests.support.rsyslog import RSYSLOG, Rsyslog
 from tests.support.waiting import wait_until
 from tests.unit.admin.trace.making import passed
 
 PATIENCE_SECONDS = 120.0
-RSYSLOGD = 'rsyslogd -M "$LD_LIBRARY_PATH/rsyslog"'
-
-
-class Rsyslog:
-    """rsyslogd of our own with the deployed configuration: other places, another port, in a
-    hurry."""
-
-    def __init__(self, folder: Path, log: Path, port: int) -> None:
-        self._folder = folder
-        text = (ELK / "rsyslog.conf").read_text(encoding="utf-8")
-        for deployed, ours in (
-            ("/var/log/hubex/hub.log", str(log)),
-            ("/var/log/hubex-audit.log", str(log.with_name("hubex-audit.log"))),
-            ("/var/spool/rsyslog", str(folder)),
-            ("127.0.0.1:9200", f"127.0.0.1:{port}"),
-            ("PATH=/opt/hubex/bin", f"PYTHONPATH={ROOT} PATH={sys.prefix}/bin"),
-            ('action.resumeInterval="5"', 'action.resumeInterval="1"'),
-            ('action.resumeIntervalMax="5"', 'action.resumeIntervalMax="1"'),
-        ):
-            assert deployed in text, deployed
-            text = text.replace(deployed, ours)
-        self._config = folder / "rsyslog.conf"
-        self._config.write_text(f'global(workDirectory="{folder}")\n{text}', encoding="utf-8")
-        self._process: subprocess.Popen[bytes] | None = None
-
-    def check(self) -> None:
-        outside(f"{RSYSLOGD} -N1 -f {self._config}")
-
-    def start(self) -> None:
-        with (self._folder / "rsyslogd.txt").open("ab") as output:
-            script = f"{IN_RIG}exec {RSYSLOGD} -n -f {self._config} -i {self._folder / 'pid'}"
-            command = ["env", f"CACHE={CACHE}", "bash", "-c", script]
-            self._process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=output, stderr=output
-            )
-
-    def stop(self) -> None:
-        if self._process is not None:
-            self._process.send_signal(signal.SIGTERM)
-            try:
-                self._process.wait(30)
-            except subprocess.TimeoutExpired:
-                self._process.kill()
-                self._process.wait()
-            self._process = None
-
-    def wait_queued(self, lines: int) -> None:
-        """Until so many lines wait on disk."""
-        wait_until(
-            f"{lines} lines on disk",
-            lambda: (
-                sum(
-                    file.read_bytes().count(b"@timestamp")
-                    for file in self._folder.glob("hubex-elk.0*")
-                )
-                >= lines
-            ),
-            PATIENCE_SECONDS,
-        )
-
-    def said(self) -> str:
-        return (self._folder / "rsyslogd.txt").read_text()
+pytestmark = pytest.mark.needs(RSYSLOG)
 
 
 @pytest.fixture(scope="module")
@@ -103,19 +39,11 @@ def store(server: Elasticsearch) -> Elasticsearch:
 
 
 @pytest.fixture
-def line(store: Elasticsearch) -> Iterator[Relay]:
-    """The way from rsyslog to the store."""
-    with Relay() as relay:
-        relay.target = store.port
-        yield relay
-
-
-@pytest.fixture
-def rsyslog(tmp_path: Path, line: Relay) -> Iterator[Rsyslog]:
+def rsyslog(tmp_path: Path, store: Elasticsearch) -> Iterator[Rsyslog]:
     (tmp_path / "spool").mkdir()
-    made = Rsyslog(tmp_path / "spool", tmp_path / "hub.log", line.port)
+    made = Rsyslog(tmp_path / "spool", tmp_path / "hub.log", store.port)
     yield made
-    made.stop()
+    made.close()
     refused = tmp_path / "spool" / "hubex-elk-refused.json"
     assert not refused.exists() or '"line":' not in refused.read_text()
 
@@ -139,7 +67,7 @@ def rotate(log: Path) -> None:
     log.rename(log.with_name(f"{log.name}.1"))
 
 
-def wait_for(store: Elasticsearch, rsyslog: Rsyslog, count: int) -> None:
+def wait_for(store: Elasticsearch, count: int) -> None:
     wanted = {
         (f"a_{number}", action) for number in range(count) for action in ("received", "forwarded")
     }
@@ -149,10 +77,7 @@ def wait_for(store: Elasticsearch, rsyslog: Rsyslog, count: int) -> None:
             (found["hubex.distribution_id"], found["event.action"]) for found in store.documents()
         }
 
-    try:
-        wait_until(f"{len(wanted)} lines in the store", here, PATIENCE_SECONDS)
-    except AssertionError as error:
-        raise AssertionError(f"{error}: {len(store.documents())} came\n{rsyslog.said()}") from None
+    wait_until(f"{len(wanted)} lines in the store", here, PATIENCE_SECONDS)
 
 
 def nested(flat: dict[str, Any]) -> dict[str, Any]:
@@ -215,16 +140,15 @@ def test_new_indices_and_mended_old_ones_have_all_their_copies_on_a_single_node(
 def test_rsyslog_ships_hub_log_lines_unchanged_and_ignores_other_lines(
     tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch
 ) -> None:
-    rsyslog.check()
     log = tmp_path / "hub.log"
     write(log, 0, 5)
     with log.open("ab") as file:
         file.write(b'a line of another program\n{"at":1}\n')
     rsyslog.start()
-    wait_for(store, rsyslog, 5)
+    wait_for(store, 5)
     rotate(log)
     write(log, 5, 5)
-    wait_for(store, rsyslog, 10)
+    wait_for(store, 10)
     written = [
         json.loads(text)
         for text in (tmp_path / "hub.log.1").read_bytes().splitlines()
@@ -249,21 +173,45 @@ def test_a_long_audit_entry_reaches_elasticsearch_complete(
     ] == changes
 
 
-def test_an_elasticsearch_outage_loses_no_log_line_across_log_rotations(
-    tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch, line: Relay
+def test_ten_thousand_lines_arrive_once_each_through_every_kind_of_failure(
+    tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch
 ) -> None:
-    """Away from the start, while the log is rotated twice; then away once more."""
-    log = tmp_path / "hub.log"
-    line.target = 0
+    log, noted = tmp_path / "hub.log", tmp_path / "spool" / "hubex-elk-refused.json"
+
+    def wait_for_more(lines: int) -> None:
+        wait_until("more lines", lambda: store.count() > lines, PATIENCE_SECONDS)
+
+    def wait_for_reason(word: str) -> None:
+        wait_until(word, lambda: noted.exists() and word in noted.read_text(), PATIENCE_SECONDS)
+
+    def limit_shards(limit: int | None) -> None:
+        settings = {"persistent": {"cluster.max_shards_per_node": limit}}
+        store.ask("PUT", "_cluster/settings", settings)
+
+    store.ask("PUT", "hubex-logs-2026.01.01")
+    limit_shards(1)
+    write(log, 0, 2000)
     rsyslog.start()
-    for rotation in range(3):
-        write(log, 800 * rotation, 800)
-        rsyslog.wait_queued(1600 * (rotation + 1))
-        rotate(log)
-    line.target = store.port
-    wait_for(store, rsyslog, 2400)
-    line.target = 0
-    line.cut()
-    write(log, 2400, 500)
-    line.target = store.port
-    wait_for(store, rsyslog, 2900)
+    wait_for_reason("shards")
+    limit_shards(None)
+    wait_for_more(0)
+    rsyslog.close()
+
+    rotate(log)
+    write(log, 2000, 2000)
+    rsyslog.start()
+    wait_for_more(4000)
+    rsyslog.forwarder().kill()
+    wait_for(store, 4000)
+
+    store.stop()
+    noted.write_text("")
+    write(log, 4000, 500)
+    wait_for_reason("waiting")
+    rotate(log)
+    write(log, 4500, 500)
+    rsyslog.close()
+    rsyslog.start()
+    store.start()
+    wait_for(store, 5000)
+    assert store.count() == 10_000

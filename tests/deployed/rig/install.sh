@@ -5,8 +5,7 @@ set -e
 cd "$CACHE"
 
 unpack() {
-    local named=(buildah conntrack containerd containernetworking-plugins debootstrap docker.io iptables runc tini
-                 rsyslog)
+    local named=(buildah conntrack containerd containernetworking-plugins debootstrap docker.io iptables runc tini)
     local libraries=$(apt-get install --simulate --no-install-recommends "${named[@]}" | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }')
     rm -rf debs tools links
     mkdir debs tools links

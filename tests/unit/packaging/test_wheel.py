@@ -35,7 +35,6 @@ NOT_READ_BY_THE_PROGRAM = (
         for name in (
             "alertmanager",
             "ansible",
-            "elk",
             "grafana",
             "kubernetes",
             "prometheus",
@@ -48,6 +47,12 @@ NOT_READ_BY_THE_PROGRAM = (
             "README.md",
             "commands.sh",
             "compose.yaml",
+            "elk/filebeat.yml",
+            "elk/index-template.json",
+            "elk/kibana/",
+            "elk/lifecycle.json",
+            "elk/replicas.json",
+            "elk/rsyslog.conf",
             "local/apt_install.sh",
             "rabbitmq/containers.conf",
         )

@@ -10,9 +10,10 @@ import pytest
 from msgspec.structs import replace
 
 from admin.trace import files
-from admin.trace.files import LocalLogs, files_of
+from admin.trace.files import LocalLogs
 from admin.trace.story import describe, find_related_events
 from router.core.protocol.reference import Reference
+from router.observe.log_files import files_of
 from tests.support.scale import Scale
 from tests.unit.admin.trace.making import acknowledged, common, passed, write
 from watch.api import EventsError
