@@ -8,7 +8,7 @@ from typing import Final
 from cryptography import x509
 from msgspec import Struct
 
-from router.observe.audit import Audit
+from router.observe.audit import Audit, Begun
 
 _ACTION: Final = "ihm kit"
 
@@ -24,13 +24,13 @@ class Download(Struct, frozen=True):
     serial: str
 
 
-def note_download(audit: Audit, guest: str, client: str, identity: bytes) -> None:
+def begin_download(audit: Audit, guest: str, client: str, identity: bytes) -> Begun:
     """Write a kit's download to the audit log, before the kit is sent. Raises AuditError.
 
     `identity` is the kit's certificate and key in PEM, or b"" if the kit has none.
     """
     serial = f"{x509.load_pem_x509_certificate(identity).serial_number:x}" if identity else ""
-    audit.note(_ACTION, guest=guest, client=client, serial=serial)
+    return audit.begin(_ACTION, guest=guest, client=client, serial=serial)
 
 
 def downloaded_keys(audit: Audit, guest: str) -> list[Download]:

@@ -23,6 +23,7 @@ from router.tls.contexts import PkiError
 
 if TYPE_CHECKING:
     from admin.downloads import Download
+    from router.observe.audit import Begun
     from web.shared.access import Access, Guest
 
 
@@ -86,8 +87,8 @@ def invite(
                 f"{settings.ihm.address}/login"
             )
         _refuse_unknown(settings, clients or [])
-        _note(settings, "ihm invite", guest=guest, clients=clients or [], operator=operator)
-        token = access.invite(guest, tuple(clients or ()), operator, days * 86_400)
+        with _begin(settings, "ihm invite", guest=guest, clients=clients or [], operator=operator):
+            token = access.invite(guest, tuple(clients or ()), operator, days * 86_400)
         say(f"{settings.ihm.address}/#{token}")
 
 
@@ -132,8 +133,8 @@ def revoke(
     from router.observe.audit import Audit
 
     with _access(context, config) as (settings, access):
-        _note(settings, "ihm revoke", guest=guest)
-        ended = access.revoke(guest)
+        with _begin(settings, "ihm revoke", guest=guest):
+            ended = access.revoke(guest)
         if ended:
             say(
                 f"{ended} invitations or logins ended"
@@ -220,7 +221,7 @@ def _access(context: typer.Context, config: Path | None) -> Iterator[tuple[Confi
             access.close()
 
 
-def _note(settings: Config, action: str, **facts: str | list[str] | bool) -> None:
+def _begin(settings: Config, action: str, **facts: str | list[str] | bool) -> Begun:
     from router.observe.audit import Audit
 
-    Audit.of(settings).note(action, **facts)
+    return Audit.of(settings).begin(action, **facts)

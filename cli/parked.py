@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable
-from contextlib import aclosing
+from contextlib import ExitStack, aclosing
 from typing import Annotated
 
 import typer
@@ -19,7 +19,7 @@ from clientlib.connect import ClientError, directory_in_force
 from clientlib.display import printable, printable_body
 from router.core.directory.version import Version
 from router.core.protocol.message_ids import redact
-from router.observe.audit import Audit
+from router.observe.audit import Audit, Begun, Outcome
 from router.settings.config import Config
 
 Vhost = Annotated[str, typer.Option(help="Only this vhost; by default all vhosts.")]
@@ -75,8 +75,8 @@ def show(
                 found = True
                 say(formatting.details(held.parked))
                 if body:
-                    _note(Audit.of(settings), "parked show --body", held.parked)
-                    echo(printable_body(held.delivery.body))
+                    with _begin(Audit.of(settings), "parked show --body", held.parked):
+                        echo(printable_body(held.delivery.body))
         return found
 
     with failing(ClientError):
@@ -118,12 +118,10 @@ def replay_(
         if parked.id not in wanted and not (all_ and (not reason or parked.reason == reason)):
             return False
         seen.add(parked.id)
-        _note(audit, "parked replay", parked)
         return True
 
     with failing(ClientError):
         settings = settings_of(config)
-        audit = Audit.of(settings)
         done, failed = asyncio.run(_replay_all(settings, vhost, chosen))
     say(f"{done} replayed" + (f", {failed} still parked" if failed else ""))
     _missing(wanted - seen)
@@ -136,18 +134,19 @@ async def _replay_all(
 ) -> tuple[int, int]:
     version = await directory_in_force(settings)
     done = failed = 0
-    for name in _vhosts(version, vhost):
-        async with aclosing(
-            replay(settings, version.directories(settings.hub.id)[name], chosen, tell)
-        ) as results:
-            async for result in results:
-                name_of = f"{result.parked.id}  {printable(result.parked.reference)}"
-                if result.why:
-                    failed += 1
-                    say(f"hubex: {name_of}: {result.why}", err=True)
-                else:
-                    done += 1
-                    say(f"replayed {name_of}  to {result.queue}")
+    with _AuditedChoice(Audit.of(settings), "parked replay", chosen) as choice:
+        for name in _vhosts(version, vhost):
+            directory = version.directories(settings.hub.id)[name]
+            async with aclosing(replay(settings, directory, choice, tell)) as results:
+                async for result in results:
+                    choice.end(Outcome.FAILURE if result.why else Outcome.SUCCESS)
+                    name_of = f"{result.parked.id}  {printable(result.parked.reference)}"
+                    if result.why:
+                        failed += 1
+                        say(f"hubex: {name_of}: {result.why}", err=True)
+                    else:
+                        done += 1
+                        say(f"replayed {name_of}  to {result.queue}")
     return done, failed
 
 
@@ -156,22 +155,18 @@ def drop_(ids: Ids, vhost: Vhost = "", config: ConfigFile = None) -> None:
     wanted = set(ids)
     seen = set[str]()
 
-    def chosen(parked: Parked) -> bool:
-        if parked.id in wanted:
-            _note(audit, "parked drop", parked)
-            seen.add(parked.id)
-        return parked.id in wanted
-
     async def work(settings: Config) -> None:
-        for name in _vhosts(await directory_in_force(settings), vhost):
-            async with aclosing(drop(settings, name, chosen, tell)) as dropped:
-                async for parked in dropped:
-                    say(f"dropped {parked.id}  {printable(parked.reference)}")
+        audit = Audit.of(settings)
+        with _AuditedChoice(audit, "parked drop", lambda parked: parked.id in wanted) as choice:
+            for name in _vhosts(await directory_in_force(settings), vhost):
+                async with aclosing(drop(settings, name, choice, tell)) as dropped:
+                    async for parked in dropped:
+                        choice.end(Outcome.SUCCESS)
+                        seen.add(parked.id)
+                        say(f"dropped {parked.id}  {printable(parked.reference)}")
 
     with failing(ClientError):
-        settings = settings_of(config)
-        audit = Audit.of(settings)
-        asyncio.run(work(settings))
+        asyncio.run(work(settings_of(config)))
     _missing(wanted - seen)
 
 
@@ -185,9 +180,28 @@ def _vhosts(version: Version, vhost: str) -> list[str]:
     return names
 
 
-def _note(audit: Audit, action: str, parked: Parked) -> None:
+class _AuditedChoice(ExitStack):
+    """Chooses messages for an action that is done to one at a time, and audits each of them."""
+
+    def __init__(self, audit: Audit, action: str, is_chosen: Callable[[Parked], bool]) -> None:
+        super().__init__()
+        self._audit = audit
+        self._action = action
+        self._is_chosen = is_chosen
+
+    def __call__(self, parked: Parked) -> bool:
+        if is_chosen := self._is_chosen(parked):
+            self._last = self.enter_context(_begin(self._audit, self._action, parked))
+        return is_chosen
+
+    def end(self, outcome: Outcome) -> None:
+        """Record the outcome for the message that was chosen last."""
+        self._last.end(outcome)
+
+
+def _begin(audit: Audit, action: str, parked: Parked) -> Begun:
     names = ("vhost", "id", "client", "reason", "body_sha256")
-    audit.note(
+    return audit.begin(
         action,
         reference=redact(parked.reference),
         **{name: getattr(parked, name) for name in names},

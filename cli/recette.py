@@ -348,12 +348,14 @@ def _remote(invitation: str, client: str, config: Path | None) -> Iterator[Remot
         name = (
             f"{account() if person.source == 'none' else person.name} (hubex recette {os.getpid()})"
         )
-        Audit.of(settings).note("ihm invite", guest=name, clients=list(clients), operator=False)
         access = Access(settings.ihm.file)
         try:
-            token = access.invite(
-                name, clients, is_operator=False, valid_seconds=INVITATION_SECONDS
-            )
+            with Audit.of(settings).begin(
+                "ihm invite", guest=name, clients=list(clients), operator=False
+            ):
+                token = access.invite(
+                    name, clients, is_operator=False, valid_seconds=INVITATION_SECONDS
+                )
             yield Remote(f"{settings.ihm.address}/#{token}", client, tell)
         finally:
             access.revoke(name)

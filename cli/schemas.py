@@ -413,10 +413,10 @@ def _write(files: dict[str, dict[str, object]], target: Path, audit: Audit) -> P
             )
         pack = load_pack(beside)
         pack.compile()
-        audit.note(
+        with audit.begin(
             "schemas import", pack=target.name, version=pack.version, folder=str(target.parent)
-        )
-        beside.rename(target)
+        ):
+            beside.rename(target)
         return pack
     finally:
         shutil.rmtree(beside, ignore_errors=True)

@@ -28,13 +28,15 @@ def reject_message(
     client = next((each for each in content.clients if each.id == client_id), None)
     if client is None:
         raise NotPossible(f"client {client_id} is not in the directory")
-    Audit.of(config).note("clients reject", client=client_id, message=distribution_id)
 
     def is_wanted(body: bytes) -> bool:
         return summary(body).distribution_id == distribution_id
 
     vhosts = [vhost.name for vhost in content.vhosts if client.is_on(vhost.name)]
-    with DirectoryWriter(config, say) as broker:
+    with (
+        Audit.of(config).begin("clients reject", client=client_id, message=distribution_id),
+        DirectoryWriter(config, say) as broker,
+    ):
         broker.lock()
         for vhost in vhosts:
             for inbox in client.inboxes:
@@ -45,7 +47,7 @@ def reject_message(
                 if reject_matching(api, broker, vhost, inbox, is_wanted):
                     say(f"[{vhost}] {distribution_id} is taken out of {inbox}")
                     return
-    raise NotPossible(
-        f"{distribution_id} was not found, and inboxes with a consumer are not searched: "
-        f"check the id, stop the software of {client_id}, and try again after 15 seconds"
-    )
+        raise NotPossible(
+            f"{distribution_id} was not found, and inboxes with a consumer are not searched: "
+            f"check the id, stop the software of {client_id}, and try again after 15 seconds"
+        )

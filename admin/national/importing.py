@@ -60,10 +60,10 @@ def import_files(
             lines = [
                 f"{head}: {'; '.join(keys)}" if keys else head for head, keys in changes.items()
             ]
-            Audit.of(config).note(
+            with Audit.of(config).begin(
                 "clients import", files=[*map(str, files)], vhosts=choices.vhosts, changes=lines
-            )
-            write_directory_file(path, replace(old, content=after), config.ids)
+            ):
+                write_directory_file(path, replace(old, content=after), config.ids)
     if len(after.vhosts) > len(before.vhosts):
         _note_disk(config, after, findings)
     for line in _report(config, before, after, changes, findings):

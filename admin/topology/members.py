@@ -50,9 +50,14 @@ def repair_members(config: Config, api: Management, say: Callable[[str], None]) 
     lacking = planned_members(api)
     if not lacking:
         return False
-    Audit.of(config).note("topology apply", changes=lacking)
-    for line in lacking:
-        say(line)
+    with Audit.of(config).begin("topology apply", changes=lacking):
+        for line in lacking:
+            say(line)
+        _have_made(api, lacking)
+    return True
+
+
+def _have_made(api: Management, lacking: list[str]) -> None:
     api.put("global-parameters", REQUEST, body={"value": str(time.time())})
     changed_at = time.monotonic()
     while left := planned_members(api):
@@ -65,4 +70,3 @@ def repair_members(config: Config, api: Management, say: Callable[[str], None]) 
                 "and its log says why (hubex_members)"
             )
         time.sleep(1.0)
-    return True

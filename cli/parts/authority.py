@@ -19,14 +19,14 @@ def authority_of(option: Path | None, config: Config) -> Authority:
     setting is empty or only `PKI` holds an authority: then it is `PKI`. The authority writes each
     change to the audit log before making it.
     """
-    note = Audit.of(config).note
+    begin = Audit.of(config).begin
     if option is not None:
-        return Authority(option, note)
+        return Authority(option, begin)
     if config.broker.ca_file:
-        trusted = Authority(Path(config.broker.ca_file).parent, note)
+        trusted = Authority(Path(config.broker.ca_file).parent, begin)
         if trusted.exists() or not has_default_folder():
             return trusted
-    return Authority(PKI, note)
+    return Authority(PKI, begin)
 
 
 def local_authority(option: Path | None, config: Config) -> Authority:

@@ -15,7 +15,7 @@ to the audit log before it is made.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
@@ -45,8 +45,8 @@ MACHINE_FILE: Final = "authority-machine"
 The playbook writes this file beside `broker.ca_file`.
 """
 
-Note = Callable[..., None]
-"""A function that writes a command and its details to the audit log.
+Begin = Callable[..., AbstractContextManager[object]]
+"""A function that writes a command and its details to the audit log, and its outcome on exit.
 
 If the function raises, the change is not made.
 """
@@ -55,12 +55,15 @@ If the function raises, the change is not made.
 class Authority:
     """The private certificate authority that is kept in `folder`.
 
-    Methods block. All raise PkiError (with one line of text), OSError, and whatever `note` raises.
+    Methods block. All raise PkiError (with one line of text), OSError, and whatever `begin` raises.
     """
 
-    def __init__(self, folder: Path, note: Note = lambda _command, **_facts: None) -> None:
+    def __init__(
+        self, folder: Path, begin: Begin = lambda _command, **_facts: nullcontext()
+    ) -> None:
         self.folder = folder
-        self._note = note
+        self._begin = begin
+        self._begun = ExitStack()
         self.bundle = folder / "ca.pem"
         self.crl_folder = folder / "crl"
         self._books = folder / "books.json"
@@ -236,8 +239,12 @@ class Authority:
     @contextmanager
     def _locked(self) -> Iterator[None]:
         self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        with locked(self.folder):
+        with locked(self.folder), self._begun:
             yield
+
+    def _note(self, command: str, **facts: object) -> None:
+        """Audit a change. Its outcome is that of the block which holds the lock."""
+        self._begun.enter_context(self._begin(command, **facts))
 
     def _issue(
         self,

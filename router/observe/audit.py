@@ -1,6 +1,7 @@
 """The audit log: who changed what, and who read a payload. It is append-only JSON lines.
 
 A line is synced to disk before its action is done; if it cannot be written, the action is not done.
+A second line gives the outcome, so an action without one was killed or still runs.
 A line holds ids, names and changes, never a payload value or a secret. If `log.audit_target` is
 set, a copy of each line goes there, so that a log shipper can send it on.
 """
@@ -8,6 +9,7 @@ set, a copy of each line goes there, so that a log shipper can send it on.
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
+from enum import StrEnum
 from pathlib import Path
 from typing import Final, Self
 
@@ -23,12 +25,53 @@ FILE_NAME: Final = "audit.log"
 _MODE: Final = 0o600
 _ITEMS_IN_A_LINE: Final = 16
 """The most items of each list in one shipped line, because many collectors cut a line at 8 KiB."""
+_PLAN: Final = frozenset({"changes", "directory"})
+"""The long facts, which the line of an outcome does not repeat."""
 
 AuditFact = str | bool | Sequence[str]
 
 
 class AuditError(OSError):
     """The audit file cannot be written or read. The error text is one line."""
+
+
+class Outcome(StrEnum):
+    """How an action ended, in the words of Elastic Common Schema."""
+
+    SUCCESS = "success"
+    FAILURE = "failure"
+    """The action did not reach its end. A part of it may be done."""
+    UNKNOWN = "unknown"
+    """It was interrupted, or got no answer in time."""
+
+
+class Begun:
+    """An action that is in the audit log. As a context, it ends when the block does."""
+
+    def __init__(self, audit: Audit, facts: Mapping[str, AuditFact]) -> None:
+        self._audit = audit
+        self._facts = facts
+        self._has_ended = False
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if kind is None:
+            self.end(Outcome.SUCCESS)
+        elif issubclass(kind, Exception) and not issubclass(kind, TimeoutError):
+            self.end(Outcome.FAILURE)
+        else:
+            self.end(Outcome.UNKNOWN)
+
+    def end(self, outcome: Outcome) -> None:
+        """Record the first outcome given. A failure to write only warns: it undoes nothing."""
+        if not self._has_ended:
+            self._has_ended = True
+            try:
+                self._audit.note("outcome", outcome, **self._facts)
+            except AuditError as error:
+                complain_on_stderr(f"the outcome is not recorded: {error}")
 
 
 class Audit:
@@ -45,11 +88,24 @@ class Audit:
         """Return the audit log of the hub with this configuration."""
         return cls(config.directory.file.parent / FILE_NAME, person, config.log.audit_target)
 
-    def note(self, action: str, **facts: AuditFact) -> None:
-        """Append an entry, and wait until it is on the disk.
+    def begin(self, action: str, **facts: AuditFact) -> Begun:
+        """Record an action that is about to be done, and wait until that is on the disk.
 
         Raises AuditError, in which case the caller must not do the action.
         """
+        at = self._write(action, facts)
+        if self._target and self._person == UNKNOWN:
+            complain_on_stderr(
+                f"the audit log cannot name you: set {OPERATOR_VARIABLE} to your name"
+            )
+        short = {name: value for name, value in facts.items() if name not in _PLAN}
+        return Begun(self, {"of": action, "begun_at": msgspec.to_builtins(at), **short})
+
+    def note(self, action: str, outcome: Outcome, /, **facts: AuditFact) -> None:
+        """Record, in one line, what has already ended. Raises AuditError."""
+        self._write(action, {"outcome": outcome.value, **facts})
+
+    def _write(self, action: str, facts: Mapping[str, AuditFact]) -> datetime:
         at = datetime.now(UTC)
         person = self._person
         known = {"user_source": person.source.value, "account": account()}
@@ -67,7 +123,8 @@ class Audit:
                 f"the audit file {self._path} cannot be written ({error.strerror})"
             ) from None
         if self._target:
-            self._ship(b"".join(_log_lines(at, person, action, known | facts)))
+            self._ship(b"".join(_log_lines(at, person, action, {**known, **facts})))
+        return at
 
     def read[Entry](self, action: str, shape: type[Entry]) -> list[Entry]:
         """Return the entries of one action, decoded as `shape`, the oldest first.
@@ -93,10 +150,6 @@ class Audit:
         sink.close()
         if error is not None:
             complain_on_stderr(f"the audit line is not shipped: {self._target} ({error.strerror})")
-        if self._person == UNKNOWN:
-            complain_on_stderr(
-                f"the audit log cannot name you: set {OPERATOR_VARIABLE} to your name"
-            )
 
     def _append(self, line: bytes) -> None:
         file = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, _MODE)
@@ -115,6 +168,8 @@ def _log_lines(
 ) -> Iterator[bytes]:
     """Yield an entry in the format of the hub's log, split into several lines if lists are long."""
     lists = {name: value for name, value in facts.items() if not isinstance(value, str | bool)}
+    outcome = str(facts.get("outcome", ""))
+    text = ": ".join(filter(None, (person.name, str(facts.get("of", action)), outcome)))
     starts = range(0, max([1, *map(len, lists.values())]), _ITEMS_IN_A_LINE)
     for number, start in enumerate(starts, 1):
         labels = {
@@ -124,6 +179,6 @@ def _log_lines(
         if len(starts) > 1:
             labels["part"] = f"{number}/{len(starts)}"
         event = AuditEvent(
-            at, text=f"{person.name}: {action}", action=action, user=person.name, facts=labels
+            at, text=text, action=action, outcome=outcome, user=person.name, facts=labels
         )
         yield msgspec.json.encode(event)[:-1] + constants(None)

@@ -338,5 +338,6 @@ class AuditEvent(Event):
     """
 
     dataset: str = always(AUDIT)
+    outcome: str = ""
     user: str = ""
     facts: Mapping[str, str | bool | Sequence[str]] = {}

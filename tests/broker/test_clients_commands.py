@@ -12,6 +12,7 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
+from tests.support.audit import actions_in
 from admin.directory.writer import DirectoryWriter
 from admin.topology.lockout import connections_of
 from admin.topology.rights import login_rights, permitted
@@ -67,8 +68,7 @@ def site(
 
 
 def audited(site: Site) -> list[dict[str, Any]]:
-    log = site.folder / "audit.log"
-    return [json.loads(line) for line in log.read_text().splitlines()] if log.exists() else []
+    return actions_in(site.folder / "audit.log")
 
 
 def into_inbox(site: Site, vhost: str, inbox: str) -> None:
@@ -98,6 +98,7 @@ def test_topology_apply_does_what_plan_listed_and_a_second_plan_is_empty(site: S
         assert site.done("topology", command) == ["nothing to change"]
     (line,) = audited(site)
     assert (line["action"], line["changes"]) == ("topology apply", operations)
+    assert line["outcome"] == "success"
     assert line["directory"] == added
 
     site.api.put("queues", "commands", "tap", body={"durable": True, "arguments": {}})

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from deploy.local import LocalCluster
+from tests.support.audit import actions_in
 from router.core.directory.clients import Client, Format
 from tests.support.hub import A2, FENCE, A, B, Hub, S, removed_afterwards, wait_until
 from tests.support.messages import inner
@@ -162,8 +163,8 @@ def test_clients_add_and_clients_remove_change_a_running_hub_and_are_audited(hub
     rest = (hub.folder / "clients.toml").read_text()
     assert rest.partition("\n")[2] == before.partition("\n")[2], "all but the version"
     assert NEW not in {user["name"] for user in hub.management.get("users")}
-    written = (hub.folder / "audit.log").read_text().splitlines()[-2:]
-    assert [json.loads(line)["action"] for line in written] == ["clients add", "clients remove"]
+    written = actions_in(hub.folder / "audit.log")[-2:]
+    assert [line["action"] for line in written] == ["clients add", "clients remove"]
     hub.clients = CLIENTS
     a, s = hub.party(A), hub.party(S)
     gone = a.message(NEW)

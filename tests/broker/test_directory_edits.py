@@ -18,6 +18,7 @@ from router.directory.file import read_directory, write_directory
 from tests.support.amqp import Amqp, Properties
 from tests.support.site import Site
 from tests.support.tester import log_in_as_tester
+from tests.support.audit import actions_in
 from tests.support.waiting import wait_until
 
 PREFIX = "fr.health.edit."
@@ -197,22 +198,23 @@ def test_an_unacked_inbox_message_prevents_a_test_client_from_becoming_real(
     """Its reader holds it without an acknowledgement, so the broker does not count it as ready."""
     site.done("clients", "add", C, "--test", "--vhost", ONE)
     site.api.put("users", C, body={"password": "secret", "tags": ""})
-    inbox, audit = Client(C).inbox(names.MESSAGE), apply._audit
+    inbox, audit = Client(C).inbox(names.MESSAGE), apply._audited
     with (
         admin(cluster, ONE) as amqp,
         Amqp(cluster.address, cluster.amqp_port, ONE, C, "secret") as reader,
     ):
 
-        def deliver_late(*arguments: Any) -> None:
+        def deliver_late(*arguments: Any) -> Any:
             deliver(amqp, inbox)
             wait_until("the reader holds it", lambda: reader.get(inbox))
-            audit(*arguments)
+            return audit(*arguments)
 
-        monkeypatch.setattr(apply, "_audit", deliver_late)
+        monkeypatch.setattr(apply, "_audited", deliver_late)
         edit(site, C, test=False)
         assert f"it was a test client and [{ONE}] {inbox} holds 1 messages" in site.refused(
             "topology", "apply"
         )
+        assert actions_in(site.folder / "audit.log")[-1]["outcome"] == "failure"
     edit(site, C, test=True)
     assert in_force(site, C).test and site.done("topology", "plan") == ["nothing to change"], (
         "it is open again"

@@ -9,6 +9,7 @@ from urllib.error import HTTPError
 
 import pytest
 
+from tests.support.audit import actions_in
 from router.settings.config import load_config
 from router.tasks import RestartedParts
 from tests.support.hub import A, B, S, wait_until
@@ -100,8 +101,9 @@ def test_guest_logins_and_sent_messages_are_written_to_the_audit_log(site: Site)
     sent = json.loads(guest.ask(f"/api/c/{S}/messages", encoded(site.hub.party(S).message(A))))[
         "id"
     ]
-    lines = [json.loads(line) for line in (site.hub.folder / "audit.log").read_text().splitlines()]
+    lines = actions_in(site.hub.folder / "audit.log")
     entered, send = lines[-2:]
+    assert entered["outcome"] == send["outcome"] == "success"
     assert (entered["action"], entered["guest"], entered["clients"]) == ("ihm enter", "essai", [S])
     assert (send["action"], send["guest"], send["client"], send["id"]) == (
         "ihm send",

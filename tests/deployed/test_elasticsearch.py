@@ -99,7 +99,7 @@ def test_elasticsearch_queries_find_both_flat_and_nested_log_lines(
     settings, host = ElasticsearchConfig(url=store.url), socket.gethostname()
     assert newest_shipped(settings, host) is None
     write(log := tmp_path / "hub.log", 0, 2)
-    Audit(tmp_path / "audit.log", Person("jo", NameOrigin.LOGIN), str(log)).note(
+    Audit(tmp_path / "audit.log", Person("jo", NameOrigin.LOGIN), str(log)).begin(
         "clients add", changes=["one", "two"]
     )
     lines = [json.loads(text) for text in log.read_text().splitlines()]
@@ -165,7 +165,7 @@ def test_a_long_audit_entry_reaches_elasticsearch_complete(
     audit = Audit(
         tmp_path / "audit.log", Person("jo", NameOrigin.LOGIN), str(tmp_path / "hubex-audit.log")
     )
-    audit.note("topology apply", changes=changes, directory=changes)
+    audit.begin("topology apply", changes=changes, directory=changes)
     rsyslog.start()
     wait_until("ten lines in the store", lambda: len(store.documents()) == 10, PATIENCE_SECONDS)
     assert [

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from tests.support.audit import actions_in
 from router.settings.config import Config
 from tests.support.web_server import pages_served
 
@@ -22,7 +23,7 @@ class Site(NamedTuple):
         return self.config.directory.file.with_name("audit.log")
 
     def audited(self) -> list[dict[str, Any]]:
-        return [json.loads(line) for line in self.audit.read_text().splitlines()]
+        return actions_in(self.audit)
 
 
 @contextmanager

@@ -25,7 +25,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from router.observe.audit import Audit, AuditError
+from router.observe.audit import Audit, AuditError, Outcome
 from router.observe.logs import complain_on_stderr
 from router.observe.person import UNKNOWN, NameOrigin, Person
 from router.settings.config import Config
@@ -166,7 +166,7 @@ async def enter(request: Request) -> Response:
             401, "Cette invitation n'est plus valable.", "This invitation is no longer valid."
         )
     Audit.of(hub.parties.config, guest.person).note(
-        "ihm enter", guest=guest.name, clients=guest.clients
+        "ihm enter", Outcome.SUCCESS, guest=guest.name, clients=guest.clients
     )
     entered = answer({"clients": guest.clients})
     set_cookie(request, entered, COOKIE, cookie, int(guest.ends_at - time.time()))
@@ -180,7 +180,7 @@ async def leave(request: Request) -> Response:
     if (guest := hub.access.guest(cookie)) is not None:
         hub.access.leave(cookie)
         with suppress(AuditError):
-            Audit.of(hub.parties.config, guest.person).note("ihm leave")
+            Audit.of(hub.parties.config, guest.person).note("ihm leave", Outcome.SUCCESS)
     left = answer({})
     left.delete_cookie(COOKIE)
     return left
@@ -321,18 +321,18 @@ class LoginRoutes:
                 f"the claim {settings.groups_claim} has none of login.operator_groups",
             )
         try:
-            Audit.of(self._config, person).note(
+            with Audit.of(self._config, person).begin(
                 "ihm login", subject=identity.subject, issuer=settings.issuer
-            )
-            access.leave(request.cookies.get(COOKIE, ""))
-            return access.log_in(identity.name, SESSION_SECONDS)
+            ):
+                access.leave(request.cookies.get(COOKIE, ""))
+                return access.log_in(identity.name, SESSION_SECONDS)
         except (AuditError, sqlite3.Error) as error:
             raise LoginError(LoginRefusal.NOT_RECORDED, str(error)) from None
 
     def _audit_refusal(self, person: Person, refusal: LoginRefusal, **facts: str) -> None:
         with suppress(AuditError):  # refused either way
             Audit.of(self._config, person).note(
-                "ihm login refused", reason=refusal.name.lower(), **facts
+                "ihm login refused", Outcome.FAILURE, reason=refusal.name.lower(), **facts
             )
 
     async def _ask[T](self, question: Callable[[], T]) -> T:

@@ -10,6 +10,7 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
+from tests.support.audit import actions_in
 from router.core.directory.clients import Client, Format, Naming
 from router.core.directory.listing import Listing
 from router.core.directory.version import Content, Version, completed
@@ -447,7 +448,7 @@ def test_clients_import_is_audited_once_and_refused_if_the_audit_log_is_unwritab
     audit.rmdir()
     for _ in range(2):
         imports(shell, file_of(entry(A, V3)))
-    (line,) = map(json.loads, audit.read_text().splitlines())
+    (line,) = actions_in(audit)
     assert (line["action"], line["changes"]) == (
         "clients import",
         [f"+ vhost {V3} (15-15, pack v3)", f"+ {A}"],

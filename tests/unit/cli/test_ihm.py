@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from admin.downloads import note_download
+from admin.downloads import begin_download
 from deploy.pki.authority import Authority
 from router.observe.audit import Audit
 from tests.support.shell import Shell
@@ -19,10 +19,10 @@ def test_revoking_a_web_ui_user_lists_the_certificates_it_downloaded_even_with_n
     audit, authority = Audit(shell.folder / "audit.log"), Authority(shell.folder / "pki")
     authority.init()
     identity = authority.issue(A).read_bytes()
-    note_download(audit, "marie", A, identity)
-    note_download(audit, "marie", A, identity)
-    note_download(audit, "marie", B, b"")
-    note_download(audit, "paul", B, authority.issue(B).read_bytes())
+    begin_download(audit, "marie", A, identity)
+    begin_download(audit, "marie", A, identity)
+    begin_download(audit, "marie", B, b"")
+    begin_download(audit, "paul", B, authority.issue(B).read_bytes())
     serial = authority.issued()[0].serial
 
     code, lines, _ = shell("ihm", "revoke", "marie")
@@ -41,7 +41,7 @@ def test_revoking_a_web_ui_user_lists_the_certificates_it_downloaded_even_with_n
 def test_revoking_a_web_ui_user_advises_blocking_a_client_with_an_external_certificate(
     shell: Shell,
 ) -> None:
-    Audit(shell.folder / "audit.log").note("ihm kit", guest="marie", client=A, serial="1f")
+    Audit(shell.folder / "audit.log").begin("ihm kit", guest="marie", client=A, serial="1f")
     _, lines, _ = shell("ihm", "revoke", "marie")
     assert {"    serial 1f", f"  hubex clients block {A}"} <= set(lines)
     assert max(map(len, lines)) <= 80

@@ -23,6 +23,7 @@ from deploy.local import LocalCluster
 from deploy.local.layout import Layout
 from deploy.local.ports import LOWEST
 from deploy.pki.authority import Authority
+from tests.support.audit import actions_in
 from tests.support.hub import CHECKOUT
 from tests.support.shell import NOWHERE
 
@@ -195,7 +196,8 @@ def test_the_old_certificate_authority_is_retired_only_after_all_certificates_ar
 
 def audited(folder: Path) -> list[dict[str, object]]:
     """The audit log without who and when."""
-    lines = map(json.loads, (folder / "audit.log").read_text().splitlines())
+    lines = actions_in(folder / "audit.log")
+    assert {line.pop("outcome") for line in lines} == {"success"}
     return [
         {key: line[key] for key in line if key not in ("at", "user", "user_source", "account")}
         for line in lines

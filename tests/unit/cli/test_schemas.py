@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from cli import app as command_line
+from tests.support.audit import actions_in
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.packs import Packs, PacksError
@@ -135,7 +136,7 @@ def test_schemas_import_creates_no_model_pack_unless_it_can_be_audited(
     assert code == 2 and "audit file" in err[0] and list((tmp_path / "packs").iterdir()) == []
     audit.rmdir()
     assert shell("import", str(models))[0] == 0
-    (line,) = map(json.loads, audit.read_text().splitlines())
+    (line,) = actions_in(audit)
     assert [line[name] for name in ("action", "pack", "version")] == [
         "schemas import",
         "models-26.1",

@@ -78,19 +78,19 @@ async def _send_as_client(request: Request, party: Party, written: bytes, kind: 
     # A body whose kind cannot be read is sent all the same, so that the hub says what is wrong.
     kind = kind or (await off_loop(request, lambda: summary(body))).kind or MESSAGE
     try:
-        Audit.of(sandbox.parties.config, guest.person).note(
+        with Audit.of(sandbox.parties.config, guest.person).begin(
             "ihm send", guest=guest.name, client=party.client.id, id=row.id
-        )
-        sandbox.history.keep_body(row, party.client.id, body)
-        async with asyncio.timeout(SEND_SECONDS):
-            await send(
-                sandbox.parties.config,
-                party.client.id,
-                body,
-                kind=kind,
-                vhost=party.vhost,
-                connection_name=PAGE_CONNECTION_NAME,
-            )
+        ):
+            sandbox.history.keep_body(row, party.client.id, body)
+            async with asyncio.timeout(SEND_SECONDS):
+                await send(
+                    sandbox.parties.config,
+                    party.client.id,
+                    body,
+                    kind=kind,
+                    vhost=party.vhost,
+                    connection_name=PAGE_CONNECTION_NAME,
+                )
     except TimeoutError:
         raise ApiError(
             504,

@@ -248,12 +248,13 @@ async def start(request: Request, sandbox: Sandbox, party: Party) -> Response:
             people=[guest.name],
             health_side=where.health_side,
         )
-        Audit.of(sandbox.parties.config, guest.person).note(
+        with Audit.of(sandbox.parties.config, guest.person).begin(
             "ihm recette", guest=guest.name, client=run.client, id=run.id
-        )
-        if not run.is_closed:
-            await _ack_check(request).prepare(run)
-        return await _shown(request, sandbox, _runner(request).start(run, asked.replaces))
+        ):
+            if not run.is_closed:
+                await _ack_check(request).prepare(run)
+            started = _runner(request).start(run, asked.replaces)
+        return await _shown(request, sandbox, started)
 
 
 async def follow(request: Request, sandbox: Sandbox, party: Party) -> Response:

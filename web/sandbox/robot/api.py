@@ -106,11 +106,10 @@ async def send_story(request: Request) -> Response:
         )
     identifier = summary(body).distribution_id
     guest = guest_of(request)
-    Audit.of(hub.parties.config, guest.person).note(
-        "ihm robot", guest=guest.name, client=party.client.id, id=identifier
-    )
+    audit = Audit.of(hub.parties.config, guest.person)
     try:
-        await _robots(request).send(robot, body, _robots(request).copies_for(party.client.id))
+        with audit.begin("ihm robot", guest=guest.name, client=party.client.id, id=identifier):
+            await _robots(request).send(robot, body, _robots(request).copies_for(party.client.id))
     except ClientError as error:
         raise ApiError(502, f"Pas envoyé : {error}", f"Not sent: {error}") from None
     return answer({"id": identifier, "from": robot.client.id, "case": case_id})

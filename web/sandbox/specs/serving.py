@@ -11,7 +11,7 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
-from admin.downloads import note_download
+from admin.downloads import begin_download
 from router.core.directory.clients import Client, clients_of_login
 from router.observe.audit import Audit
 from router.settings.config import Config
@@ -88,10 +88,10 @@ async def _kit(request: Request) -> Response:
     if party.playable:
         await sandbox.mailboxes.set_player(party, Player.SOFTWARE)
     guest = guest_of(request)
-    note_download(Audit.of(config, guest.person), guest.name, party.client.id, identity)
-    # Check the invitation again. `revoke` ends the invitation and then reads the audit log, so
-    # either `revoke` finds this download, or this check refuses the kit.
-    guest_of(request, party)
+    with begin_download(Audit.of(config, guest.person), guest.name, party.client.id, identity):
+        # Check the invitation again. `revoke` ends the invitation and then reads the audit log,
+        # so either `revoke` finds this download, or this check refuses the kit.
+        guest_of(request, party)
     headers = {"Content-Disposition": f'attachment; filename="{party.client.id}.zip"'}
     return Response(content, media_type="application/zip", headers=headers)
 

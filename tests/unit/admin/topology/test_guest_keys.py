@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from admin.downloads import note_download
+from admin.downloads import begin_download
 from admin.topology.guest_keys import guest_key_faults
 from deploy.pki.authority import MACHINE_FILE, Authority
 from router.core.directory.clients import Client
@@ -46,9 +46,9 @@ def test_only_a_downloaded_key_that_is_still_valid_keeps_its_client_from_becomin
 ) -> None:
     config.ihm.file.touch()
     audit = Audit.of(config)
-    audit.note("ihm invite")
+    audit.begin("ihm invite")
     assert refusal(config, REAL) == ""
-    note_download(audit, "marie", TEST.id, authority.file(TEST.id).read_bytes())
+    begin_download(audit, "marie", TEST.id, authority.file(TEST.id).read_bytes())
     authority.renew(TEST.id)
     assert f"`hubex pki revoke {TEST.id}`" in refusal(config, REAL)
     assert refusal(config, TEST) == ""
@@ -85,9 +85,9 @@ def test_with_a_sites_pki_a_login_goes_live_only_if_the_audit_log_has_no_downloa
 ) -> None:
     config.ihm.file.touch()
     audit = Audit.of(config)
-    audit.note("ihm invite")
+    audit.begin("ihm invite")
     (authority.folder / "books.json").unlink()
     assert refusal(config, REAL) == ""
-    note_download(audit, "marie", TEST.id, authority.file(TEST.id).read_bytes())
+    begin_download(audit, "marie", TEST.id, authority.file(TEST.id).read_bytes())
     authority.file(TEST.id).unlink()
     assert "another name in `logins`" in refusal(config, REAL)

@@ -1,6 +1,7 @@
 import json
 import os
 import pwd
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -14,8 +15,8 @@ from router.settings.sections import DirectoryConfig, LogConfig
 
 def test_each_audited_action_appends_a_json_line_to_a_private_file(tmp_path: Path) -> None:
     path = tmp_path / "audit.log"
-    Audit(path, Person("jo", NameOrigin.SUDO)).note("parked drop", vhost="v", id="abc")
-    Audit(path).note("topology apply", force=True, changes=["+ [v] vhost", "é"])
+    Audit(path, Person("jo", NameOrigin.SUDO)).begin("parked drop", vhost="v", id="abc")
+    Audit(path).begin("topology apply", force=True, changes=["+ [v] vhost", "é"])
     lines = [json.loads(line) for line in path.read_text().splitlines()]
     assert lines[0] | {"at": ""} == {
         "at": "", "user": "jo", "user_source": "sudo", "account": account(),
@@ -30,31 +31,60 @@ def test_each_audited_action_appends_a_json_line_to_a_private_file(tmp_path: Pat
     assert path.stat().st_mode & 0o777 == 0o600
 
 
+@pytest.mark.parametrize(
+    ("raised", "outcome"),
+    [(None, "success"), (OSError, "failure"), (TimeoutError, "unknown"), (KeyboardInterrupt, "unknown")],
+)
+def test_an_action_has_a_line_before_it_and_its_outcome_after_it(tmp_path, raised, outcome):
+    path, copy = tmp_path / "audit.log", tmp_path / "copy"
+    audit = Audit(path, Person("jo", NameOrigin.SUDO), str(copy))
+    with suppress(BaseException), audit.begin("clients add", client=["a"], changes=["+ a"]):
+        before = path.read_text()
+        if raised:
+            raise raised("a patient's name")
+    begun, ended = map(json.loads, path.read_text().splitlines())
+    assert json.loads(before) == begun and "outcome" not in begun
+    assert ended | {"at": ""} == {
+        "at": "", "user": "jo", "user_source": "sudo", "account": account(), "action": "outcome",
+        "outcome": outcome, "of": "clients add", "begun_at": begun["at"], "client": ["a"],
+    }  # fmt: skip
+    shipped = json.loads(copy.read_text().splitlines()[1])
+    assert (shipped["event.outcome"], shipped["message"]) == (outcome, f"jo: clients add: {outcome}")
+    assert len(audit.read("clients add", dict)) == 1
+
+
+def test_an_outcome_that_cannot_be_written_does_not_fail_an_action_that_is_done(tmp_path, capfd):
+    with Audit(path := tmp_path / "audit.log").begin("drop"):
+        path.unlink()
+        path.mkdir()
+    assert "the outcome is not recorded" in capfd.readouterr().err
+
+
 def test_reading_the_audit_log_skips_other_actions_and_truncated_lines(tmp_path: Path) -> None:
     path = tmp_path / "audit.log"
     audit = Audit(path)
-    audit.note("kit", guest="cut")
+    audit.begin("kit", guest="cut")
     cut = path.read_bytes()[:-5]
     path.write_bytes(cut)
-    audit.note("kit", guest='{"at":')
-    audit.note("enter", guest='"action":"kit"')
+    audit.begin("kit", guest='{"at":')
+    audit.begin("enter", guest='"action":"kit"')
     path.write_bytes(path.read_bytes() + cut)
     assert [line["guest"] for line in audit.read("kit", dict)] == ['{"at":']
 
 
 def test_the_audit_log_is_written_next_to_the_clients_file_by_default(tmp_path: Path) -> None:
-    Audit.of(Config(directory=DirectoryConfig(file=tmp_path / "clients.toml"))).note("x")
+    Audit.of(Config(directory=DirectoryConfig(file=tmp_path / "clients.toml"))).begin("x")
     assert (tmp_path / "audit.log").exists()
 
 
 def test_an_unwritable_audit_log_raises_an_audit_error(tmp_path: Path) -> None:
     with pytest.raises(AuditError, match="cannot be written"):
-        Audit(tmp_path / "missing" / "audit.log").note("drop")
+        Audit(tmp_path / "missing" / "audit.log").begin("drop")
 
 
 def test_writing_the_audit_log_to_a_full_disk_raises_an_audit_error() -> None:
     with pytest.raises(AuditError, match="cannot be written"):
-        Audit(Path("/dev/full")).note("drop")
+        Audit(Path("/dev/full")).begin("drop")
 
 
 NO_LOGIN, MARIE, HUBEX = 2**32 - 1, 1000, 10001
@@ -109,14 +139,14 @@ def test_an_audit_entry_is_copied_as_a_log_line_to_the_pipe_of_another_process(
     reader, writer = os.pipe()
     log = LogConfig(audit_target=f"/proc/{os.getpid()}/fd/{writer}")
     config = Config(directory=DirectoryConfig(file=tmp_path / "clients.toml"), log=log)
-    Audit.of(config, Person("marie", NameOrigin.LOGIN, "paul")).note(
+    Audit.of(config, Person("marie", NameOrigin.LOGIN, "paul")).begin(
         "clients block", client=["a"], changes=[]
     )
     os.close(writer)
     with open(reader, "rb") as pipe:
         (text,) = pipe.readlines()
     line = json.loads(text)
-    assert text.startswith(b'{"@timestamp":"'), "rsyslog looks for it"
+    assert text.startswith(b'{"@timestamp":"'), "the forwarder looks for it"
     assert (line["event.dataset"], line["event.action"], line["user.name"]) == (
         "hubex.audit",
         "clients block",
@@ -129,7 +159,7 @@ def test_an_audit_entry_is_copied_as_a_log_line_to_the_pipe_of_another_process(
 def test_auditing_only_warns_when_log_shipping_fails_or_the_operator_is_unknown(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    Audit(tmp_path / "audit.log", UNKNOWN, str(tmp_path / "missing" / "copy")).note("drop")
+    Audit(tmp_path / "audit.log", UNKNOWN, str(tmp_path / "missing" / "copy")).begin("drop")
     said = capfd.readouterr().err
     assert "is not shipped" in said and "set HUBEX_OPERATOR" in said
     assert json.loads((tmp_path / "audit.log").read_text())["user_source"] == "none"
