@@ -29,7 +29,10 @@ from validators.manifest import MANIFEST, ManifestError, read_manifest
 LATE_SECONDS: Final = 60.0
 """Log shipping is late if Elasticsearch is this far behind. rsyslog normally takes seconds."""
 BACKUP_STAMP: Final = "last-backup"
-"""Each successful backup touches this file beside the configuration (docs/how-to/back-up.md)."""
+"""Each successful backup touches this file beside the configuration (docs/how-to/back-up.md).
+
+A file of Kubernetes has no date of its own, so it holds the time in epoch seconds, or 0 for never.
+"""
 BACKUP_OLD_SECONDS: Final = 24 * 3600.0
 """The age at which the last backup is too old. Backups are hourly; a day allows for repairs."""
 PROTOCOL_HEADER: Final = b"AMQP\x00\x00\x09\x01"
@@ -207,9 +210,15 @@ def backup_parts(stamp: Path, host: str, now: float) -> Iterable[Part]:
     `now` is in epoch seconds.
     """
     try:
-        age_seconds = max(0.0, now - stamp.stat().st_mtime)
-    except OSError:
+        # On a machine the file is empty, and only the backup's account may read it.
+        status = stamp.stat()
+        succeeded_at = float(stamp.read_text()) if status.st_size else status.st_mtime
+    except OSError, ValueError:
         return
+    if not succeeded_at:
+        yield Part(PartKind.BACKUP, host, Health.DEGRADED, "none has succeeded yet")
+        return
+    age_seconds = max(0.0, now - succeeded_at)
     health = Health.DEGRADED if age_seconds > BACKUP_OLD_SECONDS else Health.UP
     age = (
         f"{age_seconds / 3600:.0f} hours"

@@ -97,6 +97,8 @@ def test_the_backup_cron_job_saves_enough_to_restore_the_clients_and_the_certifi
         mv pilot ~/lost
         {commands("restore.sh")}""")
     assert re.search(r"restored the keys from the backup of \d{4}-\d\d-\d\d \d\d:\d\d", said)
+    health = "on router hubex health || true"
+    eventually("health has it", lambda: "the last one succeeded" in site.run(health))
     assert STOLEN in (site.folder / "clients.toml").read_text()
     assert "revoked" in site.run(". release/commands.sh kubernetes; hubex pki list")
     differences = site.run("diff -rq ~/lost pilot || true").splitlines()

@@ -71,6 +71,7 @@ spec:
             defaultMode: 0440
             sources:
               - configMap: {name: hubex}
+              - configMap: {name: last-backup, optional: true} # of the component `backup`
               - secret:
                   name: hubex-router
                   items: [{key: ca.crt, path: tls/ca.pem}, {key: tls-combined.pem, path: tls/hubex-router.pem}]

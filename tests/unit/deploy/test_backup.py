@@ -39,6 +39,8 @@ class Machine:
     def __init__(self, folder: Path, restic_folder: Path) -> None:
         self.etc, self.share = folder / "etc", folder / "share"
         self._restic = restic_folder / "restic"
+        self.renewal_seconds = 330
+        """After so long, the script takes a lock that was not replaced for an ended process's."""
         self.books = self.etc / "tls" / "books.json"
         self.stamp = self.etc / "last-backup"
         (self.etc / "tls").mkdir(parents=True)
@@ -57,6 +59,7 @@ class Machine:
         text = re.sub(
             r"--retry-lock \w+", "--retry-lock 2s", text.replace("/etc/hubex", str(self.etc))
         )
+        text = text.replace("-ge 330", f"-ge {self.renewal_seconds}")
         return subprocess.call(
             [*AS_ACCOUNT, "sh", "-c", text, script, *options], env=self.environment | variables
         )
@@ -165,6 +168,61 @@ def test_the_lock_of_an_interrupted_prune_does_not_stop_the_next_backup(machine:
         wait_until("it has its lock", lambda: list(machine.share.glob(f"locks/{'?' * 64}")))
         holder.kill()
     assert machine.run("backup.sh", "--scheduled") == 0
+
+
+@pytest.mark.parametrize(
+    ("renewal_seconds", "is_renewed", "is_unlocked"),
+    [(330, False, False), (0, True, False), (0, False, True)],
+)
+def test_another_machines_lock_is_removed_only_if_it_was_not_renewed_in_time(
+    machine, renewal_seconds, is_renewed, is_unlocked
+):
+    """`restic unlock` would remove it whenever it looks old, so it must not even run."""
+    assert machine.run("backup.sh") == 0
+    machine.renewal_seconds = renewal_seconds
+    command = [
+        "unshare",
+        "--map-root-user",
+        "--uts",
+        "sh",
+        "-c",
+        "hostname mq1; exec restic key passwd",
+    ]
+    with subprocess.Popen(command, env=machine.environment, stdin=subprocess.PIPE) as holder:
+        wait_until("it has its lock", lambda: list(machine.share.glob(f"locks/{'?' * 64}")))
+        unlocked = machine.etc.with_name("unlocked")
+        renew = f"touch {machine.share}/locks/{'a' * 64}" if is_renewed else ":"
+        machine.etc.with_name("restic").write_text(
+            f'#!/bin/sh\n[ "$1" != unlock ] || touch {unlocked}\n{machine._restic} "$@"\n'
+            f'status=$?\n[ "$1" != backup ] || {renew}\nexit $status\n'
+        )
+        machine.etc.with_name("restic").chmod(0o755)
+        assert machine.run("backup.sh", "--scheduled")
+        holder.kill()
+    assert unlocked.exists() is is_unlocked
+
+
+def test_the_backups_of_a_former_machine_age_out_except_its_last(machine):
+    for days in (-800, -500, -100, -100, -10, -10, -9):
+        assert machine.back_up("open", days_ahead=days, RESTIC_HOST="replaced") == 0
+    for days in (-800, -500, -499):
+        assert machine.back_up("open", days_ahead=days, RESTIC_HOST="older") == 0
+    assert machine.back_up("open", RESTIC_HOST="mq1", HUBEX_BACKUP_PRUNES="yes") == 0
+    assert sorted(machine.days()) == [date_in(days)[:10] for days in (-499, -100, -10, -9, 0)]
+
+
+def test_a_pruning_machine_whose_clock_is_ahead_takes_no_other_for_a_former_one(machine):
+    for days in (-40, -5, 0):
+        assert machine.back_up("open", days_ahead=days, RESTIC_HOST="mq2") == 0
+    assert machine.back_up("open", RESTIC_HOST="mq1") == 0
+    before = machine.days()
+    for days in (900, 901):
+        assert (
+            machine.back_up("open", days_ahead=days, RESTIC_HOST="mq1", HUBEX_BACKUP_PRUNES="yes")
+            == 0
+        )
+        assert machine.back_up("open", RESTIC_HOST="mq2") == 0
+    assert set(before) <= set(machine.days())
 
 
 def test_only_the_first_backup_of_a_day_on_the_chosen_machine_prunes(machine: Machine) -> None:

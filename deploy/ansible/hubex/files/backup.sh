@@ -74,6 +74,34 @@ next_number() {
 # restic names what cannot be read, so this need not. A name with a line break would not fit into the list.
 list_contents() { find . -name last-backup -o -name .export -o -path '*[[:cntrl:]]*' -o -type f,d,l -print 2>/dev/null || true; }
 
+# Succeeds if each of these locks is of a process of this machine that has ended.
+are_of_ended_processes() {
+    for lock; do
+        restic --no-lock cat lock "$lock" | python3 -Ic '
+import json, os, socket, sys
+
+lock = json.load(sys.stdin)
+sys.exit(lock["hostname"] != socket.gethostname() or os.path.exists("/proc/%d" % lock["pid"]))
+' || return
+    done
+}
+
+IS_LOCKED=11
+# locking COMMAND…: runs restic, and removes a lock in its way if its process has ended, as after an interrupted prune.
+# `restic unlock` by itself goes by the clocks, which may be wrong. But a process that runs replaces its lock every 5 minutes.
+locking() {
+    locks=$(restic --no-lock list locks | sort)
+    if [ -n "$locks" ] && are_of_ended_processes $locks; then restic unlock --quiet; fi
+    began_seconds=$(cut -d. -f1 /proc/uptime)
+    outcome=0
+    restic "$@" --retry-lock 6m || outcome=$?
+    waited_seconds=$(($(cut -d. -f1 /proc/uptime) - began_seconds))
+    [ $outcome = $IS_LOCKED ] && [ $waited_seconds -ge 330 ] || return $outcome
+    [ -z "$(restic --no-lock list locks | grep -vxF "$locks")" ] || return $outcome
+    restic unlock --quiet
+    restic "$@"
+}
+
 HAS_CHANGED=75
 # take_snapshot TAGS: saves what can be read, and fails if that is not all. It ends with $HAS_CHANGED if a listed file has been
 # deleted meanwhile, which a restore would take for one that could not be read.
@@ -84,7 +112,7 @@ take_snapshot() (
     tags=$1
     list_contents >.contents || exit
     find . -type f -exec cat {} + >/dev/null 2>&1 || tags=$tags,partial
-    restic backup --quiet --retry-lock 5m --host "$host" --tag "$tags" --exclude last-backup --exclude .export /etc/hubex || exit
+    locking backup --quiet --host "$host" --tag "$tags" --exclude last-backup --exclude .export /etc/hubex || exit
     [ -z "$(list_contents | grep -vxFf - .contents)" ] || exit $HAS_CHANGED
 )
 
@@ -101,8 +129,6 @@ save() {
     # A machine that is cut off still has an old export, which a restore must not take for the newest.
     ! $is_complete || tag=$tag,directory
     if $is_complete && hubex topology export --history >.export; then mv .export history-backup.jsonl; else is_complete=false; fi
-    # A prune that was interrupted leaves a lock that stops every backup. restic removes only the locks of processes that have ended.
-    restic unlock --quiet
     status=0
     take_snapshot "$tag,number=$number" || status=$?
     if [ $status = $HAS_CHANGED ]; then
@@ -132,6 +158,27 @@ for group in json.load(sys.stdin):
 '
 }
 
+# Prints the ids of the backups that are too old, of machines that make no more. restic counts from each machine's own last backup.
+# Today is the earliest date since this machine's backup before the last, so that one clock which is ahead removes nothing.
+former_machines_backups() {
+    list_backups | python3 -Ic '
+import sys
+from datetime import date
+
+rows = [(id, date.fromisoformat(day), host) for _, id, day, host, *_ in map(str.split, sys.stdin)]
+own = [place for place, (_, _, host) in enumerate(rows) if host == sys.argv[1]]
+today = min(day for _, day, _ in rows[: own[:2][-1] + 1])
+present = {host for _, day, host in rows if (today - day).days <= 2}
+periods = set()
+for id, day, host in rows:
+    age_days = (today - day).days
+    period = host, day if age_days <= 30 else day.replace(day=1)
+    if host not in present and (age_days > 366 or period in periods):
+        print(id)
+    periods.add(period)
+' "$host"
+}
+
 # Prints the ids of what a restore may need, whatever its date: of each host and tag, the last backup and the last whole one.
 needed_backups() {
     list_backups | awk '{
@@ -147,10 +194,10 @@ needed_backups() {
 }
 
 prune() {
-    expired=$(expired_backups) || return
+    expired=$(expired_backups && former_machines_backups) || return
     needed=$(needed_backups | grep .) || return
-    unneeded=$(echo "$expired" | grep -vxF "$needed") || true
-    [ -z "$unneeded" ] || restic forget --quiet --retry-lock 5m --prune $unneeded
+    unneeded=$(echo "$expired" | sort -u | grep -vxF "$needed") || true
+    [ -z "$unneeded" ] || locking forget --quiet --prune $unneeded
 }
 
 save

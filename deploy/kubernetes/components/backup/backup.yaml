@@ -15,7 +15,7 @@ spec:
           labels: {app.kubernetes.io/name: backup}
         spec:
           restartPolicy: Never
-          automountServiceAccountToken: false
+          serviceAccountName: backup
           securityContext:
             runAsNonRoot: true
             runAsUser: 10001 # the image's
@@ -42,7 +42,7 @@ spec:
                 - |
                   cp -RL /run/site/* /etc/hubex
                   [ ! -e authority.tar.gz ] || { tar -xzf authority.tar.gz -C tls && rm authority.tar.gz; }
-                  PATH=$PATH:/tmp exec sh /run/script/backup.sh --scheduled
+                  PATH=$PATH:/tmp exec python3 /run/script/stamp.py sh /run/script/backup.sh --scheduled
               workingDir: /etc/hubex
               envFrom: [{secretRef: {name: backup}}]
               env:
@@ -60,7 +60,7 @@ spec:
           volumes:
             - {name: scratch, emptyDir: {}}
             - {name: saved, emptyDir: {medium: Memory}} # it holds keys
-            - {name: script, configMap: {name: backup-script}}
+            - {name: script, projected: {sources: [configMap: {name: backup-script}, configMap: {name: backup-stamp}]}}
             - name: site
               projected:
                 defaultMode: 0440
@@ -87,7 +87,32 @@ spec:
                   - secret: {name: broker-cluster, optional: true}
                   - secret: {name: pilot-authority, optional: true}
 ---
-# The broker, and the repository wherever that is.
+# stamp.py fills it, and the routers read it. It has no data here, which `kubectl apply` would put back.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: last-backup
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: backup
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: backup
+rules:
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [last-backup], verbs: [get, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: backup
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: backup}
+subjects: [{kind: ServiceAccount, name: backup}]
+---
+# The broker, the API server of Kubernetes, and the repository wherever that is.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -103,3 +103,17 @@ def test_backup_health_is_degraded_by_a_30_hour_old_backup_and_omitted_if_none_w
     )
     assert (fresh.health, old.health) == (Health.UP, Health.DEGRADED)
     assert "10 minutes ago" in fresh.why and "30 hours ago" in old.why
+
+
+@pytest.mark.parametrize(
+    ("written", "health", "words"),
+    [
+        ("199400", Health.UP, "10 minutes"),
+        ("92000", Health.DEGRADED, "30 hours"),
+        ("0", Health.DEGRADED, "none"),
+    ],
+)
+def test_on_kubernetes_the_time_of_the_last_backup_is_in_the_file(tmp_path, written, health, words):
+    (stamp := tmp_path / dependencies.BACKUP_STAMP).write_text(written)
+    (part,) = dependencies.backup_parts(stamp, "router-1", 200_000.0)
+    assert part.health is health and words in part.why
