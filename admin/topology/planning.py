@@ -92,9 +92,10 @@ def plan_change(
     current = content_of(before)
     wanted = completed(edit(before), before)
     digests, manifests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
-    slips, slip_warnings = _slips(config, before, wanted, options, manifests)
+    stored = before.content if before else _last_stored(config, options)
+    slips, slip_warnings = _slips(config, before, stored, wanted, options, manifests)
     if faults := (
-        *directory_faults(config, wanted, before.former if before else (), current),
+        *directory_faults(config, wanted, before.former if before else (), stored),
         *slips,
         *pack_faults,
     ):
@@ -236,6 +237,7 @@ def plan_block(
 def _slips(
     config: Config,
     before: Version | None,
+    stored: Content | None,
     wanted: Content,
     options: Options,
     manifests: Mapping[str, Manifest],
@@ -247,7 +249,6 @@ def _slips(
     would name an empty group, or a missing client of the hub's own force. So a stored slip does not
     stop it. A slip in an id is refused only while it is new.
     """
-    stored = before.content if before else _last_stored(config, options)
     refused = list(new_id_slips(wanted, stored or Content()))
     if manifests:
         refused += new_unknown_models(wanted, stored or Content(), _models_of(manifests))
@@ -266,7 +267,7 @@ def _last_stored(config: Config, options: Options) -> Content | None:
     file = options.file
     if file is None and config.directory.file.exists():
         file = read_directory_file(config.directory.file, None)
-    return file.content if file and file.version else None
+    return completed(file.content, None) if file and file.version else None
 
 
 def _author() -> str:

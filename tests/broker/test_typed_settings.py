@@ -7,7 +7,9 @@ from msgspec.structs import replace
 
 from admin.directory.writer import DirectoryWriter
 from router.broker.management import monitor_api
+from router.core.directory.clients import Client
 from router.core.directory.version import next_version
+from router.core.directory.vhosts import PartnerLink
 from router.directory.file import DirectoryFile, read_directory_file, write_directory_file
 from tests.support.site import Site
 
@@ -47,9 +49,10 @@ def test_a_password_that_would_stop_the_nodes_refuses_topology_and_no_block(site
     file.write_text("abc")
     site.done("topology", "apply")
     own_user("management", "abc:def", "administrator").write_text("abc:def")
-    for command in ("plan", "apply", "export"):
+    for command in ("plan", "apply"):
         refusal = site.refused("topology", command)
         assert "management.password" in refusal and "colon" in refusal
+    assert A in "".join(site.done("topology", "export")), "each backup needs it"
     site.done("clients", "block", A)
     site.done("clients", "remove", B)
 
@@ -97,3 +100,17 @@ def test_a_stored_misspelt_use_case_stops_no_start_block_or_removal(site):
     site.done("clients", "block", A)
     site.done("clients", "remove", B)
     assert site.clients() == ["a"]
+
+
+def test_a_saved_directory_is_restored_with_a_link_that_a_new_one_may_not_have(site):
+    content = read_directory_file(site.directory).content
+    (vhost,) = site.vhosts
+    partner = Client("fr.fire.typed", vhosts=(vhost,), speaks_for=("fr.fire",), blocked=True)
+    link = PartnerLink(partner.id, "127.0.0.1", vhost, "/autorité.pem", "/link.pem")
+    content = replace(content, clients=(*content.clients, partner), links=(link,))
+    site.directory.unlink()
+    write_directory_file(site.directory, DirectoryFile(0, content))
+    assert "ASCII only" in site.refused("topology", "apply")
+    write_directory_file(site.directory, DirectoryFile(7, content))
+    site.done("topology", "apply")
+    assert site.version().content.links == (link,)

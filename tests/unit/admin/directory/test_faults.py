@@ -140,6 +140,21 @@ def test_a_host_with_a_port_is_refused_among_the_other_hosts_of_a_link() -> None
     ]
 
 
+@pytest.mark.parametrize(
+    ("host", "is_refused"),
+    [
+        *((host, True) for host in ("a,b", "192.0.2.311", "192.0.2", "*.x", "a..b", ".a", "é.fr")),
+        *((host, False) for host in ("mq_2.example.", "mq2", "2.example", "192.0.2.9", "fd00::3")),
+    ],
+)
+def test_the_form_of_a_host_is_checked_only_while_it_is_new(host, is_refused):
+    client = replace(FIRE, vhosts=("v",))
+    for link in (replace(LINK, other_hosts=(host,)), replace(LINK, host=host)):
+        assert len(faults(client, links=(link,))) == is_refused
+        content = Content((client,), vhosts=VHOSTS, links=(link,))
+        assert not list(directory_faults(config_in(), content, (), content))
+
+
 def test_inbox_names_of_a_removed_partner_hub_stay_reserved_but_its_id_prefixes_can_be_reused() -> (
     None
 ):
