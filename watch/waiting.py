@@ -31,6 +31,7 @@ from router.core.protocol.traffic import (
 from router.names import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 from watch.failures import DeliveredCase, FailureTable
+from watch.late_errors import LateErrors
 from watch.state import State, ending_after, is_answer
 
 WAITING_SECONDS: Final = 86_400.0
@@ -157,6 +158,7 @@ class WaitingTable:
         self._database = database
         self._execute = database.execute
         self.failures = FailureTable(database)
+        self._late_errors = LateErrors(self.failures)
         self._untraced: OrderedDict[int, bool] = OrderedDict()
         """The hashed ids of the latest cases that wait although they were beyond the rate limit."""
 
@@ -252,7 +254,10 @@ class WaitingTable:
                 pass
             case _ if event.dead_in and event.recipient:
                 for case in self._waiting_cases(_KEY, key):
-                    self.failures.add(case, now, has_expired=event.reason == "expired")
+                    if event.reason == "expired":
+                        self.failures.add(case, now, has_expired=True)
+                    else:
+                        self._late_errors.note_rejected(case, now)
                 query = f"DELETE FROM waiting WHERE {_KEY} RETURNING id, client, use_case"  # noqa: S608
                 self._end(key, event, now, self._execute(query, key).fetchone())
             case _ if event.dead_in or event.action in (Action.EXPIRED, Action.DROPPED):
@@ -325,9 +330,9 @@ class WaitingTable:
         """Tell the table of failures whether a recipient has taken a message, if it is a case."""
         for case in _real_cases([row]):
             if ending == State.ACKNOWLEDGED:
-                self.failures.end_before(case, is_acknowledged=True)
+                self._late_errors.note_taken(case, now, is_acknowledged=True)
             else:
-                self.failures.add(case, now)
+                self._late_errors.note_rejected(case, now)
 
     def _follow_later_copy(self, key: tuple[str, str, str], dead_letter: MessageEvent) -> bool:
         """Return whether a copy of the message was delivered after this dead-lettering.
@@ -396,6 +401,8 @@ class WaitingTable:
         state = (
             None if rows else self._end((key, answer.sender, answer.recipient), answer, now, None)
         )
+        if state is State.FAILED and not answer.ack_refused:
+            self._late_errors.note_error(answer.client, key, now)
         if state is State.FAILED and answer.sender == answer.client and not answer.unreported:
             # A partner hub's own report about a party behind it takes the place of the notice.
             query = (
@@ -442,11 +449,13 @@ class WaitingTable:
     def drop(self, rowids: list[int], now: float) -> None:
         """End messages that have left their inbox and need no acknowledgement.
 
-        They move to `ended`, because the recipient may still send an error report.
+        They move to `ended`, because the recipient may still send an error report. Each round
+        calls this, so it also judges the cases that wait for such a report.
         """
         listed = "rowid IN (SELECT value FROM json_each(?))"
         for case in self._waiting_cases(listed, (str(rowids),)):
-            self.failures.end_before(case, is_acknowledged=False)
+            self._late_errors.note_taken(case, now, is_acknowledged=False)
+        self._late_errors.judge(now)
         self._database.executemany(_LEAVES, ((State.DELIVERED, now, each) for each in rowids))
         self._database.executemany(
             "DELETE FROM waiting WHERE rowid = ?", ((each,) for each in rowids)

@@ -1,10 +1,11 @@
-"""Which message ends a run of rejected cases, if its recipient takes it without an answer."""
+"""Which message ends a run of rejected cases, and which errors make one."""
 
 import pytest
 
-from tests.unit.watch.making import SAMU, event, take
+from tests.unit.watch.making import NOW, SAMU, answer, event, take
 from watch.outages import failing_runs
 from watch.store import Store
+from watch.waiting import WaitingTable
 
 
 def reject(store: Store, identifier: str, use_case: str) -> None:
@@ -51,3 +52,53 @@ def test_a_case_that_was_taken_before_two_rejections_does_not_end_their_run(stor
     reject(store, "3", "RC-EDA")
     notice_empty_inbox(store)
     assert failing_runs(store.waiting.failures.all(), store.position().time.now)
+
+
+def play(store, verdicts, delay_seconds=0, gap_seconds=5, first=0, **fields):
+    """Acknowledge a case every few seconds, and send an error for each `x` after a delay."""
+    last = gap_seconds * len(verdicts) + 3 * delay_seconds + 30
+    for second in range(last):
+        events = []
+        for number, verdict in enumerate(verdicts):
+            name = str(first + number)
+            if second == gap_seconds * number:
+                events += [event(name, **fields), answer(name)]
+            if second == gap_seconds * number + delay_seconds and verdict == "x":
+                events.append(answer(name, NOW + 2, kind="Error"))
+        take(store, *events)
+        notice_empty_inbox(store)
+    runs = failing_runs(store.waiting.failures.all(), store.position().time.now)
+    return sum(each.messages for run in runs.values() for each in run)
+
+
+@pytest.mark.parametrize("delay_seconds", [0, 3, 40, 200])
+@pytest.mark.parametrize(
+    ("verdicts", "failing"),
+    [
+        ("xxxxxxxx", 8),
+        ("..xx", 2),
+        ("x.xxx", 3),
+        ("...x....", 0),
+        ("...x", 0),
+        ("x.x.x.x", 0),
+        ("xxx.", 0),
+    ],
+)
+def test_cases_that_are_acknowledged_and_then_fail_are_a_run_until_one_does_not_fail(
+    store, verdicts, failing, delay_seconds
+):
+    take(store)
+    assert play(store, verdicts, delay_seconds) == failing
+
+
+@pytest.mark.parametrize("fields", [{"exercise": True}, {"use_case": "RS-SR"}])
+def test_late_errors_about_exercises_or_statuses_make_no_run(store, fields):
+    take(store)
+    assert play(store, "xxxx", **fields) == 0
+
+
+def test_a_run_of_late_errors_outlasts_a_restart_of_the_watch(store):
+    take(store)
+    play(store, "xxx", 2)
+    store.waiting = WaitingTable(store.database)
+    assert play(store, "x", 2, first=3) == 4
