@@ -78,6 +78,8 @@ class NodeCertificates(Struct, frozen=True):
     server: tuple[bytes, ...] = ()
     trusted: tuple[bytes, ...] = ()
     cluster: tuple[bytes, ...] = ()
+    links: dict[str, tuple[bytes, ...]] = {}
+    """Those with which the hub's links log in at their partners, by the path of their file."""
 
 
 class Guard(Struct, frozen=True):

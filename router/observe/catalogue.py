@@ -276,8 +276,8 @@ METRICS: Final = (
         _G,
         ("use", "name"),
         "When a certificate ends, seconds since 1970: of a user (client), a node (server, "
-        "cluster) or an authority."
-        " For nodes and the hub's own users, the first end in the chain",
+        "cluster), a link or an authority."
+        " For nodes, links and the hub's own users, the first end in the chain",
         _SUPERVISOR,
     ),
     Metric(

@@ -291,6 +291,7 @@ class BrokerReader:
         for state in link_states(self._layout().links, monitor):
             link = state.link
             health = Health.DEGRADED if state.why else Health.UP
-            detail = state.why or host_and_port(link.host, link.port)
+            # A shovel stays connected to a partner's node that is cut off, and takes nothing.
+            detail = state.why or f"connected to {host_and_port(link.host, link.port)}"
             parts.append(Part(PartKind.LINK, link.name, health, detail))
         return parts

@@ -12,7 +12,6 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from tests.support.audit import actions_in
 from admin.directory.writer import DirectoryWriter
 from admin.topology.lockout import connections_of
 from admin.topology.rights import login_rights, permitted
@@ -24,6 +23,7 @@ from router.broker.management import Management, Unreachable
 from router.core.directory.clients import Client, Format
 from router.directory.file import read_directory, read_directory_file
 from tests.support.amqp import Amqp
+from tests.support.audit import actions_in
 from tests.support.site import Site
 from tests.support.waiting import wait_until
 

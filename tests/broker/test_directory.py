@@ -1,14 +1,13 @@
 """The clients directory of a running hub: a sharing policy in force, a client put on the hub and
 taken off again."""
 
-import json
 from collections.abc import Iterator
 
 import pytest
 
 from deploy.local import LocalCluster
-from tests.support.audit import actions_in
 from router.core.directory.clients import Client, Format
+from tests.support.audit import actions_in
 from tests.support.hub import A2, FENCE, A, B, Hub, S, removed_afterwards, wait_until
 from tests.support.messages import inner
 from tests.support.party import Party

@@ -16,9 +16,9 @@ from router.broker.management import Management
 from router.core.directory.clients import Client
 from router.directory.file import read_directory, write_directory
 from tests.support.amqp import Amqp, Properties
+from tests.support.audit import actions_in
 from tests.support.site import Site
 from tests.support.tester import log_in_as_tester
-from tests.support.audit import actions_in
 from tests.support.waiting import wait_until
 
 PREFIX = "fr.health.edit."

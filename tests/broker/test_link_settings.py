@@ -13,10 +13,14 @@ from pathlib import Path
 from typing import Final
 
 import pytest
+from msgspec.structs import replace
 
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
+from router.directory.file import read_directory_file, write_directory_file
+from router.tls.contexts import read_certificates
 from tests.support.hub import Hub
+from tests.support.listening import free_port
 from tests.support.modules import wait_for_log_line
 from tests.support.partner import path_for
 from tests.support.waiting import PATIENCE_SECONDS
@@ -135,3 +139,33 @@ def test_a_link_opens_its_files_whatever_signs_their_path_has(
             partners_tls.wrap_socket(connection, server_side=True) as secured,
         ):
             assert secured.recv(4) == b"AMQP"
+
+
+def test_the_end_of_a_links_certificate_is_a_metric_until_the_link_is_removed(
+    make_hub, tls_cluster
+):
+    (node,) = tls_cluster.nodes
+    file = tls_cluster.certificates.client("fr.health.hub")
+    link = {
+        "client": PARTNER.id,
+        "host": "127.0.0.1",
+        "port": free_port(),
+        "vhost": "ending",
+        "ca_file": path_for(node, tls_cluster.certificates.authority.bundle),
+        "certificate_file": path_for(node, file),
+    }
+    hub = make_hub([PARTNER], on=tls_cluster, vhost="ending", links=[link])
+    foreign = {
+        "src-uri": f"amqps://127.0.0.1:{free_port()}?certfile={tls_cluster.certificates.client('other')}",
+        "src-queue": "other",
+        "dest-uri": "amqp:///ending",
+        "dest-queue": "other",
+    }
+    hub.management.put("parameters", "shovel", "ending", "other", body={"value": foreign})
+    hub.start()
+    ends = read_certificates(file)[0].not_valid_after_utc.timestamp()
+    hub.wait_metric("hubex_certificate_expires_seconds", ends, use="link")
+    directory = read_directory_file(path := hub.folder / "clients.toml")
+    write_directory_file(path, replace(directory, content=replace(directory.content, links=())))
+    hub.apply()
+    hub.wait_metric("hubex_certificate_expires_seconds", 0, use="link")

@@ -329,6 +329,8 @@ const REASONS = [
   ],
   [/^(\d+) of (\d+) workers (read|ready)$/, "$1 workers sur $2 en service"],
   [/^its supervisor hangs$/, "son superviseur ne répond plus"],
+  [/^none has succeeded yet$/, "aucune n'a encore réussi"],
+  [/^connected to (\S+)$/, "connectée à $1"],
   [/^it is stopping$/, "il s'arrête"],
   [/^no worker is ready$/, "aucun worker n'est prêt"],
   [/^not ready$/, "pas prêt"],

@@ -26,6 +26,8 @@ run() ->
     Shown = fun(Read, Key, Among) -> [base64:encode(Der) || {K, File} <- Among, K =:= Key, Der <- Read(File)] end,
     hubex_node:tell(certificates, #{server => Shown(fun served_certificates/1, certfile, Options),
                                     trusted => Shown(OnDisk, cacertfile, Options),
+                                    links => maps:from_list([{File, lists:map(fun base64:encode/1, served_certificates(File))}
+                                                             || File <- hubex_tls_lists:certificate_files_of_links()]),
                                     cluster => Shown(OnDisk, certfile, cluster_options())}),
     timer:sleep(?ROUND_MS),
     run().

@@ -6,7 +6,7 @@
 %%
 %% Clients connect before hubex_node has started, so only `run` may call that module.
 -module(hubex_tls_lists).
--export([run/0, listener_options/0, listener_cache/0, in_force/1, kept/1, report/2, links/0]).
+-export([run/0, listener_options/0, listener_cache/0, in_force/1, kept/1, report/2, links/0, certificate_files_of_links/0]).
 -import(hubex_tls_x509, [certificates/1, common_name/1, hash/1, now_seconds/0, read/1]).
 
 -define(JUDGE, hubex_tls_judge).
@@ -70,13 +70,20 @@ authority_files_of_links() -> lists:usort([File || {_, File} <- names_and_files(
 
 %% Return the `tls_name` and the `ca_file` of each link, which stand in the URIs of its shovels.
 names_and_files() ->
-    Definitions = [proplists:get_value(value, Each) || rabbit:is_running(), Each <- rabbit_runtime_parameters:list_component(<<"shovel">>)],
-    Uris = [Uri || Definition <- Definitions, {Key, Value} <- rabbit_data_coercion:to_proplist(Definition),
-                   Key =:= <<"src-uri">> orelse Key =:= <<"dest-uri">>, Uri <- lists:flatten([Value])],
-    lists:usort([{Name, File}
-                 || Uri <- Uris, #{host := Host, query := Query} <- [uri_string:parse(Uri)],
-                         [_ | _] = Options <- [uri_string:dissect_query(Query)], {<<"cacertfile">>, File} <- Options,
-                         <<Name/binary>> <- [proplists:get_value(<<"server_name_indication">>, Options, Host)]]).
+    lists:usort([{Name, File} || {_, Host, Options} <- shovel_ends(), {<<"cacertfile">>, File} <- Options,
+                                 <<Name/binary>> <- [proplists:get_value(<<"server_name_indication">>, Options, Host)]]).
+
+%% Return each link's `certificate_file`. The names of the hub's shovels begin as router/names.py says.
+certificate_files_of_links() ->
+    lists:usort([File || {<<"hub-link-", _/binary>>, _, Options} <- shovel_ends(), {<<"certfile">>, <<File/binary>>} <- Options]).
+
+%% Return the shovel's name, the host and the options of each URI that has options.
+shovel_ends() ->
+    [{proplists:get_value(name, Shovel), Host, Options}
+     || rabbit:is_running(), Shovel <- rabbit_runtime_parameters:list_component(<<"shovel">>),
+        {Key, Value} <- rabbit_data_coercion:to_proplist(proplists:get_value(value, Shovel)),
+        Key =:= <<"src-uri">> orelse Key =:= <<"dest-uri">>, Uri <- lists:flatten([Value]),
+        #{host := Host, query := Query} <- [uri_string:parse(Uri)], [_ | _] = Options <- [uri_string:dissect_query(Query)]].
 
 %% ---- for handshakes ------------------------------------------------------------------------------
 

@@ -110,9 +110,9 @@ def test_a_hub_link_is_healthy_only_when_all_its_shovels_run() -> None:
     assert {shovel.name for shovel in desired_vhost(CONFIG, VHOST, LINKED).shovels} == set(NAMES)
     running = dict.fromkeys(NAMES, "running")
     for states, health, why in (
-        (running | {"another": "starting"}, Health.UP, "mq.fire.example:5671"),
+        (running | {"another": "starting"}, Health.UP, "connected to mq.fire.example:5671"),
         (running | {NAMES[0]: "starting"}, Health.DEGRADED, "5 of 6 shovels run"),
-        (running | {NAMES[0]: "flow"}, Health.UP, "mq.fire.example:5671"),
+        (running | {NAMES[0]: "flow"}, Health.UP, "connected to mq.fire.example:5671"),
         (running | {NAMES[0]: "blocked"}, Health.DEGRADED, "disk or memory alarm"),
         (dict.fromkeys(NAMES, "starting"), Health.DEGRADED, "certificates"),
         ({}, Health.DEGRADED, "topology apply"),
@@ -216,7 +216,7 @@ def test_link_health_tolerates_a_failed_broker_poll_until_the_last_result_is_sta
     reader.check()
     api.error = Unreachable("away")
     for at, why in (
-        (STALE_SECONDS - 1, "mq.fire.example:5671"),
+        (STALE_SECONDS - 1, "connected to mq.fire.example:5671"),
         (STALE_SECONDS, "not known: away"),
     ):
         now = at
