@@ -9,9 +9,9 @@ from urllib.error import HTTPError
 
 import pytest
 
-from tests.support.audit import actions_in
 from router.settings.config import load_config
 from router.tasks import RestartedParts
+from tests.support.audit import actions_in
 from tests.support.hub import A, B, S, wait_until
 from tests.support.ihm import REAL, Site
 from tests.support.messages import encoded

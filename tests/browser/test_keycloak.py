@@ -54,9 +54,9 @@ def documented(language: str, own: dict[str, object]) -> str:
 
 
 def realm(url: str) -> dict[str, Any]:
-    """Return the Keycloak realm of step 2 in docs/login.md, with one more client.
+    """Return the Keycloak realm of step 2 in docs/login.md, with two more clients.
 
-    That client gets groups only in signed user info.
+    One gets groups only in signed user info. The other's tokens have a level that is not mapped.
     """
 
     def groups_in(where: str) -> list[dict[str, Any]]:
@@ -73,6 +73,12 @@ def realm(url: str) -> dict[str, Any]:
 
     client = {"secret": SECRET, "redirectUris": [f"{url}/login/callback"]}
     signed = {"user.info.response.signature.alg": "ES256", "id.token.signed.response.alg": "EdDSA"}
+    level = {
+        "name": "level",
+        "protocol": "openid-connect",
+        "protocolMapper": "oidc-hardcoded-claim-mapper",
+        "config": {"claim.name": "acr", "claim.value": "eidas2", "id.token.claim": "true"},
+    }
     person = {
         "enabled": True,
         "firstName": "A",
@@ -89,6 +95,12 @@ def realm(url: str) -> dict[str, Any]:
         ],
         "clients": [
             {**client, "clientId": "hubex", "protocolMappers": groups_in("id")},
+            {
+                **client,
+                "clientId": "fixed",
+                "protocolMappers": [*groups_in("id"), level],
+                "defaultClientScopes": ["basic", "profile", "email"],
+            },
             {
                 **client,
                 "clientId": "signed",
@@ -205,7 +217,12 @@ def logged_in(
 
 
 @pytest.mark.parametrize(
-    "changes", [{}, {'"hubex"': '"signed"', '# acr_values = ["2"]': 'acr_values = ["1"]'}]
+    "changes",
+    [
+        {},
+        {'"hubex"': '"signed"', '# acr_values = ["2"]': 'acr_values = ["1"]'},
+        {'"hubex"': '"fixed"', '# acr_values = ["2"]': 'acr_values = ["eidas2"]'},
+    ],
 )
 def test_an_operator_logs_in_and_out_through_keycloak(
     browser: Browser, site: Site, changes: dict[str, str]
@@ -228,6 +245,12 @@ def test_an_operator_logs_in_and_out_through_keycloak(
     [
         ("group", "paul", {}, "pas dans un groupe"),
         ("level", "marie", {"# acr_values": "acr_values"}, "niveau d'authentification"),
+        (
+            "level",
+            "marie",
+            {'# acr_values = ["2"]': 'acr_values = ["eidas2"]'},
+            "niveau d'authentification",
+        ),
     ],
 )
 def test_the_page_and_the_log_give_the_reason_for_a_refused_keycloak_login(

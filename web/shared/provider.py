@@ -123,6 +123,7 @@ class _Metadata(Struct, frozen=True):
     jwks_uri: str
     userinfo_endpoint: str | None = None
     token_endpoint_auth_methods_supported: tuple[str, ...] = ("client_secret_basic",)
+    acr_values_supported: tuple[str, ...] = ()
 
 
 class _Tokens(Struct, frozen=True):
@@ -152,12 +153,15 @@ class Provider:
         With `ask_again`, the provider prompts even a person who already has a session there.
 
         A required level is asked for in both ways that OpenID Connect has, because some providers,
-        such as ProConnect, take it only from `claims`.
+        such as ProConnect, take it only from an essential claim. But Keycloak shows an error page
+        for an essential level that it does not list. The token's level is checked either way.
         """
         levels = self._settings.acr_values
-        claims = {"id_token": {"acr": {"essential": True, "values": levels}}}
+        metadata = self._metadata()
+        is_listed = set(levels) <= set(metadata.acr_values_supported)
+        claims = {"id_token": {"acr": {"essential": is_listed, "values": levels}}}
         return prepare_grant_uri(
-            self._metadata().authorization_endpoint,
+            metadata.authorization_endpoint,
             self._settings.client_id,
             "code",
             self._redirect_uri,

@@ -123,7 +123,8 @@ def identify(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Identify]:
                     else JSONResponse(told)
                 )
         names = "authorization_endpoint", "token_endpoint", "userinfo_endpoint", "jwks_uri"
-        return JSONResponse({"issuer": issuer} | {name: f"{issuer}/{name}" for name in names})
+        about = {"issuer": issuer, "acr_values_supported": ["eidas1", "eidas2"]}
+        return JSONResponse(about | {name: f"{issuer}/{name}" for name in names})
 
     def log_in(levels: tuple[str, ...] = (), **given: Any) -> Identity:
         habits.clear()
@@ -134,8 +135,10 @@ def identify(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Identify]:
         )
         asked = parse_qs(provider.login_url(ATTEMPT))
         assert asked.get("acr_values", [""]) == [" ".join(levels)]
-        essential = {"id_token": {"acr": {"essential": True, "values": list(levels)}}}
-        assert [json.loads(each) for each in asked.get("claims", [])] == [essential] * bool(levels)
+        claims = {
+            "id_token": {"acr": {"essential": "eidas3" not in levels, "values": list(levels)}}
+        }
+        assert [json.loads(each) for each in asked.get("claims", [])] == [claims] * bool(levels)
         return provider.identify("code", ATTEMPT)
 
     with served([Route("/{path:path}", answer, methods=["GET", "POST"])]) as port:
