@@ -1,13 +1,12 @@
 """The pages' server without a broker, a router or a watch."""
 
-import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from tests.support.audit import actions_in
 from router.settings.config import Config
+from tests.support.audit import actions_in
 from tests.support.web_server import pages_served
 
 

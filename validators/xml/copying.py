@@ -8,13 +8,23 @@ optional part of the envelope is copied. A detour through JSON would round times
 strip free content of its attributes.
 """
 
+import re
 from copy import deepcopy
+from typing import Final, cast
+from xml.sax.saxutils import quoteattr
 
 from lxml import etree
 
 from validators.xml.lexical import escape, token
 from validators.xml.tables import Slot
 from validators.xml.writing import DECLARATION, TooLong, build_tags
+
+_VALUES: Final = etree.XPath("(.//@* | .//text())[contains(., ':')]", smart_strings=False)
+_PREFIX: Final = re.compile(r"(?<![\w.-])[\w.-]++(?=:)")
+_HAS_TYPE_WITHOUT_PREFIX: Final = etree.XPath(
+    "boolean(.//@xsi:type[not(contains(., ':'))])",
+    namespaces={"xsi": "http://www.w3.org/2001/XMLSchema-instance"},
+)
 
 
 def copy_fields(root: etree._Element, slot: Slot, max_bytes: int) -> bytes:
@@ -48,11 +58,32 @@ def _copy(element: etree._Element, slot: Slot, around: str | None, out: list[str
 
 
 def _write_free_content(element: etree._Element, slot: Slot) -> str:
-    # A copy declares only those namespaces of its ancestors that it uses.
-    content = deepcopy(element)
+    content = _detached(element)
     content.tag = f"{{{slot.namespace}}}{slot.element}"  # the sender may have used an alias
     text = etree.tostring(content, encoding="unicode", with_tail=False)
     if None in content.nsmap:
         return text
     # An element without a namespace must not inherit the one of the new document.
     return text.replace(" xmlns:", ' xmlns="" xmlns:', 1)
+
+
+def _detached(element: etree._Element) -> etree._Element:
+    """Return a copy that declares those namespaces of its ancestors which it uses, and no others.
+
+    lxml knows the ones of its names. A value can have a prefix too, as in `xsi:type="xsd:string"`.
+    """
+    content = deepcopy(element)
+    values = cast("list[str]", _VALUES(content))
+    prefixes: set[str | None] = {each for value in values for each in _PREFIX.findall(value)}
+    if _HAS_TYPE_WITHOUT_PREFIX(content):
+        prefixes.add(None)
+    declarations = "".join(
+        f" xmlns{f':{prefix}' if prefix else ''}={quoteattr(namespace)}"
+        for prefix, namespace in element.nsmap.items()
+        if prefix in prefixes and prefix not in content.nsmap
+    )
+    if not declarations:
+        return content
+    # lxml cannot add a declaration to an element, and drops some of a child that moves to another.
+    text = etree.tostring(content, encoding="unicode", with_tail=False)
+    return etree.fromstring(text.replace(" ", f"{declarations} ", 1))

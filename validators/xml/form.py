@@ -14,7 +14,7 @@ from validators.model import Object
 from validators.reading import parse as parse_json
 from validators.xml.copying import copy_fields
 from validators.xml.explaining import explain
-from validators.xml.parsing import Parsed, Source, build_tree, parse, screen
+from validators.xml.parsing import Parsed, Source, build_tree, screen
 from validators.xml.reading import Irregular, NeedsTree, QuickReader
 from validators.xml.tables import Slot, Tables
 from validators.xml.writing import MAX_WRITTEN_BYTES, Unwritable, Writer
@@ -86,7 +86,9 @@ class XmlForm:
 
     def copy_message(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Write a valid XML message anew, with only its fields (see `copying`). Raises TooLong."""
-        return copy_fields(parse(body, self._root.namespace).root, self._root, max_bytes)
+        # As for a body that is not plain, keep the blanks between elements: free content has them.
+        source = Source(screen(body).body, is_plain=False)
+        return copy_fields(build_tree(source, self._root.namespace).root, self._root, max_bytes)
 
     def write_case(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Convert content that has no envelope, `{"<root>": {…}}`, to XML. Raises Unwritable."""

@@ -25,7 +25,9 @@ from router.core.routing.refusals import ERROR_KIND, ERROR_REPORT, Refusal, is_v
 
 
 def _check_id_lengths(message: CheckedMessage, rules: Rules) -> Refusal | None:
-    """Refuse a message with an id so long that it would make the recipient's answer large."""
+    """Refuse a message without an id, or with one that would make the recipient's answer large."""
+    if not message.reading.envelope.distributionID.strip():
+        return Refusal(Code.INVALID_MESSAGE, cause("id_empty"))
     long_id = find_long_id(message.reading)
     if long_id is None:
         return None

@@ -1,6 +1,5 @@
 """`hubex clients import`: the national hub's files become the directory's file."""
 
-import json
 import shutil
 from datetime import UTC, datetime
 from itertools import permutations
@@ -10,7 +9,6 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from tests.support.audit import actions_in
 from router.core.directory.clients import Client, Format, Naming
 from router.core.directory.listing import Listing
 from router.core.directory.version import Content, Version, completed
@@ -22,6 +20,7 @@ from router.directory.file import (
     write_directory_file,
 )
 from router.settings.pack_folders import shipped_packs
+from tests.support.audit import actions_in
 from tests.support.national import ACTIVE, GPS, NEXSIS, RC, SMUR, V1, V2, V3, entry
 from tests.support.shell import Shell
 

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from cli import app as command_line
-from tests.support.audit import actions_in
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.packs import Packs, PacksError
+from tests.support.audit import actions_in
 from tests.support.shell import exit_status
 from tests.unit.validators.published_form import published, written, xsds
 from tests.unit.validators.support import content_bytes, own_message

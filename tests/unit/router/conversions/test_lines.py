@@ -270,3 +270,18 @@ def test_another_value_that_becomes_text_keeps_its_line_breaks() -> None:
     sent = whole(vehicle_list(centerName="CHU\r\nNord"))
     (made,) = Conversion(rules(), V3, V3, target, pack("v3")).convert(sent).messages
     assert use_case_in(made) == vehicle_list(freetext=["Centre : CHU\r\nNord"])
+
+
+@pytest.mark.parametrize(
+    ("organization", "room", "lines"),
+    [("INCONNU", "INCONNU", 0), ("fr.fire.sdis-50", "INCONNU", 1), ("INCONNU", "CTA 50", 1)],
+)
+def test_a_call_taker_gets_a_line_only_if_it_is_known_and_an_echo_adds_none(
+    organization, room, lines
+):
+    taker = {"organization": organization, "controlRoom": room}
+    (case,) = fire_case(initialAlert=alert(callTaker=taker)).values()
+    for _ in range(3):
+        health, _ = convert(FIRE, V3, {"createCase": case})
+        assert str(health).count("Opérateur des pompiers") == lines
+        case, _ = convert(V3, FIRE, {"createCaseHealth": health})

@@ -33,7 +33,12 @@ def test_each_audited_action_appends_a_json_line_to_a_private_file(tmp_path: Pat
 
 @pytest.mark.parametrize(
     ("raised", "outcome"),
-    [(None, "success"), (OSError, "failure"), (TimeoutError, "unknown"), (KeyboardInterrupt, "unknown")],
+    [
+        (None, "success"),
+        (OSError, "failure"),
+        (TimeoutError, "unknown"),
+        (KeyboardInterrupt, "unknown"),
+    ],
 )
 def test_an_action_has_a_line_before_it_and_its_outcome_after_it(tmp_path, raised, outcome):
     path, copy = tmp_path / "audit.log", tmp_path / "copy"
@@ -49,7 +54,10 @@ def test_an_action_has_a_line_before_it_and_its_outcome_after_it(tmp_path, raise
         "outcome": outcome, "of": "clients add", "begun_at": begun["at"], "client": ["a"],
     }  # fmt: skip
     shipped = json.loads(copy.read_text().splitlines()[1])
-    assert (shipped["event.outcome"], shipped["message"]) == (outcome, f"jo: clients add: {outcome}")
+    assert (shipped["event.outcome"], shipped["message"]) == (
+        outcome,
+        f"jo: clients add: {outcome}",
+    )
     assert len(audit.read("clients add", dict)) == 1
 
 

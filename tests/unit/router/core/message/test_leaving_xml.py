@@ -166,6 +166,25 @@ def test_free_content_stays_whole_and_does_not_shield_the_message_beside_it() ->
         assert pack().xml.read_message(arrived) == pack().xml.read_message(plain)
 
 
+@pytest.mark.parametrize(
+    "free", [b'<a xsi:type="xsd:string">b</a>', b"<a>xsd:string</a>", b'<a><b k=" xsd:int"/></a>']
+)
+def test_free_content_keeps_the_namespace_of_a_prefix_in_a_value_and_gains_no_other(free):
+    declared = (
+        b'xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" '
+        b'xmlns:xsd="urn:a?b&amp;c" xmlns:n="urn:%b"' % NAME
+    )
+    sent = xml(content=[reference(), FREE]).replace(b"<a>b</a>", free)
+    arrived = arriving(sent.replace(b"<edxlDistribution ", b"<edxlDistribution %b " % declared))
+    assert free in arrived and NAME not in arrived
+    assert etree.fromstring(arrived).find(".//{*}a").nsmap["xsd"] == "urn:a?b&c"
+
+
+def test_free_content_keeps_the_blanks_between_its_elements() -> None:
+    free = b"<a><b>chest</b> <b>pain</b>\n</a>"
+    assert free in arriving(xml(content=[reference(), FREE]).replace(b"<a>b</a>", free))
+
+
 def test_free_content_without_a_namespace_gains_none() -> None:
     plain = xml(content=[reference(), FREE])
     base = pack().manifest.base_namespace.encode()

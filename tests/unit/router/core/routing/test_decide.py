@@ -142,6 +142,12 @@ def test_a_client_of_another_force_may_use_any_message_id() -> None:
     assert forwarded(body(SDIS, SAMU, distributionID="anything"), SDIS.publish_keys[0])
 
 
+@pytest.mark.parametrize("identifier", ["", " ", "\t\n"])
+def test_a_client_of_another_force_must_give_some_message_id(identifier):
+    decision = refused(body(SDIS, SAMU, distributionID=identifier), SDIS.publish_keys[0])
+    assert (decision.code, decision.cause) == (300, cause("id_empty"))
+
+
 def test_a_client_that_is_not_a_partner_hub_cannot_send_as_another_sender() -> None:
     for sender in (
         "fr.fire.nexsis.sdis-51",
