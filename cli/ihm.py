@@ -130,11 +130,12 @@ def revoke(
     expired. Those keys work until their certificates are revoked.
     """
     from admin.downloads import downloaded_keys
-    from router.observe.audit import Audit
+    from router.observe.audit import Audit, Outcome
 
     with _access(context, config) as (settings, access):
-        with _begin(settings, "ihm revoke", guest=guest):
-            ended = access.revoke(guest)
+        with _begin(settings, "ihm revoke", guest=guest) as begun:
+            if not (ended := access.revoke(guest)):
+                begun.end(Outcome.FAILURE)
         if ended:
             say(
                 f"{ended} invitations or logins ended"

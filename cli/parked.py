@@ -139,12 +139,13 @@ async def _replay_all(
             directory = version.directories(settings.hub.id)[name]
             async with aclosing(replay(settings, directory, choice, tell)) as results:
                 async for result in results:
-                    choice.end(Outcome.FAILURE if result.why else Outcome.SUCCESS)
                     name_of = f"{result.parked.id}  {printable(result.parked.reference)}"
                     if result.why:
+                        choice.end(Outcome.UNKNOWN if result.is_unanswered else Outcome.FAILURE)
                         failed += 1
                         say(f"hubex: {name_of}: {result.why}", err=True)
                     else:
+                        choice.end(Outcome.SUCCESS)
                         done += 1
                         say(f"replayed {name_of}  to {result.queue}")
     return done, failed

@@ -102,6 +102,14 @@ class FailureTable:
         # The watch may learn only after a second failure that a case between the two was taken.
         self._execute(_SPLIT_PAIR, values)
 
+    def has_later(self, case: DeliveredCase) -> bool:
+        """Return whether a case that reached this one's recipient after it has failed."""
+        query = (
+            "SELECT 1 FROM failure WHERE vhost = :vhost AND reader = :reader "
+            "AND recipient = :recipient AND last_stamp > :stamp"
+        )
+        return self._execute(query, asdict(case)).fetchone() is not None
+
     def withdraw(self, vhost: str, reader: str, recipient: str, key: str) -> None:
         """End the failures whose last case was acknowledged after all."""
         self._execute(

@@ -16,7 +16,9 @@ from watch.failures import DeliveredCase, FailureTable
 CASES_MAX: Final = 50_000
 """How many taken cases are remembered."""
 GRACE_SECONDS: Final = 20.0
-"""How much longer than twice the delay of the last error the next error may take."""
+"""How much longer than twice the longest delay so far the next error may take."""
+DELAY_MAX_SECONDS: Final = 360.0
+"""A later error counts for nothing, or it would hold up the verdicts on later cases for long."""
 
 
 @dataclass(slots=True, eq=False)
@@ -68,13 +70,15 @@ class LateErrors:
     def note_error(self, reader: str, key: str, now: float) -> None:
         """Take note of an error about a message that waits no more, if it is a case."""
         taken = self._recent.get((reader, key))
-        if taken is None or taken.failed_at is not None:
+        if taken is None or taken.failed_at is not None or now - taken.at > DELAY_MAX_SECONDS:
             return
         taken.failed_at = now
         party = _party(taken.case)
         probation = self._probations.setdefault(party, _Probation())
-        probation.seconds = 2 * (now - taken.at) + GRACE_SECONDS
-        if taken not in probation.pending:
+        needed_seconds = min(2 * (now - taken.at), DELAY_MAX_SECONDS) + GRACE_SECONDS
+        probation.seconds = max(probation.seconds, needed_seconds)
+        # Behind a later failure, it would make a run of two that have good cases between them.
+        if taken not in probation.pending and not self._failures.has_later(taken.case):
             # It has passed for good. So have those behind it, which must now be judged again.
             later = takewhile(lambda each: each is not taken, reversed(self._recent.values()))
             again = [

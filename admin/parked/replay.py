@@ -44,6 +44,8 @@ class Replayed(Struct, frozen=True):
     parked: Parked
     queue: str
     why: str = ""
+    is_unanswered: bool = False
+    """Whether it may have been replayed all the same."""
 
 
 async def replay(
@@ -78,8 +80,9 @@ async def replay(
                 outcome = await _attempt(publisher, queue, held, output)
                 if outcome is Outcome.CONFIRMED:
                     events.append(event)
-                yield Replayed(held.parked, output.queue, _WHY.get(outcome, ""))
-                if outcome in _NO_ANSWER:
+                is_unanswered = outcome in _NO_ANSWER
+                yield Replayed(held.parked, output.queue, _WHY.get(outcome, ""), is_unanswered)
+                if is_unanswered:
                     return
     finally:
         publisher.abort()

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Final
 
 from deploy.elk.reading import DAMAGED, Reader
-from deploy.elk.store import Document, NotTaken, Store
+from deploy.elk.store import NotTaken, Store
 
 POLL_SECONDS: Final = 1
 RETRY_SECONDS: Final = 2
@@ -50,19 +50,23 @@ class Forwarder:
         self._sent_versions: dict[Path, tuple[int, int]] = {}
         self._faults: set[str] = set()
 
-    def send_new_lines(self) -> None:
-        """Send what the files hold now. A file that cannot be read holds up no other."""
+    def send_new_lines(self) -> bool:
+        """Send what the files hold now, and return whether all is sent.
+
+        A file that cannot be read, or whose lines the store does not take now, holds up no other.
+        """
         faults = set()
         for path in self._reader.files():
             try:
                 self._send(path)
             except FileNotFoundError:
                 continue  # It was just rotated, and has its new name in the next round.
-            except OSError as error:
-                faults.add(str(error))
+            except (NotTaken, OSError) as error:
+                faults.add(f"{path.name}: {error}")
         for fault in faults - self._faults:
             self._refusals.note(waiting=fault)
         self._faults = faults
+        return not faults
 
     def _send(self, path: Path) -> None:
         status = path.stat()
@@ -71,24 +75,11 @@ class Forwarder:
             return
         try:
             for batch in self._reader.batches(path):
-                self._deliver(batch)
+                for refusal in self._store.index(batch):
+                    self._refusals.note(**refusal._asdict())
         except DAMAGED as error:
             self._refusals.note(damaged=str(path), error=str(error))
         self._sent_versions[path] = version
-
-    def _deliver(self, batch: list[Document]) -> None:
-        """Return when each line is stored or refused for good, however long that takes."""
-        noted_reason = None
-        while True:
-            try:
-                refused = self._store.index(batch)
-                break
-            except NotTaken as error:
-                if str(error) != noted_reason:
-                    self._refusals.note(waiting=(noted_reason := str(error)))
-                time.sleep(RETRY_SECONDS)
-        for refusal in refused:
-            self._refusals.note(**refusal._asdict())
 
 
 def _forward(options: argparse.Namespace) -> None:
@@ -97,8 +88,7 @@ def _forward(options: argparse.Namespace) -> None:
     try:
         forwarder = Forwarder(Reader(options.log, options.state), store, refusals)
         while True:
-            forwarder.send_new_lines()
-            time.sleep(POLL_SECONDS)
+            time.sleep(POLL_SECONDS if forwarder.send_new_lines() else RETRY_SECONDS)
     except sqlite3.Error as error:
         refusals.note(waiting=f"{options.state}: {error}")
 

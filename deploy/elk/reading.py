@@ -20,11 +20,13 @@ from deploy.elk.store import Document
 from router.observe.log_files import EVENT_START, PACKED, files_of
 
 BATCH_LINES: Final = 500
+END_BYTES: Final = 1024
 DAMAGED: Final = (EOFError, zlib.error, gzip.BadGzipFile)
 _TABLE: Final = """CREATE TABLE positions (
     first_line_digest TEXT NOT NULL,
     inode TEXT NOT NULL,
     sent_bytes INTEGER NOT NULL,
+    end_digest TEXT NOT NULL,
     is_packed_and_sent INTEGER NOT NULL,
     PRIMARY KEY (first_line_digest, inode)
 )"""
@@ -39,6 +41,8 @@ class _Position(NamedTuple):
     inode: str
     """That of the file when it was first read, because two files can begin alike."""
     sent_bytes: int = 0
+    end_digest: str = ""
+    """That of the last sent bytes. A power cut can take lines out of a file that were sent."""
     is_packed_and_sent: bool = False
     """So that a compressed file is not unpacked at each start, only to find its end."""
 
@@ -55,8 +59,13 @@ class Reader:
             self._state.execute(_TABLE)
             for path in set(self.files()) - set(logs):
                 with suppress(OSError, *DAMAGED), _opened(path) as file:
-                    if position := self._position_of(path, file):
-                        self._save(position, path.stat().st_size, path.suffix == PACKED)
+                    if (position := self._position_of(path, file)) is None:
+                        continue
+                    if path.suffix == PACKED:
+                        self._save(position, 0, b"", is_packed_and_sent=True)
+                    else:
+                        size = path.stat().st_size
+                        self._save(position, size, _end_before(size, file))
         self._state.execute("COMMIT")
 
     def close(self) -> None:
@@ -72,20 +81,23 @@ class Reader:
             is_packed = path.suffix == PACKED
             if position is None or (is_packed and position.is_packed_and_sent):
                 return
-            offset = file.seek(position.sent_bytes)
+            offset = position.sent_bytes
+            end = _end_before(offset, file)
+            if _digest(end) != position.end_digest:
+                offset, end = file.seek(0), b""
             batch: list[Document] = []
             for line in _whole(file):
                 if event := _event_in(line):
                     place = f"{position.first_line_digest} {position.inode} {offset} "
                     batch.append(Document(_digest(place.encode() + event), event))
-                offset += len(line)
+                offset, end = offset + len(line), (end + line)[-END_BYTES:]
                 if len(batch) == BATCH_LINES:
                     yield batch
                     batch = []
-                    self._save(position, offset)
+                    self._save(position, offset, end)
             if batch:
                 yield batch
-            self._save(position, offset, is_packed)
+            self._save(position, offset, end, is_packed_and_sent=is_packed)
 
     def _position_of(self, path: Path, file: BufferedIOBase) -> _Position | None:
         """Find or add the file's position. A file without a line of the hub has none."""
@@ -96,19 +108,30 @@ class Reader:
         rows = self._state.execute(
             "SELECT * FROM positions WHERE first_line_digest = ? ORDER BY inode = ? DESC", new[:2]
         ).fetchall()
-        # A rotated file may be a copy, with another inode. The current file never is.
-        if rows and ((known := _Position(*rows[0])).inode == new.inode or path not in self._logs):
-            return known
-        self._save(new, 0)
+        if rows:
+            known = _Position(*rows[0])
+            # With another inode it is a copy, unless it has taken the place of the known file.
+            others = (str(each.stat().st_ino) for each in self.files() if each != path)
+            if path not in self._logs or known.inode not in others:
+                return known
+        self._save(new, 0, b"")
         return new
 
-    def _save(self, position: _Position, sent_bytes: int, is_packed_and_sent: bool = False) -> None:
-        row = (position.first_line_digest, position.inode, sent_bytes, is_packed_and_sent)
-        self._state.execute("INSERT OR REPLACE INTO positions VALUES (?, ?, ?, ?)", row)
+    def _save(
+        self, position: _Position, sent_bytes: int, end: bytes, *, is_packed_and_sent: bool = False
+    ) -> None:
+        row = (*position[:2], sent_bytes, _digest(end), is_packed_and_sent)
+        self._state.execute("INSERT OR REPLACE INTO positions VALUES (?, ?, ?, ?, ?)", row)
 
 
 def _opened(path: Path) -> BufferedIOBase:
     return gzip.open(path) if path.suffix == PACKED else path.open("rb")
+
+
+def _end_before(offset: int, file: BufferedIOBase) -> bytes:
+    """Return the last bytes before an offset, and leave the file there."""
+    start = file.seek(max(0, offset - END_BYTES))
+    return file.read(offset - start)
 
 
 def _whole(lines: Iterable[bytes]) -> Iterator[bytes]:

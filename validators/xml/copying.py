@@ -20,7 +20,8 @@ from validators.xml.tables import Slot
 from validators.xml.writing import DECLARATION, TooLong, build_tags
 
 _VALUES: Final = etree.XPath("(.//@* | .//text())[contains(., ':')]", smart_strings=False)
-_PREFIX: Final = re.compile(r"(?<![\w.-])[\w.-]++(?=:)")
+_IN_NAME: Final = r"[\w.·\u0300-\u036f\u203f\u2040-]"
+_PREFIX: Final = re.compile(f"(?<!{_IN_NAME}){_IN_NAME}++(?=:)")
 _HAS_TYPE_WITHOUT_PREFIX: Final = etree.XPath(
     "boolean(.//@xsi:type[not(contains(., ':'))])",
     namespaces={"xsi": "http://www.w3.org/2001/XMLSchema-instance"},

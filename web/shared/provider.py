@@ -123,7 +123,7 @@ class _Metadata(Struct, frozen=True):
     jwks_uri: str
     userinfo_endpoint: str | None = None
     token_endpoint_auth_methods_supported: tuple[str, ...] = ("client_secret_basic",)
-    acr_values_supported: tuple[str, ...] = ()
+    acr_values_supported: tuple[str | int, ...] | None = None
 
 
 class _Tokens(Struct, frozen=True):
@@ -158,7 +158,7 @@ class Provider:
         """
         levels = self._settings.acr_values
         metadata = self._metadata()
-        is_listed = set(levels) <= set(metadata.acr_values_supported)
+        is_listed = set(levels) <= set(metadata.acr_values_supported or ())
         claims = {"id_token": {"acr": {"essential": is_listed, "values": levels}}}
         return prepare_grant_uri(
             metadata.authorization_endpoint,

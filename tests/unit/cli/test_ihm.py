@@ -7,6 +7,7 @@ import pytest
 from admin.downloads import begin_download
 from deploy.pki.authority import Authority
 from router.observe.audit import Audit
+from tests.support.audit import actions_in
 from tests.support.shell import Shell
 from tests.support.web_server import config_without_hub
 
@@ -54,6 +55,8 @@ def test_revoking_a_web_ui_user_says_when_it_downloaded_no_private_key(shell: Sh
         ["1 invitation or login ended", "The audit log shows no key that this guest downloaded."],
     )
     assert shell("ihm", "revoke", "marie")[0] == 2
+    outcomes = [line["outcome"] for line in actions_in(shell.folder / "audit.log")]
+    assert outcomes == ["success", "success", "failure"]
 
 
 def test_operator_invitations_are_refused_when_an_identity_provider_is_configured(

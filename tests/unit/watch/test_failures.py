@@ -102,3 +102,26 @@ def test_a_run_of_late_errors_outlasts_a_restart_of_the_watch(store):
     play(store, "xxx", 2)
     store.waiting = WaitingTable(store.database)
     assert play(store, "x", 2, first=3) == 4
+
+
+def runs_over_time(store, delays):
+    """Acknowledge a case each 15 s, fail it after its delay, and yield whether a run lasts."""
+    take(store)
+    for second in range(15 * len(delays)):
+        events = []
+        for number, delay_seconds in enumerate(delays):
+            if second == 15 * number:
+                events += [event(str(number)), answer(str(number))]
+            if delay_seconds is not None and second == 15 * number + delay_seconds:
+                events.append(answer(str(number), NOW + 2, kind="Error"))
+        take(store, *events)
+        notice_empty_inbox(store)
+        yield bool(failing_runs(store.waiting.failures.all(), store.position().time.now))
+
+
+def test_two_bad_cases_among_good_ones_are_no_run_when_the_older_error_comes_last(store):
+    assert not any(runs_over_time(store, [315, *[None] * 19, 0, *[None] * 30]))
+
+
+def test_a_run_of_errors_with_quick_and_slow_delays_is_steady(store):
+    assert all(list(runs_over_time(store, [0, 100, 5, 45, 0, 120] * 8))[200:])

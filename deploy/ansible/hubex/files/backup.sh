@@ -168,12 +168,12 @@ from datetime import date
 rows = [(id, date.fromisoformat(day), host) for _, id, day, host, *_ in map(str.split, sys.stdin)]
 own = [place for place, (_, _, host) in enumerate(rows) if host == sys.argv[1]]
 today = min(day for _, day, _ in rows[: own[:2][-1] + 1])
-present = {host for _, day, host in rows if (today - day).days <= 2}
+present = {host for _, day, host in rows if abs((today - day).days) <= 2}
 periods = set()
 for id, day, host in rows:
     age_days = (today - day).days
     period = host, day if age_days <= 30 else day.replace(day=1)
-    if host not in present and (age_days > 366 or period in periods):
+    if host not in present and age_days > 0 and (age_days > 366 or period in periods):
         print(id)
     periods.add(period)
 ' "$host"

@@ -14,7 +14,6 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import psutil
 import pytest
 
-from deploy.elk import forwarder
 from deploy.elk.forwarder import Forwarder, Refusals
 from deploy.elk.reading import Reader
 from deploy.elk.store import Document, Store
@@ -82,16 +81,16 @@ def log(tmp_path):
 
 
 @pytest.fixture
-def ship(tmp_path, log, store, monkeypatch):
-    """Start the forwarder anew, and let it send what there is."""
-    monkeypatch.setattr(forwarder, "RETRY_SECONDS", 0)
+def ship(tmp_path, log, store):
+    """Start the forwarder anew, and return whether it sends what there is."""
 
     def once():
         with (
             closing(Reader([log], tmp_path / "state")) as reader,
             closing(Refusals(tmp_path / "hubex-elk-refused.json")) as refusals,
         ):
-            Forwarder(reader, Store(store.url, None, None), refusals).send_new_lines()
+            forwarder = Forwarder(reader, Store(store.url, None, None), refusals)
+            return any(forwarder.send_new_lines() for _ in range(10))
 
     return once
 
@@ -228,6 +227,39 @@ def test_only_the_hubs_whole_lines_are_sent(log, store, ship):
     assert store.lines() == [LINES[0], *LINES[2:5]]
 
 
+def test_a_file_whose_lines_must_wait_holds_up_no_other(log, store, ship):
+    ship()
+    store.refusal_of = lambda line: line == LINES[0] and (403, "cluster_block_exception")
+    write(log.with_name("hub.log.1"), LINES[:1])
+    write(log, LINES[1:])
+    assert not ship() and store.lines() == sorted(LINES[1:])
+    store.refusal_of = lambda line: None
+    assert ship() and store.lines() == sorted(LINES)
+
+
+@pytest.mark.parametrize("new_lines", [10, 600])
+def test_no_new_line_is_skipped_after_a_power_cut_has_shortened_the_file(
+    log, store, ship, new_lines
+):
+    write(log, LINES[:100])
+    synced_bytes = log.stat().st_size
+    write(log, LINES[100:600])
+    ship()
+    os.truncate(log, synced_bytes)
+    write(log, LINES[600 : 600 + new_lines])
+    ship()
+    assert store.lines() == sorted(LINES[: 600 + new_lines])
+
+
+def test_a_log_that_is_moved_to_another_disk_is_not_stored_again(tmp_path, log, store, ship):
+    write(log, LINES[:600])
+    ship()
+    log.copy(tmp_path / "moved").replace(log)
+    write(log, LINES[600:])
+    ship()
+    assert store.lines() == sorted(LINES)
+
+
 def test_a_damaged_file_is_named_and_holds_up_no_other(tmp_path, log, store, ship):
     ship()
     log.with_name("hub.log.1.gz").write_bytes(b"no gzip")
@@ -249,10 +281,12 @@ def test_the_positions_open_as_they_were_first_stored(tmp_path, log, store, ship
     write(log, LINES[:3])
     with closing(sqlite3.connect(tmp_path / "state")) as state, state:
         state.execute(
-            "CREATE TABLE positions (first_line_digest, inode, sent_bytes, is_packed_and_sent)"
+            "CREATE TABLE positions (first_line_digest, inode, sent_bytes, end_digest, "
+            "is_packed_and_sent)"
         )
         state.execute(
-            "INSERT INTO positions VALUES ('a566a47b2eb48c6ffef7678103c68d2a', '7', 59, 0)"
+            "INSERT INTO positions VALUES ('a566a47b2eb48c6ffef7678103c68d2a', '7', 59, "
+            "'dc582459976cfa79e843c842e0841a84', 0)"
         )
     rotate(log, ".1")
     ship()
