@@ -401,6 +401,7 @@ class Amqp:
         loop.process_timeouts()
         if self._connection.is_closed:
             loop.close()
+            _clear_errors_of_openssl()
 
     def _raise_failure(self) -> None:
         if failure := self._failure:
@@ -428,3 +429,14 @@ def _translate(error: Any) -> BaseException:
     return (
         TimeoutError(repr(error)) if isinstance(error, ConnectionOpenAborted) else Lost(repr(error))
     )
+
+
+def _clear_errors_of_openssl() -> None:
+    """Begin a handshake in memory, which empties this thread's queue of errors.
+
+    CPython may leave a reset connection's error there, and then takes it for an error of the
+    thread's next TLS connection that has nothing to read (its fault gh-148594).
+    """
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    with suppress(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_side=True).do_handshake()

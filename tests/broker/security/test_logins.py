@@ -154,6 +154,9 @@ def test_blocking_a_client_revokes_its_rights_even_when_the_directory_is_unreada
     assert _rights(hub, PLATFORM) == _of(spared)
     with pytest.raises((Closed, Lost)):
         _connect(hub, OWN)
+    monkeypatch.undo()
+    for client in (blocked, ALONE):  # or the next test's `apply` would complete these blocks
+        _run(hub, "clients", "unblock", client.id)
 
 
 @pytest.mark.parametrize(

@@ -129,7 +129,7 @@ def test_the_bench_and_a_test_client_may_acknowledge_automatically_until_it_goes
     staying = hub.party(vendor.id).another_connection()
     by_consume(staying, vendor.inbox("ack"))
     hub.write_clients([replace(vendor, test=False), bench])
-    hub.apply()
+    hub.apply(HUBEX_IHM__VHOSTS="[]")  # without a sandbox, no guest has its key
     with pytest.raises((Closed, Lost)):
         staying.depth(vendor.inbox("ack"))
     with hub.party(vendor.id).another_connection() as amqp:
