@@ -18,6 +18,7 @@ import msgspec
 from router.names import BENCH_PREFIX
 from router.observe.crash_output import traceback_of
 from router.observe.events import Event, MessageEvent, Notice, constants
+from router.observe.monotonic_event import MonotonicEvent
 from router.observe.sink import Sink
 
 BACKLOG_BYTES = 8 * 1024 * 1024
@@ -95,9 +96,9 @@ class EventLog:
         self._is_stuck = False
         self._is_failing = False
         self._wake = threading.Event()
-        self._hurry = threading.Event()
+        self._hurry = MonotonicEvent()
         self._wrote = threading.Condition()
-        self._stop = threading.Event()
+        self._stop = MonotonicEvent()
         self._sink = Sink(target)
         self._losses = _Losses(f"log {target}", complain)
         self._rotation_check_at = 0.0

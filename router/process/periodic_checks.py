@@ -15,6 +15,7 @@ from router.broker.monitor import Monitor
 from router.http_client import reused_connections
 from router.observe.crash_output import traceback_of
 from router.observe.events import Fact, Notice
+from router.observe.monotonic_event import MonotonicEvent
 from router.status.health import DirectorySummary
 
 SLOW_PERIOD_SECONDS: Final = 60.0
@@ -33,7 +34,7 @@ class PeriodicChecks:
         self._notice = notice
         self._period_seconds = period_seconds
         self._checks = checks
-        self._stopped = threading.Event()
+        self._stopped = MonotonicEvent()
         self._first_seconds = 0.0
         self._thread = threading.Thread(target=self._run, name="hubex-checks", daemon=True)
 

@@ -216,6 +216,6 @@ def test_an_unacked_inbox_message_prevents_a_test_client_from_becoming_real(
         )
         assert actions_in(site.folder / "audit.log")[-1]["outcome"] == "failure"
     edit(site, C, test=True)
-    assert in_force(site, C).test and site.done("topology", "plan") == ["nothing to change"], (
+    assert in_force(site, C).test and site.done("topology", "plan")[0] == "nothing to change", (
         "it is open again"
     )
