@@ -431,7 +431,7 @@ class TestPilot:
         hub.set_round_trip(30)
         with ledger(hub):
             hub.power_off("mq1")
-        assert json.loads(web_page(hub, "mq2", "/api/me", token))["name"] == "Eve"
+        assert json.loads(web_page(hub, "mq2", "/api/me", token)) is None, "only mq1 knows it"
         assert STOLEN in web_page(hub, "mq3", "/annuaire/api/clients") and "status" in web_page(
             hub, "mq3", "/health"
         )
