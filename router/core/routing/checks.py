@@ -25,9 +25,7 @@ from router.core.routing.refusals import ERROR_KIND, ERROR_REPORT, Refusal, is_v
 
 
 def _check_id_lengths(message: CheckedMessage, rules: Rules) -> Refusal | None:
-    """Refuse a message without an id, or with one that would make the recipient's answer large."""
-    if not message.reading.envelope.distributionID.strip():
-        return Refusal(Code.INVALID_MESSAGE, cause("id_empty"))
+    """Refuse a message with an id so long that it would make the recipient's answer large."""
     long_id = find_long_id(message.reading)
     if long_id is None:
         return None
@@ -157,6 +155,13 @@ def _check_recipient(message: CheckedMessage, rules: Rules) -> Refusal | None:
     return Refusal(Code.UNROUTABLE_MESSAGE, text)
 
 
+def _check_has_id(message: CheckedMessage, rules: Rules) -> Refusal | None:
+    """Refuse a message without an id, which no answer could name and no recipient tell apart."""
+    if message.reading.envelope.distributionID.strip():
+        return None
+    return Refusal(Code.INVALID_MESSAGE, cause("id_empty"))
+
+
 CHECKS: Final = (
     _check_id_lengths,
     _check_sender,
@@ -166,9 +171,10 @@ CHECKS: Final = (
     _check_perimeter,
     # After the sender's checks, so that a forged senderID cannot probe another client's rights.
     _check_sharing,
-    # These two are last, so that a refusal by the policy does not reveal who is on the hub.
+    # These two come after the policy, so that its refusal does not reveal who is on the hub.
     _check_sandbox,
     _check_recipient,
+    _check_has_id,
 )
 
 
