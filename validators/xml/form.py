@@ -86,9 +86,9 @@ class XmlForm:
 
     def copy_message(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Write a valid XML message anew, with only its fields (see `copying`). Raises TooLong."""
-        # As for a body that is not plain, keep the blanks between elements: free content has them.
-        source = Source(screen(body).body, is_plain=False)
-        return copy_fields(build_tree(source, self._root.namespace).root, self._root, max_bytes)
+        # Free content keeps the blanks between its elements.
+        parsed = build_tree(screen(body), self._root.namespace, keep_blanks=True)
+        return copy_fields(parsed.root, self._root, max_bytes)
 
     def write_case(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Convert content that has no envelope, `{"<root>": {…}}`, to XML. Raises Unwritable."""

@@ -170,21 +170,18 @@ def is_well_formed(source: Source) -> bool:
     return not _CHECKER.error_log and len(source.body) < _MAX_TEXT_BYTES
 
 
-def build_tree(source: Source, envelope: str = "") -> Parsed:
+def build_tree(source: Source, envelope: str = "", *, keep_blanks: bool = False) -> Parsed:
     """Parse XML, or raise ContentFaults. `envelope` is the envelope's namespace.
 
-    White space between elements may be dropped; white space in a text never is. Raises
-    ParserMemoryError if libxml2 lacks memory even with a new dictionary.
+    White space between elements may be dropped, unless `keep_blanks`; white space in a text never
+    is. Raises ParserMemoryError if libxml2 lacks memory even with a new dictionary.
     """
     body = source.body
-    # Beside comments and CDATA the parser would take a text's own blanks for blanks between
-    # elements.
-    split = not source.is_plain
     try:
         try:
-            return _parse_with(_SHARED_PARSERS, body, envelope, split)
+            return _parse_with(_SHARED_PARSERS, source, envelope, keep_blanks)
         except ParserMemoryError:
-            return _parse_in_new_thread(body, envelope, split)
+            return _parse_in_new_thread(source, envelope, keep_blanks)
     except (etree.XMLSyntaxError, ValueError) as error:
         refuse_wide(body)
         if _LATE_DECLARATION(body) is not None:
@@ -200,23 +197,27 @@ def build_tree(source: Source, envelope: str = "") -> Parsed:
         raise _refused("xml", "XML 1.0", f"{line}:{column}" if line else "bytes") from None
 
 
-def _parse_with(parsers: _Parsers, body: bytes, envelope: str, split: bool) -> Parsed:
+def _parse_with(parsers: _Parsers, source: Source, envelope: str, keep_blanks: bool) -> Parsed:
     """Parse the body. Raises ParserMemoryError, which lxml would report as a syntax error."""
     try:
-        return _split(body, envelope, parsers) if split else Parsed(_tree(body, parsers.plain))
+        # Beside comments and CDATA the parser would take a text's own blanks for blanks between
+        # elements.
+        if not source.is_plain:
+            return _split(source.body, envelope, parsers)
+        return Parsed(_tree(source.body, parsers.exact if keep_blanks else parsers.plain))
     except etree.XMLSyntaxError as error:
         if getattr(error, "code", 0) == etree.ErrorTypes.ERR_NO_MEMORY:
             raise ParserMemoryError from None
         raise
 
 
-def _parse_in_new_thread(body: bytes, envelope: str, split: bool) -> Parsed:
+def _parse_in_new_thread(source: Source, envelope: str, keep_blanks: bool) -> Parsed:
     """Parse the body with an empty dictionary of names, which lxml frees with the returned tree.
 
     The parsers must be new too, because a thread adopts the dictionary of its first parser.
     """
     with ThreadPoolExecutor(max_workers=1) as executor:
-        return executor.submit(_parse_with, _Parsers(), body, envelope, split).result()
+        return executor.submit(_parse_with, _Parsers(), source, envelope, keep_blanks).result()
 
 
 def _has_doctype(body: bytes) -> bool:
