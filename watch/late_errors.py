@@ -36,7 +36,7 @@ class _Probation:
 
 
 class LateErrors:
-    """Stands between the answers and the table of failures, and has the same errors."""
+    """Decides when a case counts in the table of failures. Methods can raise sqlite3.Error."""
 
     def __init__(self, failures: FailureTable) -> None:
         self._failures = failures
@@ -77,9 +77,9 @@ class LateErrors:
         probation = self._probations.setdefault(party, _Probation())
         needed_seconds = min(2 * (now - taken.at), DELAY_MAX_SECONDS) + GRACE_SECONDS
         probation.seconds = max(probation.seconds, needed_seconds)
-        # Behind a later failure, it would make a run of two that have good cases between them.
+        # If a later case has failed, this one would join its run despite good cases between them.
         if taken not in probation.pending and not self._failures.has_later(taken.case):
-            # It has passed for good. So have those behind it, which must now be judged again.
+            # It was already recorded as taken. So were the later cases: judge them again.
             later = takewhile(lambda each: each is not taken, reversed(self._recent.values()))
             again = [
                 each
@@ -90,7 +90,7 @@ class LateErrors:
             probation.pending = deque([taken, *reversed(again)])
 
     def judge(self, now: float) -> None:
-        """Record each case whose verdict is due. A good case with no bad one behind it acquits."""
+        """Record the cases that are due. End a probation at a good case if no later one failed."""
         for party, probation in list(self._probations.items()):
             pending = probation.pending
             has_good_case = False

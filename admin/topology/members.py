@@ -53,11 +53,11 @@ def repair_members(config: Config, api: Management, say: Callable[[str], None]) 
     with Audit.of(config).begin("topology apply", changes=lacking):
         for line in lacking:
             say(line)
-        _have_made(api, lacking)
+        _request_and_await(api, lacking)
     return True
 
 
-def _have_made(api: Management, lacking: list[str]) -> None:
+def _request_and_await(api: Management, lacking: list[str]) -> None:
     api.put("global-parameters", REQUEST, body={"value": str(time.time())})
     changed_at = time.monotonic()
     while left := planned_members(api):

@@ -37,12 +37,12 @@ class _Position(NamedTuple):
     """How far one file has been sent."""
 
     first_line_digest: str
-    """This knows the file again when it is renamed, copied or compressed."""
+    """Identifies the file even after it is renamed, copied or compressed."""
     inode: str
-    """That of the file when it was first read, because two files can begin alike."""
+    """The file's inode when it was first read, because two files can have the same first line."""
     sent_bytes: int = 0
     end_digest: str = ""
-    """That of the last sent bytes. A power cut can take lines out of a file that were sent."""
+    """A digest of the last sent bytes, which shows whether a power cut has shortened the file."""
     is_packed_and_sent: bool = False
     """So that a compressed file is not unpacked at each start, only to find its end."""
 

@@ -42,7 +42,7 @@ class Outcome(StrEnum):
     FAILURE = "failure"
     """The action did not reach its end. A part of it may be done."""
     UNKNOWN = "unknown"
-    """It was interrupted, or got no answer in time."""
+    """It was interrupted, or the broker did not confirm the message that it sent."""
 
 
 class Begun:
