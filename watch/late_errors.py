@@ -103,6 +103,18 @@ class LateErrors:
                 for taken in self._probations.pop(party).pending:
                     self._record(taken)
 
+    def trim(self) -> None:
+        """End each idle probation whose run has left the table of failures.
+
+        That table has a bound, and a sender can invent recipients behind a partner hub.
+        """
+        failing = {(each.reader, each.recipient) for each in self._failures.all()}
+        self._probations = {
+            party: probation
+            for party, probation in self._probations.items()
+            if probation.pending or party in failing
+        }
+
     def _record(self, taken: _Taken) -> None:
         if taken.failed_at is None:
             self._failures.end_before(taken.case, is_acknowledged=taken.is_acknowledged)

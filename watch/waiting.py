@@ -478,6 +478,7 @@ class WaitingTable:
         Return how many waiting messages were dropped early to free space.
         """
         self.failures.trim(now)
+        self._late_errors.trim()
         self._execute(_DROP_OLD_ENDED, (now,))
         for pool in _ENDED_POOLS:
             last_dropped = (

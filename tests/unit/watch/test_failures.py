@@ -3,6 +3,8 @@
 import pytest
 
 from tests.unit.watch.making import NOW, SAMU, answer, event, take
+from watch.failures import READER_ROWS_MAX, DeliveredCase
+from watch.late_errors import LateErrors
 from watch.outages import failing_runs
 from watch.store import Store
 from watch.waiting import WaitingTable
@@ -125,3 +127,23 @@ def test_two_bad_cases_among_good_ones_are_no_run_when_the_older_error_comes_las
 
 def test_a_run_of_errors_with_quick_and_slow_delays_is_steady(store):
     assert all(list(runs_over_time(store, [0, 100, 5, 45, 0, 120] * 8))[200:])
+
+
+def test_invented_recipients_behind_a_partner_hub_keep_no_more_probations_than_failures(store):
+    failures = store.waiting.failures
+    late_errors = LateErrors(failures)
+    for number in range(READER_ROWS_MAX + 500):
+        case = DeliveredCase(str(number), "vhost", "partner", f"room{number}", "RC-EDA", number)
+        late_errors.note_taken(case, number, is_acknowledged=True)
+        late_errors.note_error("partner", case.key, number)
+    late_errors.judge(2000)
+    failures.trim(2000)
+    late_errors.trim()
+    assert len(late_errors._probations) == READER_ROWS_MAX
+
+
+def test_a_run_of_late_errors_outlasts_a_trim(store):
+    take(store)
+    play(store, "xxx", 2)
+    store.waiting.trim(store.position().time.now)
+    assert play(store, "x", 2, first=3) == 4
