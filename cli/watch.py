@@ -22,8 +22,8 @@ def run(config: ConfigFile = None) -> None:
     """
     # SQLite and the HTTP server are loaded for this command only.
     from router.status.http import HttpServer
-    from watch.pages import MOST_CONNECTIONS, REQUEST_SECONDS
-    from watch.run import watch
+    from watch.process.pages import MOST_CONNECTIONS, REQUEST_SECONDS
+    from watch.process.run import watch
 
     with failing():
         settings = settings_of(config)

@@ -1,8 +1,8 @@
 """Derives the state of a message (delivered, acknowledged, parked …) from its events. No I/O.
 
 `hubex trace` and the web pages call `statuses`, whose result depends neither on the order of the
-events nor on duplicates. `watch.waiting`, which processes events as they arrive, uses the same rule
-`ending_after`. An "answer" is the recipient's acknowledgement or error report.
+events nor on duplicates. `watch.status.waiting`, which processes events as they arrive, uses the
+same rule `ending_after`. An "answer" is the recipient's acknowledgement or error report.
 """
 
 from collections.abc import Iterable, Sequence

@@ -16,12 +16,12 @@ from typing import Final
 from bench.micro.served import served
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
-from watch.database import transaction
+from storage.database import transaction
 from watch.history import days
 from watch.history.calendar import day_of, end_of, start_of
 from watch.history.copies import Copy
 from watch.history.counting import count_presence
-from watch.store import Store
+from watch.process.store import Store
 
 CLIENTS: Final = [f"fr.health.samu{number:03}" for number in range(300)]
 CONTENT: Final = Content(tuple(Client(it, editor=f"vendor{it[-1]}") for it in CLIENTS))

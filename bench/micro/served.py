@@ -11,8 +11,8 @@ from typing import Final
 from deploy.local.hubex_process import HUBEX
 from router.core.directory.version import Content
 from router.status.http import HttpServer
-from watch.metrics import Findings
-from watch.pages import WatchPages
+from watch.process.metrics import Findings
+from watch.process.pages import WatchPages
 
 ROUNDS: Final = 3
 TimedCommand = Callable[..., tuple[float, str]]

@@ -19,8 +19,8 @@ from typing import Final
 
 from bench.micro.served import served
 from router.observe.events import Action, MessageEvent, message_event
-from watch.database import transaction
-from watch.store import Store
+from storage.database import transaction
+from watch.process.store import Store
 
 CLIENTS: Final = [f"fr.health.samu{number}" for number in range(100, 400)]
 SECONDS: Final = 29 * 86_400

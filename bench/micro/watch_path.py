@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from bench.micro.data_path import BATCH_MESSAGES, SCENARIOS, DataPath, WrongOutcome, make_batches
 from router.observe.events import Action, MessageEvent
-from watch.listening import StreamEntry
-from watch.store import Store
+from watch.process.store import Store
+from watch.stream.listening import StreamEntry
 
 
 def make_event_batches(batches: int) -> list[bytes]:

@@ -13,7 +13,7 @@ from router.status.health import DirectorySummary
 from tests.support.hub import Hub
 from tests.support.relay import Relay
 from tests.support.waiting import PATIENCE_SECONDS
-from watch.readings import Readings
+from watch.status.readings import Readings
 
 FEW_CONNECTIONS = 6
 """One is enough, unless a busy broker takes seconds for a step over AMQP, such as a vhost's queues.

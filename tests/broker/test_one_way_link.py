@@ -21,8 +21,8 @@ from tests.support.hub import Hub, removed_afterwards
 from tests.support.messages import encoded, message
 from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
-from watch.client_status import ClientObservation
-from watch.readings import observe_clients
+from watch.status.client_status import ClientObservation
+from watch.status.readings import observe_clients
 from web.public.health import HealthSnapshot, national_health
 from web.public.serving import ask_broker
 

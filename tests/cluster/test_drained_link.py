@@ -19,7 +19,7 @@ from tests.support.partner import (
     wait_for_link,
 )
 from tests.support.waiting import wait_until
-from watch.readings import observe_clients
+from watch.status.readings import observe_clients
 
 pytestmark = pytest.mark.long
 

@@ -12,7 +12,7 @@ from tests.stored.pages import writer as pages
 from tests.stored.recette import writer as recette
 from tests.stored.values import differences
 from tests.stored.watch import writer as watch
-from watch.tables import MIGRATIONS
+from watch.process.tables import MIGRATIONS
 from web.shared.database import open_database
 
 DATABASES = {"watch": watch.DATABASE, "pages": pages.DATABASE, "recette": recette.DATABASE}

@@ -13,15 +13,15 @@ from router.core.directory.version import Content
 from router.observe.events import MessageEvent, message_event
 from router.settings.sections import WatchConfig
 from router.status.http import HttpServer
+from storage.database import transaction
 from tests.support.listening import free_port
-from watch.database import transaction
 from watch.history import days
 from watch.history.counting import Vocabulary, count_presence
 from watch.history.field_names import field_names
-from watch.listening import StreamEntry
-from watch.metrics import Findings
-from watch.pages import WatchPages, require_token
-from watch.store import Store
+from watch.process.metrics import Findings
+from watch.process.pages import WatchPages, require_token
+from watch.process.store import Store
+from watch.stream.listening import StreamEntry
 
 ORIGIN = 1
 _IDS = count()

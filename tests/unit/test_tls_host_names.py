@@ -59,7 +59,7 @@ from tests.support.needs import NODE
 from tests.support.tls_server import LOOPBACK_NAMES, OTHER_NAME, TlsServer, TunnelProxy
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.unit.admin.trace.making import passed
-from watch.spans import Spans
+from watch.process.spans import Spans
 from web.sandbox.recette.remote import Remote, ServerRefused
 from web.sandbox.specs import clients
 from web.shared.provider import LoginAttempt, LoginError, Provider

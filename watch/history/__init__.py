@@ -2,5 +2,5 @@
 
 `counting` turns events into the figures of a `days.Day`, and `coverage` knows which events have
 been counted. `tables` stores the days, and `answers` sums them for the requests of `api`. `copies`
-has their form on the broker, where `watch.history_sharing` puts them for other watches and backups.
+has their form on the broker, where `watch.process.sharing` puts them for other watches and backups.
 """

@@ -18,7 +18,7 @@ from pamqp.commands import Basic
 from clientlib.connect import RPC_TIMEOUT_SECONDS
 from watch.history.days import Day, Weight
 from watch.history.tables import Checkpoint, DayKey
-from watch.listening import BARRIER_PREFIX, StreamEntry, subscribe
+from watch.stream.listening import BARRIER_PREFIX, StreamEntry, subscribe
 
 PIECE_BYTES: Final = 64 * 1024
 UNPACKED_MAX_BYTES: Final = 64 * 1024**2

@@ -15,14 +15,14 @@ from router import names
 from router.core.directory.clients import client_finder
 from router.core.directory.version import Content
 from router.observe.events import Action, MessageEvent
-from watch.event_time import Stamp
 from watch.history import days
 from watch.history.api import OTHER
 from watch.history.calendar import day_of
 from watch.history.coverage import Coverage
 from watch.history.days import BUCKET_ENDS_NS, Additions
-from watch.outages import STUCK_SECONDS, Outage
-from watch.waiting import AcknowledgementWait
+from watch.status.outages import STUCK_SECONDS, Outage
+from watch.status.waiting import AcknowledgementWait
+from watch.stream.event_time import Stamp
 
 ANSWERED: Final = "answered"
 """The outcome of a delivered acknowledgement or error report. All others are named in `Counts`."""

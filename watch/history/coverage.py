@@ -9,8 +9,8 @@ from typing import Final
 from msgspec import Struct
 
 from router.observe.stream import ENDED
-from watch.event_time import Stamp
 from watch.history.days import SEEN, UNSENT, Additions
+from watch.stream.event_time import Stamp
 
 REMEMBERED_SECONDS: Final = 30 * 86_400
 """How long a silent worker is remembered: far longer than the stream keeps its batches."""

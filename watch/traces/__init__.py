@@ -1,1 +1,1 @@
-"""The parts of `watch.index`: compressed blocks of events, and what finds an event among them."""
+"""The traces: every message's events, stored compressed, and the `index` that finds them."""

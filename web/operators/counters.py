@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from admin.trace.search import OVER_QUOTA, UNREAD_ANSWERS, by_filters
 from router.settings.config import Config
-from watch import daily
 from watch.api import EventsError, Query
+from watch.history import daily
 from web.operators.overview import REST_FACTOR
 from web.shared import causes
 

@@ -27,7 +27,7 @@ from msgspec import Struct, json
 from msgspec.structs import replace
 
 from router.observe.person import NameOrigin, Person
-from watch.database import transaction
+from storage.database import transaction
 from web.shared.database import IHM_STEPS, open_database
 from web.shared.signed_invitations import SignedInvitation, sign, verify
 

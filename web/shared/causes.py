@@ -18,7 +18,7 @@ from router.status.health import STREAMS, Health, HealthReport, Part, PartKind
 from router.status.members import NOT_REPORTED
 from router.status.nodes import BLOCKED
 from watch.api import ClientDay
-from watch.daily import BY_QUOTA, UNREAD_ANSWERS
+from watch.history.daily import BY_QUOTA, UNREAD_ANSWERS
 
 NOT_KNOWN: Final = "not known: "
 ASK_THE_BROKER: Final = frozenset(

@@ -1,6 +1,6 @@
 """The tables of the web server's two SQLite files, and their migrations.
 
-These files are not caches, so an upgrade must keep their data (see `watch.migrations`).
+These files are not caches, so an upgrade must keep their data (see `storage.migrations`).
 """
 
 import sqlite3
@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from router.settings.strict import SettingsError, SettingsFault
-from watch.migrations import LaterFile, Migrations
+from storage.migrations import LaterFile, Migrations
 
 IHM_STEPS: Final = (
     """

@@ -27,8 +27,8 @@ from tests.support.messages import encoded, message
 from tests.support.unconfirmed import Fault, with_nack_and_no_answer
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.unit.watch.making import event, take
-from watch import notices
-from watch.store import Store
+from watch.process.store import Store
+from watch.status import notices
 from web.sandbox.messages.history import History
 from web.sandbox.recette.play import Editor
 from web.sandbox.recette.remote import Remote

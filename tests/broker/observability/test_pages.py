@@ -18,7 +18,7 @@ from tests.support.messages import encoded
 from tests.support.monitoring import PAGE_SECONDS, Alert, Receivers, monitoring
 from tests.support.watch import Watch
 from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load, needs_monitoring
-from watch.outages import STUCK_SECONDS
+from watch.status.outages import STUCK_SECONDS
 
 pytestmark = [
     needs_monitoring,

@@ -20,7 +20,7 @@ from tests.support.hub import FENCE, A, Hub, S, started, wait_until
 from tests.support.pages import page
 from tests.support.waiting import PATIENCE_SECONDS
 from tests.support.watch import Watch
-from watch.listening import BARRIER_PREFIX
+from watch.stream.listening import BARRIER_PREFIX
 
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 

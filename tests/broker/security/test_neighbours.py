@@ -49,7 +49,7 @@ from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch
 from tests.unit.router.core.making import pack
 from validators.reading import MAX_VALUES
-from watch.client_status import UNREAD_SECONDS
+from watch.status.client_status import UNREAD_SECONDS
 
 MISTYPED = "fr.health.nobody"
 UNLIMITED = 10**8 - 1

@@ -13,7 +13,7 @@ from tests.stored.values import differences, load
 from watch.history.copies import Copy
 from watch.history.days import SEPARATOR
 from watch.history.tables import Checkpoint
-from watch.store import Store
+from watch.process.store import Store
 
 each_fixture = pytest.mark.parametrize("fixture", fixtures("history"), ids=lambda each: each.name)
 

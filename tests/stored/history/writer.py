@@ -20,8 +20,8 @@ from watch.history.calendar import day_of
 from watch.history.copies import Copy
 from watch.history.counting import Vocabulary, count_presence
 from watch.history.tables import Checkpoint
-from watch.listening import StreamEntry
-from watch.store import Store
+from watch.process.store import Store
+from watch.stream.listening import StreamEntry
 
 CONTENT = Content((Client(SAMU), Client(HUB, speaks_for=(HUB,))), vhosts=(Vhost(VHOST, "v3"),))
 DAY: date = day_of(NOW - 3600)

@@ -13,9 +13,9 @@ from router.observe.stream import ENDED
 from tests.stored import fixtures
 from tests.stored.stream.writer import HOST, entries
 from tests.stored.values import differences, load
-from watch.event_time import Stamp
-from watch.listening import StreamEntry
-from watch.store import Store
+from watch.process.store import Store
+from watch.stream.event_time import Stamp
+from watch.stream.listening import StreamEntry
 
 each_fixture = pytest.mark.parametrize("fixture", fixtures("stream"), ids=lambda each: each.name)
 

@@ -17,7 +17,7 @@ from router.observe.events import ACTIONS, MessageEvent, message_event
 from router.observe.logs import EventLog
 from router.observe.stream import EventStream
 from tests.stored.values import save
-from watch import listening
+from watch.stream import listening
 
 AT = datetime(2025, 6, 15, 15, 6, 40, 123456, UTC)
 HOST = "mq1"

@@ -8,7 +8,7 @@ from tests.stored import fixtures
 from tests.stored.events import answer, event
 from tests.stored.watch.writer import DATABASE
 from tests.unit.watch.making import take, waiting_ids
-from watch.store import open_store
+from watch.process.store import open_store
 
 
 @pytest.mark.parametrize("fixture", fixtures("watch"), ids=lambda fixture: fixture.name)

@@ -11,14 +11,14 @@ from unittest import mock
 import msgspec
 
 from router.observe.events import MessageEvent
+from storage.database import transaction
 from tests.stored.databases import NOW, Database
 from tests.stored.events import HUB, SAMU, SDIS, TO_SDIS, answer, event, event_with_every_field
 from watch.api import Query
-from watch.database import transaction
-from watch.store import Store
+from watch.process.store import Store
 
-if find_spec("watch.tables"):
-    from watch.tables import STEPS
+if find_spec("watch.process.tables"):
+    from watch.process.tables import STEPS
 else:  # the formats whose version is a checksum
     STEPS = ()
 
@@ -58,7 +58,7 @@ def fill(file: Path) -> None:
 
 def _fill_packs(store: Store) -> None:
     """Pack all events so far, and leave one more waiting."""
-    with mock.patch("watch.index.PACK_EVENTS", 1):
+    with mock.patch("watch.traces.index.PACK_EVENTS", 1):
         store.index.add([event("position", 1003, use_case="GEO-POS")], NOW)
     store.index.add([event("unpacked", 1004)], NOW)
     store.index.note_left_out([event("left-out", 1005)])

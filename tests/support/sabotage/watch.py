@@ -7,8 +7,10 @@ from unittest import mock
 from cli.app import main
 from router.core.protocol.overdue import Reason
 from tests.support.sabotage import cut_connections, failing_tasks
-from watch import client_status as verdict
-from watch import listening, run, waiting
+from watch.process import run
+from watch.status import client_status as verdict
+from watch.status import waiting
+from watch.stream import listening
 
 _find_cause = verdict._Inbox._cause
 

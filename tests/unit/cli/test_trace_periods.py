@@ -19,10 +19,10 @@ from tests.support.secret_files import secret_file
 from tests.support.shell import Shell
 from tests.unit.admin.trace.making import write
 from tests.unit.watch.making import CONTENT, HUB, SAMU, SDIS, answer, entry, event, take
-from watch.listening import Listener
-from watch.metrics import Findings
-from watch.pages import WatchPages
-from watch.store import Store
+from watch.process.metrics import Findings
+from watch.process.pages import WatchPages
+from watch.process.store import Store
+from watch.stream.listening import Listener
 
 DAY = 86_400
 TO_SDIS = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": HUB.inbox("message")}

@@ -21,6 +21,7 @@ PACKAGES = (
     "admin",
     "watch",
     "clientlib",
+    "storage",
     "deploy",
     "router",
     "validators",

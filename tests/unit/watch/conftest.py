@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from watch.store import Store
+from watch.process.store import Store
 
 
 @pytest.fixture

@@ -9,8 +9,8 @@ from router.core.directory.clients import Client, Naming
 from router.core.directory.version import Content
 from router.core.directory.vhosts import Vhost
 from router.observe.events import MessageEvent, message_event
-from watch.listening import StreamEntry
-from watch.store import Store, Taken
+from watch.process.store import Store, Taken
+from watch.stream.listening import StreamEntry
 
 NOW = 1_791_000_000.0
 SAMU = Client("fr.health.samu500", vhosts=("v",), phone="02 33 00 00 15")

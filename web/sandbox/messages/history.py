@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from router.observe.events import MessageEvent
-from watch.database import transaction
+from storage.database import transaction
 from watch.state import Status, is_answer
 from web.sandbox.messages import recent, retention
 from web.sandbox.messages.copies import Copies

@@ -4,7 +4,7 @@ import sqlite3
 from collections.abc import Mapping
 from typing import Final
 
-from watch.database import transaction
+from storage.database import transaction
 
 KEPT_SECONDS: Final = 7 * 86_400
 MAX_BYTES: Final = 500_000_000

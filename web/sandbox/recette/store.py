@@ -10,7 +10,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from watch.database import transaction
+from storage.database import transaction
 from web.sandbox.recette.book import Book, Shelved, shelved
 from web.sandbox.recette.confirmation import Confirmation
 from web.sandbox.recette.run import Run

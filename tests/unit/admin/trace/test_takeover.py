@@ -14,16 +14,16 @@ from admin.trace.live import EventFilter, events_after
 from admin.trace.search import NOT_HEARING, by_filters, by_id
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
+from storage.database import transaction
 from tests.support.pages import WATCH_TOKEN, served
 from tests.support.secret_files import secret_file
 from tests.unit.watch.making import CONTENT, SAMU, answer, event
 from watch.api import EventsError, Query, WatchClient
-from watch.database import transaction
-from watch.listening import Listener
-from watch.metrics import Findings
-from watch.pages import WatchPages
+from watch.process.metrics import Findings
+from watch.process.pages import WatchPages
+from watch.process.store import Store
 from watch.state import State
-from watch.store import Store
+from watch.stream.listening import Listener
 from web.operators.operations import _find
 from web.shared.requests import ApiError
 

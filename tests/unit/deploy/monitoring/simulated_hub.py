@@ -32,12 +32,12 @@ from router.observe.recorder import Recorder
 from tests.support.messages import Body, date_time, encoded, message
 from tests.unit.router.core.making import DAY_SECONDS, rules
 from tests.unit.router.session.stage import Publish, Stage
-from watch import waiting
-from watch.client_status import ClientObservation, judge
-from watch.metrics import Findings
-from watch.outages import OutageFinder
-from watch.rate_limit import RateLimiter
-from watch.tables import MIGRATIONS
+from watch.process.metrics import Findings
+from watch.process.tables import MIGRATIONS
+from watch.status import waiting
+from watch.status.client_status import ClientObservation, judge
+from watch.status.outages import OutageFinder
+from watch.traces.rate_limit import RateLimiter
 
 VHOST: Final = "test"
 STEP_SECONDS: Final = 15

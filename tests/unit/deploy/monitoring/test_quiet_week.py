@@ -23,7 +23,7 @@ from tests.unit.deploy.monitoring.deployed import (
     tool,
 )
 from tests.unit.deploy.monitoring.simulated_hub import STEP_SECONDS, VHOST, Failing, SimulatedHub
-from watch.outages import PARTIES_MAX
+from watch.status.outages import PARTIES_MAX
 
 pytestmark = needs_monitoring
 

@@ -15,17 +15,17 @@ from router.broker.management import ManagementError
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.core.directory.vhosts import Vhost
+from storage.database import transaction
 from tests.support.history import delivered, entry, refused
-from watch.database import transaction
 from watch.history.answers import answer
 from watch.history.api import HistoryAnswer, HistoryQuery, Period
 from watch.history.calendar import start_of
 from watch.history.copies import Assembler, Copy
 from watch.history.counting import NO_NAMES, Vocabulary
 from watch.history.tables import Checkpoint
-from watch.listening import StreamEntry
-from watch.rate_limit import RateLimiter
-from watch.store import Store
+from watch.process.store import Store
+from watch.stream.listening import StreamEntry
+from watch.traces.rate_limit import RateLimiter
 
 A, B = "fr.health.a", "fr.health.b"
 CONTENT = Content((Client(A), Client(B)), vhosts=(Vhost("v", "v3"),))

@@ -17,11 +17,11 @@ from tests.support.pages import WATCH_TOKEN, served
 from tests.support.secret_files import secret_file
 from tests.unit.watch.making import CONTENT, HUB, SAMU, SDIS, answer, event, take, waiting_ids
 from watch.api import Query
-from watch.client_status import ClientObservation, judge
-from watch.listening import Listener
-from watch.metrics import Findings
-from watch.pages import WatchPages
-from watch.store import Store
+from watch.process.metrics import Findings
+from watch.process.pages import WatchPages
+from watch.process.store import Store
+from watch.status.client_status import ClientObservation, judge
+from watch.stream.listening import Listener
 from web.operators.counters import Counters
 from web.operators.search import FILTERED_OUT, NO_SUCH_ID, Found, on_vhosts, search
 from web.shared.causes import SenderCall

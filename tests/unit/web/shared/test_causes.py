@@ -15,7 +15,7 @@ from router.status.health import Health, Part, PartKind, report
 from router.status.members import member_parts
 from router.status.nodes import Nodes
 from watch.api import ClientDay
-from watch.daily import BY_POLICY, BY_QUOTA, UNREAD_ANSWERS
+from watch.history.daily import BY_POLICY, BY_QUOTA, UNREAD_ANSWERS
 from web.shared import causes
 from web.shared.causes import BrokerView, find_causes, find_sender_calls
 

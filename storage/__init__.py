@@ -1,0 +1,1 @@
+"""Opens and migrates SQLite files, for the watch and the web pages."""

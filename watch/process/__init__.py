@@ -1,0 +1,1 @@
+"""The process `hubex watch`: its rounds, its file and its HTTP server."""
