@@ -267,6 +267,12 @@ class MessageEvent(Event):
     `envelope.` or `header.` outside the model. It is "other" if the sender invented its name, and
     "" if the fault is of no single field.
     """
+    waited_ns: int = 0
+    """In `forwarded`, the time from the broker's first acceptance of the message until `at`.
+
+    It includes retries, and the time that a replayed message was parked. So the time to the inbox
+    is `waited_ns + duration_ns`.
+    """
 
     @property
     def ids(self) -> set[str]:
