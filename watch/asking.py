@@ -12,10 +12,16 @@ from router import http_client
 from router.settings.sections import ConfigError, WatchConfig, host_and_port
 
 TIMEOUT_SECONDS: Final = 5.0
+TOO_LARGE: Final = 422
+"""The HTTP status that stands for `TooLarge`."""
 
 
 class EventsError(Exception):
     """Events cannot be read from the watch or from a log file. The error text is one line."""
+
+
+class TooLarge(EventsError):
+    """The watch has refused a question, because the answer would take too much of its memory."""
 
 
 class WatchHttp:
@@ -38,6 +44,8 @@ class WatchHttp:
             )
             if answer.is_success:
                 return msgspec.json.decode(answer.body, type=shape)
+            if answer.status == TOO_LARGE:
+                raise TooLarge("the answer has too many rows")
             is_unauthorized = answer.status == 401
             reason = "it has another watch.token, or none" if is_unauthorized else answer.reason
         except (ConfigError, http_client.HttpError, msgspec.MsgspecError) as error:

@@ -1,7 +1,8 @@
 """Asks the watch's history for the counts and the errors of a period, of all clients or of some."""
 
+import math
 from collections.abc import Iterable, Sequence
-from datetime import datetime
+from datetime import date, datetime
 from difflib import get_close_matches
 from typing import Final, get_args
 
@@ -9,7 +10,10 @@ from msgspec.structs import replace
 
 from admin.report.figures import COUNTS, CountsReport, ErrorRow, ErrorsReport, Row, Span
 from admin.report.period import Period, ReportError
+from watch.asking import TooLarge
 from watch.history.api import (
+    NO_CONVERSION,
+    ROWS_MAX,
     Counts,
     ErrorCount,
     GroupKey,
@@ -17,6 +21,7 @@ from watch.history.api import (
     HistoryClient,
     HistoryQuery,
 )
+from watch.history.api import Period as EpochPeriod
 from watch.history.calendar import PARIS
 
 KEYS: Final[tuple[GroupKey, ...]] = get_args(GroupKey)
@@ -34,20 +39,34 @@ def query_of(
     if not clients and vendor is None:
         return query
     # One day is quick to read, and has all of today's directory.
-    known = watch.history(HistoryQuery(period.until, period.until, ("clients",))).clients
-    if {each.strip() for each in clients} - {each.client for each in known}:
-        known = watch.history(replace(query, topics=("clients",))).clients
-    vendors = {each.client: each.vendor for each in known}
-    ids = tuple(_meant("client", "client", each, vendors) for each in clients)
+    known = watch.history(HistoryQuery(period.until, period.until, ("clients", "vendors")))
+    if {each.strip() for each in clients} - {each.client for each in known.clients}:
+        known = watch.history(replace(query, topics=("clients", "vendors")))
+    names = [each.client for each in known.clients]
+    ids = tuple(_meant("client", "client", each, names) for each in clients)
     if vendor is None:
         return replace(query, clients=ids)
-    vendor = _meant("éditeur", "vendor", vendor, filter(None, vendors.values()))
+    pairs = {(each.client, each.vendor) for each in known.clients}
+    pairs |= {(each.client, each.vendor) for each in known.vendors}
+    vendor = _meant("éditeur", "vendor", vendor, (name for _, name in pairs if name))
     for client in ids:
-        if vendors[client] != vendor:
+        if (client, vendor) not in pairs:
             raise ReportError(
                 f"{client} n'est pas un client de {vendor}.", f"{client} is no client of {vendor}"
             )
     return replace(query, clients=ids, vendor=vendor)
+
+
+def ask(watch: HistoryClient, query: HistoryQuery) -> HistoryAnswer:
+    """Return the watch's answer. Raises EventsError, or ReportError if it would be too large."""
+    try:
+        return watch.history(query)
+    except TooLarge:
+        raise ReportError(
+            "Ce rapport aurait trop de lignes. Choisissez une période plus courte, ou un éditeur.",
+            f"the report would have more than {ROWS_MAX} rows: ask for a shorter period, "
+            "for fewer keys in --by, or for one --vendor or --client",
+        ) from None
 
 
 def _meant(french: str, english: str, typed: str, known: Iterable[str]) -> str:
@@ -77,25 +96,36 @@ def keys_of(typed: Iterable[str]) -> tuple[GroupKey, ...]:
 
 
 def counts_report(watch: HistoryClient, query: HistoryQuery) -> CountsReport:
-    """Return the messages, grouped by `query.by`. Raises EventsError."""
-    answer = watch.history(replace(query, topics=("rows",)))
+    """Return the messages, grouped by `query.by`. Raises the errors of `ask`."""
+    answer = ask(watch, replace(query, topics=("rows",)))
     rows = [row_of(query.by, each) for each in answer.rows]
-    return CountsReport(query.since, query.until, missing_of(answer), rows)
+    return CountsReport(*heading_of(query, answer), rows)
 
 
 def errors_report(watch: HistoryClient, query: HistoryQuery) -> ErrorsReport:
     """Return each client's errors, whatever pack it made them in. Raises EventsError."""
     answer = watch.history(replace(query, topics=("errors",)))
-    merged: dict[tuple[str, str, int, str, str], ErrorCount] = {}
+    merged: dict[tuple[object, ...], ErrorCount] = {}
     for error in answer.errors:
-        key = (error.client, error.model, error.code, error.field, error.rule)
+        key = error.client, error.vendor, error.model, error.code, error.field, error.rule
         merged[key] = _together(merged[key], error) if key in merged else error
-    rows = [
-        ErrorRow(*key, each.count, moment(each.first_at), moment(each.last_at))
-        for key, each in merged.items()
-    ]
-    rows.sort(key=lambda row: -row.count)
-    return ErrorsReport(query.since, query.until, missing_of(answer), rows)
+    rows = sorted(map(_error_row, merged.values()), key=lambda row: -row.count)
+    return ErrorsReport(*heading_of(query, answer), rows, answer.error_count - len(answer.errors))
+
+
+def _error_row(error: ErrorCount) -> ErrorRow:
+    return ErrorRow(
+        error.client,
+        error.model,
+        error.code,
+        error.field,
+        error.rule,
+        error.count,
+        moment(error.first_at),
+        moment(error.last_at),
+        error.vendor,
+        blame="hub" if error.rule == NO_CONVERSION else "sender",
+    )
 
 
 def _together(one: ErrorCount, other: ErrorCount) -> ErrorCount:
@@ -114,8 +144,15 @@ def row_of(by: Sequence[str], counts: Counts) -> Row:
     return row
 
 
-def missing_of(answer: HistoryAnswer) -> list[Span]:
-    return [Span(moment(each.since), moment(each.until)) for each in answer.missing]
+def heading_of(
+    query: HistoryQuery, answer: HistoryAnswer
+) -> tuple[date, date, list[Span], list[Span]]:
+    """Return the fields that every `Report` has."""
+    return query.since, query.until, spans_of(answer.missing), spans_of(answer.older_rules)
+
+
+def spans_of(periods: Iterable[EpochPeriod]) -> list[Span]:
+    return [Span(moment(each.since), moment(math.ceil(each.until))) for each in periods]
 
 
 def moment(epoch_seconds: float) -> datetime:

@@ -5,17 +5,25 @@ Paris, both included. Moments carry the offset of Paris.
 """
 
 from datetime import date, datetime
-from typing import Final
+from typing import Final, Literal
 
 from msgspec import Struct
 
 from watch.history.api import LostField, Times
 
-COUNTS: Final = ("delivered", "refused", "expired", "rejected", "parked", "duplicates")
+COUNTS: Final = ("delivered", "refused", "expired", "rejected", "parked", "duplicates", "replayed")
 """The counts of a row, which `watch.history.api.Counts` explains."""
 CERTIFICATE_DAYS: Final = 60
 
-Row = dict[str, str | int | None]
+Row = dict[str, str | int | float | None]
+
+
+def rounded_share(share: float) -> float:
+    """Return a share as people are shown it: in hundredths of a per cent.
+
+    Only nothing is 0 %, and only all is 100 %.
+    """
+    return share if share in (0, 1) else min(max(round(share, 4), 0.0001), 0.9999)
 
 
 class Span(Struct, frozen=True):
@@ -23,12 +31,24 @@ class Span(Struct, frozen=True):
     until: datetime
 
 
+class OpenSpan(Struct, frozen=True):
+    """An outage's time. It has no `until` while the outage lasts."""
+
+    since: datetime
+    until: datetime | None
+
+
 class Report(Struct, frozen=True):
-    """What every report has. No watch has seen the hub during `missing`."""
+    """What every report has.
+
+    No watch has counted `missing` in full, and `older_rules` were counted by the rules of release 5
+    (docs/how-to/report-on-the-service.md#older-days).
+    """
 
     since: date
     until: date
     missing: list[Span]
+    older_rules: list[Span]
 
 
 class CountsReport(Report, frozen=True):
@@ -38,7 +58,11 @@ class CountsReport(Report, frozen=True):
 
 
 class ErrorRow(Struct, frozen=True):
-    """One error of one client. `code` is 0 for a warning about a message that was delivered."""
+    """One error of one client. `code` is 0 for a warning about a message that was delivered.
+
+    `vendor` is the one that the client then had. `blame` is "hub" if the client's message was
+    right, and the hub could not convert it.
+    """
 
     client: str
     model: str
@@ -48,12 +72,15 @@ class ErrorRow(Struct, frozen=True):
     count: int
     first_at: datetime
     last_at: datetime
+    vendor: str
+    blame: Literal["sender", "hub"]
 
 
 class ErrorsReport(Report, frozen=True):
-    """The most frequent error comes first."""
+    """The most frequent error comes first. `left_out` counts rarer ones beyond a limit."""
 
     rows: list[ErrorRow]
+    left_out: int
 
 
 class Contact(Struct, frozen=True):
@@ -70,7 +97,10 @@ class Certificate(Contact, frozen=True):
 
 
 class ClientRow(Struct, frozen=True):
-    """See `watch.history.api.ClientHistory`. `connected_share` is None if nothing was observed."""
+    """See `watch.history.api.ClientHistory`. `connected_share` is None if nothing was observed.
+
+    Time in which the hub did not route, or no watch observed the client, counts as not connected.
+    """
 
     client: str
     vendor: str
@@ -81,7 +111,7 @@ class ClientRow(Struct, frozen=True):
     to_acknowledgement: Times
 
 
-class Outage(Span, frozen=True):
+class Outage(OpenSpan, frozen=True):
     client: str
     kind: str
 
@@ -93,7 +123,7 @@ class OutageTotal(Struct, frozen=True):
     kind: str
     count: int
     seconds: int
-    longest: Span
+    longest: OpenSpan
 
 
 class VersionRow(Struct, frozen=True):
@@ -108,9 +138,12 @@ class VersionRow(Struct, frozen=True):
 class ServiceReport(CountsReport, frozen=True):
     """The service report. `rows` has the totals, and is empty if the whole period is missing.
 
-    `days` has a row for each day, with its `missing_minutes`. The counts of a day that is missing
-    altogether are None. `silent` are the clients of which no message was delivered. `certificates`
-    end within `CERTIFICATE_DAYS` from now, whatever the period is.
+    `days` has a row for each day, with its `missing_minutes` and its `refused_share`. The counts of
+    a day that is missing altogether are None. `silent` are the real clients of which no message was
+    delivered. `certificates` end within `CERTIFICATE_DAYS` from now, whatever the period is.
+
+    In `hub_outages` no worker routed, and in `not_observed` no watch observed the rooms, so that
+    `outages` lacks theirs. The fields that end in `_seconds` are the totals of such lists.
     """
 
     refused_share: float | None
@@ -125,3 +158,8 @@ class ServiceReport(CountsReport, frozen=True):
     certificates: list[Certificate]
     lost_fields: list[LostField]
     clients: list[ClientRow]
+    hub_outages: list[OpenSpan]
+    not_observed: list[Span]
+    hub_outage_seconds: int
+    not_observed_seconds: int
+    missing_seconds: int

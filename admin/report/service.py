@@ -1,41 +1,46 @@
 """Makes the service report from the watch's history."""
 
 from collections import defaultdict
+from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 from math import ceil
 from typing import Final
 
 from msgspec.structs import replace
 
-from admin.report.asking import missing_of, moment, row_of
+from admin.report.asking import ask, heading_of, moment, row_of, spans_of
 from admin.report.figures import (
     CERTIFICATE_DAYS,
     COUNTS,
     Certificate,
     ClientRow,
     Contact,
+    OpenSpan,
     Outage,
     OutageTotal,
     Row,
     ServiceReport,
-    Span,
     VersionRow,
 )
 from admin.report.period import Period
 from watch.history.api import (
     ClientHistory,
+    Counts,
     HistoryAnswer,
     HistoryClient,
     HistoryQuery,
+    HubOutage,
     PastOutage,
     Topic,
     VersionUse,
 )
+from watch.history.api import Period as EpochPeriod
 from watch.history.calendar import day_of, end_of, start_of
 
 _TOPICS: Final[tuple[Topic, ...]] = (
     "rows",
     "days",
+    "sent_days",
     "lost_fields",
     "clients",
     "outages",
@@ -46,43 +51,69 @@ _LEAST_SEEN_SECONDS: Final = 60.0
 
 
 def service_report(watch: HistoryClient, query: HistoryQuery, now: datetime) -> ServiceReport:
-    """Return the service report of the query's period and clients. Raises EventsError."""
-    answer = watch.history(replace(query, topics=_TOPICS, by=("model",)))
+    """Return the service report of the query's period and clients. Raises the errors of `ask`."""
+    answer = ask(watch, replace(query, topics=_TOPICS, by=("model",)))
     today = day_of(now.timestamp())
     present = answer
     if query.until < today:
         # A certificate may have been renewed since the period.
         present = watch.history(replace(query, since=today, until=today, topics=("clients",)))
 
-    days = _days(Period(query.since, query.until), answer, now)
+    is_selection = bool(query.clients or query.vendor)
+    days = _days(Period(query.since, query.until), answer, now, is_selection)
     is_known = any(day["delivered"] is not None for day in days)
     totals = {name: sum(getattr(each, name) for each in answer.days) for name in COUNTS}
-    handled = totals["delivered"] + totals["refused"] + totals["parked"]
     clients = answer.clients if is_known else []
     if query.until < today:
         clients = _of_their_time(clients)
     models = sorted(answer.rows, key=lambda each: -each.delivered - each.refused)
     return ServiceReport(
-        since=query.since,
-        until=query.until,
-        missing=missing_of(answer),
+        *heading_of(query, answer),
         rows=[{**totals}] if is_known else [],
-        refused_share=totals["refused"] / handled if handled else None,
+        refused_share=_refused_share(answer.sent_days, is_selection),
         days=days,
         models=[row_of(["model"], each) for each in models],
         to_inbox=answer.to_inbox,
         to_acknowledgement=answer.to_acknowledgement,
-        outages=[
-            Outage(moment(each.since), moment(each.until), each.client, each.kind)
-            for each in answer.outages
-        ],
+        outages=[*map(_outage, answer.outages)],
         outage_totals=_outage_totals(answer.outages),
-        silent=[Contact(*_contact(each)) for each in clients if not each.sent],
+        silent=[Contact(*_contact(each)) for each in clients if not (each.sent or each.is_test)],
         versions=_versions(answer.versions),
         certificates=_ending_certificates(present.clients, now),
         lost_fields=answer.lost_fields,
         clients=[*map(_client_row, clients)],
+        hub_outages=[*map(_span, answer.hub_outages)],
+        not_observed=spans_of(answer.not_observed),
+        hub_outage_seconds=_seconds(answer.hub_outages),
+        not_observed_seconds=_seconds(answer.not_observed),
+        missing_seconds=_seconds(answer.missing),
     )
+
+
+def _refused_share(sent: Sequence[Counts], is_selection: bool) -> float | None:
+    """Return the share refused of the messages that some clients sent, or None without any.
+
+    The hub's share has all refusals. That of selected clients has none that is the hub's own fault.
+    """
+    refused = sum(each.refused for each in sent)
+    still_parked = max(0, sum(each.parked - each.replayed for each in sent))
+    handled = sum(each.delivered for each in sent) + refused + still_parked
+    if is_selection:
+        refused -= sum(each.unconvertible for each in sent)
+    return refused / handled if handled else None
+
+
+def _span(outage: PastOutage | HubOutage) -> OpenSpan:
+    return OpenSpan(moment(outage.since), None if outage.is_lasting else moment(ceil(outage.until)))
+
+
+def _outage(outage: PastOutage) -> Outage:
+    span = _span(outage)
+    return Outage(span.since, span.until, outage.client, outage.kind)
+
+
+def _seconds(periods: Iterable[EpochPeriod]) -> int:
+    return ceil(sum(each.until - each.since for each in periods))
 
 
 def _of_their_time(clients: list[ClientHistory]) -> list[ClientHistory]:
@@ -95,8 +126,9 @@ def _of_their_time(clients: list[ClientHistory]) -> list[ClientHistory]:
     return [each for each in clients if each.observed_seconds or each.sent or each.received]
 
 
-def _days(period: Period, answer: HistoryAnswer, now: datetime) -> list[Row]:
+def _days(period: Period, answer: HistoryAnswer, now: datetime, is_selection: bool) -> list[Row]:
     counted = {each.key[0]: each for each in answer.days}
+    sent = {each.key[0]: [each] for each in answer.sent_days}
     rows = []
     for day in period.days():
         start = start_of(day)
@@ -112,6 +144,7 @@ def _days(period: Period, answer: HistoryAnswer, now: datetime) -> list[Row]:
             is_unseen = missing_seconds and end - start - missing_seconds < _LEAST_SEEN_SECONDS
             row = {"day": str(day), **dict.fromkeys(COUNTS, None if is_unseen else 0)}
         row["missing_minutes"] = ceil(missing_seconds / 60)
+        row["refused_share"] = _refused_share(sent.get(str(day), []), is_selection)
         rows.append(row)
     return rows
 
@@ -125,8 +158,7 @@ def _outage_totals(outages: list[PastOutage]) -> list[OutageTotal]:
     for (client, kind), own in groups.items():
         longest = max(own, key=lambda each: each.until - each.since)
         seconds = round(sum(each.until - each.since for each in own))
-        span = Span(moment(longest.since), moment(longest.until))
-        totals.append(OutageTotal(client, kind, len(own), seconds, span))
+        totals.append(OutageTotal(client, kind, len(own), seconds, _span(longest)))
     return sorted(totals, key=lambda total: -total.seconds)
 
 
@@ -169,7 +201,7 @@ def _client_row(client: ClientHistory) -> ClientRow:
         client.vendor,
         client.sent,
         client.received,
-        client.connected_seconds / observed if observed else None,
+        client.connected_seconds / (observed + client.unobserved_seconds) if observed else None,
         client.to_inbox,
         client.to_acknowledgement,
     )

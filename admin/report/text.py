@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Sequence
 from datetime import datetime
-from math import floor
 from typing import Final
 
 from msgspec.structs import astuple
@@ -12,17 +11,22 @@ from admin.report.figures import (
     COUNTS,
     ErrorRow,
     ErrorsReport,
+    OpenSpan,
     Report,
     Row,
     ServiceReport,
+    Span,
+    rounded_share,
 )
 from clientlib.display import printable
 from watch.history.api import Times
 
 MOST_MISSING: Final = 10
+MOST_PERIODS: Final = 50
 MOST_LOST_FIELDS: Final = 20
 ERROR_COLUMNS: Final = ErrorRow.__struct_fields__
-DAY_COLUMNS: Final = ("day", *COUNTS, "missing_minutes")
+DAY_COLUMNS: Final = ("day", *COUNTS[:-1], "missing_minutes", COUNTS[-1])
+"""A new column comes last, because scripts may read the CSV by place."""
 
 Table = list[Sequence[object]]
 """A heading, and the rows below it."""
@@ -68,6 +72,14 @@ def coverage(report: Report) -> list[str]:
     ]
     if len(report.missing) > MOST_MISSING:
         lines.append(f"{len(report.missing) - MOST_MISSING} more periods are missing: see --json")
+    if older := report.older_rules:
+        lines.append(
+            f"counted by the rules of release 5 from {cell(older[0].since)} to "
+            f"{cell(older[-1].until)}: outages of the hub and time without a watch are not listed, "
+            "`parked` counts attempts, and the time to the inbox leaves out the wait for a router"
+        )
+    if isinstance(report, ErrorsReport) and report.left_out:
+        lines.append(f"{report.left_out} rarer errors are left out: choose a --client or --vendor")
     return lines
 
 
@@ -92,8 +104,21 @@ def _summary(report: ServiceReport) -> str:
     if not report.rows:
         return "Nothing is known of this period."
     counts = ", ".join(f"{report.rows[0][name]} {name}" for name in COUNTS)
-    share = "" if report.refused_share is None else f"\nShare refused: {report.refused_share:.2%}"
-    return f"Messages: {counts}{share}"
+    lines = [f"Messages: {counts}"]
+    if report.refused_share is not None:
+        lines.append(f"Share refused, of the messages sent: {_percent(report.refused_share)}")
+    totals = {
+        "Outages of the hub": report.hub_outage_seconds,
+        "Not observed, so the rooms' outages are not known": report.not_observed_seconds,
+        "Not counted in full": report.missing_seconds,
+    }
+    none = "none recorded" if report.older_rules else "none"
+    lines += (f"{name}: {_duration(each) if each else none}" for name, each in totals.items())
+    return "\n".join(lines)
+
+
+def _percent(share: float) -> str:
+    return f"{rounded_share(share):.2%}"
 
 
 def _period_sections(report: ServiceReport) -> dict[str, Table]:
@@ -109,7 +134,9 @@ def _period_sections(report: ServiceReport) -> dict[str, Table]:
         "By day": table_of(DAY_COLUMNS, report.days),
         "By model": table_of(("model", *COUNTS), report.models),
         "By client, without acknowledgements and error reports": _clients(report),
-        "Outages": _outages(report),
+        "Outages of the rooms": _outages(report),
+        **_periods("Outages of the hub", report.hub_outages),
+        **_periods("Not observed", report.not_observed),
         "Silent rooms, of which no message was delivered, apart from acknowledgements": [
             ("client", "vendor", "phone", "email"),
             *map(astuple, report.silent),
@@ -129,8 +156,7 @@ def _clients(report: ServiceReport) -> Table:
     table: Table = [("client", "sent", "received", "connected", "inbox p95", "acknowledgement p95")]
     for each in report.clients:
         share = each.connected_share
-        # Rounded down, so that 100 % means always.
-        connected = None if share is None else f"{floor(1000 * share) / 1000:.1%}"
+        connected = None if share is None else _percent(share)
         times = _duration(each.to_inbox.p95), _duration(each.to_acknowledgement.p95)
         table.append((each.client, each.sent, each.received, connected, *times))
     return table
@@ -139,9 +165,19 @@ def _clients(report: ServiceReport) -> Table:
 def _outages(report: ServiceReport) -> Table:
     table: Table = [("client", "kind", "outages", "in all", "the longest from", "to")]
     for each in report.outage_totals:
-        longest = astuple(each.longest)
+        longest = _ends(each.longest)
         table.append((each.client, each.kind, each.count, _duration(each.seconds), *longest))
     return table
+
+
+def _periods(title: str, spans: Sequence[Span | OpenSpan]) -> dict[str, Table]:
+    if len(spans) > MOST_PERIODS:
+        title += f" (the last {MOST_PERIODS} of {len(spans)}: see --json)"
+    return {title: [("from", "to"), *map(_ends, spans[-MOST_PERIODS:])]}
+
+
+def _ends(span: Span | OpenSpan) -> tuple[datetime, datetime | str]:
+    return span.since, span.until or "still lasts"
 
 
 def _percentiles(times: Times) -> tuple[object, ...]:
@@ -155,5 +191,5 @@ def _duration(seconds: float | None) -> str:
         return f"{max(1, round(1000 * seconds))} ms"
     if seconds < 120:
         return f"{seconds:.3g} s"
-    hours, minutes = divmod(round(seconds / 60), 60)
+    hours, minutes = divmod(int(seconds / 60 + 0.5), 60)
     return f"{hours} h {minutes:02}" if hours else f"{minutes} min"

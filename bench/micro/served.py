@@ -20,7 +20,9 @@ TimedCommand = Callable[..., tuple[float, str]]
 
 
 @contextmanager
-def served(file: Path, folder: Path, content: Content | None = None) -> Iterator[TimedCommand]:
+def served(
+    file: Path, folder: Path, content: Content | None = None, *, stdout: int = subprocess.PIPE
+) -> Iterator[TimedCommand]:
     """Serve the watch's API from a file. The commands' configuration is written into `folder`."""
     server = HttpServer("127.0.0.1", 0, most_connections=8, request_seconds=60)
     token = folder / "token"
@@ -32,10 +34,12 @@ def served(file: Path, folder: Path, content: Content | None = None) -> Iterator
     def run(words: tuple[str, ...]) -> tuple[float, str]:
         command = [*HUBEX, *words, "--config", str(config)]
         began = time.monotonic()
-        done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
+        done = subprocess.run(
+            command, stdout=stdout, stderr=subprocess.PIPE, text=True, check=False
+        )  # noqa: S603
         if done.returncode > 1:
             raise SystemExit(done.stderr)
-        return time.monotonic() - began, done.stdout
+        return time.monotonic() - began, done.stdout or ""
 
     findings = Findings()
     findings.content = content

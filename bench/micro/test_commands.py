@@ -156,6 +156,6 @@ def watched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 def test_benchmark_times_a_command_that_asks_the_watch(
     benchmark: BenchmarkFixture, watched: Path, command: str
 ) -> None:
-    benchmark.group = f"commands, {len(history.CLIENTS)} clients"
+    benchmark.group = f"commands, {len(history.CONTENT.clients)} clients"
     benchmark.name = command
     benchmark.pedantic(run_hubex, (command, watched), rounds=ROUNDS)  # type: ignore[no-untyped-call]

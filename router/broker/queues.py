@@ -65,9 +65,14 @@ HISTORY_STREAMS: Final = (
     Queue(names.HISTORY, stream_max_bytes=128 * MIB, stream_max_age="400D"),
     Queue(names.HISTORY_TODAY, stream_max_bytes=8 * MIB, stream_max_age="1D"),
 )
-"""The history's copy. A day of 300 clients takes about 0.1 MiB; only the last checkpoint counts.
+"""The history's copy, and the stream that the watches of release 5 need during an upgrade.
 
 These two are outside `topology.disk_budget_bytes` (docs/delivery/limits.md#queue-limits).
+"""
+HISTORY_MAX_BYTES: Final = 1024 * MIB
+"""The size limit of `hub.history`. A day of 1 000 clients takes about 1 MiB.
+
+A stream's arguments cannot be changed, so `history_policy` overrules the limit among them.
 """
 SANDBOX_MAX_BYTES: Final = 16 * MIB
 SANDBOX_MAX_MESSAGES: Final = 8192
@@ -247,6 +252,14 @@ def directory_copy_policy() -> Policy:
     """Return the policy that makes `hub.directory.copy` keep only the newest version."""
     pattern = names.exactly(names.DIRECTORY_COPY)
     return _queue_policy("directory-copy", pattern, DIRECTORY_MAX_BYTES, **_keeping_newest(1))
+
+
+def history_policy() -> Policy:
+    """Return the policy that gives `hub.history` room for all its days."""
+    limit: dict[str, str | int] = {"max-length-bytes": HISTORY_MAX_BYTES}
+    return Policy(
+        f"{POLICY_PREFIX}history", names.exactly(names.HISTORY), "streams", PRIORITY, limit
+    )
 
 
 def sandbox_policy() -> Policy:

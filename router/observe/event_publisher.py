@@ -10,6 +10,8 @@ The routing key of a batch is `<stream>:<number>:<complete>:<sent>`:
 - `complete` is the time up to which all events are in this batch or earlier ones. It is 0 if that
   is not known, and negative if the worker has stopped.
 - `sent` is when the batch was sent. Both times are milliseconds of the worker's monotonic clock.
+
+From its two headers, the watch dates the outages of the hub (docs/delivery/watch.md#the-history).
 """
 
 import asyncio
@@ -22,15 +24,16 @@ from typing import Final
 from aiormq.abc import AbstractChannel
 from yarl import URL
 
-from router.amqp import writer
+from router.amqp import headers, writer
 from router.amqp.reader import Confirm, Event, ReceivedMessage
 from router.broker.connection import Link, PersistentLink
-from router.names import EVENTS
+from router.names import EVENTS, HEADER_CLOCK, HEADER_ROUTING
 from router.observe.stream import BATCH_MAX_BYTES, EventStream
 
 DRAIN_SECONDS: Final = 2.0
-_PROPERTIES: Final = b"\x90\x00\x14application/x-ndjson\x02"
-"""The encoded AMQP properties of a batch: its content type, and persistent delivery."""
+_CONTENT_TYPE: Final = b"\xb0\x00\x14application/x-ndjson"
+"""How a batch's encoded AMQP properties begin. The flags announce headers and a delivery mode."""
+_PERSISTENT: Final = b"\x02"
 
 
 class EventLink(PersistentLink):
@@ -75,10 +78,11 @@ class EventLink(PersistentLink):
             self._was_returned = False
             self._written_at = time.monotonic()
             complete_ms = int(self._stream.complete_until * 1000)
-            sent_ms = int(time.monotonic() * 1000)
+            sent_ms = int(self._written_at * 1000)
             key = f"{self._name}:{number}:{complete_ms}:{sent_ms}"
             pieces = [writer.publish_method(channel.number, EVENTS, key, mandatory=True)]
-            writer.content(channel.number, _PROPERTIES, body, link.max_frame_bytes, pieces)
+            properties = _properties(self._stream.progress.routing_seconds(self._written_at))
+            writer.content(channel.number, properties, body, link.max_frame_bytes, pieces)
             link.write(b"".join(pieces))
 
         def write_or_reopen(number: int, body: bytes) -> None:
@@ -101,3 +105,9 @@ class EventLink(PersistentLink):
                 self._stream.answered(event.stored and not self._was_returned)
             elif isinstance(event, ReceivedMessage):
                 self._was_returned = True
+
+
+def _properties(routing_seconds: float) -> bytes:
+    table = headers.entry(HEADER_CLOCK, int(time.time() * 1000))
+    table += headers.entry(HEADER_ROUTING, int(routing_seconds * 1000))
+    return b"".join((_CONTENT_TYPE, len(table).to_bytes(4), table, _PERSISTENT))

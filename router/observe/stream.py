@@ -51,6 +51,8 @@ class Progress:
 
     def __init__(self) -> None:
         self.complete_until = 0.0
+        self._routing_since: float | None = None
+        """Since when any session has been ready without a break, or None if none is."""
         self._now = self._disturbed_at = self._held_seconds = 0.0
 
     def advance(self, now: float, are_ready: Collection[bool]) -> None:
@@ -62,6 +64,10 @@ class Progress:
         """
         passed_seconds = now - self._now
         self._now = now
+        if not any(are_ready):
+            self._routing_since = None
+        elif self._routing_since is None or passed_seconds > STALL_SECONDS:
+            self._routing_since = now
         if passed_seconds > STALL_SECONDS or not all(are_ready) or not are_ready:
             self._disturbed_at = now
         is_calm = now - self._disturbed_at >= CATCH_UP_SECONDS
@@ -71,6 +77,12 @@ class Progress:
         )
         if is_calm or self._held_seconds > HELD_MAX_SECONDS:
             self.complete_until = now
+
+    def routing_seconds(self, now: float) -> float:
+        """Return how long the worker has routed without a break, or 0 if it does not route."""
+        if self._routing_since is None or now - self._now > STALL_SECONDS:
+            return 0.0
+        return now - self._routing_since
 
 
 class EventStream:

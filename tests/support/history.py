@@ -16,8 +16,9 @@ from router.status.http import HttpServer
 from storage.database import transaction
 from tests.support.listening import free_port
 from watch.history import days
-from watch.history.counting import Vocabulary, count_presence
 from watch.history.field_names import field_names
+from watch.history.periods import without
+from watch.history.vocabulary import Vocabulary
 from watch.process.metrics import Findings
 from watch.process.pages import WatchPages, require_token
 from watch.process.store import Store
@@ -25,8 +26,6 @@ from watch.stream.listening import StreamEntry
 
 ORIGIN = 1
 _IDS = count()
-_JOURNAL = "SELECT rowid, additions FROM history_journal"
-_REWRITE = "UPDATE history_journal SET additions = ? WHERE rowid = ?"
 
 
 def delivered(at: float, sender: str, recipient: str, vhost: str, **fields: Any) -> MessageEvent:
@@ -79,34 +78,39 @@ def fill(
     *,
     seen: Iterable[tuple[float, float]] = (),
     outages: Iterable[tuple[str, str, float, float]] = (),
+    hub_outages: Iterable[tuple[float, float]] = (),
+    not_observed: Iterable[tuple[float, float]] = (),
     presence: Iterable[tuple[float, float, Mapping[str, bool]]] = (),
     certificates: Iterable[tuple[float, str, float]] = (),
 ) -> None:
     """Add to a watch's file. All times are epoch seconds.
 
-    `seen` has (since, until); every other time is missing. `outages` has (client, kind, since,
-    until), `presence` (at, seconds, whether each client is connected), and `certificates`
-    (at, client, the certificate's end).
+    `seen` has (since, until); every other time is missing. All of it was observed, but for
+    `hub_outages` and `not_observed`. `outages` has (client, kind, since, until), `presence` (at,
+    seconds, whether each client is connected), and `certificates` (at, client, the certificate's
+    end).
     """
     vocabulary = Vocabulary(content, field_names(file.parent / "packs"))
     with closing(Store(file, may_create=True)) as store, transaction(store.database):
-        store.history.fold()
         store.take([entry(store.position().offset + 1, events)], str, ORIGIN, vocabulary)
-        for rowid, counted in store.database.execute(_JOURNAL).fetchall():
-            by_day = msgspec.msgpack.decode(counted)
-            for figures in by_day.values():
-                figures.pop(days.SEEN, None)  # the caller says what was seen
-            store.database.execute(_REWRITE, (msgspec.msgpack.encode(by_day), rowid))
-        additions = days.Additions()
-        for since, until in seen:
-            additions.extend(days.SEEN, (), since, since, until)
+        store.database.execute("UPDATE history_coverage SET json = '{}'")  # the caller says that
+        tally = store.tally()
+        seen, hub_outages = list(seen), list(hub_outages)
+        periods = {
+            days.COUNTED: seen,
+            days.HUB_OUTAGES: hub_outages,
+            days.OBSERVED: without(seen, [*hub_outages, *not_observed]),
+        }
+        for section, own in periods.items():
+            for period in own:
+                tally.history.add_period(section, *period)
         for client, kind, since, until in outages:
-            additions.extend(days.OUTAGES, (client, kind), since, since, until)
-        store.history.append(additions, ORIGIN)
+            tally.history.add_period(days.OUTAGES, since, until, (client, kind))
         for at, seconds, is_connected in presence:
-            store.history.append(count_presence(is_connected, {}, at, seconds), ORIGIN)
+            tally.count_presence(is_connected, at, seconds)
         for at, client, ends in certificates:
-            store.history.append(count_presence({}, {client: ends}, at, 0), ORIGIN)
+            tally.count_certificates({client: ends}, at)
+        store.add(tally, ORIGIN)
         store.history.fold()
 
 

@@ -5,6 +5,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
+
 from admin.history import days_in
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
@@ -16,6 +18,7 @@ from tests.support.watch import Watch
 from watch.api import EventsError
 from watch.history.api import HistoryAnswer, HistoryClient, HistoryQuery, Topic
 from watch.history.calendar import day_of, first_kept_day
+from watch.history.copies import Weights
 
 SENDER, READER = "fr.health.history.sends", "fr.health.history.reads"
 CLIENTS = Client(SENDER), Client(READER)
@@ -89,7 +92,10 @@ class HistorySite:
         """Wait until a backup would have every message."""
 
         def is_shared() -> bool:
-            messages = sum(copy.about()[1][0] for copy in days_in(self.export().encode()))
+            saved = Weights()
+            for copy in days_in(self.export().encode().splitlines(), pytest.fail):
+                saved.note(copy)
+            messages = sum(messages for messages, _ in saved.values())
             return messages == self.delivered + self.refused
 
         wait_until("the broker has the whole history", is_shared)

@@ -25,6 +25,7 @@ CONTENT: Final = completed(
                 A, "Acme", vhosts=("new", "old"), phone="02 33 00 00 50", email="si@samu50.example"
             ),
             Client(B, FORMULA, vhosts=("new", "old")),
+            Client("fr.health.robot", vhosts=("new",), test=True),
             Client(SILENT, "Acme", vhosts=("new",), phone="+33 2 31 00 00 14"),
         ),
         vhosts=(Vhost("old", "v2", HEALTH), Vhost("new", "v3", HEALTH)),
@@ -69,6 +70,8 @@ def watch_with_history(folder: Path) -> Iterator[dict[str, Any]]:
         sorted(events, key=lambda event: event.at),
         seen=[(start_of(day(6)), start_of(day(4))), (start_of(day(3)) + 7200, time.time())],
         outages=[(B, "unread", noon(1), noon(1) + 600), (B, "unread", noon(3), noon(3) + 3600)],
+        hub_outages=[(noon(2), noon(2) + 150)],
+        not_observed=[(noon(2) + 3600, noon(2) + 3840)],
         presence=[
             (noon(1), 90, {A: True, B: True, SILENT: False}),
             (noon(1) + 90, 10, {A: True, B: False}),

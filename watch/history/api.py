@@ -14,10 +14,26 @@ from msgspec import Struct
 from watch.asking import WatchHttp
 
 OTHER: Final = "other"
+NO_CONVERSION: Final = "no_conversion"
+"""The rule of a refusal that is no error of the sender: the hub cannot convert its model."""
+ROWS_MAX: Final = 200_000
+"""A question with more rows is refused, because the watch must have them all in memory."""
+ERRORS_MAX: Final = 50_000
+"""The most errors in an answer. Further ones refuse no question: one client can add many."""
 
 GroupKey = Literal["sender", "recipient", "model", "version", "recipient_version", "vendor", "day"]
-"""`version` is the sender's pack. `vendor` is today's `editor` of the client that published."""
-Topic = Literal["rows", "days", "lost_fields", "clients", "outages", "errors", "versions"]
+"""`version` is the sender's pack. `vendor` is the `editor` that the publishing client then had."""
+Topic = Literal[
+    "rows",
+    "days",
+    "sent_days",
+    "lost_fields",
+    "clients",
+    "outages",
+    "errors",
+    "versions",
+    "vendors",
+]
 """A field of `HistoryAnswer` that is filled only on request."""
 
 
@@ -26,7 +42,8 @@ class HistoryQuery(Struct, frozen=True, omit_defaults=True, forbid_unknown_field
 
     `clients` and `vendor` select clients; if both are given, a client must match both. `rows`,
     `days` and `lost_fields` then count what these clients sent or were sent. All other topics are
-    only about these clients themselves. `by` groups `rows`.
+    only about these clients themselves. `by` groups `rows`. A message or an error belongs to the
+    vendor that its client had at that moment, and a client to each that it had in the period.
     """
 
     since: date
@@ -42,12 +59,21 @@ class Period(Struct, frozen=True):
     until: float
 
 
+class HubOutage(Period, frozen=True):
+    """A time in which no worker routed, cut to the period. If it `is_lasting`, it has not ended."""
+
+    is_lasting: bool = False
+
+
 class Counts(Struct, gc=False):
     """The messages of one group, acknowledgements included. `key` has the values of `by`.
 
     `delivered` reached their inbox. Of these, `duplicates` were flagged as possible duplicates,
     `expired` then expired there, and `rejected` were rejected by their reader; the last two count
-    on the day when that happened. `refused` and `parked` did not reach an inbox.
+    on the day when that happened. `refused` did not reach an inbox, and `unconvertible` are those
+    of them that broke the rule `NO_CONVERSION`. A message counts as `parked` once, however often it
+    is parked. If a replay then has it delivered or refused, it also counts as that, and as
+    `replayed`.
     """
 
     key: tuple[str, ...]
@@ -57,6 +83,8 @@ class Counts(Struct, gc=False):
     rejected: int = 0
     parked: int = 0
     duplicates: int = 0
+    replayed: int = 0
+    unconvertible: int = 0
 
 
 class LostField(Struct, frozen=True):
@@ -84,7 +112,9 @@ class ClientHistory(Struct, frozen=True):
     `sent` and `received` count deliveries, without acknowledgements and error reports. `to_inbox`
     is the time that messages for the client spent in the hub, and `to_acknowledgement` how long the
     client took to answer. The client was connected for `connected_seconds` of `observed_seconds`.
-    `certificate_ends` is of the certificate that it last showed, at any time up to `until`.
+    For another `unobserved_seconds` of its time, the hub did not route or no watch observed it.
+    `certificate_ends` is of the certificate that it last showed, at any time up to `until`, and
+    `vendor` is the one that it had then.
     """
 
     client: str
@@ -98,16 +128,21 @@ class ClientHistory(Struct, frozen=True):
     certificate_ends: float | None = None
     phone: str = ""
     email: str = ""
+    unobserved_seconds: float = 0.0
+    is_test: bool = False
 
 
 class PastOutage(Struct, frozen=True):
-    """An outage (docs/delivery/watch.md#outages), cut to the period. `kind` is an
-    `outages.Fault`."""
+    """A room's outage (docs/delivery/watch.md#outages), cut to the period.
+
+    `kind` is an `outages.Fault`. If it `is_lasting`, the room was not yet served at `until`.
+    """
 
     client: str
     kind: str
     since: float
     until: float
+    is_lasting: bool = False
 
 
 class ErrorCount(Struct, frozen=True):
@@ -138,13 +173,27 @@ class VersionUse(Struct, frozen=True):
     last_received_at: float | None = None
 
 
+class VendorChange(Struct, frozen=True):
+    """A client had this vendor from the time `since` until its next change."""
+
+    client: str
+    since: float
+    vendor: str
+
+
 class HistoryAnswer(Struct):
     """The response of `/history`.
 
-    `missing` are the past periods whose events no watch has counted in full. `rows` are sorted by
-    key; without `by` there is one, unless nothing was counted. `days` are the rows by day, whatever
-    `by` is. `errors` and `lost_fields` have the most frequent first. `to_inbox` and
-    `to_acknowledgement` are of all selected clients together, and come with the topic `clients`.
+    `missing` are the past periods whose events no watch has counted in full, and `older_rules`
+    those that were counted by the rules of release 5. `rows` are sorted by key; without `by` there
+    is one, unless nothing was counted. `days` are the rows by day, whatever `by` is, and
+    `sent_days` have only what the selected clients sent. `errors` and `lost_fields` have the most
+    frequent first, and `error_count` is the number of errors before they were cut to `ERRORS_MAX`.
+    `lost_fields` are of real clients only.
+
+    `to_inbox` and `to_acknowledgement` are of all selected clients together, and come with the
+    topic `clients`. With `outages` come `hub_outages`, and the other periods in which no watch
+    observed the rooms: `not_observed`. `vendors` are in order, and of any time.
     """
 
     missing: list[Period] = []
@@ -157,12 +206,48 @@ class HistoryAnswer(Struct):
     outages: list[PastOutage] = []
     errors: list[ErrorCount] = []
     versions: list[VersionUse] = []
+    older_rules: list[Period] = []
+    hub_outages: list[HubOutage] = []
+    not_observed: list[Period] = []
+    sent_days: list[Counts] = []
+    error_count: int = 0
+    vendors: list[VendorChange] = []
+
+
+class StoredDay(Struct, frozen=True):
+    """A day that the watch has, and the `days.Weight` of its copy, or None while it still grows."""
+
+    day: date
+    origin: int
+    weight: tuple[int, int] | None = None
+
+
+class StoredDays(Struct, frozen=True):
+    """The response of `/history/days`."""
+
+    days: list[StoredDay]
+
+
+class PackedDay(Struct, frozen=True):
+    """The response of `/history/day`: the fields of a `copies.Copy`."""
+
+    label: str
+    packed: bytes
 
 
 class HistoryClient(WatchHttp):
     """An HTTP client that reads the history from `hubex watch`."""
 
     def history(self, query: HistoryQuery) -> HistoryAnswer:
-        """Return the figures of a period. Raises EventsError."""
+        """Return the figures of a period. Raises EventsError, or its subclass TooLarge."""
         parameters = urlencode(msgspec.to_builtins(query), doseq=True)
         return self._get(f"history?{parameters}", HistoryAnswer, wait_seconds=25.0)
+
+    def stored_days(self) -> list[StoredDay]:
+        """Return which days the watch has, in order. Raises EventsError."""
+        return self._get("history/days", StoredDays, wait_seconds=25.0).days
+
+    def packed_day(self, day: StoredDay) -> PackedDay:
+        """Return all that the watch has of a day, for a backup. Raises EventsError."""
+        page = f"history/day?day={day.day}&origin={day.origin}"
+        return self._get(page, PackedDay, wait_seconds=25.0)

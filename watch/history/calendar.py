@@ -1,6 +1,6 @@
 """The days of the history, which are those of Paris, so that all machines agree."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from datetime import date, datetime, time, timedelta
 from functools import lru_cache
 from typing import Final
@@ -38,14 +38,3 @@ def days_between(since: float, until: float) -> Iterator[date]:
     while day <= day_of(until):
         yield day
         day += timedelta(1)
-
-
-def union(periods: Iterable[tuple[float, float]]) -> list[tuple[float, float]]:
-    """Return periods in order, and joined where they touch."""
-    joined: list[tuple[float, float]] = []
-    for since, until in sorted(periods):
-        if joined and since <= joined[-1][1]:
-            joined[-1] = joined[-1][0], max(until, joined[-1][1])
-        elif since < until:
-            joined.append((since, until))
-    return joined

@@ -1,12 +1,14 @@
-"""The history's copy on the broker: its format, and reading and writing its two streams.
+"""The history's copy on the broker: its format, and reading and writing its stream.
 
-`hub.history` has a copy of each closed day, and `hub.history.today` a series of checkpoints of the
-open days. Both are compressed JSON, in as many entries as the broker's size limit needs.
+`hub.history` has a copy of each closed day: compressed JSON, in as many entries as the broker's
+size limit needs. A watch of release 5 leaves its open days in `hub.history.today`, as a checkpoint.
 """
 
+import asyncio
 import secrets
+import time
 import zlib
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from datetime import date
 from typing import Final, Self
 
@@ -17,12 +19,17 @@ from pamqp.commands import Basic
 
 from clientlib.connect import RPC_TIMEOUT_SECONDS
 from watch.history.days import Day, Weight
-from watch.history.tables import Checkpoint, DayKey
+from watch.history.tables import DayKey
 from watch.stream.listening import BARRIER_PREFIX, StreamEntry, subscribe
 
 PIECE_BYTES: Final = 64 * 1024
 UNPACKED_MAX_BYTES: Final = 64 * 1024**2
-CHECKPOINT: Final = "checkpoint"
+SILENT_SECONDS: Final = 60.0
+"""A stream that brings nothing for this long before its end does not work."""
+
+
+class _Checkpoint(Struct):
+    days: list[Day]
 
 
 class Copy(Struct, frozen=True):
@@ -34,11 +41,9 @@ class Copy(Struct, frozen=True):
     @classmethod
     def of_day(cls, day: Day) -> Self:
         messages, seen_seconds = day.weight
-        return cls(f"{day.day}/{day.origin}/{messages}/{seen_seconds}", _pack(day))
-
-    @classmethod
-    def of_checkpoint(cls, checkpoint: Checkpoint) -> Self:
-        return cls(CHECKPOINT, _pack(checkpoint))
+        # Sorted keys share their beginnings, so they compress better.
+        packed = zlib.compress(msgspec.json.encode(day, order="deterministic"))
+        return cls(f"{day.day}/{day.origin}/{messages}/{seen_seconds}", packed)
 
     def about(self) -> tuple[DayKey, Weight]:
         """Return which day this is, and its weight. Raises ValueError."""
@@ -49,9 +54,9 @@ class Copy(Struct, frozen=True):
         """Unpack a day. Raises ValueError."""
         return msgspec.json.decode(self._unpacked(), type=Day)
 
-    def checkpoint(self) -> Checkpoint:
+    def days_of_checkpoint(self) -> list[Day]:
         """Unpack a checkpoint. Raises ValueError."""
-        return msgspec.json.decode(self._unpacked(), type=Checkpoint)
+        return msgspec.json.decode(self._unpacked(), type=_Checkpoint).days
 
     def _unpacked(self) -> bytes:
         unpacker = zlib.decompressobj()
@@ -71,11 +76,6 @@ class Copy(Struct, frozen=True):
             (f"{self.label} {mark} {len(starts)}", self.packed[start : start + PIECE_BYTES])
             for start in starts
         ]
-
-
-def _pack(value: Day | Checkpoint) -> bytes:
-    # Sorted keys share their beginnings, so they compress better.
-    return zlib.compress(msgspec.json.encode(value, order="deterministic"))
 
 
 class Assembler:
@@ -104,18 +104,39 @@ class CopyStream:
         self._name = name
         self._assembler = Assembler()
         self._read: Callable[[], Awaitable[list[StreamEntry]]] | None = None
+        self.has_dropped = False
+        """Whether `read_all` has found that the stream's oldest entries are gone."""
+        self.ended_at = 0.0
+        """The monotonic time before which all copies of `read_all` were written."""
 
-    async def read_all(self) -> list[Copy]:
-        """Return all that the stream has. A barrier shows where it ends, even if it is empty."""
+    async def read_all(self) -> AsyncIterator[Copy]:
+        """Yield all that the stream has, which may not fit into memory. Raises TimeoutError too.
+
+        A barrier shows where the stream ends, even if it is empty.
+        """
         self._read = await subscribe(self._channel, "first", self._name)
         barrier = f"{BARRIER_PREFIX}{secrets.token_hex(8)}"
         await self._publish(barrier, b"")
-        copies = []
+        self.ended_at = time.monotonic()
+        entries = await asyncio.wait_for(self._read(), SILENT_SECONDS)
+        # The broker may use the first offset for itself.
+        self.has_dropped = entries[0].offset > 1
         while True:
-            entries = await self._read()
-            copies += self._assembler.take(entries)
+            for copy in self._assembler.take(entries):
+                yield copy
             if any(entry.key == barrier for entry in entries):
-                return copies
+                return
+            entries = await asyncio.wait_for(self._read(), SILENT_SECONDS)
+
+    async def last_open_days(self) -> list[Copy]:
+        """Return the days of the last checkpoint in `hub.history.today`, if it can be read."""
+        last = None
+        async for last in self.read_all():  # noqa: B007
+            pass
+        try:
+            return list(map(Copy.of_day, last.days_of_checkpoint())) if last else []
+        except ValueError:
+            return []
 
     async def read_on(self) -> list[Copy]:
         """Wait for further entries after `read_all`, and return the copies that they complete."""
@@ -137,14 +158,23 @@ class CopyStream:
         )
 
 
-def heaviest(copies: Iterable[Copy]) -> dict[DayKey, Copy]:
-    """Return the copy of each day that knows most, and skip what is no day."""
-    best: dict[DayKey, Copy] = {}
-    for copy in copies:
+class Weights(dict[DayKey, Weight]):
+    """The weight of the fullest copy of each day that some place has."""
+
+    def lacks(self, key: DayKey, weight: Weight) -> bool:
+        """Return whether a copy of this weight knows more.
+
+        A minute more does not count, or two watches would write each day twice.
+        """
+        messages, seconds = self.get(key, (-1, 0))
+        return weight > (messages, seconds + 60)
+
+    def note(self, copy: Copy) -> bool:
+        """Note a copy, and return whether it is the fullest so far. What is no day is skipped."""
         try:
             key, weight = copy.about()
         except ValueError:
-            continue
-        if key not in best or weight >= best[key].about()[1]:
-            best[key] = copy
-    return best
+            return False
+        if is_fullest := self.lacks(key, weight):
+            self[key] = weight
+        return is_fullest

@@ -2,50 +2,82 @@
 
 `add` sums the figures of different events. `merge` joins two watches' figures of the same events:
 it takes the counts of the watch that has counted more, so it never counts an event twice.
+
+Watches of two releases share their days. So a key may gain parts only in `MESSAGES`, which is read
+by place, and a section never changes its meaning.
 """
 
 import math
 import operator
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from datetime import date
 from typing import Final
 
 from msgspec import Struct
 
 from watch.history.api import OTHER
-from watch.history.calendar import days_between, end_of, start_of, union
+from watch.history.calendar import days_between, end_of, start_of
+from watch.history.periods import Periods, seconds_of, union
 
 # The sections of a day. Each maps a key, whose parts are in the comment, to an integer.
-MESSAGES: Final = "messages"  # client, sender, reader, recipient, model, both packs, outcome
+MESSAGES: Final = "messages"
+"""client, sender, reader, recipient, model, both packs, outcome, both vendors"""
 LOST_FIELDS: Final = "lost_fields"  # client, reader, model, both packs, field
-ERRORS: Final = "errors"  # client, model, pack, code, field, rule
-FIRST_ERROR: Final = "first_error"  # as ERRORS: epoch milliseconds
-LAST_ERROR: Final = "last_error"  # as ERRORS: epoch milliseconds
+ERRORS: Final = "vendor_errors"  # client, vendor, model, pack, code, field, rule
+FIRST_ERROR: Final = "first_vendor_error"  # as ERRORS: epoch milliseconds
+LAST_ERROR: Final = "last_vendor_error"  # as ERRORS: epoch milliseconds
 TO_INBOX: Final = "to_inbox"  # reader, bucket
 TO_ACKNOWLEDGEMENT: Final = "to_acknowledgement"  # reader, bucket
 LAST_USE: Final = "last_use"  # client, pack, "sent" or "received": epoch milliseconds
 PRESENCE: Final = "presence"  # client, "connected" or "observed": milliseconds
 CERTIFICATES: Final = "certificates"  # client, the certificate's end: when it was last shown
+VENDORS: Final = "vendors"  # client, vendor, an epoch millisecond at which it had that vendor: 1
 OUTAGES: Final = "outages"  # client, kind, start: the end
-SEEN: Final = "seen"  # start: the end of a period in which the stream was read without a gap
-UNSENT: Final = "unsent"  # start: the end of a period of which events never reached the stream
+
+# These sections map the start of a period to its end.
+COUNTED: Final = "counted"  # the stream was read without a gap
+UNSENT: Final = "unsent"  # events never reached the stream, or had a wrong date
+OBSERVED: Final = "observed"  # the hub routed, and a watch asked the broker about the rooms
+HUB_OUTAGES: Final = "hub_outages"  # no worker routed
+
+# The older rules (docs/how-to/report-on-the-service.md#older-days) have these sections for COUNTED
+# and for the errors. Their keys have no vendors, also in MESSAGES.
+OLDER_COUNTED: Final = "seen"
+OLDER_ERRORS: Final = "errors"
+OLDER_FIRST_ERROR: Final = "first_error"
+OLDER_LAST_ERROR: Final = "last_error"
 
 SEPARATOR: Final = "\t"
 BUCKET_SECONDS: Final = tuple(0.001 * 1.2**bucket for bucket in range(102))
 """The middle of each bucket of the histograms, up to a day. It is within 10 % of its durations."""
 BUCKET_ENDS_NS: Final = tuple(int(1e9 * middle * 1.2**0.5) for middle in BUCKET_SECONDS[:-1])
-FIELD_KEYS_MAX: Final = 500
-"""The most keys with a field that one client adds to a section in a day. Further ones are OTHER."""
 
-_OF_EVENTS: Final = (MESSAGES, LOST_FIELDS, ERRORS, TO_INBOX, TO_ACKNOWLEDGEMENT)
+ROUTE_KEYS_MAX: Final = 10_000
+"""The most keys of MESSAGES that a client adds in a day: 1 000 recipients in ten models."""
+PARTY_KEYS_MAX: Final = 40_000
+"""The same for all listed parties behind one partner hub together."""
+LOST_FIELD_KEYS_MAX: Final = 5000
+ERROR_KEYS_MAX: Final = 500
+_BOUNDS: Final = {
+    MESSAGES: (ROUTE_KEYS_MAX, (1, 3, 4, 5, 6)),
+    LOST_FIELDS: (LOST_FIELD_KEYS_MAX, (1, 5)),
+    **dict.fromkeys((ERRORS, FIRST_ERROR, LAST_ERROR), (ERROR_KEYS_MAX, (5, 6))),
+}
+"""The most keys that a client adds to a section in a day, and the parts that are OTHER beyond.
+
+A key's length is bounded too, because no part of it is a sender's text.
+"""
+
+_OF_EVENTS: Final = (MESSAGES, LOST_FIELDS, ERRORS, OLDER_ERRORS, TO_INBOX, TO_ACKNOWLEDGEMENT)
 _SUMMED: Final = (*_OF_EVENTS, PRESENCE)
-_FIELD_PARTS: Final = {LOST_FIELDS: 1, ERRORS: 2, FIRST_ERROR: 2, LAST_ERROR: 2}
-"""How many parts at the end of a key name a field and its rule."""
+_WITH_THE_COUNTS: Final = (*_OF_EVENTS, COUNTED, OLDER_COUNTED, UNSENT)
+WEIGHED: Final = (COUNTED, OLDER_COUNTED, OBSERVED, HUB_OUTAGES)
+"""The sections whose periods add to a day's weight."""
 
 Figures = dict[str, dict[str, int]]
 Weight = tuple[int, int]
-"""How much a copy of a day knows: its messages, then its seconds seen."""
+"""How much a copy of a day knows: its messages, then the seconds of its periods."""
 
 
 class Day(Struct):
@@ -61,8 +93,17 @@ class Day(Struct):
 
     @property
     def weight(self) -> Weight:
-        seen = union((int(since), until) for since, until in self.figures.get(SEEN, {}).items())
-        return _total(self.figures, MESSAGES), int(sum(until - since for since, until in seen))
+        return _total(self.figures, MESSAGES), known_seconds(self.figures)
+
+
+def periods_in(section: Mapping[str, int]) -> Periods:
+    """Return the periods of a section that maps starts to ends."""
+    return union((int(since), until) for since, until in section.items())
+
+
+def known_seconds(figures: Figures) -> int:
+    """Return the second part of a weight."""
+    return int(sum(_seconds(figures, section) for section in WEIGHED))
 
 
 class Additions(dict[date, Figures]):
@@ -76,20 +117,22 @@ class Additions(dict[date, Figures]):
         text = SEPARATOR.join(key)
         values[text] = operation_of(section)(values[text], value) if text in values else value
 
-    def extend(
-        self, section: str, key: tuple[str, ...], began: float, since: float, until: float
+    def add_period(
+        self, section: str, since: float, until: float, key: tuple[str, ...] = ()
     ) -> None:
-        """Note that the period which `began` earlier has gone on from `since` to `until`."""
+        """Add a period to each day that it touches. It replaces a shorter one with its start."""
         for day in days_between(since, until):
-            start = int(max(began, start_of(day)))
-            self.put(day, section, (*key, str(start)), math.ceil(min(until, end_of(day))))
+            start = int(max(since, start_of(day)))
+            end = math.ceil(min(until, end_of(day)))
+            if start < end:
+                self.put(day, section, (*key, str(start)), end)
 
 
 def operation_of(section: str) -> Callable[[int, int], int]:
     """Return the function that makes one value of a key's two values from different events."""
     if section in _SUMMED:
         return operator.add
-    return min if section == FIRST_ERROR else max
+    return min if section in (FIRST_ERROR, OLDER_FIRST_ERROR) else max
 
 
 def add(figures: Figures, more: Figures) -> None:
@@ -97,41 +140,46 @@ def add(figures: Figures, more: Figures) -> None:
     for section, new in more.items():
         values = figures.setdefault(section, {})
         operation = operation_of(section)
-        for key, value in _within_bound(section, values, new):
+        for key, value in new.items():
             values[key] = operation(values[key], value) if key in values else value
 
 
-def _within_bound(
-    section: str, values: dict[str, int], new: dict[str, int]
-) -> list[tuple[str, int]]:
-    """Return the new items, with OTHER for the fields of a client that has too many."""
-    if section not in _FIELD_PARTS or new.keys() <= values.keys():
-        return list(new.items())
-    parts = _FIELD_PARTS[section]
-    keys_of = Counter(key.partition(SEPARATOR)[0] for key in values)
-    items = []
-    for key, value in new.items():
-        client = key.partition(SEPARATOR)[0]
-        keys_of[client] += key not in values
-        if key in values or keys_of[client] <= FIELD_KEYS_MAX:
-            items.append((key, value))
-        else:
-            items.append((SEPARATOR.join(key.split(SEPARATOR)[:-parts] + [OTHER] * parts), value))
-    return items
+def within_bound(section: str, key: str, used: Counter[str]) -> str:
+    """Return a key that is new in its day, or its stand-in if its client has too many.
+
+    `used` counts the keys of each client in that day, and is updated.
+    """
+    if section not in _BOUNDS:
+        return key
+    most, replaced = _BOUNDS[section]
+    parts = key.split(SEPARATOR)
+    account = f"{parts[0]}{SEPARATOR}{section}"
+    if section == MESSAGES and parts[1] != parts[0]:
+        account += " of parties"
+        most = PARTY_KEYS_MAX
+    if used[account] < most:
+        used[account] += 1
+        return key
+    return SEPARATOR.join(OTHER if place in replaced else part for place, part in enumerate(parts))
 
 
 def merge(own: Figures, other: Figures) -> Figures:
     """Return what two copies of one day know together.
 
-    The counts come whole from one copy, because two watches may have given one event different
-    keys while the directory changed. The periods seen go with the counts.
+    The counts come whole from the fuller copy, because two watches may have given one event
+    different keys while the directory changed. The periods that they cover go with them.
     """
-    lead = _total(other, MESSAGES) - _total(own, MESSAGES)
+
+    def fullness(figures: Figures) -> tuple[float, ...]:
+        covered = _seconds(figures, COUNTED), _seconds(figures, OLDER_COUNTED)
+        return _total(figures, MESSAGES), *covered
+
+    fuller = max(own, other, key=fullness)
     merged: Figures = {}
     for section in own.keys() | other.keys():
         ours, theirs = own.get(section, {}), other.get(section, {})
-        if lead and section in (*_OF_EVENTS, SEEN):
-            merged[section] = theirs if lead > 0 else ours
+        if section in _WITH_THE_COUNTS:
+            merged[section] = fuller.get(section, {})
         elif section in _SUMMED:
             merged[section] = theirs if _total(other, section) > _total(own, section) else ours
         else:
@@ -143,3 +191,7 @@ def merge(own: Figures, other: Figures) -> Figures:
 
 def _total(figures: Figures, section: str) -> int:
     return sum(figures.get(section, {}).values())
+
+
+def _seconds(figures: Figures, section: str) -> float:
+    return seconds_of(periods_in(figures.get(section, {})))

@@ -2,42 +2,48 @@
 
 New figures are appended to a journal, in the transaction that stores their events: one row, however
 many keys they have. `fold` adds the journal to the days. A day holds numbers in place of its keys,
-so that a year is small and quick to sum.
+so that a year is small and quick to sum, and a fold reads only the keys that the journal has.
 """
 
 import sqlite3
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from datetime import date
+from itertools import batched
+from math import inf
 from typing import Final
 
 import msgspec
-from msgspec import Struct, msgpack
+from msgspec import msgpack
 
+from storage.database import transaction
 from watch.history import days
-from watch.history.calendar import day_of, first_kept_day
+from watch.history.calendar import day_of, end_of, first_kept_day, start_of
 from watch.history.coverage import Coverage
 from watch.history.days import Additions, Day, Figures, Weight
+from watch.history.periods import Periods, within
 
 DayKey = tuple[date, int]
 """A day, and the origin of its broker."""
 
+JOURNAL_MAX_BYTES: Final = 2 * 1024**2
+"""A longer journal is folded. Each answer reads the whole journal, and each fold writes a day."""
+DAYS_AT_ONCE: Final = 10
+"""The most days that one transaction deletes, which bounds the write-ahead log."""
+_KEYS_AT_ONCE: Final = 5000
+_USED_KEYS: Final = "used_keys"
+"""The section that counts each client's keys for `days.within_bound`. No copy has it."""
 _COLUMNS: Final = msgpack.Decoder(tuple[list[int], list[int]])
 _JOURNAL: Final = msgpack.Decoder(dict[date, Figures])
-_KEYS: Final = (
-    "SELECT number, history_key.key FROM json_each(?) CROSS JOIN history_key ON number = value"
+_KEYS: Final = "SELECT history_key.key FROM json_each(?) CROSS JOIN history_key ON number = value"
+_NUMBERS: Final = (
+    "SELECT value, number FROM json_each(?) CROSS JOIN history_key ON history_key.key = value"
 )
 _ADD_KEY: Final = """
 INSERT INTO history_key (key, last_day) VALUES (?, ?)
 ON CONFLICT DO UPDATE SET last_day = max(last_day, excluded.last_day) RETURNING number
 """
-
-
-class Checkpoint(Struct):
-    """Some days of one watch, and what that watch had counted when it had these figures."""
-
-    days: list[Day]
-    coverage: Coverage = msgspec.field(default_factory=Coverage)
 
 
 class History:
@@ -47,27 +53,24 @@ class History:
     """
 
     def __init__(self, database: sqlite3.Connection) -> None:
+        self.database = database
         self._execute = database.execute
 
     def coverage(self) -> Coverage:
         (json,) = self._execute("SELECT json FROM history_coverage").fetchone() or (b"",)
         return msgspec.json.decode(json, type=Coverage)
 
-    def set_coverage(self, coverage: Coverage) -> None:
-        self._execute("UPDATE history_coverage SET json = ?", (msgspec.json.encode(coverage),))
+    @contextmanager
+    def changed_coverage(self) -> Iterator[Coverage]:
+        """Yield the coverage, and store it as the block leaves it, in one transaction."""
+        with transaction(self.database):
+            yield (coverage := self.coverage())
+            self._execute("UPDATE history_coverage SET json = ?", (msgspec.json.encode(coverage),))
 
     def append(self, additions: Additions, origin: int) -> None:
         if additions:
             row = origin, msgpack.encode(dict(additions))
             self._execute("INSERT INTO history_journal VALUES (?, ?)", row)
-
-    def catch_up(self, at: float, now: float, origin: int) -> None:
-        """Note that every event which was in the stream at the epoch time `at` has been counted."""
-        coverage = self.coverage()
-        additions = Additions()
-        coverage.catch_up(at, now, additions)
-        self.append(additions, origin)
-        self.set_coverage(coverage)
 
     def journal(self) -> dict[DayKey, Figures]:
         """Return the figures that are not yet in their days."""
@@ -79,106 +82,166 @@ class History:
 
     def fold(self) -> None:
         for key, more in self.journal().items():
-            day, numbers = self._read(key)
-            days.add(day.figures, more)
-            self._write(day, numbers)
+            used = Counter(self._section(key, _USED_KEYS))
+            for section, new in more.items():
+                self._add_to_section(key, section, new, used)
+            self._write_section(key, _USED_KEYS, used)
+            self._weigh(key)
         self._execute("DELETE FROM history_journal")
 
-    def trim(self, now: float) -> None:
-        """Fold the journal, and remove the days that are too old at this epoch time."""
+    def settle(self, origin: int, since: float = -inf, until: float = inf) -> None:
+        """Move the waiting periods between two times into their days, and fold the journal."""
+        with self.changed_coverage() as coverage:
+            self.append(coverage.settle(since, until), origin)
         self.fold()
-        first = (first_kept_day(now).isoformat(),)
-        if self._execute("DELETE FROM history_day WHERE day < ?", first).rowcount:
-            self._execute("DELETE FROM history_section WHERE day < ?", first)
-            self._execute("DELETE FROM history_key WHERE last_day < ?", first)
-        coverage = self.coverage()
-        coverage.forget_old_workers()
-        self.set_coverage(coverage)
+
+    def trim(self, sure_at: float, origin: int) -> None:
+        """Do what is due at an epoch time that has surely passed: settle, fold and delete."""
+        with self.changed_coverage() as coverage:
+            coverage.forget_old_workers(sure_at)
+        has_passed = coverage.settled_until < min(sure_at, coverage.known_at)
+        query = "SELECT total(length(additions)) FROM history_journal"
+        if has_passed and coverage.doubted_seconds is None:
+            self.settle(origin, until=sure_at)
+        elif self._execute(query).fetchone()[0] > JOURNAL_MAX_BYTES:
+            self.fold()
+        oldest = (
+            "SELECT max(day) FROM (SELECT day FROM history_day WHERE day < ? ORDER BY 1 LIMIT ?)"
+        )
+        last = self._execute(oldest, (first_kept_day(sure_at).isoformat(), DAYS_AT_ONCE)).fetchone()
+        if last[0]:
+            self._execute("DELETE FROM history_day WHERE day <= ?", last)
+            self._execute("DELETE FROM history_section WHERE day <= ?", last)
+            self._execute("DELETE FROM history_key WHERE last_day <= ?", last)
+
+    def lost_periods(self, since: float, until: float) -> Periods:
+        """Return the periods between two times of which events never came, or had a wrong date."""
+        stored = self.section_by_day(days.UNSENT, day_of(since), day_of(until))
+        periods = [period for _, section in stored for period in days.periods_in(section)]
+        return within(periods + self.coverage().unsettled().get(days.UNSENT, []), since, until)
 
     # ---- copies ----------------------------------------------------------------------------------
 
     def weights(self) -> dict[DayKey, Weight]:
-        """Return the weight of each stored day, without the journal."""
+        """Return the weight of each stored day, without the journal and the waiting periods."""
         return {
             (date.fromisoformat(day), origin): (messages, seen_seconds)
             for day, origin, messages, seen_seconds in self._execute("SELECT * FROM history_day")
         }
 
     def day(self, key: DayKey) -> Day:
-        """Return a stored day, without the journal."""
-        return self._read(key)[0]
+        """Return a stored day, without the journal and the waiting periods."""
+        query = "SELECT section FROM history_section WHERE day = ? AND origin = ? AND section != ?"
+        sections = self._execute(query, (*_row_of(key), _USED_KEYS)).fetchall()
+        return Day(*key, {section: self._section(key, section) for (section,) in sections})
 
-    def merge(self, other: Day) -> None:
-        """Take what another copy of a day knows. It must cover no event that is yet to be read."""
-        self.fold()
-        own, numbers = self._read((other.day, other.origin))
-        messages_before, _ = own.weight
-        own.figures = days.merge(own.figures, other.figures)
-        self._write(own, numbers)
-        coverage = self.coverage()
-        if own.weight[0] > messages_before and day_of(coverage.known_at) == own.day:
-            # The counts that this watch had made since that copy are gone with its own.
-            coverage.seen_since = coverage.seen_since and coverage.known_at
-            self.set_coverage(coverage)
+    def open_days(self, origin: int) -> dict[DayKey, Figures]:
+        """Return what `day` lacks: the journal, and the waiting periods of the present broker."""
+        additions = Additions()
+        for section, periods in self.coverage().unsettled().items():
+            for period in periods:
+                additions.add_period(section, *period)
+        found = self.journal()
+        for day, figures in additions.items():
+            days.add(found[day, origin], figures)
+        return dict(found)
 
-    def adopt(self, checkpoint: Checkpoint) -> None:
-        """Take another watch's open days, and from now on skip the batches that they include."""
-        self.fold()
-        if checkpoint.coverage.is_ahead_of(self.coverage()):
-            own = self.weights()
-            if any(
-                own.get((it.day, it.origin), (0, 0))[0] > it.weight[0] for it in checkpoint.days
-            ):
-                return  # the other watch has missed events, so this one counts for itself
-        for day in checkpoint.days:
-            self.merge(day)
-        coverage = self.coverage()
-        coverage.take_over(checkpoint.coverage)
-        self.set_coverage(coverage)
+    def merge(self, other: Day, origin: int) -> None:
+        """Take what another copy of a day knows. It must cover no event that is yet to be read.
+
+        `origin` is that of the present broker.
+        """
+        if other.origin == origin:  # the waiting periods must share the fate of their counts
+            self.settle(origin, start_of(other.day), end_of(other.day))
+        else:
+            self.fold()
+        key = other.day, other.origin
+        for section, values in days.merge(self.day(key).figures, other.figures).items():
+            self._write_section(key, section, values)
+        self._weigh(key)
 
     # ---- rows ------------------------------------------------------------------------------------
 
     def columns(
         self, section: str, since: date, until: date
-    ) -> Iterator[tuple[str, list[int], list[int]]]:
-        """Yield a section of each day in order: the day, its keys' numbers, and their values."""
+    ) -> Iterator[tuple[date, list[int], list[int]]]:
+        """Yield a section of each stored day in order: the day, its keys' numbers, their values."""
         query = """
             SELECT day, columns FROM history_section WHERE section = ? AND day BETWEEN ? AND ?
             ORDER BY day, origin
         """
         for day, columns in self._execute(query, (section, since.isoformat(), until.isoformat())):
-            yield day, *_COLUMNS.decode(columns)
+            yield date.fromisoformat(day), *_COLUMNS.decode(columns)
+
+    def section_by_day(
+        self, section: str, since: date, until: date
+    ) -> Iterator[tuple[date, dict[str, int]]]:
+        """Yield a small section of each stored day in order, with its keys."""
+        for day, numbers, values in self.columns(section, since, until):
+            yield day, dict(zip(self.keys(numbers), values, strict=True))
+
+    def days_with(self, section: str) -> set[date]:
+        rows = self._execute("SELECT day FROM history_section WHERE section = ?", (section,))
+        return {date.fromisoformat(day) for (day,) in rows}
 
     def last_key_number(self) -> int:
         return int(self._execute("SELECT max(number) FROM history_key").fetchone()[0] or 0)
 
-    def keys(self, numbers: Iterable[int]) -> dict[int, str]:
-        return dict(self._execute(_KEYS, (msgspec.json.encode(sorted(numbers)).decode(),)))
-
-    def _read(self, key: DayKey) -> tuple[Day, dict[str, int]]:
-        """Return a day, and the numbers of its keys."""
-        day = Day(*key)
-        known: dict[str, int] = {}
-        query = "SELECT section, columns FROM history_section WHERE day = ? AND origin = ?"
-        for section, columns in self._execute(query, (day.day.isoformat(), day.origin)).fetchall():
-            numbers, values = _COLUMNS.decode(columns)
-            texts = self.keys(numbers)
-            if len(texts) != len(numbers):
+    def keys(self, numbers: Iterable[int]) -> Iterator[str]:
+        """Yield the key of each number. Only a few are in memory at a time."""
+        for some in batched(numbers, _KEYS_AT_ONCE, strict=False):
+            rows = self._execute(_KEYS, (msgspec.json.encode(some).decode(),)).fetchall()
+            if len(rows) != len(some):
                 raise sqlite3.OperationalError("a day of the history lacks its keys")
-            day.figures[section] = dict(zip(map(texts.__getitem__, numbers), values, strict=True))
-            known.update(zip(texts.values(), texts, strict=True))
-        return day, known
+            yield from (key for (key,) in rows)
 
-    def _write(self, day: Day, numbers: dict[str, int]) -> None:
-        name = day.day.isoformat()
-        for section, values in day.figures.items():
-            for key in values:
-                if key not in numbers:
-                    (numbers[key],) = self._execute(_ADD_KEY, (key, name)).fetchone()
-            columns = msgpack.encode(([numbers[key] for key in values], list(values.values())))
-            row = section, name, day.origin, columns
+    def _numbered(self, key: DayKey, section: str) -> tuple[list[int], list[int]]:
+        query = "SELECT columns FROM history_section WHERE section = ? AND day = ? AND origin = ?"
+        row = self._execute(query, (section, *_row_of(key))).fetchone()
+        return _COLUMNS.decode(row[0]) if row else ([], [])
+
+    def _section(self, key: DayKey, section: str) -> dict[str, int]:
+        numbers, values = self._numbered(key, section)
+        return dict(zip(self.keys(numbers), values, strict=True))
+
+    def _add_to_section(
+        self, key: DayKey, section: str, new: dict[str, int], used: Counter[str]
+    ) -> None:
+        values = dict(zip(*self._numbered(key, section), strict=True))
+        known = dict(self._execute(_NUMBERS, (msgspec.json.encode(list(new)).decode(),)))
+        operation = days.operation_of(section)
+        for text, value in new.items():
+            number = known.get(text)
+            if number is None or number not in values:
+                number = self._number_of(days.within_bound(section, text, used), key[0])
+            values[number] = operation(values[number], value) if number in values else value
+        self._write_columns(key, section, list(values), list(values.values()))
+
+    def _write_section(self, key: DayKey, section: str, values: dict[str, int]) -> None:
+        numbers = [self._number_of(text, key[0]) for text in values]
+        self._write_columns(key, section, numbers, list(values.values()))
+
+    def _write_columns(
+        self, key: DayKey, section: str, numbers: list[int], values: list[int]
+    ) -> None:
+        if numbers:
+            row = section, *_row_of(key), msgpack.encode((numbers, values))
             self._execute("INSERT OR REPLACE INTO history_section VALUES (?, ?, ?, ?)", row)
-        self._execute(
-            "INSERT OR REPLACE INTO history_day VALUES (?, ?, ?, ?)",
-            (name, day.origin, *day.weight),
-        )
+        else:
+            query = "DELETE FROM history_section WHERE section = ? AND day = ? AND origin = ?"
+            self._execute(query, (section, *_row_of(key)))
+
+    def _number_of(self, text: str, day: date) -> int:
+        """Return the number of a key, which is kept at least as long as this day."""
+        return int(self._execute(_ADD_KEY, (text, day.isoformat())).fetchone()[0])
+
+    def _weigh(self, key: DayKey) -> None:
+        messages = sum(self._numbered(key, days.MESSAGES)[1])
+        seconds = days.known_seconds({name: self._section(key, name) for name in days.WEIGHED})
+        row = *_row_of(key), messages, seconds
+        self._execute("INSERT OR REPLACE INTO history_day VALUES (?, ?, ?, ?)", row)
+
+
+def _row_of(key: DayKey) -> tuple[str, int]:
+    day, origin = key
+    return day.isoformat(), origin

@@ -5,7 +5,6 @@ and the probes, and reveal nothing about any single message.
 """
 
 import asyncio
-import gc
 import hmac
 import time
 from collections.abc import Callable, Sequence
@@ -37,8 +36,7 @@ from watch.api import (
     Query,
     Summary,
 )
-from watch.history.answers import answer
-from watch.history.api import HistoryAnswer, HistoryQuery
+from watch.process.history_pages import HistoryPages
 from watch.process.metrics import Findings
 from watch.process.store import FILE_ERRORS, Store, Unusable, is_damage
 from watch.traces.index import DAY_SECONDS
@@ -65,7 +63,7 @@ class WatchPages:
             metrics_route(self._findings.registry),
             Route("/events", self._events),
             Route("/summary", lambda _: json_response(self._read(self._summarise))),
-            Route("/history", self._history),
+            *HistoryPages(self._findings, self._read).routes(),
             Route("/livez", self._livez),
             Route("/readyz", self._readyz),
         ]
@@ -127,41 +125,19 @@ class WatchPages:
 
     def _summarise(self, store: Store) -> Summary:
         day = store.daily
+        now = time.time()
         content = self._findings.content
         hears = self._findings.hears
         statuses = self._findings.statuses
         return Summary(
             hears,
-            day.last_forwarded_at(),
-            day.minutes(),
-            day.clients(client.id for client in (content.clients if content else ())),
+            day.last_forwarded_at(now),
+            day.minutes(now),
+            day.clients((client.id for client in (content.clients if content else ())), now),
             statuses,
-            day.latency(),
+            day.latency(now),
             store.index.numbering,
         )
-
-    def _history(self, request: Request) -> Response:
-        parameters = request.query_params
-        lists = {
-            key: parameters.getlist(key) for key in ("topics", "by", "clients") if key in parameters
-        }
-        try:
-            query = msgspec.convert({**parameters, **lists}, HistoryQuery, strict=False)
-        except msgspec.ValidationError as error:
-            return json_response({"error": str(error)}, 400)
-        content = self._findings.content
-        if content is None:
-            raise EventsError("it has not read the directory yet")
-
-        def read(store: Store) -> HistoryAnswer:
-            store.database.execute("BEGIN")  # or a day could be read both before and after a fold
-            gc.disable()  # the sums make many tuples but no cycle: collecting takes a sixth longer
-            try:
-                return answer(store.history, query, content, time.time())
-            finally:
-                gc.enable()
-
-        return json_response(self._read(read))
 
     async def _livez(self, request: Request) -> Response:
         return json_response({"alive": True})

@@ -36,11 +36,12 @@ from router.status.watches import WatchState
 from router.tasks import RestartedParts, until_one_ends
 from router.tls.contexts import file_ends, next_context
 from storage.database import transaction
-from watch.history.counting import NO_NAMES, OutageLog, Vocabulary, count_presence
 from watch.history.field_names import field_names
+from watch.history.recording import Recorder
+from watch.history.sharing import Exchange, Sharing
+from watch.history.vocabulary import NO_NAMES, Vocabulary
 from watch.process.metrics import Findings
 from watch.process.pages import WatchPages, require_token
-from watch.process.sharing import Sharing
 from watch.process.store import FILE_ERRORS, Unusable, is_damage, open_store
 from watch.status.client_status import ClientKey, ClientObservation, Judgement, judge
 from watch.status.notices import publish_requests
@@ -127,7 +128,8 @@ class Watch:
         self._packs_folder = config.packs.folder
         self._vocabulary = NO_NAMES
         self._has_directory = asyncio.Event()
-        self._outage_log = OutageLog()
+        self._version: Version | None = None
+        self._recorder = Recorder(self._store.history)
         self._directory_origin: int | None = None
         self._trouble: dict[str, str] = {}
         self._parts = RestartedParts(
@@ -172,6 +174,7 @@ class Watch:
         )
 
     def _take_directory(self, version: Version) -> None:
+        self._version = version
         self.findings.content = version.content
         self._client_of = client_finder(version.content.clients)
         self._vocabulary = Vocabulary(version.content, field_names(self._packs_folder))
@@ -179,9 +182,9 @@ class Watch:
         self._has_directory.set()
         self._report_trouble("directory", "")
 
-    @property
-    def _origin(self) -> int:
-        return self._directory_origin or 0
+    def _new_exchange(self) -> Exchange:
+        store = self._store
+        return Exchange(store.history, store.origin, store.position().clock.sure_at)
 
     def _report_trouble(self, part: str, reason: str) -> None:
         """Print the error of a part of the watch if it has changed; "" means that it works."""
@@ -228,13 +231,14 @@ class Watch:
                     self._store = open_store(self._settings.file, _print_status, findings.damage)
                     self._event_time = -inf
                     self._outages = OutageFinder()
+                    self._recorder = Recorder(self._store.history)
                     findings.damage = ""
                     findings.judgement = Judgement()
                     findings.heard_at = -inf
                 async with connected(self._login) as connection, refusals(self._login):
                     report = partial(self._report_trouble, "history")
                     sharing = Sharing(
-                        connection, partial(refusals, self._login), self._store, report
+                        connection, partial(refusals, self._login), self._new_exchange, report
                     )
                     await self._work(Listener(connection), sharing)
             except BrokerRefusal as error:
@@ -259,7 +263,6 @@ class Watch:
                 else f"{DATA_LOST}: the senders of {lost} messages will be told"
             )
             position = self._store.position()
-        await sharing.look()
         with suppress(TimeoutError):
             await asyncio.wait_for(self._has_directory.wait(), DIRECTORY_SECONDS)
         self.findings.listener = listener
@@ -307,8 +310,9 @@ class Watch:
             asked_at = time.time()
             asked_monotonic = time.monotonic()
             await listener.catch_up()
-            with transaction(self._store.database):
-                self._store.history.catch_up(asked_at, time.time(), self._origin)
+            self._store.catch_up(asked_at)
+            if self._version is not None:
+                self._recorder.note_vendors(self._version, asked_at, self._store.origin)
             await listener.try_lock()
             sharing.note_round(asked_monotonic, listener.is_active)
             if listener.is_active != was_active:
@@ -331,7 +335,7 @@ class Watch:
             rest_seconds = min(
                 max(ROUND_SECONDS, REST_FACTOR * (time.monotonic() - began)), ROUND_MAX_SECONDS
             )
-            await asyncio.sleep(max(rest_seconds, _least_rest_seconds(content)))
+            await asyncio.sleep(max(rest_seconds, least_rest_seconds(content)))
 
     async def _read_broker(self, content: Content) -> dict[ClientKey, ClientObservation] | None:
         """Return the broker's observation of each client, and count its connected time.
@@ -344,15 +348,12 @@ class Watch:
             seconds = await asyncio.to_thread(readings.renew, content)
         except ManagementError as error:
             self._report_trouble("management API", str(error))
-            overdue_seconds = time.monotonic() - readings.read_at - _least_rest_seconds(content)
+            overdue_seconds = time.monotonic() - readings.read_at - least_rest_seconds(content)
             return None if overdue_seconds < READING_STALE_SECONDS else {}
         self._report_trouble("management API", "")
         present = {client for (_, client), each in readings.seen.items() if each.is_connected}
-        with transaction(self._store.database):
-            is_connected = {client.id: client.id in present for client in content.clients}
-            self._store.daily.count_presence(is_connected, time.time(), seconds)
-            presence = count_presence(is_connected, readings.certificate_ends, time.time(), seconds)
-            self._store.history.append(presence, self._origin)
+        is_connected = {client.id: client.id in present for client in content.clients}
+        self._store.observe(is_connected, readings.certificate_ends, is_continued=seconds > 0)
         return readings.seen
 
     async def _judge(
@@ -388,8 +389,7 @@ class Watch:
         self._report_trouble("workers", "" if findings.hears else "none that is ready is heard")
         with transaction(self._store.database):
             table.drop(judgement.gone, now)
-            outages = self._outage_log.count(findings.outages, time.time())
-            self._store.history.append(outages, self._origin)
+            self._recorder.note_outages(self._outages, self._store.origin)
         left_over = [
             (message, overdue)
             for message, overdue in judgement.requests
@@ -403,7 +403,7 @@ class Watch:
             self._report_trouble("notices", str(error))
 
 
-def _least_rest_seconds(content: Content | None) -> float:
+def least_rest_seconds(content: Content | None) -> float:
     """Return the shortest pause between two rounds that the size of the hub allows."""
     clients = content.clients_by_vhost().total() if content else 0
     return min(clients * REST_SECONDS_PER_CLIENT, LARGE_REST_MAX_SECONDS)

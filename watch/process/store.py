@@ -6,13 +6,15 @@ missing or of a later release does the watch rebuild it from the stream.
 
 import sqlite3
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing, suppress
+from math import inf
 from pathlib import Path
 from typing import Final
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from router.core.directory.clients import ClientOf
 from router.observe.events import MessageEvent, decode_events
@@ -20,8 +22,11 @@ from router.settings.sections import TRACE_DAYS
 from storage.database import BUSY_SECONDS, connect, transaction
 from storage.migrations import LaterFile
 from watch.history import daily
-from watch.history.counting import NO_NAMES, Tally, Vocabulary
+from watch.history.counting import Tally
+from watch.history.coverage import Batch, Coverage
 from watch.history.tables import History
+from watch.history.vocabulary import NO_NAMES, Vocabulary
+from watch.process.clock import SureClock
 from watch.process.tables import MIGRATIONS, has_tables_of_its_version
 from watch.status import waiting
 from watch.stream.event_time import EventTime, Stamp
@@ -30,7 +35,6 @@ from watch.traces import index
 from watch.traces.rate_limit import RateLimiter
 
 ASIDE: Final = ".old"
-ASIDE_SECONDS: Final = 3600.0
 _DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_IOERR_READ", "SQLITE_IOERR_SHORT_READ")
 FILE_ERRORS: Final = (OSError, sqlite3.Error, msgspec.MsgspecError, UnicodeDecodeError)
 
@@ -61,9 +65,10 @@ class StreamPosition(Struct):
     key: str = ""
     time: EventTime = msgspec.field(default_factory=EventTime)
     stored_at: float = 0.0
-    """When the last entry was stored, in epoch seconds."""
+    """An epoch time that is not after the last entry."""
     directory_origin: int | None = None
     """The `first_number` of the directory on the entry's broker, or None if it is unknown."""
+    clock: SureClock = msgspec.field(default_factory=SureClock)
 
 
 class Taken(Struct):
@@ -91,11 +96,12 @@ class Store:
             raise Unusable("it is missing")
         self._file = file
         self.database = _open_migrated(file) if may_create else connect(file)
-        self.index = index.Index(self.database)
+        self.history = History(self.database)
+        self.index = index.Index(self.database, self.history.lost_periods)
         self.daily = daily.Daily(self.database)
         self.waiting = waiting.WaitingTable(self.database)
-        self.history = History(self.database)
         self._limiter = RateLimiter()
+        self._trimmed_at = self._caught_up_at = time.monotonic()
         try:
             if MIGRATIONS.applied_to(self.database) != len(MIGRATIONS.steps):
                 raise Unusable("it is of another version")
@@ -127,24 +133,56 @@ class Store:
         `client_of` maps a sender or recipient to the client that carries its messages. By default,
         each is its own client. `vocabulary` has the names that the history may hold.
         """
-        with transaction(self.database):
+        with self.history.changed_coverage() as coverage:
             position = self.position()
             taken = Taken()
-            tally = Tally(vocabulary, self.history.coverage(), self.waiting.origin_of, time.time())
+            tally = self.tally(vocabulary, client_of)
             for entry in entries:
                 if entry.offset > position.offset:
-                    self._take(entry, position, taken, client_of, tally)
+                    self._take(entry, position, taken, client_of, tally, coverage)
                     position.offset = entry.offset
                     position.key = entry.key
-            position.stored_at = time.time()
+            position.stored_at = min(time.time(), coverage.known_at or inf)
             if directory_origin is not None:
                 position.directory_origin = directory_origin
-            self.daily.count_events(taken.events, client_of)
-            self.daily.count_acknowledgements(taken.waits)
-            self.history.append(tally.finish(), position.directory_origin or 0)
-            self.history.set_coverage(tally.coverage)
             self._set_position(position)
+            self.add(tally, position.directory_origin or 0)
         return taken
+
+    def tally(self, vocabulary: Vocabulary = NO_NAMES, client_of: ClientOf = str) -> Tally:
+        return Tally(vocabulary, client_of, self.waiting.origin_of)
+
+    def add(self, tally: Tally, origin: int) -> None:
+        """Store what a tally has counted, on the broker of this origin."""
+        tally.finish()
+        with transaction(self.database):
+            self.history.append(tally.history, origin)
+            self.daily.add(tally.last_day)
+
+    @property
+    def origin(self) -> int:
+        return self.position().directory_origin or 0
+
+    def catch_up(self, looked_at: float) -> None:
+        """Note that all is stored which the stream had when the wall clock said `looked_at`."""
+        before, self._caught_up_at = self._caught_up_at, time.monotonic()
+        with self.history.changed_coverage() as coverage:
+            coverage.catch_up(looked_at, time.time(), self._caught_up_at - before)
+
+    def observe(
+        self,
+        is_connected: Mapping[str, bool],
+        certificate_ends: Mapping[str, float],
+        *,
+        is_continued: bool,
+    ) -> None:
+        """Count a look at the clients. `is_continued` says that the one before it was recent."""
+        with self.history.changed_coverage() as coverage:
+            tally = self.tally()
+            if seconds := coverage.observe(is_continued=is_continued):
+                tally.count_presence(is_connected, coverage.observed_at, seconds)
+            tally.count_certificates(certificate_ends, coverage.last_look_at or time.time())
+            self.add(tally, self.origin)
 
     def _take(
         self,
@@ -153,6 +191,7 @@ class Store:
         taken: Taken,
         client_of: ClientOf,
         tally: Tally,
+        coverage: Coverage,
     ) -> None:
         step = 1
         events = []
@@ -160,15 +199,19 @@ class Store:
         # The broker uses one offset for itself whenever it begins a segment of the stream.
         has_skipped = entry.offset - 2 > position.offset >= 0
         if has_skipped or position.offset < 0:
-            tally.coverage.may_have_gap = True
+            coverage.may_have_gap = True
         try:
             if not entry.key.startswith(BARRIER_PREFIX):
                 events = decode_events(entry.body)
                 stamp = Stamp.of(entry.key)
                 step = position.time.hear(stamp)
-                is_uncounted = tally.count(stamp, events)
+                dates = tuple(each.at.timestamp() for each in (*events[:1], *events[-1:]))
+                batch = Batch(stamp, entry.clock_at, entry.routing_seconds, dates)
+                is_uncounted = coverage.hear(batch, time.time(), tally.history)
         except ValueError:  # msgspec's errors too
             taken.unreadable += 1
+        if is_uncounted:
+            tally.count(events)
         if step > 1 or has_skipped:
             taken.has_gap = True
             self.waiting.set_doubtful()
@@ -201,9 +244,15 @@ class Store:
             self.index.note_lost(time.time())
             is_lost = before.directory_origin not in (None, directory_origin)
             stored_at = 0.0 if is_lost else before.stored_at
+            if is_lost:
+                self.history.settle(before.directory_origin or 0)
             self._set_position(
-                StreamPosition(
-                    time=before.time, stored_at=stored_at, directory_origin=directory_origin
+                replace(
+                    before,
+                    offset=-1,
+                    key="",
+                    stored_at=stored_at,
+                    directory_origin=directory_origin,
                 )
             )
             if is_lost:
@@ -212,21 +261,26 @@ class Store:
             return None
 
     def trim(self, now: float, trace_days: int = TRACE_DAYS) -> int:
-        """Apply the limits of age and size to all tables, at the epoch time `now`.
+        """Apply the limits of age and size to all tables. The wall clock `now` may be wrong.
 
         Return how many waiting messages were dropped early to free space. Also delete a file that
         `open_store` set aside over an hour ago. Raises Unusable if the watch's file is missing.
         """
         if not self._file.exists():
             raise Unusable("it is missing")
-        with suppress(OSError):
-            if now - (aside := Path(f"{self._file}{ASIDE}")).stat().st_ctime > ASIDE_SECONDS:
-                aside.unlink()
+        before, self._trimmed_at = self._trimmed_at, time.monotonic()
         with transaction(self.database):
-            self.daily.trim(now)
-            self.history.trim(now)
-            forgotten = self.waiting.trim(self.position().time.now)
-            self.index.trim(now, trace_days)
+            position = self.position()
+            position.clock.read(now, self._trimmed_at - before)
+            self._set_position(position)
+            sure_at = position.clock.sure_at
+            self.daily.trim(sure_at)
+            self.history.trim(sure_at, position.directory_origin or 0)
+            forgotten = self.waiting.trim(position.time.now)
+            self.index.trim(sure_at, trace_days)
+        with suppress(OSError):
+            if (aside := Path(f"{self._file}{ASIDE}")).stat().st_ctime < sure_at:
+                aside.unlink()
         return forgotten
 
 

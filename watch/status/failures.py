@@ -69,6 +69,8 @@ class Failure(Struct, frozen=True, gc=False):
     """When the last of them failed."""
     is_isolated: bool
     """Whether another recipient behind the same partner hub has taken a case since the first."""
+    last_stamp: float = 0.0
+    """When the last of them reached the inbox."""
 
 
 class FailureTable:

@@ -7,7 +7,7 @@ named `monotonic`.
 """
 
 from collections import Counter, defaultdict, deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from enum import StrEnum
 from math import inf
 from typing import Final, NamedTuple
@@ -31,6 +31,7 @@ FAILING_SECONDS: Final = 3600.0
 PARTIES_MAX: Final = 120
 """The most parties that are named for one inbox. France has about a hundred fire services."""
 RECIPIENTS_SHOWN: Final = 5
+_ABSENT: Final = (Reason.NOT_CONNECTED, Reason.LINK_DOWN, Reason.NOT_READING)
 
 
 class Fault(StrEnum):
@@ -96,6 +97,18 @@ class Outage(Struct, frozen=True):
     recipients: tuple[str, ...]
 
 
+class Trouble(Struct, frozen=True, gc=False):
+    """A sign that a room was not served: a message of this age has not got through.
+
+    `ended_seconds_ago` is when it expired or was rejected, or else 0.
+    """
+
+    client: str
+    fault: Fault
+    age_seconds: float
+    ended_seconds_ago: float = 0.0
+
+
 class _History(Struct, gc=False):
     """What earlier rounds have seen of a pending message."""
 
@@ -115,6 +128,9 @@ class OutageFinder:
 
     It remembers which messages have left their inbox, and whom it has blamed for them. Otherwise
     each reconnection of a client would turn an old unacknowledged case into a new page.
+
+    A page outlasts its cause. So for the history, each round also leaves its new `troubles`, and
+    the clients that are still `unserved`, each with a fault.
     """
 
     def __init__(self) -> None:
@@ -124,6 +140,11 @@ class OutageFinder:
         self._rounds: deque[tuple[float, float]] = deque()
         """The monotonic time and the event time of each round of the last `STUCK_SECONDS`."""
         self._unread_too_long_before = -inf
+        self._first_round_at: float | None = None
+        self._runs: dict[tuple[str, str, Blame], float] = {}
+        """When each run of failures that was an outage in the last round last failed."""
+        self.troubles: list[Trouble] = []
+        self.unserved: set[tuple[str, Fault]] = set()
 
     def find(self, inboxes: Sequence[InboxFacts], now: float, monotonic: float) -> list[Outage]:
         """Return the outages of all clients, except test clients and blocked ones."""
@@ -141,7 +162,53 @@ class OutageFinder:
         }
         untracked = [each.key for each in inboxes if each.untracked]
         self._untracked_since = {key: self._untracked_since.get(key, now) for key in untracked}
-        return [outage for inbox in inboxes for outage in self._outages_of(inbox, now)]
+        self.troubles = []
+        self.unserved = set()
+        runs_before, self._runs = self._runs, {}
+        for inbox in inboxes:
+            self._note_absence(inbox)
+            self._note_runs(inbox, runs_before, now)
+        outages = [outage for inbox in inboxes for outage in self._outages_of(inbox, now)]
+        if self._first_round_at is None:
+            self._first_round_at = now
+        return outages
+
+    def _note_absence(self, inbox: InboxFacts) -> None:
+        """Note a room that cannot be served, also if no message waits for it any more."""
+        is_unread = any(
+            each.age_seconds >= STUCK_SECONDS
+            and not (self._histories[each.rowid].has_left or each.is_excusable)
+            for each in inbox.pending
+        )
+        if is_unread or inbox.reason in _ABSENT:
+            self.unserved.add((inbox.client.id, Fault.UNREAD))
+
+    def _note_runs(
+        self, inbox: InboxFacts, before: Mapping[tuple[str, str, Blame], float], now: float
+    ) -> None:
+        """Note the runs of failures that are new, or have grown since the round before."""
+        for blame, run in _stuck_runs(inbox.failures, now):
+            key = *inbox.key, blame
+            failed_at = self._runs[key] = max(each.failed_at for each in run)
+            if blame.fault is Fault.REJECTED:
+                self.unserved.add((inbox.client.id, blame.fault))
+            if self._first_round_at is None or failed_at == before.get(key):
+                continue
+            if key in before:
+                came_at = max(each.last_stamp for each in run)
+            else:
+                came_at = min(each.first_stamp for each in run)
+            ended_seconds_ago = max(0.0, now - failed_at)
+            self.troubles.append(
+                Trouble(inbox.client.id, blame.fault, now - came_at, ended_seconds_ago)
+            )
+
+    def _note_lasting(self, inbox: InboxFacts, fault: Fault, age_seconds: float) -> None:
+        """Note a message that is stuck now. Only the first, which is the oldest, is a trouble."""
+        key = inbox.client.id, fault
+        if not self.troubles or (self.troubles[-1].client, self.troubles[-1].fault) != key:
+            self.troubles.append(Trouble(*key, age_seconds))
+        self.unserved.add(key)
 
     def _history_of(self, message: Pending, now: float, monotonic: float) -> _History:
         history = self._histories.get(message.rowid) or _History()
@@ -184,20 +251,34 @@ class OutageFinder:
             if message is excused or not (is_long_unread or message.age_seconds >= STUCK_SECONDS):
                 continue
             if now - history.unread_at < SETTLING_SECONDS:
+                if not history.has_left:
+                    self._note_lasting(inbox, Fault.UNREAD, message.age_seconds)
                 yield Blame(Fault.UNREAD), message.recipient, 1
             elif history.has_left and message.is_late:
                 # A silent partner hub also answers for the cases that were young when it recovered.
                 if is_hub_silent and not (message.is_skipped or history.names_party):
                     self._hub_silent_at[inbox.key] = now
+                is_new = history.blame is None and self._was_young_at_start(came_at)
                 history.blame = history.blame or self._blame_for_silence(inbox, message, now)
+                if not message.is_skipped:
+                    self._note_lasting(inbox, Fault.UNACKNOWLEDGED, message.age_seconds)
+                elif is_new:
+                    self.troubles.append(
+                        Trouble(inbox.client.id, history.blame.fault, message.age_seconds)
+                    )
                 yield history.blame, message.recipient, 1
 
-        for blame, run in failing_runs(inbox.failures, now).items():
-            if now - min(each.first_stamp for each in run) >= STUCK_SECONDS:
-                yield from ((blame, each.recipient, each.messages) for each in run)
+        for blame, run in _stuck_runs(inbox.failures, now):
+            yield from ((blame, each.recipient, each.messages) for each in run)
 
-        if now - self._untracked_since.get(inbox.key, now) >= STUCK_SECONDS:
+        untracked_seconds = now - self._untracked_since.get(inbox.key, now)
+        if untracked_seconds >= STUCK_SECONDS:
+            self._note_lasting(inbox, Fault.UNREAD, untracked_seconds)
             yield Blame(Fault.UNREAD), inbox.client.id, inbox.untracked
+
+    def _was_young_at_start(self, came_at: float) -> bool:
+        """Return whether no earlier process can have found a message stuck."""
+        return self._first_round_at is not None and came_at + STUCK_SECONDS > self._first_round_at
 
     def _single_bad_case(self, inbox: InboxFacts) -> Pending | None:
         """Return the one message that a reader keeps giving back while it takes the others."""
@@ -234,6 +315,13 @@ def failing_runs(failures: Sequence[Failure], now: float) -> dict[Blame, list[Fa
             blame = Blame(Fault.REJECTED, failure.recipient)
         runs[blame].append(failure)
     return {blame: run for blame, run in runs.items() if _is_failing(run, now)}
+
+
+def _stuck_runs(failures: Sequence[Failure], now: float) -> Iterator[tuple[Blame, list[Failure]]]:
+    """Yield those failing runs that have lasted long enough for an outage."""
+    for blame, run in failing_runs(failures, now).items() if failures else ():
+        if now - min(each.first_stamp for each in run) >= STUCK_SECONDS:
+            yield blame, run
 
 
 def _is_failing(run: Sequence[Failure], now: float) -> bool:

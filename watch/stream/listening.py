@@ -26,7 +26,7 @@ from router.broker.connection import acknowledge_entry
 from router.broker.transport import raw_properties
 from router.directory.reader import version_in_force
 from router.errors import BrokerError
-from router.names import DIRECTORY, EVENTS, EVENTS_LOCK
+from router.names import DIRECTORY, EVENTS, EVENTS_LOCK, HEADER_CLOCK, HEADER_ROUTING
 from router.observe.stream import BATCH_MAX_BYTES
 from router.status.watches import WatchState
 
@@ -63,11 +63,25 @@ _ENDED: Final = "the broker ended the subscription"
 
 
 class StreamEntry(Struct, frozen=True, gc=False):
-    """A message of the stream, with its routing `key`: a batch of events, or a barrier."""
+    """A message of the stream, with its routing `key`: a batch of events, or a barrier.
+
+    The last two fields are the headers of a worker's batch, or None if it has none.
+    """
 
     offset: int
     key: str
     body: bytes
+    clock_at: float | None = None
+    routing_seconds: float | None = None
+
+
+def _entry_of(message: DeliveredMessage) -> StreamEntry:
+    properties = parse(raw_properties(message))
+    offset, key = properties.number(_OFFSET), message.routing_key or ""
+    if clock_ms := properties.number(HEADER_CLOCK):
+        routing_ms = properties.number(HEADER_ROUTING)
+        return StreamEntry(offset, key, message.body, clock_ms / 1000, routing_ms / 1000)
+    return StreamEntry(offset, key, message.body)
 
 
 async def subscribe(
@@ -93,13 +107,7 @@ async def subscribe(
         while not entries or (size_bytes < BATCH_MAX_BYTES and not arrived.empty()):
             if (message := await arrived.get()) is None:
                 raise BrokerRefusal(_ENDED)
-            entries.append(
-                StreamEntry(
-                    parse(raw_properties(message)).number(_OFFSET),
-                    message.routing_key or "",
-                    message.body,
-                )
-            )
+            entries.append(_entry_of(message))
             size_bytes = size_bytes + len(message.body)
             tag = message.delivery_tag or 0
         # A stream keeps acknowledged entries: the ack only asks the broker for more.

@@ -11,7 +11,7 @@ events first. Whatever else is missing is in `coverage`, so no search takes it f
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from itertools import chain, islice, product
+from itertools import chain, islice, product, starmap
 from math import inf
 from operator import attrgetter
 from typing import Any, Final
@@ -64,7 +64,13 @@ class Index:
     Call the writing methods inside a transaction. All times are epoch seconds.
     """
 
-    def __init__(self, database: sqlite3.Connection) -> None:
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        lost_periods: Callable[[float, float], Iterable[tuple[float, float]]],
+    ) -> None:
+        """`lost_periods` gives the times between two others whose events never reached a watch."""
+        self._lost_periods = lost_periods
         self._database = database
         self._packs = Packs(database)
         self._gaps = Gaps(database)
@@ -195,7 +201,8 @@ class Index:
         ).fetchone()
         since = since or now
         until = now if is_up_to_date else max(since, heard_at)
-        return Coverage(since, until, is_up_to_date, self._gaps.all())
+        gaps = [*self._gaps.all(), *starmap(Gap, self._lost_periods(since, until))]
+        return Coverage(since, until, is_up_to_date, sorted(gaps, key=attrgetter("since")))
 
     def find(self, ids: set[str], since: float = -inf) -> Events:
         """Return the last `MOST_EVENTS` events that have or reference any of `ids`, in order.

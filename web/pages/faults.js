@@ -10,11 +10,15 @@ export const show = (main) =>
     title: "ownErrors",
     coverage: (found) => found,
     clients: ({ rows }) => rows.map((row) => row.client),
-    view: ({ rows, later }) => [
+    view: ({ rows, later, other_vendor }) => [
       Object.entries(later).map(laterNote),
+      other_vendor.map(otherVendorNote),
       errorTable(rows, text("mistakes what")),
     ],
   });
 
 const laterNote = ([client, since]) =>
   html`<p class="note warn">${party(client)} ${text("addedAgain")} ${day(since)}.</p>`;
+
+const otherVendorNote = (client) =>
+  html`<p class="note warn">${party(client)} ${text("otherVendor")}</p>`;

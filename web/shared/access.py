@@ -38,7 +38,7 @@ _UNSIGNED_CHARACTERS: Final = TOKEN_BYTES * 4 // 3
 _SIGNED: Final = 2
 """The value of the column `is_operator` for an operator's invitation that is signed."""
 
-_GUEST: Final = "SELECT name, clients, is_operator, ends_at FROM invitation"
+_GUEST: Final = "SELECT name, clients, is_operator, ends_at, made_at FROM invitation"
 _LOGIN: Final = "SELECT name, ends_at FROM login WHERE ends_at > ?"
 
 
@@ -54,6 +54,7 @@ class Guest(Struct, frozen=True):
     is_operator: bool
     ends_at: float
     source: NameOrigin = NameOrigin.INVITATION
+    invited_at: float = 0.0
 
     @property
     def person(self) -> Person:
@@ -206,18 +207,18 @@ class Access:
         ).fetchone():
             return _operator(login)
         row = self._database.execute(
-            "SELECT token, made_at, name, clients, is_operator, ends_at"
+            "SELECT token, name, clients, is_operator, ends_at, made_at"
             " FROM invitation JOIN session USING (token) WHERE cookie = ? AND ends_at > ?",
             (_digest(cookie), time.time()),
         ).fetchone()
         if row is None:
             return None
-        digest, made_at, name, _, is_operator, ends_at = row
+        digest, name, _, is_operator, ends_at, made_at = row
         if is_operator == _SIGNED:
             key = self._key()
             if not key or digest != _digest(sign(SignedInvitation(name, made_at, ends_at), key)):
                 return None
-        return _guest(row[2:])
+        return _guest(row[1:])
 
     def bearer(self, token: str) -> Guest | None:
         """Return the guest for an invitation's token, or None if it is unknown, revoked or expired.
@@ -260,9 +261,10 @@ def _operator(row: tuple[str, float]) -> Guest:
     return Guest(row[0], (), True, row[1], NameOrigin.PROVIDER)
 
 
-def _guest(row: tuple[str, str, int, float]) -> Guest:
-    name, clients, is_operator, ends_at = row
-    return Guest(name, json.decode(clients, type=tuple[str, ...]), bool(is_operator), ends_at)
+def _guest(row: tuple[str, str, int, float, float]) -> Guest:
+    name, clients, is_operator, ends_at, made_at = row
+    ids = json.decode(clients, type=tuple[str, ...])
+    return Guest(name, ids, bool(is_operator), ends_at, invited_at=made_at)
 
 
 def _digest(secret: str) -> str:

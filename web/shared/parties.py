@@ -63,6 +63,7 @@ class Parties:
         self.packs: dict[str, Pack] = {}
         """The pack of message models of each vhost seen so far, by the vhost's name."""
         self.removed_at: dict[str, float] = {}
+        self.changed_at: dict[str, float] = {}
         self.before_use: Callable[[Version], None] = lambda _: None
         """A callback that gets each new version of the directory before the version is used.
 
@@ -121,6 +122,7 @@ class Parties:
                 self._version = version
                 self.content = version.content
                 self.removed_at = version.removed_at
+                self.changed_at = version.changed_at
         except (ClientError, SettingsError) as error:
             self._error = error
         except sqlite3.Error as error:

@@ -177,6 +177,12 @@ class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
             if change.did is ChangeKind.REMOVED
         }
 
+    @property
+    def changed_at(self) -> dict[str, float]:
+        """When each entry was last added, changed or removed, in epoch seconds, by its name."""
+        in_order = sorted(self.changes, key=lambda change: change.number)
+        return {change.name: change.at.timestamp() for change in in_order}
+
     def directories(self, hub_id: str) -> dict[str, Directory]:
         """Return the directory as each vhost sees it. Raises DirectoryError."""
         content = self.content

@@ -1,6 +1,5 @@
 """The history that a release has put on the broker or into a backup gives the same answers."""
 
-from contextlib import closing
 from pathlib import Path
 
 import msgspec
@@ -8,44 +7,38 @@ import pytest
 
 from admin.history import days_in
 from tests.stored import fixtures
-from tests.stored.history.writer import make_checkpoint, read
+from tests.stored.history.writer import make_day, read
 from tests.stored.values import differences, load
 from watch.history.copies import Copy
-from watch.history.days import SEPARATOR
-from watch.history.tables import Checkpoint
-from watch.process.store import Store
+from watch.history.days import SEPARATOR, Day
 
-each_fixture = pytest.mark.parametrize("fixture", fixtures("history"), ids=lambda each: each.name)
+FIRST_FORMAT = Path(__file__).with_name("8723a96f")
 
 
-def checkpoint_in(fixture: Path) -> Checkpoint:
-    return msgspec.json.decode((fixture / "checkpoint.json").read_bytes(), type=Copy).checkpoint()
+def days_of(fixture: Path) -> list[Day]:
+    lines = (fixture / "history-backup.jsonl").read_bytes().splitlines()
+    return [copy.day() for copy in days_in(lines, pytest.fail)]
 
 
-@each_fixture
-def test_a_backup_gives_every_value(fixture: Path, tmp_path: Path) -> None:
-    with closing(Store(tmp_path / "watch.sqlite", may_create=True)) as store:
-        for copy in days_in((fixture / "history-backup.jsonl").read_bytes()):
-            store.history.merge(copy.day())
-        assert list(differences(load(fixture / "values.json"), read(store))) == []
+@pytest.mark.parametrize("fixture", fixtures("history"), ids=lambda each: each.name)
+def test_a_backup_gives_every_value(fixture: Path) -> None:
+    assert list(differences(load(fixture / "values.json"), read(days_of(fixture)))) == []
 
 
-@each_fixture
-def test_a_checkpoint_gives_every_value_and_its_batches(fixture: Path, tmp_path: Path) -> None:
-    with closing(Store(tmp_path / "watch.sqlite", may_create=True)) as store:
-        store.history.adopt(checkpoint_in(fixture))
-        assert list(differences(load(fixture / "values.json"), read(store))) == []
-        assert store.history.coverage().workers["hub1/0.a"].number == 4
+def test_the_last_checkpoint_gives_every_value_and_says_by_which_rules() -> None:
+    checkpoint = msgspec.json.decode((FIRST_FORMAT / "checkpoint.json").read_bytes(), type=Copy)
+    found = read(checkpoint.days_of_checkpoint())
+    assert list(differences(load(FIRST_FORMAT / "values.json"), found)) == []
+    (older,) = found.older_rules
+    assert (older.since, older.until) == (found.missing[0].until - 59, found.missing[1].since)
 
 
-def format_of(checkpoint: Checkpoint) -> set[tuple[str, int]]:
+def format_of(day: Day) -> set[tuple[str, int]]:
     """Return each section, with the number of separators in its keys."""
-    figures = checkpoint.days[0].figures
-    return {(section, key.count(SEPARATOR)) for section in figures for key in figures[section]}
+    return {(name, key.count(SEPARATOR)) for name, keys in day.figures.items() for key in keys}
 
 
 def test_the_format_that_is_written_today_has_a_fixture() -> None:
-    stored = [format_of(checkpoint_in(each)) for each in fixtures("history")]
-    assert format_of(make_checkpoint()) in stored, (
+    assert format_of(make_day()) in [format_of(days_of(each)[0]) for each in fixtures("history")], (
         "the history has a new format: commit, and run `python -m tests.stored.write history HEAD`"
     )

@@ -87,7 +87,9 @@ async def publish(lines: list[bytes]) -> list[dict[str, Any]]:
     channel = AsyncMock(return_value=SimpleNamespace(number=1))
     link = SimpleNamespace(channel=channel, max_frame_bytes=1 << 17, write=sent.append)
     stream = EventStream()
-    clock = SimpleNamespace(monotonic=lambda: 1000.5 + len(sent))
+    clock = SimpleNamespace(
+        monotonic=lambda: 1000.5 + len(sent), time=lambda: AT.timestamp() + len(sent)
+    )
     with (
         patch.object(event_publisher, "time", clock),
         patch("secrets.token_hex", return_value="0123456789abcdef"),

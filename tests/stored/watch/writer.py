@@ -1,10 +1,8 @@
 """Fill and read the watch's file."""
 
 from contextlib import closing
-from importlib.util import find_spec
 from itertools import count
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any, get_type_hints
 from unittest import mock
 
@@ -16,11 +14,8 @@ from tests.stored.databases import NOW, Database
 from tests.stored.events import HUB, SAMU, SDIS, TO_SDIS, answer, event, event_with_every_field
 from watch.api import Query
 from watch.process.store import Store
-
-if find_spec("watch.process.tables"):
-    from watch.process.tables import STEPS
-else:  # the formats whose version is a checksum
-    STEPS = ()
+from watch.process.tables import STEPS
+from watch.stream.listening import StreamEntry
 
 OTHER_SDIS = "fr.fire.nexsis.sdis-14"
 
@@ -31,7 +26,7 @@ def fill(file: Path) -> None:
     def take(worker: str, batch: int, *events: MessageEvent) -> None:
         key = f"{worker}:{batch}:{1000 * batch - 250}:{1000 * batch}"
         body = msgspec.json.Encoder().encode_lines(events)
-        entry = SimpleNamespace(offset=next(offsets), key=key, body=body)
+        entry = StreamEntry(next(offsets), key, body, NOW - 3600 + batch, batch)
         assert not store.take([entry], lambda party: party.partition(".sdis")[0], 7).unreadable
 
     with closing(Store(file, may_create=True)) as store:
@@ -47,13 +42,24 @@ def fill(file: Path) -> None:
         take("hub2/0.new", 1)
         take("hub2/0.new", 2)
         with transaction(store.database):
-            store.daily.count_presence({SAMU: True, HUB: False}, NOW - 900, 30.0)
-            store.daily.count_presence({SAMU: False, HUB: True}, NOW, 12.5)
-            if hasattr(store.index, "coverage"):
-                _fill_packs(store)
-            if hasattr(store, "history"):
-                store.history.fold()
-                store.history.catch_up(NOW, NOW, 7)  # leaves a row in the journal
+            tally = store.tally()
+            tally.count_presence({SAMU: True, HUB: False}, NOW - 900, 30.0)
+            tally.count_presence({SAMU: False, HUB: True}, NOW, 12.5)
+            store.add(tally, 7)
+            _fill_packs(store)
+            store.history.settle(7, until=NOW - 3595)
+            store.observe(
+                {SAMU: True}, {SAMU: NOW + 9e6}, is_continued=True
+            )  # stays in the journal
+            store.catch_up(NOW)
+            _read_clock(store)
+
+
+def _read_clock(store: Store) -> None:
+    position = store.position()
+    for passed_seconds in (0.0, 10.0):
+        position.clock.read(NOW, passed_seconds)
+    store._set_position(position)
 
 
 def _fill_packs(store: Store) -> None:
@@ -67,8 +73,7 @@ def _fill_packs(store: Store) -> None:
 def _replace_chance(store: Store) -> None:
     """Fix what a new file takes from SQLite's own clock and random numbers."""
     store.database.execute("UPDATE newest SET number = ?", (int(NOW * 1e6),))
-    if hasattr(store.index, "numbering"):
-        store.database.execute("UPDATE newest SET numbering = 4711")
+    store.database.execute("UPDATE newest SET numbering = 4711")
 
 
 def _waiting() -> list[MessageEvent]:
@@ -121,7 +126,8 @@ def read(file: Path) -> dict[str, list[Any]]:
             "use case": Query(use_case="RC-REF"),
             "since": Query(since=3000),
         }
-        readings = {
+        history = store.history
+        return {
             "position": [store.position()],
             "events": page.events,
             "numbers": [index.oldest, index.last],
@@ -132,23 +138,16 @@ def read(file: Path) -> dict[str, list[Any]]:
             "waiting": list(store.waiting.all()),
             "failed": list(store.waiting.failed()),
             "acknowledged at": sorted(store.waiting.acknowledged_at().items()),
-            "clients": store.daily.clients([SAMU, HUB, "fr.health.samu140"]),
-            "minutes": store.daily.minutes(),
-            "latency": store.daily.latency(),
-            "last forwarded at": [store.daily.last_forwarded_at()],
+            "clients": store.daily.clients([SAMU, HUB, "fr.health.samu140"], NOW),
+            "minutes": store.daily.minutes(NOW),
+            "latency": store.daily.latency(NOW),
+            "last forwarded at": [store.daily.last_forwarded_at(NOW)],
+            "failures": store.waiting.failures.all(),
+            "history": [msgspec.to_builtins(history.day(key)) for key in sorted(history.weights())],
+            "history's journal": list(history.journal().values()),
+            "history's coverage": [history.coverage()],
+            "numbering": [index.numbering],
         }
-        if hasattr(store.waiting, "failures"):
-            readings["failures"] = store.waiting.failures.all()
-        if hasattr(store, "history"):
-            history = store.history
-            readings["history"] = [
-                msgspec.to_builtins(history.day(key)) for key in sorted(history.weights())
-            ]
-            readings["history's journal"] = list(history.journal().values())
-            readings["history's coverage"] = [history.coverage()]
-        if hasattr(index, "numbering"):
-            readings["numbering"] = [index.numbering]
-        return readings
 
 
 def _numbers(page: Any) -> list[int]:

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from admin.report.figures import rounded_share
 from cli.parts.terminal import CLOSED_PIPE
 from deploy.local.hubex_process import HUBEX
 from tests.support.reported_hub import (
@@ -50,7 +51,7 @@ def epoch(text: str) -> float:
 
 def test_rows_have_the_keys_of_by_and_the_answer_says_what_is_missing(config: str) -> None:
     found = report(config, *WEEK, "--by", "Sender, model")
-    assert list(found) == ["since", "until", "missing", "rows"]
+    assert list(found) == ["since", "until", "missing", "older_rules", "rows"]
     assert (found["since"], found["until"]) == WEEK[1::2]
     missing = [(epoch(each["since"]), epoch(each["until"])) for each in found["missing"]]
     assert missing == [(start_of(day(4)), start_of(day(3)) + 7200)]
@@ -75,8 +76,42 @@ def test_the_service_report_has_each_part(config: str) -> None:
     sent = [each for each in found["versions"] if each["version"] == "v2" and each["last_sent_at"]]
     assert (B, noon(5)) in [(each["client"], epoch(each["last_sent_at"])) for each in sent]
     text = in_process("report", config, *WEEK).stdout
-    for words in ("missing, because", "18.52%", "1 h 10", SILENT, "si@samu50.example", "90.0%"):
+    for words in ("missing, because", "18.52%", "1 h 10", SILENT, "si@samu50.example"):
         assert words in text
+
+
+def test_the_head_has_the_time_in_which_the_hub_was_down_or_not_observed(config: str) -> None:
+    period = ("--since", str(day(2)), "--until", str(day(1)))
+    found = report(config, *period)
+    assert (found["hub_outage_seconds"], found["not_observed_seconds"]) == (150, 240)
+    assert [epoch(each["since"]) for each in found["hub_outages"]] == [noon(2)]
+    assert [epoch(each["until"]) for each in found["not_observed"]] == [noon(2) + 3840]
+    shares = {each["client"]: each["connected_share"] for each in found["clients"]}
+    assert shares[A] == pytest.approx(100 / (100 + 150 + 240))
+    head = in_process("report", config, *period).stdout.split("\n\n")[1]
+    assert "Outages of the hub: 3 min" in head
+    assert "not known: 4 min" in head
+
+
+def test_a_vendors_share_refused_is_of_what_its_clients_sent(config: str) -> None:
+    found = report(config, *WEEK, "--vendor", FORMULA)
+    assert (found["rows"][0]["refused"], found["refused_share"]) == (5, 1 / 3)
+    assert [each["refused_share"] for each in found["days"]] == [0, 0, None, 1, None, None]
+
+
+@pytest.mark.parametrize(
+    ("share", "shown"),
+    [(0, 0), (1e-7, 0.0001), (0.123_456, 0.1235), (1 - 1e-7, 0.9999), (1, 1)],
+)
+def test_only_nothing_is_shown_as_zero_and_only_all_as_whole(share: float, shown: float) -> None:
+    assert rounded_share(share) == shown
+
+
+def test_a_report_with_too_many_rows_is_refused_with_advice(config: str, monkeypatch) -> None:
+    monkeypatch.setattr("watch.history.reading.ROWS_MAX", 3)
+    done = in_process("report", config, *WEEK, "--by", "sender,day")
+    assert (done.returncode, done.stdout) == (2, "")
+    assert "a shorter period" in done.stderr
 
 
 def test_a_missing_day_has_no_count_and_a_quiet_day_has_zero(config: str) -> None:
@@ -141,6 +176,8 @@ def test_a_vendors_errors_come_most_frequent_first_whatever_their_pack(config: s
         "field": FIELD_OF_A,
         "rule": "required",
         "count": 3,
+        "vendor": "Acme",
+        "blame": "sender",
     }
     assert {(row["client"], row["field"]) for row in others} == {(A, "other"), (A, "header.sentAt")}
     assert report("errors", config, *WEEK, "--client", SILENT)["rows"] == []

@@ -44,6 +44,10 @@ function field(row) {
   if (row.field === OTHER) {
     return text("unknownName");
   }
+  if (row.field.endsWith(`.${OTHER}`)) {
+    const parent = row.field.slice(0, -OTHER.length - 1);
+    return html`${text("unknownName")} ${text("withinField")} ${field({ ...row, field: parent })}`;
+  }
   const [first, ...rest] = row.field.split(".");
   const isAround = AROUND.has(first) && rest.length;
   const [model, path] = isAround ? [AROUND.get(first), rest.join(".")] : [row.model, row.field];

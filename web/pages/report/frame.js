@@ -28,7 +28,7 @@ export const percent = (share) =>
 
 /**
  * Asks `address` for the period in the page's address, and draws the answer. `page` has the `title`
- * and functions of the answer: its `coverage` ({since, until, missing}), its `clients`, further
+ * and functions of the answer: its `coverage` ({since, until, missing, older_rules}), its `clients`, further
  * `fields` of the form, and its `view`.
  */
 export async function showReport(main, address, page) {
@@ -48,7 +48,7 @@ export async function showReport(main, address, page) {
       ${coverage ? periodLine(coverage) : ""}
       ${periodForm(coverage ?? asked, found ? page.fields?.(found) : "", asked.vendor)}
       ${alertLine(problem, "note bad")}
-      ${found ? [missingNote(coverage.missing), page.view(found)] : ""}`,
+      ${found ? [missingNote(coverage.missing), olderNote(coverage.older_rules), page.view(found)] : ""}`,
     main,
   );
 }
@@ -93,6 +93,13 @@ function missingNote(missing) {
       </section>`
     : "";
 }
+
+const olderNote = (periods = []) =>
+  periods.length
+    ? html`<p class="note warn" id="olderRules">
+        ${moment(periods[0].since)} – ${moment(periods.at(-1).until)} · ${text("olderRules")}
+      </p>`
+    : "";
 
 /**
  * Draws a titled table. `name` is its id, and begins the names of its texts. `columns` has a view

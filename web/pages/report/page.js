@@ -34,15 +34,19 @@ const vendorChoice = ({ vendors, vendor }) =>
     </select>
   </label>`;
 
-function report({ service, errors, error_count }) {
+function report({ service, errors, error_count, vendor }) {
   if (!service.rows.length) {
     return [html`<p class="box">${text("nothingKnown")}</p>`, certificates(service)];
   }
   return [
     totals(service),
+    vendor ? html`<p class="quiet">${text("vendorsCounts")}</p>` : "",
+    timeTotals(service),
     plots(service.days),
     times(service),
     models(service),
+    periods("hubOutages", service.hub_outages),
+    periods("notObserved", service.not_observed),
     outages(service),
     section("silentRooms", CONTACT, service.silent, text("silentRooms what")),
     certificates(service),
@@ -66,11 +70,22 @@ const totals = ({ rows: [counts], refused_share }) =>
     ${total("expiredCount", number(counts.expired))}
   </section>`;
 
+const timeTotals = (service) =>
+  html`<section class="numbers" id="timeTotals">
+    ${total("hubOutageTotal", lasted(service.hub_outage_seconds))}
+    ${total("notObservedTotal", lasted(service.not_observed_seconds))}
+    ${total("missingTotal", lasted(service.missing_seconds))}
+  </section>`;
+
+/** Rounds whole seconds as `hubex report` does: from two minutes on, to the nearest minute. */
+const lasted = (seconds) =>
+  seconds < 120 ? `${number(seconds)}\u00a0s` : span(60 * Math.round(seconds / 60));
+
 function waited(seconds) {
   if (seconds === null) {
     return "";
   }
-  return seconds < 120 ? duration(1000 * seconds) : span(seconds);
+  return seconds < 120 ? duration(1000 * seconds) : lasted(seconds);
 }
 
 const times = ({ to_inbox, to_acknowledgement }) =>
@@ -99,8 +114,19 @@ const models = (service) =>
       "#expiredCount": (row) => number(row.expired),
       "#rejectedCount": (row) => number(row.rejected),
       "#parkedCount": (row) => number(row.parked),
+      "#replayedCount": (row) => number(row.replayed),
     },
     service.models,
+  );
+
+const end = ({ until }) => (until ? moment(until) : text("stillLasts"));
+
+const periods = (name, rows) =>
+  section(
+    name,
+    { periodStart: (row) => moment(row.since), periodEnd: end },
+    rows,
+    text(`${name} what`),
   );
 
 const outages = ({ outage_totals }) =>
@@ -110,8 +136,8 @@ const outages = ({ outage_totals }) =>
       "client": (row) => party(row.client),
       "outageKind": (row) => text(`outage ${row.kind}`).replace(/^outage /, ""),
       "#howOften": (row) => number(row.count),
-      "#inAll": (row) => span(row.seconds),
-      "longestOutage": ({ longest }) => html`${moment(longest.since)} – ${moment(longest.until)}`,
+      "#inAll": (row) => lasted(row.seconds),
+      "longestOutage": ({ longest }) => html`${moment(longest.since)} – ${end(longest)}`,
     },
     outage_totals,
   );
@@ -167,9 +193,7 @@ const clients = (service) =>
       "vendorName": (row) => row.vendor,
       "#sentCount": (row) => number(row.sent),
       "#receivedCount": (row) => number(row.received),
-      // Rounded down, so that 100 % means always.
-      "#connectedShare": ({ connected_share: share }) =>
-        share === null ? "?" : percent(Math.floor(1000 * share) / 1000),
+      "#connectedShare": ({ connected_share: share }) => (share === null ? "?" : percent(share)),
       "#inboxP95": (row) => waited(row.to_inbox.p95),
       "#acknowledgementP95": (row) => waited(row.to_acknowledgement.p95),
     },

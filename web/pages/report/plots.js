@@ -12,8 +12,8 @@ const LABEL = new Intl.DateTimeFormat(locale(), {
   timeZone: "UTC",
 });
 
-const refusedPercent = ({ delivered, refused, parked }) =>
-  refused && (100 * refused) / (delivered + refused + parked);
+const refusedPercent = ({ refused, refused_share }) =>
+  refused === null ? null : 100 * refused_share;
 
 export const plots = (days) =>
   html`<div class="charts">
@@ -62,5 +62,6 @@ function figure(value, { missing_minutes }) {
     return text("missingDay");
   }
   const missing = missing_minutes ? ` (${number(missing_minutes)} ${text("missingMinutes")})` : "";
-  return number(value, 2) + missing;
+  // As in the totals, only nothing is shown as 0.
+  return number(value && Math.max(value, 0.01), 2) + missing;
 }

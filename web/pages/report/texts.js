@@ -18,6 +18,27 @@ addTexts({
     "Heures manquantes : le hub n'y a pas tout compté.",
     "Missing hours: the hub has not counted them in full.",
   ],
+  "olderRules": [
+    "Compté selon les règles de la version 5 : les interruptions du hub et le temps sans veille " +
+      "n'y sont pas relevés, « Mis de côté » y compte les tentatives, et le délai de remise " +
+      "omet l'attente d'un routeur.",
+    "Counted by the rules of release 5: outages of the hub and time without a watch are not " +
+      "listed, “Parked” counts attempts, and the time to the inbox leaves out the wait for a " +
+      "router.",
+  ],
+  "hubOutageTotal": ["Interruptions du hub", "Outages of the hub"],
+  "notObservedTotal": ["Non observé", "Not observed"],
+  "missingTotal": ["Compté en partie", "Not counted in full"],
+  "hubOutages title": ["Interruptions du hub", "Outages of the hub"],
+  "hubOutages what": ["Aucun routeur n'acheminait les messages.", "No router routed messages."],
+  "notObserved title": ["Temps non observé", "Time that was not observed"],
+  "notObserved what": [
+    "Aucune veille n'observait les centres : leurs interruptions n'y sont pas connues.",
+    "No watch observed the rooms, so their outages in this time are not known.",
+  ],
+  "periodStart": ["Début", "Start"],
+  "periodEnd": ["Fin", "End"],
+  "stillLasts": ["en cours", "still lasts"],
   "missingDay": ["manquant", "missing"],
   "missingMinutes": ["min manquantes", "min missing"],
   "hatched": [
@@ -33,6 +54,13 @@ addTexts({
   "expiredCount": ["Expirés", "Expired"],
   "rejectedCount": ["Rejetés", "Rejected"],
   "parkedCount": ["Mis de côté", "Parked"],
+  "replayedCount": ["Rejoués", "Replayed"],
+  "vendorsCounts": [
+    "Les messages sont ceux que les clients de cet éditeur ont envoyés ou reçus. La part refusée " +
+      "ne porte que sur leurs envois.",
+    "The messages are those that this vendor's clients sent or were sent. The share refused is " +
+      "only of what they sent.",
+  ],
   "deliveredByDay": ["Messages remis par jour", "Messages delivered by day"],
   "refusedByDay": ["Part refusée par jour (%)", "Share refused by day (%)"],
   "delays title": ["Délais", "Times"],
@@ -42,7 +70,7 @@ addTexts({
   "messageCount": ["Messages", "Messages"],
   "median": ["Médiane", "Median"],
   "volumes title": ["Volumes par modèle", "Volumes by model"],
-  "outages title": ["Interruptions", "Outages"],
+  "outages title": ["Interruptions des centres", "Outages of the rooms"],
   "outageKind": ["Nature", "Kind"],
   "outage unread": ["messages non lus", "messages not read"],
   "outage unacknowledged": ["aucun acquittement", "no acknowledgement"],
@@ -72,8 +100,10 @@ addTexts({
   "conversionWay": ["Conversion", "Conversion"],
   "byClient title": ["Par client", "By client"],
   "byClient what": [
-    "Sans les acquittements ni les rapports d'erreur.",
-    "Without acknowledgements and error reports.",
+    "Sans les acquittements ni les rapports d'erreur. Une interruption du hub et le temps non " +
+      "observé ne comptent pas comme connectés.",
+    "Without acknowledgements and error reports. An outage of the hub, and time that was not " +
+      "observed, do not count as connected.",
   ],
   "sentCount": ["Envoyés", "Sent"],
   "receivedCount": ["Reçus", "Received"],
@@ -91,9 +121,20 @@ addTexts({
   "firstSeen": ["Première fois", "First"],
   "lastSeen": ["Dernière fois", "Last"],
   "unknownName": ["nom inconnu", "unknown name"],
+  "withinField": ["dans", "in"],
   "addedAgain": [
     "a été retiré, puis ajouté de nouveau. Ses erreurs sont montrées à partir du",
     "was removed and added again. Its errors are shown from",
+  ],
+  "otherVendor": [
+    "a été modifié depuis votre invitation. Seules les erreurs de son éditeur d'alors sont " +
+      "montrées : demandez une nouvelle invitation.",
+    "has been changed since your invitation. Only the errors under its vendor of that time are " +
+      "shown: ask for a new invitation.",
+  ],
+  "rule no_conversion": [
+    "le hub ne sait pas le convertir : ce n'est pas une erreur de l'émetteur",
+    "the hub cannot convert it: no error of the sender",
   ],
   "rule type": ["mauvais type", "wrong type"],
   "rule required": ["champ manquant", "missing field"],

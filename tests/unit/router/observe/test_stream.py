@@ -124,3 +124,14 @@ def test_a_disconnected_vhost_holds_back_the_event_watermark_for_a_limited_time(
     advanced(progress, 90, 100, True, True)
     assert advanced(progress, 101, 100 + HELD_MAX_SECONDS, True, False) == 100
     assert advanced(progress, 101 + HELD_MAX_SECONDS, 200, True, False) == 200
+
+
+def test_a_worker_routes_since_any_session_became_ready_or_since_its_last_stall() -> None:
+    progress = Progress()
+    advanced(progress, 90, 100, True, False)
+    assert progress.routing_seconds(100) == 10
+    assert progress.routing_seconds(110) == 0  # it has stalled
+    advanced(progress, 110, 112, True)
+    assert progress.routing_seconds(112) == 2
+    advanced(progress, 113, 120, False)
+    assert progress.routing_seconds(120) == 0

@@ -1,18 +1,24 @@
 """What the history counts, and what the watch answers about a period."""
 
+from collections import Counter
+from contextlib import closing
 from datetime import date, datetime
+from itertools import product
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from router.core.directory.clients import Client
 from router.core.directory.listing import Listing
 from router.core.directory.version import Content
 from router.core.directory.vhosts import Vhost
 from tests.support.history import acknowledged, delivered, expired, fill, refused, served
+from watch.asking import TooLarge
 from watch.history import days
 from watch.history.api import Counts, HistoryAnswer, HistoryClient, HistoryQuery, Period
 from watch.history.calendar import PARIS, end_of, start_of
+from watch.process.store import Store
 
 A, B, HUB, SDIS = "fr.health.a", "fr.health.b", "fr.fire.nexsis", "fr.fire.nexsis.sdis-50"
 CONTENT = Content(
@@ -29,12 +35,12 @@ def file(tmp_path: Path) -> Path:
     return tmp_path / "watch.sqlite"
 
 
-def ask(file: Path, *topics: str, **query) -> HistoryAnswer:
+def ask(file: Path, *topics: str, content: Content = CONTENT, **query) -> HistoryAnswer:
     token = file.with_name("token")
     token.write_text("t" * 40)
     token.chmod(0o600)
     query = {"since": DAY, "until": NEXT_DAY, "topics": topics or ("rows",)} | query
-    with served(file, CONTENT, token) as settings:
+    with served(file, content, token) as settings:
         return HistoryClient(settings).history(HistoryQuery(**query))
 
 
@@ -93,11 +99,11 @@ def test_no_name_that_a_sender_has_made_up_is_kept(file):
 
 
 def test_one_client_adds_a_bounded_number_of_fields_in_a_day(file):
-    fields = range(2 * days.FIELD_KEYS_MAX)
+    fields = range(2 * days.ERROR_KEYS_MAX)
     events = [refused(NOON, A, B, "new", faults=((f"f{n}", "type"),)) for n in fields]
     fill(file, CONTENT, [*events, refused(NOON, B, A, "new", faults=(("age", "type"),))])
     errors = ask(file, "errors").errors
-    assert len(errors) == days.FIELD_KEYS_MAX + 2
+    assert len(errors) == days.ERROR_KEYS_MAX + 2
     assert sum(each.count for each in errors) == len(events) + 1
     assert [each.field for each in errors if each.client == B] == ["age"]
 
@@ -128,4 +134,114 @@ def test_what_was_not_seen_is_missing(file):
     assert ask(file).missing == [
         Period(start_of(DAY), NOON),
         Period(NOON + 86_400, end_of(NEXT_DAY)),
+    ]
+
+
+def test_a_message_is_parked_once_however_often_it_is_replayed(file):
+    parked = {"action": "parked", "queue": "hub.parked"}
+    events = [
+        *(delivered(NOON, A, B, "new", **parked) for _ in range(3)),
+        *(delivered(NOON + 9, A, B, "new", **parked, replayed=True) for _ in range(3)),
+        delivered(NOON + 20, A, B, "new", replayed=True),
+        refused(NOON + 20, A, B, "new", replayed=True),
+    ]
+    fill(file, CONTENT, events)
+    assert ask(file).rows == [Counts((), delivered=1, refused=1, parked=3, replayed=2)]
+
+
+def test_the_time_to_the_inbox_includes_the_wait_for_a_router(file):
+    fill(file, CONTENT, [delivered(NOON, A, B, "new", waited_ns=40 * 10**9)])
+    assert ask(file, "clients").to_inbox.p50 == pytest.approx(40, rel=0.1)
+
+
+def test_an_invalid_error_report_is_an_error_and_a_full_inbox_is_none(file):
+    parked = {"action": "parked", "use_case": "RS-ERROR"}
+    fault = ("errorCode.statusCode", "type")
+    fill(file, CONTENT, [refused(NOON, each, B, "new", **parked) for each in (A, B)])
+    fill(file, CONTENT, [refused(NOON, A, B, "new", **parked, faults=(fault,))])
+    (error,) = ask(file, "errors").errors
+    assert (error.client, error.code, error.field, error.rule) == (A, 300, *fault)
+
+
+def test_messages_and_errors_stay_with_the_vendor_that_their_client_then_had(file):
+    sold = replace(CONTENT, clients=(Client(A, editor="Best"), *CONTENT.clients[1:]))
+    for content, field in ((CONTENT, "before"), (sold, "after")):
+        fill(file, content, [refused(NOON, A, HUB, "new", faults=((field, "type"),))])
+    for vendor, field in (("Acme", "before"), ("Best", "after")):
+        found = ask(file, "rows", "errors", content=sold, vendor=vendor, by=("vendor",))
+        assert [(each.vendor, each.field) for each in found.errors] == [(vendor, field)]
+        assert found.rows == [Counts((vendor,), refused=1)]
+
+
+def test_the_lost_fields_are_of_real_clients_only(file):
+    content = replace(CONTENT, clients=(*CONTENT.clients, Client("fr.health.robot", test=True)))
+    pairs = (A, B), (A, "fr.health.robot"), ("fr.health.robot", B)
+    fill(file, content, [delivered(NOON, *pair, "new", lost="patient") for pair in pairs])
+    assert [each.count for each in ask(file, "lost_fields", content=content).lost_fields] == [1]
+
+
+def test_a_partner_hub_adds_a_bounded_number_of_routes_and_every_count_stays_right(
+    file, monkeypatch
+):
+    monkeypatch.setattr(days, "PARTY_KEYS_MAX", 10)
+    flood = [delivered(NOON, SDIS, A, "new", client=HUB, use_case=f"M{n}") for n in range(50)]
+    for events in (flood[:30], flood[30:], [delivered(NOON, B, A, "new")]):
+        fill(file, CONTENT, events)
+    found = ask(file, "rows", "clients", by=("sender", "model"))
+    assert len(found.rows) == 12
+    assert Counts(("other", "other"), delivered=40) in found.rows
+    assert Counts((B, "RS-EDA"), delivered=1) in found.rows
+    assert [(each.sent, each.received) for each in found.clients] == [(50, 0), (0, 51), (1, 0)]
+
+
+def test_an_honest_partner_hub_with_100_listings_keeps_all_its_routes():
+    used = Counter()
+    for party, room, model, outcome in product(range(100), range(15), range(8), range(3)):
+        key = f"hub\t{party}\t{room}\t{room}\t{model}\tv3\tv3\t{outcome}\t\t"
+        assert days.within_bound(days.MESSAGES, key, used) == key
+
+
+def test_a_question_with_too_many_rows_is_refused(file, monkeypatch):
+    monkeypatch.setattr("watch.history.reading.ROWS_MAX", 3)
+    times = NOON, NOON + 86_400
+    fill(file, CONTENT, [delivered(at, *pair, "new") for at in times for pair in ((A, B), (B, A))])
+    assert len(ask(file, by=("sender",)).rows) == 2
+    with pytest.raises(TooLarge):
+        ask(file, by=("sender", "day"))
+
+
+def test_of_too_many_errors_the_most_frequent_are_exact(file, monkeypatch):
+    monkeypatch.setattr("watch.history.errors.ERRORS_MAX", 2)
+    fields = [f"f{n}" for n in range(9) for _ in range(n + 1)]
+    fill(file, CONTENT, [refused(NOON, A, B, "new", faults=((it, "type"),)) for it in fields])
+    found = ask(file, "errors")
+    assert [(each.field, each.count) for each in found.errors] == [("f8", 9), ("f7", 8)]
+    assert found.error_count == 9
+
+
+def fill_older(file: Path, day: date, **sections: dict[str, int]) -> None:
+    with closing(Store(file, may_create=True)) as store:
+        seen = {str(int(start_of(day))): int(end_of(day))}
+        store.history.merge(days.Day(day, 1, {days.OLDER_COUNTED: seen, **sections}), 1)
+
+
+def test_a_day_of_the_older_rules_says_so_and_is_connected_only_while_it_was_observed(file):
+    half_ms = 1000 * 12 * 3600
+    fill_older(file, NEXT_DAY, presence={f"{A}\tobserved": half_ms, f"{A}\tconnected": half_ms})
+    found = ask(file, "clients", "outages", since=NEXT_DAY, clients=(A,))
+    assert (found.missing, found.not_observed) == ([], [])
+    assert found.older_rules == [Period(start_of(NEXT_DAY), end_of(NEXT_DAY))]
+    assert (found.clients[0].connected_seconds, found.clients[0].unobserved_seconds) == (
+        43_200,
+    ) * 2
+
+
+def test_days_that_a_wrong_clock_has_stored_as_seen_under_the_older_rules_are_missing(file):
+    fill_older(file, DAY)  # nothing else is known of it
+    fill_older(file, NEXT_DAY, presence={f"{A}\tobserved": 30_000})
+    upgraded_at = start_of(NEXT_DAY) + 3600
+    fill(file, CONTENT, seen=[(upgraded_at, upgraded_at + 60)])
+    assert ask(file).missing == [
+        Period(start_of(DAY), start_of(NEXT_DAY)),
+        Period(upgraded_at + 60, end_of(NEXT_DAY)),
     ]

@@ -115,7 +115,7 @@ def test_a_flood_is_counted_in_full_and_tracked_up_to_the_limit_but_hides_no_rea
     taken = take(store, *flood, event("real"), event("honest", **FROM_SAMU))
     assert waiting_ids(store) == sorted([*(f"flood-{n}" for n in range(10)), "honest", "real"])
     assert taken.untracked == 90 and len(store.index.following(0, 1000).events) <= 12
-    assert store.daily.clients([HUB.id])[0].sent == 101
+    assert store.daily.clients([HUB.id], NOW)[0].sent == 101
 
 
 @pytest.mark.usefixtures("small_limits")

@@ -1,0 +1,161 @@
+"""A room's outage begins with its first stuck message, and ends when the room is served again."""
+
+from contextlib import closing
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from tests.support.history_world import FIRST_DAY, World
+from tests.unit.watch.making import CONTENT, HUB, SAMU, answer, event
+from watch.history.answers import answer as answer_of
+from watch.history.api import HistoryQuery
+from watch.history.recording import Recorder
+from watch.process.store import Store
+from watch.status.client_status import ClientObservation, judge
+from watch.status.outages import OutageFinder
+from watch.stream.listening import StreamEntry
+
+STEP = 2
+
+
+class Room:
+    """SAMU 50, as a watch judges it every two seconds."""
+
+    def __init__(self, world: World) -> None:
+        self.world = world
+        self.store = Store(world.folder / "room.sqlite", may_create=True)
+        self.store.database.execute("PRAGMA synchronous = OFF")
+        self.is_connected = True
+        self.inbox = 0
+        self.batches = 0
+        self.began = world.now
+        self.restart()
+        self.wait(10)
+        self.began = world.now
+
+    def restart(self) -> None:
+        self.finder = OutageFinder()
+        self.recorder = Recorder(self.store.history)
+        self.seen = None
+
+    def happens(self, *events) -> None:
+        world, store = self.world, self.store
+        world.now += STEP
+        self.batches += 1
+        ms = 1000 * STEP * self.batches
+        body = msgspec.json.Encoder().encode_lines(events)
+        key = f"hub/0.a:{self.batches}:{ms}:{ms}"
+        store.take([StreamEntry(self.batches, key, body, world.now, ms / 1000)])
+        seen = ClientObservation(self.is_connected, self.is_connected, self.inbox)
+        self.seen = seen.after(self.seen, STEP) if self.seen else seen
+        table, now = store.waiting, store.position().time.known_until
+        observations = {("v", SAMU.id): self.seen, ("v", HUB.id): ClientObservation(True, True, 0)}
+        facts = table.acknowledged_at(), now, world.now, table.failures.all()
+        judgement = judge(CONTENT, table.all(), observations, *facts)
+        self.pages = self.finder.find(judgement.inboxes, now, world.now)
+        table.drop(judgement.gone, now)
+        self.recorder.note_outages(self.finder, 1)
+
+    def wait(self, seconds: int) -> None:
+        for _ in range(seconds // STEP):
+            self.happens()
+
+    def gets(self, name: str) -> None:
+        self.happens(event(name, self.world.now))
+
+    def acknowledges(self, name: str) -> None:
+        self.happens(answer(name, self.world.now))
+
+    def loses(self, name: str, reason: str) -> None:
+        inbox = SAMU.inbox("message")
+        self.happens(event(name, self.world.now, "refused", dead_in=inbox, reason=reason))
+
+    def outages(self) -> list[tuple]:
+        """Return each outage's kind, start and end, in seconds. One that lasts has no end."""
+        query = HistoryQuery(FIRST_DAY, FIRST_DAY, ("outages",))
+        return [
+            (
+                each.kind,
+                pytest.approx(each.since - self.began, abs=3 * STEP),
+                None if each.is_lasting else pytest.approx(each.until - self.began, abs=3 * STEP),
+            )
+            for each in answer_of(self.store.history, query, CONTENT, self.world.now).outages
+        ]
+
+
+@pytest.fixture
+def room(tmp_path: Path):
+    with World.playing(tmp_path) as world, closing((room := Room(world)).store):
+        yield room
+
+
+def test_an_outage_by_expired_cases_ends_when_the_room_is_back_and_a_restart_adds_none(room):
+    room.is_connected = False
+    for name in "abc":
+        room.inbox = 1
+        room.gets(name)
+        room.wait(18)
+        room.inbox = 0
+        room.loses(name, "expired")
+        room.wait(14)
+    room.wait(92)
+    assert room.outages() == [("unread", 0, None)]
+    room.is_connected = True
+    room.wait(100)
+    room.restart()
+    room.wait(200)
+    assert room.pages
+    assert room.outages() == [("unread", 0, 200)]
+
+
+def test_an_outage_goes_on_through_a_restart_of_the_watch(room):
+    room.is_connected, room.inbox = False, 1
+    room.gets("a")
+    room.wait(200)
+    room.restart()
+    room.wait(98)
+    assert room.outages() == [("unread", 0, None)]
+    room.is_connected, room.inbox = True, 0
+    room.acknowledges("a")
+    room.wait(60)
+    assert room.outages() == [("unread", 0, 300)]
+
+
+def test_an_outage_of_a_silent_room_ends_with_its_next_acknowledgement(room):
+    for name in "abc":
+        room.gets(name)
+        room.wait(98)
+    room.gets("d")
+    room.acknowledges("d")
+    room.wait(200)
+    room.restart()
+    room.wait(60)
+    assert room.pages
+    assert room.outages() == [("unacknowledged", 0, 302)]
+
+
+def test_a_skipped_case_is_an_outage_until_it_is_found_and_not_for_as_long_as_its_page(room):
+    room.gets("skipped")
+    room.wait(20)
+    room.gets("next")
+    room.acknowledges("next")
+    room.wait(300)
+    room.restart()
+    room.wait(60)
+    assert room.pages
+    assert room.outages() == [("skipped", 0, 132)]
+
+
+def test_an_outage_by_rejections_ends_with_the_next_case_that_is_taken(room):
+    for name in "ab":
+        room.gets(name)
+        room.loses(name, "rejected")
+    room.wait(192)
+    room.restart()
+    room.wait(100)
+    assert room.outages() == [("rejected", 0, None)]
+    room.gets("c")
+    room.acknowledges("c")
+    room.wait(60)
+    assert room.outages() == [("rejected", 0, 302)]
