@@ -74,6 +74,14 @@ def outages(strikes: Sequence[Strike]) -> Iterable[str]:
             yield f"{strike.kind.name}: the broker was not whole again by itself"
 
 
+class Reported(Struct, frozen=True):
+    """What the service report says of the time of a run."""
+
+    delivered: int
+    missing_seconds: float
+    outage_seconds: float
+
+
 class Chaos(ResultFile, frozen=True, kw_only=True):
     """The result of a chaos run, as written to its result file."""
 
@@ -90,7 +98,8 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
     strikes: tuple[Strike, ...]
     verdict: LedgerResult
     untrue: tuple[str, ...] = ()
-    """The errors found in the hub's state after power cuts."""
+    """The errors found in the hub's state after power cuts, and in its report."""
+    reported: Reported | None = None
 
     @property
     def faults(self) -> tuple[str, ...]:
@@ -174,6 +183,12 @@ def summary(run: Chaos) -> Iterable[str]:
         f"disorder {counts.disorder}, marked disorder {counts.marked_disorder}, "
         f"given again by the broker {counts.reread}"
     )
+    if reported := run.reported:
+        yield (
+            f"the service report: {reported.delivered} deliveries of {counts.delivered} messages, "
+            f"{reported.missing_seconds:.0f} s missing, "
+            f"{reported.outage_seconds:.0f} s of outages of the hub"
+        )
     if run.late:
         yield f"LATE: {'; '.join(run.late)}"
     if run.unshown:

@@ -16,6 +16,7 @@ from bench.accounting.ledger import LedgerResult
 from bench.chaos.evidence import keep
 from bench.chaos.faults import FaultKind, ScheduledFault, schedule
 from bench.chaos.power import PowerCuts
+from bench.chaos.report import ReportCheck
 from bench.chaos.result import IN_HAND_MIN, Chaos, Strike, outages
 from bench.chaos.router import RouterUnderTest
 from bench.chaos.tail import FLUSH_SECONDS, NANOSECONDS, Tail
@@ -101,6 +102,7 @@ class ChaosRun:
         self._folder = folder
         self._options = options
         self._say = say
+        self._load_began = 0.0
         clients = make_clients(options.clients)
         self._pairs = list(zip(clients[::2], clients[1::2], strict=False))
         self._hub = BenchHub(cluster, folder, clients, vhost=vhost, workers=options.workers)
@@ -120,10 +122,13 @@ class ChaosRun:
             ):
                 router.start()
                 router.running.wait_ready(READY_SECONDS)
+                senders = [sender.id for sender, _ in self._pairs]
+                report = ReportCheck(hub.config.watch, senders)
                 strikes, ledger_result, offered_rate, seconds = self._break_all(
                     router, power, struck
                 )
                 power.check_reports()
+                reported, untrue = report.finish(ledger_result, strikes, self._load_began)
                 router.running.stop()
             machine = describe_machine(hub.versions())
         finally:
@@ -144,7 +149,8 @@ class ChaosRun:
             kinds=options.kinds,
             strikes=strikes,
             verdict=ledger_result,
-            untrue=tuple(power.untrue),
+            untrue=(*power.untrue, *untrue),
+            reported=reported,
         )
 
     def keep_evidence(self, results: Path) -> Path:
@@ -173,6 +179,7 @@ class ChaosRun:
             begun = time.monotonic()
             load.wait_received(self._options.clients * RUN_UP_MESSAGES)
             strikes = []
+            self._load_began = time.time()
             for strike in self._strikes(Striker(load, router, victims, rate)):
                 strikes.append(strike)
                 struck(strike)

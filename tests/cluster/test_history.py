@@ -21,6 +21,7 @@ def test_the_history_outlives_a_machines_disk_and_then_the_whole_site(
         hub, watch = site.hub, site.watch
         site.send(3, refused=1)
         site.wait_shared()
+        wait_until("the broker has the closed days", lambda: len(site.days_on_broker()) == 3)
 
         node = leader_of(three, hub.bench.config.hub.vhost, names.HISTORY)
         watch.kill()

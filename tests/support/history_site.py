@@ -3,22 +3,26 @@
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import date
 from pathlib import Path
 
+import msgspec
 import pytest
+from msgspec.structs import replace
 
-from admin.history import days_in
+from admin.history import days_in, export_history
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from tests.support.history import delivered, fill
 from tests.support.hub import Hub
+from tests.support.listening import free_port
 from tests.support.waiting import wait_until
 from tests.support.watch import Watch
 from watch.api import EventsError
 from watch.history.api import HistoryAnswer, HistoryClient, HistoryQuery, Topic
 from watch.history.calendar import day_of, first_kept_day
-from watch.history.copies import Weights
+from watch.history.copies import Copy, Weights
 
 SENDER, READER = "fr.health.history.sends", "fr.health.history.reads"
 CLIENTS = Client(SENDER), Client(READER)
@@ -88,6 +92,19 @@ class HistorySite:
         assert done.returncode == 0, done.stderr
         return done.stdout
 
+    def days_on_broker(self) -> list[date]:
+        """Return the days that a backup gets without a watch."""
+        config = self.hub.bench.config
+        without_watch = replace(config, watch=replace(config.watch, port=free_port()))
+        days = []
+
+        def note(line: bytes) -> None:
+            (day, _), _ = msgspec.json.decode(line, type=Copy).about()
+            days.append(day)
+
+        export_history(without_watch, note, lambda _: None)
+        return days
+
     def wait_shared(self) -> None:
         """Wait until a backup would have every message."""
 
@@ -98,7 +115,7 @@ class HistorySite:
             messages = sum(messages for messages, _ in saved.values())
             return messages == self.delivered + self.refused
 
-        wait_until("the broker has the whole history", is_shared)
+        wait_until("a backup has the whole history", is_shared)
 
     def lose_broker(self) -> None:
         """Stop the watch, and give the hub an empty broker."""

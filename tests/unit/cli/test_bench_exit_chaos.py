@@ -67,6 +67,8 @@ class Site:
 
 @pytest.fixture
 def site(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Site]:
+    report = Mock(finish=lambda *_: (None, []))  # tests/unit/bench/chaos/test_report.py has it
+    monkeypatch.setattr(chaos_run, "ReportCheck", lambda *_: report)
     applied = Mock(version=Mock(number=DIRECTORY_VERSION))
     with simulating(monkeypatch, tmp_path) as hub:
         site = Site(hub)
