@@ -6,14 +6,14 @@ takes a token from a few token buckets, and an event that finds one of them empt
 The log has all events.
 
 One client can cause at most 4.9 million kept events a day, answers included. If that goes on until
-the file is full, `watch.traces.index` drops that client's oldest events first.
+the file is full, `watch.traces.retention` drops that client's oldest events first.
 
 The senders behind a partner hub share its buckets fairly: a sender gets a token only while the
 bucket has more than half as many as that sender has taken in about the last hour. So senders that
 loop run dry while the bucket still has tokens for the quieter ones.
 """
 
-from math import exp
+from math import exp, inf
 from typing import Final
 
 from msgspec import Struct
@@ -46,24 +46,48 @@ PRUNE_SECONDS: Final = 60.0
 A client can invent recipients, but only an admitted event creates a bucket.
 """
 
+LATE_SECONDS: Final = 600.0
+"""An event that is so much older than the newest one has a clock that differs, and is not late."""
+MOST_WORKERS: Final = 1024
+
 _HOUR_SECONDS: Final = 3600.0
 
 
+class _Time:
+    """A time that follows the dates of the events, and never goes back.
+
+    A worker whose clock is behind that of another counts on from the other's time. So a wrong date
+    refills the buckets once at most, and never stops their refill for long.
+    """
+
+    def __init__(self) -> None:
+        self._now = -inf
+        self._behind_seconds: dict[tuple[str, int | None], float] = {}
+
+    def at(self, event: MessageEvent) -> float:
+        worker = event.host, event.worker
+        dated = event.at.timestamp()
+        own = dated + self._behind_seconds.get(worker, 0.0)
+        if own > self._now:
+            self._now = own
+        elif own < self._now - LATE_SECONDS:
+            if len(self._behind_seconds) >= MOST_WORKERS:
+                self._behind_seconds.clear()
+            self._behind_seconds[worker] = self._now - dated
+        return self._now
+
+
 class _Bucket(Struct, gc=False):
-    """A token bucket that refills within an hour. `filled_at` is an event's epoch time."""
+    """A token bucket that refills within an hour. `filled_at` is a `_Time`."""
 
     size: float
     tokens: float
     filled_at: float
 
     def refill(self, now: float) -> None:
-        # The clocks of two workers may differ. A step backwards adds no tokens. After a step back
-        # of over an hour, continue from the new time instead of waiting for the old one.
         seconds = now - self.filled_at
-        if seconds > 0:
-            self.tokens = min(self.size, self.tokens + self.size * seconds / _HOUR_SECONDS)
-        if seconds > 0 or seconds < -_HOUR_SECONDS:
-            self.filled_at = now
+        self.tokens = min(self.size, self.tokens + self.size * seconds / _HOUR_SECONDS)
+        self.filled_at = now
 
 
 class _Usage(Struct, gc=False):
@@ -73,7 +97,7 @@ class _Usage(Struct, gc=False):
     faded_at: float
 
     def fade(self, now: float) -> None:
-        self.tokens *= exp(-max(0.0, now - self.faded_at) / _HOUR_SECONDS)
+        self.tokens *= exp((self.faded_at - now) / _HOUR_SECONDS)
         self.faded_at = now
 
 
@@ -87,13 +111,14 @@ class RateLimiter:
     def __init__(self) -> None:
         self._buckets: dict[tuple[object, ...], _Bucket] = {}
         self._usages: dict[tuple[Traffic, str, str], _Usage] = {}
-        self._pruned_at = 0.0
+        self._time = _Time()
+        self._pruned_at = -inf
 
     def admit(self, event: MessageEvent, client_of: ClientOf) -> bool:
         """Return whether an event is within the limits, and take its tokens if it is."""
-        now = event.at.timestamp()
+        now = self._time.at(event)
         traffic = traffic_of(event.kind, event.use_case)
-        if abs(now - self._pruned_at) > PRUNE_SECONDS:
+        if now - self._pruned_at > PRUNE_SECONDS:
             self._prune(now)
         reserve = OUTCOME_RESERVE if event.action == Action.RECEIVED else 0.0
         buckets = {}

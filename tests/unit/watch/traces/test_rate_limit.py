@@ -13,7 +13,6 @@ from watch.traces.rate_limit import (
     EVENTS_PER_HOUR,
     PRUNE_SECONDS,
     RateLimiter,
-    _Bucket,
 )
 
 FROM_SAMU = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": HUB.inbox("message")}
@@ -156,14 +155,20 @@ def test_an_id_belongs_to_its_own_client_or_to_the_partner_hub_with_the_longest_
     assert [*map(client_of, parties)] == [HUB.id, nearer.id, own.id, "", ""]
 
 
-@pytest.mark.parametrize(("back_seconds", "tokens"), ((3000, 0), (4000, 10)))
-def test_a_clock_that_steps_back_adds_no_tokens_and_stops_the_refill_for_an_hour_at_most(
-    back_seconds: int, tokens: int
+@pytest.mark.usefixtures("small_limits")
+@pytest.mark.parametrize("wrong_seconds", [3000, -3000, 3650 * 86_400, -40 * 86_400])
+def test_a_router_with_a_wrong_date_neither_lifts_the_limit_nor_starves_a_client(
+    wrong_seconds: int,
 ) -> None:
-    bucket = _Bucket(size=3600, tokens=0, filled_at=10_000)
-    for seconds in (0, 10):
-        bucket.refill(10_000 - back_seconds + seconds)
-    assert bucket.tokens == tokens
+    limiter = RateLimiter()
+    kept = 0
+    for at in range(int(NOW), int(NOW) + 100):
+        admitted(limiter, [event("misdated", at + wrong_seconds, worker=1, **FROM_SAMU)])
+        kept += admitted(limiter, [event("flood", at, worker=0)])
+    assert kept <= 20
+    assert admitted(limiter, [event("flood", NOW + 100 + 720, worker=0)] * 9) == 2
+    admitted(limiter, [event("later", NOW + 7200, worker=0)])
+    assert len(limiter._buckets) == 2
 
 
 @pytest.mark.parametrize("loops", (1, 5))
