@@ -30,7 +30,6 @@ def connect(file: Path) -> sqlite3.Connection:
         database.execute("PRAGMA synchronous = FULL")
         # Cache up to 32 MiB. Message ids are random, so a flood touches all pages of an index.
         database.execute("PRAGMA cache_size = -32768")
-        # After a long stop, the watch deletes many events in one transaction.
         database.execute(f"PRAGMA journal_size_limit = {LOG_KEPT_BYTES}")
     except Exception:
         database.close()

@@ -22,6 +22,8 @@ MOST_EVENTS: Final = 10_000
 IDS_AT_ONCE: Final = 50
 """So many ids fit into any request: a request line holds 64 KiB, an escaped id up to 768 bytes."""
 IDS_BYTES: Final = IDS_AT_ONCE * 768
+MOST_FOUND: Final = 5 * MOST_EVENTS
+"""A client asks for no more events of the same ids when it has so many, or so many references."""
 IDS_MAX: Final = 500
 """The most messages that a query with the parameter `state` returns."""
 OVERDUE: Final = "overdue"
@@ -42,18 +44,21 @@ class Query(
 ):
     """The parameters of `/events`. There are four kinds of query.
 
-    - `id` returns the events that have or reference one of these ids, oldest first. Only the newest
-      `MOST_EVENTS` are returned.
+    - `id` returns the events that have or reference one of these ids, oldest first.
     - `after` returns the events after this number, oldest first. The request waits up to `wait`
       seconds for the first event.
-    - `state` returns every event of the newest 500 messages in this state. The filters by `id`,
-      party, use case and time apply.
+    - `state` returns the events of the newest 500 messages in this state: at least one of each. The
+      filters by `id`, party, use case and time apply, and that by `vhost` where the watch knows the
+      inbox. `failed` finds only the messages of the last day.
     - Any other query returns the newest events first, filtered by `sender` (or publisher),
       `recipient`, `client` (either side), `use_case`, `outcome` (an action), `since` and `until`
-      (seconds ago) and `before` (an event number). A party is given by its id, or by its name as
-      the pages show it ("SDIS 50"). A partner hub also stands for the parties behind it. The
-      outcome `unreported` finds every report that was logged as undeliverable. `ending` is the end
-      of a case's id, or any whole id.
+      (seconds ago) and `vhost` (that of the recipient's inbox, or else the sender's; it may be
+      repeated). A party is given by its id, or by its name as the pages show it ("SDIS 50"). A
+      partner hub also stands for the parties behind it. The outcome `unreported` finds every report
+      that was logged as undeliverable. `ending` is the end of a case's id, or any whole id.
+
+    An answer is limited in number, size and time. If a search has `Events.unread`, ask again with
+    its `before` for the older events.
     """
 
     id: list[str] = []
@@ -65,6 +70,7 @@ class Query(
     outcome: str = ""
     use_case: str = ""
     ending: str = ""
+    vhost: list[str] = []
     state: Literal["", "overdue", "waiting", "failed"] = ""
     since: float = 0.0
     until: float = 0.0
@@ -90,13 +96,20 @@ class Gap(Struct, frozen=True):
 class Coverage(Struct, frozen=True):
     """The period, in epoch seconds, of which a watch has all events but those of its `gaps`.
 
-    It has the events of positions only for the last day.
+    It has the events of positions only for the last day. `since` is the time of its oldest event.
     """
 
     since: float
     until: float
     is_up_to_date: bool
     gaps: list[Gap] = []
+
+
+class Unread(Struct, frozen=True):
+    """What a search has left: all before the place `before`, or up to the epoch time `until`."""
+
+    before: int
+    until: float
 
 
 class Events(Struct, frozen=True):
@@ -116,6 +129,10 @@ class Events(Struct, frozen=True):
     numbering: int = 0
     coverage: Coverage | None = None
     """What a search could find. An answer to `after` has none."""
+    unread: Unread | None = None
+    """Set if a search has stopped early."""
+    now: float | None = None
+    """The watch's clock, from which a search has counted `since` and `until`."""
 
 
 class ClientDay(Struct, frozen=True):
@@ -223,10 +240,13 @@ class WatchClient(WatchHttp):
     Every method blocks, is thread-safe, and raises EventsError if the watch does not answer.
     """
 
+    was_cut: bool = False
+    """Whether `find` has ever left out events."""
+
     def find(self, ids: Collection[str]) -> list[MessageEvent]:
         """Return the events that have or reference one of `ids`.
 
-        Of `IDS_AT_ONCE` ids that have more than `MOST_EVENTS` events, only the newest are returned.
+        Of ids that have more than `MOST_FOUND` events, only the newest are returned.
         """
         # The index is sorted by this checksum, so each request reads another part of it.
         wanted = sorted(sorted(filter(None, ids)), key=lambda each: crc32(each.encode()))
@@ -238,12 +258,15 @@ class WatchClient(WatchHttp):
         return [found[number] for number in sorted(found)]
 
     def _events_of(self, ids: list[str]) -> list[IndexedEvent]:
-        """Ask for these ids at once, and again in small batches if one answer cannot hold all."""
-        found = self.events(Query(id=ids)).events
-        if len(found) < MOST_EVENTS or len(ids) <= IDS_AT_ONCE:
-            return found
-        batches = (ids[at : at + IDS_AT_ONCE] for at in range(0, len(ids), IDS_AT_ONCE))
-        return [each for batch in batches for each in self._events_of(batch)]
+        answer = self.events(Query(id=ids))
+        found = list(answer.events)
+        while answer.unread:
+            if sum(1 + len(each.event.more_references) for each in found) >= MOST_FOUND:
+                self.was_cut = True
+                break
+            answer = self.events(Query(id=ids, before=answer.unread.before))
+            found += answer.events
+        return found
 
     def following(self, after: int, wait_seconds: float = WAIT_SECONDS_MAX) -> Events:
         """Return the events after a number, oldest first. Wait up to `wait_seconds` for one."""
@@ -285,15 +308,11 @@ class SameWatchClient(WatchClient):
     _numbering: int | None = None
     coverage: Coverage
     """That of the last answer."""
-    was_cut: bool = False
-    """Whether some ids had more events than one answer holds."""
 
     def events(self, query: Query) -> Events:
         answer = super().events(query)
         if answer.coverage:
             self.coverage = answer.coverage
-        is_asked_again = len(query.id) > IDS_AT_ONCE
-        self.was_cut |= len(answer.events) == MOST_EVENTS and not is_asked_again
         return answer
 
     def _get[Answer: Struct](

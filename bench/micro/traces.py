@@ -5,6 +5,7 @@ The arguments are numbers of traces: `python -m bench.micro.traces 1000000 10000
 The traces are 29 days of cases among 300 clients: five messages each, with their acknowledgements.
 """
 
+import os
 import random
 import sys
 import time
@@ -17,10 +18,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from bench.micro.served import served
+from bench.micro.served import ROUNDS, served
 from router.observe.events import Action, MessageEvent, message_event
 from storage.database import transaction
 from watch.process.store import Store
+from watch.traces.index import Index
 
 CLIENTS: Final = [f"fr.health.samu{number}" for number in range(100, 400)]
 SECONDS: Final = 29 * 86_400
@@ -69,7 +71,8 @@ def fill(file: Path, count: int) -> MessageEvent:
     with closing(Store(file, may_create=True)) as store:
         while batch := list(islice(events, 1024)):
             with transaction(store.database):
-                store.index.add(batch, time.time())
+                # A new index has not read the clock yet, so it takes each date as it is given.
+                Index(store.database).add(batch, batch[-1].at.timestamp())
         return store.index.following(0, 1).events[0].event
 
 
@@ -87,8 +90,17 @@ def measure(count: int, folder: Path) -> None:
     }
     with served(file, folder) as timed:
         for name, words in searches.items():
+            began = _cpu_seconds()
             seconds, output = timed("trace", "--json", *words)
-            print(f"  {name}: {seconds:.2f} s for {len(output.splitlines())} messages", flush=True)
+            cpu = f"{(_cpu_seconds() - began) / ROUNDS:.2f} s of CPU"
+            count = len(output.splitlines())
+            print(f"  {name}: {seconds:.2f} s, {cpu}, for {count} messages", flush=True)
+
+
+def _cpu_seconds() -> float:
+    """Return the CPU time so far of the watch's pages, which run here, and of the commands."""
+    times = os.times()
+    return times.user + times.system + times.children_user + times.children_system
 
 
 if __name__ == "__main__":

@@ -448,9 +448,9 @@ class WatchConfig(_Section, frozen=True):
         str, Meta(description="TLS: its certificate with its key, PEM.", extra=_IS_FILE)
     ] = ""
     # Beside the configuration file.
-    file: Annotated[Path, Meta(description="Where `hubex watch` keeps its data, 6 GB at most.")] = (
-        Path("watch.sqlite")
-    )
+    file: Annotated[
+        Path, Meta(description="Where `hubex watch` keeps its data, 14 GiB at most.")
+    ] = Path("watch.sqlite")
     # As long as the logs keep them (docs/concepts/data-protection.md).
     trace_days: Annotated[
         int,

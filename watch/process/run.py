@@ -78,6 +78,8 @@ STAND_IN_SECONDS: Final = 30.0
 The active watch may have lost its file together with the broker's data.
 """
 TRIM_SECONDS: Final = 10.0
+MORE_TRIM_SECONDS: Final = 2.0
+"""The shorter pause while many old traces are being deleted in steps."""
 DIRECTORY_SECONDS: Final = 10.0
 """How long the first event waits for the directory, without which the history knows no name."""
 EVENTS_LOST: Final = (
@@ -297,7 +299,8 @@ class Watch:
             counts["hubex_watch_spans_lost_total"] = self._spans.lost_spans
         if findings.damage:
             raise Unusable(findings.damage)
-        if time.monotonic() - self._trimmed_at > TRIM_SECONDS:
+        pause_seconds = MORE_TRIM_SECONDS if self._store.has_more_to_trim else TRIM_SECONDS
+        if time.monotonic() - self._trimmed_at > pause_seconds:
             forgotten = self._store.trim(time.time(), self._settings.trace_days)
             counts["hubex_watch_forgotten_total"] += forgotten
             self._trimmed_at = time.monotonic()

@@ -102,6 +102,7 @@ class Store:
         self.waiting = waiting.WaitingTable(self.database)
         self._limiter = RateLimiter()
         self._trimmed_at = self._caught_up_at = time.monotonic()
+        self.has_more_to_trim = False
         try:
             if MIGRATIONS.applied_to(self.database) != len(MIGRATIONS.steps):
                 raise Unusable("it is of another version")
@@ -215,7 +216,7 @@ class Store:
         if step > 1 or has_skipped:
             taken.has_gap = True
             self.waiting.set_doubtful()
-            self.index.note_lost(events[0].at.timestamp() if events else time.time())
+            self.index.note_lost(events[0].at.timestamp() if events else time.time(), time.time())
         if step and events:
             taken.events += events
             followed = self.waiting.take(
@@ -230,7 +231,8 @@ class Store:
                 self.index.add(followed.kept, time.time())
             if len(followed.kept) < len(events):
                 kept = set(map(id, followed.kept))
-                self.index.note_left_out(each for each in events if id(each) not in kept)
+                left_out = (each for each in events if id(each) not in kept)
+                self.index.note_left_out(left_out, time.time())
 
     def leave_stream(self, directory_origin: int) -> int | None:
         """Reset the position, because the stream no longer has the last stored entry.
@@ -241,7 +243,7 @@ class Store:
         """
         with transaction(self.database):
             before = self.position()
-            self.index.note_lost(time.time())
+            self.index.note_lost(time.time(), time.time())
             is_lost = before.directory_origin not in (None, directory_origin)
             stored_at = 0.0 if is_lost else before.stored_at
             if is_lost:
@@ -277,7 +279,7 @@ class Store:
             self.daily.trim(sure_at)
             self.history.trim(sure_at, position.directory_origin or 0)
             forgotten = self.waiting.trim(position.time.now)
-            self.index.trim(sure_at, trace_days)
+        self.has_more_to_trim = self.index.trim(now, sure_at, trace_days)
         with suppress(OSError):
             if (aside := Path(f"{self._file}{ASIDE}")).stat().st_ctime < sure_at:
                 aside.unlink()

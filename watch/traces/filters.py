@@ -16,7 +16,7 @@ def period_of(query: Query, now: float) -> tuple[float, float]:
 
 
 def event_test(query: Query, content: Content, now: float) -> Callable[[MessageEvent], bool]:
-    """Return a test of whether an event passes the filters by party, time, model and outcome."""
+    """Return a test of whether an event passes the filters by party, time, model and so on."""
     since, until = period_of(query, now)
     parties = [
         (cache(party_test(getattr(query, key), content)), fields)
@@ -30,6 +30,8 @@ def event_test(query: Query, content: Content, now: float) -> Callable[[MessageE
         else:
             has_outcome = query.outcome in ("", event.action)
         if not has_outcome or query.use_case not in ("", event.use_case):
+            return False
+        if query.vhost and (event.inbox_vhost or event.vhost) not in query.vhost:
             return False
         for means, fields in parties:
             if not any(means(getattr(event, field)) for field in fields):

@@ -4,11 +4,12 @@ Each event is stored once, under the next number. New events wait as plain log l
 enough for a compressed pack (`watch.traces.packs`). A search reads all that wait, and of the packs
 only the blocks that may match.
 
-Positions go after a day. If the file is full, a client that fills much of it loses its oldest
-events first. Whatever else is missing is in `coverage`, so no search takes it for never sent.
+Events are dated by the watch's clock, and go as `watch.traces.retention` says. Whatever is missing
+is in `coverage`, so no search takes it for never sent.
 """
 
 import sqlite3
+import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import chain, islice, product, starmap
@@ -16,38 +17,47 @@ from math import inf
 from operator import attrgetter
 from typing import Any, Final
 
-import msgspec
-
 from router.core.directory.version import Content
-from router.observe.events import Action, MessageEvent, decode_events
+from router.observe.events import Action, MessageEvent
 from storage.database import transaction
-from watch.api import MOST_EVENTS, Coverage, Events, Gap, IndexedEvent, Query
+from watch.api import MOST_EVENTS, Coverage, Events, Gap, Query
 from watch.traces import event_rows
-from watch.traces.filters import event_test, period_of
-from watch.traces.gaps import Gaps
-from watch.traces.packs import (
-    CASE_END_LENGTH,
-    ID_FIELDS,
-    POSITION_USE_CASES,
-    POSITIONS,
-    Condition,
-    Numbered,
-    Packs,
-    any_of,
+from watch.traces.answer_limits import Answer
+from watch.traces.batches import Batches
+from watch.traces.clock_steps import ClockSteps
+from watch.traces.dates import (
+    DAY_SECONDS,
+    LAG_SECONDS,
+    SKEW_SECONDS,
+    Dates,
+    agree,
+    end_of,
+    start_of,
 )
-from watch.traces.parties import PARTIES, like_pattern, listed_ids, named_partners, party_test
+from watch.traces.filters import event_test, period_of
+from watch.traces.gaps import JOINED_SECONDS, Gaps
+from watch.traces.packs import CASE_END_LENGTH, ID_FIELDS, Condition, Packs, any_of, needle_of
+from watch.traces.parties import (
+    PARTIES,
+    hints_asked_by,
+    like_pattern,
+    listed_ids,
+    named_partners,
+    party_test,
+)
+from watch.traces.retention import Retention
+from watch.traces.shelves import POSITION_USE_CASES
 from watch.traces.terms import Kind
 
-DAY_SECONDS: Final = 86_400.0
-BYTES_MAX: Final = 6 * 1024**3
-"""The size limit of the file."""
-CLIENT_SHARE: Final = 0.25
-"""The share of a full file that one client's events may take."""
+BYTES_MAX: Final = 14 * 1024**3
+"""The size limit of the file, with the history (docs/how-to/scale.md#the-watchs-disk)."""
 PACK_EVENTS: Final = 4096
+PACK_BYTES: Final = 4 * 1024**2
+"""Large events make a pack sooner, because a search may have a whole pack in memory."""
 PACK_SECONDS: Final = 3600.0
 """Events wait no longer for a pack, because only packs are deleted when their time has come."""
-PACKS_AT_ONCE: Final = 8
-"""How many packs go in one step when the file is full."""
+TRIM_SECONDS: Final = 0.25
+"""A trim begins no further step after this time, because the watch does nothing else meanwhile."""
 MOST_PARTIES: Final = 2000
 """A name that means more parties than this is not looked up in the index: most blocks have one."""
 GAP_MARGIN_SECONDS: Final = 60.0
@@ -55,13 +65,12 @@ GAP_MARGIN_SECONDS: Final = 60.0
 
 _KIND_OF_FIELD: Final = {"sender": Kind.SENDER, "client": Kind.SENDER, "recipient": Kind.RECIPIENT}
 _main_ids: Final = attrgetter(*ID_FIELDS)
-_encode_lines: Final = msgspec.json.Encoder().encode_lines
 
 
 class Index:
     """Stores and searches events, on the connection and in the thread of a `Store`.
 
-    Call the writing methods inside a transaction. All times are epoch seconds.
+    Call the writing methods inside a transaction, except `trim`. All times are epoch seconds.
     """
 
     def __init__(
@@ -73,7 +82,10 @@ class Index:
         self._lost_periods = lost_periods
         self._database = database
         self._packs = Packs(database)
+        self._batches = Batches(database)
         self._gaps = Gaps(database)
+        self._clock = ClockSteps()
+        self.retention = Retention(database, self._packs, self._gaps)
 
     @property
     def numbering(self) -> int:
@@ -97,8 +109,8 @@ class Index:
 
     def add(self, events: Sequence[MessageEvent], now: float) -> None:
         """Store events; the sequence must not be empty. Raises sqlite3.Error."""
-        # A rebuilt file reads yesterday's events today, so date them by their own time.
-        self._add(self.last + 1, min(now, events[-1].at.timestamp()), events)
+        self._read_clock(now)
+        self._add(self.last + 1, now, events)
 
     def convert_event_rows(self) -> None:
         """Take over the events of an earlier format, in steps that each survive a kill."""
@@ -108,118 +120,148 @@ class Index:
 
     def _add(self, first: int, heard_at: float, events: Sequence[MessageEvent]) -> None:
         last = first + len(events) - 1
+        self._pack_if_due(first - 1, heard_at)
+        self._batches.add(first, heard_at, events)
+        self._pack_if_due(last, heard_at)
         self._database.execute(
-            "INSERT INTO trace_batch VALUES (?, ?, ?)", (first, heard_at, _encode_lines(events))
-        )
-        self._database.execute(
-            "UPDATE newest SET number = max(number, ?), heard_at = max(heard_at, ?)",
-            (last, heard_at),
+            "UPDATE newest SET number = max(number, ?), heard_at = ?",
+            (last, min(heard_at, events[-1].at.timestamp())),
         )
         self._database.execute(
             """UPDATE newest SET followed_from = :first,
             covered_from = min(coalesce(covered_from, :at), :at) WHERE followed_from IS NULL""",
             {"first": first, "at": min(heard_at, events[0].at.timestamp())},
         )
-        waits_from, waits_since = self._database.execute(
-            "SELECT first_number, heard_at FROM trace_batch ORDER BY 1 LIMIT 1"
-        ).fetchone()
-        if last + 1 - waits_from >= PACK_EVENTS:
-            self._pack(last)
-        elif heard_at - waits_since > PACK_SECONDS:
-            self._pack(first - 1)
 
-    def _pack(self, last: int) -> None:
-        """Turn the batches that wait, up to the number `last`, into a pack."""
-        waiting = "FROM trace_batch WHERE first_number <= ?"
-        rows = self._database.execute(f"SELECT * {waiting} ORDER BY 1", (last,)).fetchall()
-        numbers, times, lines = zip(*rows, strict=True)
-        self._packs.add(numbers[0], max(times), b"".join(lines))
-        self._database.execute(f"DELETE {waiting}", (last,))
+    def _pack_if_due(self, last: int, now: float) -> None:
+        """Turn the waiting events, which end with the number `last`, into a pack if it is time."""
+        if oldest := self._batches.oldest():
+            first, heard_at = oldest
+            is_full = last + 1 - first >= PACK_EVENTS or self._batches.added_bytes >= PACK_BYTES
+            if is_full or abs(now - heard_at) > PACK_SECONDS:
+                self._packs.add(*self._batches.take_all())
 
-    def note_lost(self, until: float) -> None:
-        """Record that events were lost between the last stored one and `until`."""
-        if heard_at := self._value("SELECT heard_at FROM newest"):
-            self._gaps.add(Gap(min(heard_at, until) - GAP_MARGIN_SECONDS, max(heard_at, until)))
+    def _read_clock(self, now: float) -> None:
+        """If the clock has been set, date again what was dated by its doubtful readings."""
+        clock = self._clock
+        seconds = clock.read(now, self.last + 1)
+        if not seconds:
+            return
+        self._packs.move_dates(clock.first_doubtful, seconds)
+        self._batches.move_dates(clock.first_doubtful, seconds)
+        began = now - clock.doubtful_seconds
+        self._database.execute(
+            "UPDATE newest SET covered_from = ? WHERE followed_from IS NULL", (began,)
+        )
+        for client in clock.lacking:
+            earlier = (each for each in self._dates() if each.first < clock.first_doubtful)
+            since = began if client else min(began, end_of(earlier, inf) or began)
+            self._gaps.add(Gap(since - GAP_MARGIN_SECONDS, now, client))
 
-    def note_left_out(self, events: Iterable[MessageEvent]) -> None:
+    def note_lost(self, next_at: float, now: float) -> None:
+        """Record that events were lost between the last stored one and the one of `next_at`."""
+        self._read_clock(now)
+        if not self._value("SELECT heard_at FROM newest"):
+            return
+        since = end_of(self._dates(), max(next_at, now)) or self._start(min(next_at, now))
+        is_dated_early = next_at < max(since - GAP_MARGIN_SECONDS, now - LAG_SECONDS)
+        until = now if is_dated_early else next_at
+        self._add_gap(Gap(min(since, until) - GAP_MARGIN_SECONDS, max(since, until)))
+
+    def note_left_out(self, events: Iterable[MessageEvent], now: float) -> None:
         """Record that these events are not stored, because their clients are over the limit."""
-        times: dict[str, list[float]] = {}
+        self._read_clock(now)
+        times: dict[tuple[str, float], list[float]] = {}
         for event in events:
             if event.action != Action.RECEIVED and event.use_case not in POSITION_USE_CASES:
-                times.setdefault(event.client, []).append(event.at.timestamp())
-        for client, own in times.items():
-            self._gaps.add(Gap(min(own), max(own), client))
+                at = event.at.timestamp()
+                # If the clocks disagree, either may be the right one.
+                for each in (at,) if agree(at, now) else (at, now):
+                    times.setdefault((event.client, each // JOINED_SECONDS), []).append(each)
+        for (client, _), own in times.items():
+            self._add_gap(Gap(min(own), max(own), client))
 
-    def trim(self, now: float, days: int) -> None:
-        """Drop the events beyond the limits of age and size. Raises sqlite3.Error."""
-        waits_since = self._value("SELECT min(heard_at) FROM trace_batch")
-        if waits_since is not None and now - waits_since > PACK_SECONDS:
-            self._pack(self.last)
-        yesterday = self._packs.end_before(now - DAY_SECONDS)
-        self._packs.drop(yesterday, POSITIONS)
-        self._database.execute(
-            """UPDATE newest
-            SET followed_from = max(followed_from, ?), covered_from = coalesce(covered_from, ?)""",
-            (yesterday + 1, now),
+    def _add_gap(self, gap: Gap) -> None:
+        self._gaps.add(gap)
+        self._clock.lacking.add(gap.client)
+
+    def trim(self, now: float, sure_at: float, days: int) -> bool:
+        """Drop some events beyond the limits of age and size. Return whether more may be left.
+
+        `now` is the wall clock, which may be wrong. `sure_at` has surely passed, and alone decides
+        what is too old. Call this outside a transaction. Raises sqlite3.Error.
+        """
+        ends_at = time.perf_counter() + TRIM_SECONDS
+        kept_from = sure_at - days * DAY_SECONDS
+        with transaction(self._database):
+            self._read_clock(now)
+            self._pack_if_due(self.last, now)
+            self._database.execute(
+                "UPDATE newest SET covered_from = ? WHERE covered_from IS NULL", (now,)
+            )
+            self._gaps.drop_before(min(kept_from, self._start(now)))
+            if self._clock.is_right:
+                self._gaps.drop_after(now + SKEW_SECONDS)
+        steps = chain(
+            self.retention.drop_old(kept_from, now),
+            self.retention.drop_positions(self.oldest, sure_at, now),
+            self.retention.make_room(BYTES_MAX, self.last, lambda: self._start(now)),
         )
-        kept_from = now - days * DAY_SECONDS
-        self._drop(self._packs.end_before(kept_from), kept_from)
-        while self._used_bytes() > BYTES_MAX and self._make_room():
-            pass
-
-    def _make_room(self) -> bool:
-        """Drop a few old events, and return whether there were any."""
-        client, client_bytes = self._packs.largest_shelf()
-        if client_bytes > CLIENT_SHARE * BYTES_MAX:
-            last, heard_at = self._packs.oldest(PACKS_AT_ONCE, client)
-            self._packs.drop(last, client)
-            self._gaps.add(Gap(self._value("SELECT covered_from FROM newest"), heard_at, client))
-        else:
-            last, heard_at = self._packs.oldest(PACKS_AT_ONCE)
-            self._drop(last, heard_at)
-        return last > 0
-
-    def _drop(self, last: int, covered_from: float) -> None:
-        self._packs.drop(last)
-        self._gaps.drop_before(covered_from)
-        self._database.execute(
-            """UPDATE newest
-            SET followed_from = max(followed_from, ?), covered_from = max(covered_from, ?)""",
-            (last + 1, covered_from),
-        )
-
-    def _used_bytes(self) -> int:
-        pages = self._value("PRAGMA page_count") - self._value("PRAGMA freelist_count")
-        return int(pages * self._value("PRAGMA page_size"))
+        return any(time.perf_counter() > ends_at for _ in steps)
 
     # ---- reading ---------------------------------------------------------------------------------
 
     def coverage(self, now: float, is_up_to_date: bool) -> Coverage:
         """Return the period of which this file has the events."""
-        since, heard_at = self._database.execute(
-            "SELECT covered_from, heard_at FROM newest"
-        ).fetchone()
-        since = since or now
-        until = now if is_up_to_date else max(since, heard_at)
-        gaps = [*self._gaps.all(), *starmap(Gap, self._lost_periods(since, until))]
+        with self._snapshot():
+            since = self._start(now)
+            until = now if is_up_to_date else max(since, end_of(self._dates(), now) or since)
+            gaps = [*self._gaps.all(), *starmap(Gap, self._lost_periods(since, until))]
         return Coverage(since, until, is_up_to_date, sorted(gaps, key=attrgetter("since")))
 
-    def find(self, ids: set[str], since: float = -inf) -> Events:
-        """Return the last `MOST_EVENTS` events that have or reference any of `ids`, in order.
+    def _start(self, now: float) -> float:
+        """Return since when the file has all events, by what it holds rather than what it noted."""
+        noted, heard_at = self._database.execute(
+            "SELECT coalesce(covered_from, ?), heard_at FROM newest", (now,)
+        ).fetchone()
+        oldest = next(self._dates(), None)
+        if oldest is None:
+            return float(min(now, max(noted, heard_at)))
+        start = start_of(self._dates(), now)
+        # The last pack that was deleted may overlap with the oldest that is left.
+        return max(start, noted) if noted <= min(now, oldest.heard_at) else start
 
-        Events before `since` may be left out.
+    def _dates(self) -> Iterator[Dates]:
+        yield from self._packs.dates()
+        yield from self._batches.dates()
+
+    def find(
+        self,
+        ids: set[str],
+        since: float = -inf,
+        before: int | None = None,
+        passes: Callable[[MessageEvent], bool] = lambda _: True,
+    ) -> Events:
+        """Return the last events that have or reference any of `ids` and pass, in order.
+
+        Events before the time `since` may be left out, and those from the number `before` on are.
         """
 
         def has_id(event: MessageEvent) -> bool:
             # `event.ids` builds a set, which costs as much as decoding the event.
             may_have = event.more_references or not ids.isdisjoint(_main_ids(event))
-            return bool(may_have) and not ids.isdisjoint(event.ids)
+            return bool(may_have) and not ids.isdisjoint(event.ids) and passes(event)
 
         with self._snapshot():
+            before = self.last + 1 if before is None else before
             condition = any_of((Kind.ID, each) for each in ids)
-            packed = self._packs.newest_first([condition], since, inf, self.last + 1)
-            found = _first(chain(reversed(self._waiting()), packed), has_id, MOST_EVENTS)
-            return Events(self.oldest, self.last, found[::-1], self.numbering)
+            packed = self._packs.newest_first([condition], (since, inf), before)
+            answer = Answer(MOST_EVENTS)
+            unread = answer.search(
+                chain(self._batches.newest_first(before), packed), has_id, before
+            )
+            found = answer.events[::-1]
+            return Events(self.oldest, self.last, found, self.numbering, unread=unread)
 
     def newest(self, query: Query, now: float, content: Content | None = None) -> Events:
         """Return up to `query.most` events that match the query's filters, newest first.
@@ -228,12 +270,16 @@ class Index:
         """
         content = content or Content(())
         with self._snapshot():
-            before = min(query.before, self.last + 1)
+            before = query.before
             conditions = self._conditions(query, content)
-            packed = self._packs.newest_first(conditions, *period_of(query, now), before)
-            events = (each for each in chain(reversed(self._waiting()), packed) if each[0] < before)
-            found = _first(events, event_test(query, content, now), query.most)
-            return Events(self.oldest, self.last, found, self.numbering)
+            # The index has no terms for these values.
+            unindexed = query.vhost, [query.ending] if query.ending else []
+            needles = [list(map(needle_of, values)) for values in unindexed if values]
+            packed = self._packs.newest_first(conditions, period_of(query, now), before, needles)
+            answer = Answer(query.most)
+            packs = chain(self._batches.newest_first(before), packed)
+            unread = answer.search(packs, event_test(query, content, now), before)
+            return Events(self.oldest, self.last, answer.events, self.numbering, unread=unread)
 
     def following(self, after: int, most: int) -> Events:
         """Return up to `most` events after the number `after`, oldest first, from `oldest` on.
@@ -246,22 +292,15 @@ class Index:
             last = self.last
             if not oldest <= after <= last:
                 after = oldest - 1
-            events = chain(self._packs.oldest_first(after), self._waiting(after))
-            later = (IndexedEvent(number, event) for number, event in events if number > after)
-            found = list(islice(later, most))
+            answer = Answer(most)
+            events = chain(self._packs.oldest_first(after), self._batches.oldest_first(after))
+            for number, event in events:
+                if number > after and answer.add(number, event):
+                    break
+            found = answer.events
             # If there are no events, let the caller continue from `last`. With its old number, its
             # next request would return at once too, instead of waiting.
             return Events(oldest, found[-1].number if found else last, found, self.numbering)
-
-    def _waiting(self, after: int = 0) -> list[Numbered]:
-        """Return the events that are in no pack yet: at least those after a number."""
-        rows = self._database.execute(
-            """SELECT first_number, lines FROM trace_batch WHERE first_number >= coalesce(
-                (SELECT max(first_number) FROM trace_batch WHERE first_number <= ?), 0
-            ) ORDER BY 1""",
-            (after + 1,),
-        )
-        return [each for first, lines in rows for each in enumerate(decode_events(lines), first)]
 
     def _conditions(self, query: Query, content: Content) -> list[Condition]:
         """Return what an event must have if it is to pass the query's filters."""
@@ -278,14 +317,15 @@ class Index:
                 parties = self._parties_named(name, content)
                 if len(parties) <= MOST_PARTIES:
                     kinds = {_KIND_OF_FIELD[field] for field in fields}
-                    conditions.append(any_of(product(kinds, parties)))
+                    hints = product([Kind.PARTY_HINT], hints_asked_by(name, content))
+                    conditions.append(any_of(chain(product(kinds, parties), hints)))
         return conditions
 
     def _parties_named(self, name: str, content: Content) -> set[str]:
         # Clients can invent parties, so let SQLite reject most of them.
         pattern = "%" if named_partners(name, content) else like_pattern(name)
-        named = filter(party_test(name, content), self._packs.parties(pattern))
-        return {*named, *listed_ids(name, content.listings)}
+        named = filter(party_test(name, content), self._packs.parties.like(pattern))
+        return {*islice(named, MOST_PARTIES + 1), *listed_ids(name, content.listings)}
 
     @contextmanager
     def _snapshot(self) -> Iterator[None]:
@@ -296,9 +336,3 @@ class Index:
         finally:
             if self._database.in_transaction:
                 self._database.execute("RELEASE reading")
-
-
-def _first(
-    events: Iterable[Numbered], passes: Callable[[MessageEvent], bool], most: int
-) -> list[IndexedEvent]:
-    return list(islice((IndexedEvent(*each) for each in events if passes(each[1])), most))

@@ -2,38 +2,32 @@
 
 A pack is a few thousand events with consecutive numbers. It is stored as blocks, each a few dozen
 log lines compressed together. Blocks are never changed, only deleted. So that some events can go
-before others, each block lies on a shelf: that of the positions, that of one busy client, or the
-common one.
+before others, each block lies on a shelf (`watch.traces.shelves`).
 """
 
 import sqlite3
 import struct
 import zlib
 from bisect import bisect_left, bisect_right
-from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import groupby
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import groupby, starmap, takewhile
 from operator import attrgetter, itemgetter
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
-from router.core.protocol.traffic import TRAFFIC_OF_USE_CASE, Traffic
 from router.observe.events import Action, MessageEvent, decode_event, decode_events
-from watch.traces.terms import Kind, Terms, era_of, term_of, terms_of
+from watch.traces.dates import Dates
+from watch.traces.known_parties import KnownParties
+from watch.traces.parties import hints_of
+from watch.traces.shelves import COMMON, POSITIONS, blocks_of
+from watch.traces.terms import ENTRY_BYTES, Kind, Terms, era_of, start_of_era, term_of, terms_of
 
-BLOCK_EVENTS: Final = 64
 CASE_END_LENGTH: Final = 4
 """A case's id is also indexed by so many of its last characters."""
-BUSY_SHARE: Final = 1 / 8
-"""A client that causes this share of a pack has a shelf of its own in that pack."""
 MOST_NEEDLES: Final = 8
 """For more values than this in one block, decoding its lines is faster than searching them."""
-COMMON: Final = ""
-POSITIONS: Final = "(positions)"
-POSITION_USE_CASES: Final = frozenset(
-    use_case for use_case, traffic in TRAFFIC_OF_USE_CASE.items() if traffic is Traffic.POSITION
-)
 
 Numbered = tuple[int, MessageEvent]
 Condition = dict[int, list[bytes]]
@@ -41,6 +35,14 @@ Condition = dict[int, list[bytes]]
 needles in its line."""
 
 ID_FIELDS: Final = ("distribution_id", "message_id", "case_id", "references")
+_PARTY_FIELDS: Final = ("sender", "client", "recipient")
+
+
+class Dropped(NamedTuple):
+    """What one step has deleted: so many bytes, of this pack and of older ones."""
+
+    pack: Dates
+    size: int
 
 
 def any_of(values: Iterable[tuple[Kind, str]]) -> Condition:
@@ -48,13 +50,18 @@ def any_of(values: Iterable[tuple[Kind, str]]) -> Condition:
     condition: Condition = {}
     for kind, value in values:
         if value:
-            # Without the opening quote, since the value may be the end of a case's id.
-            condition.setdefault(term_of(kind, value), []).append(msgspec.json.encode(value)[1:])
+            needle = b"" if kind is Kind.PARTY_HINT else needle_of(value)
+            condition.setdefault(term_of(kind, value), []).append(needle)
     return condition
 
 
+def needle_of(value: str) -> bytes:
+    """Return bytes that are in the line of each event which has a field that ends with `value`."""
+    return msgspec.json.encode(value)[1:]
+
+
 class Packs:
-    """The tables `trace_pack`, `trace_block` and `trace_party`.
+    """The tables `trace_pack` and `trace_block`, with their terms and parties.
 
     A pack is known by its first event's number. Its blocks have the numbers from there on. Call the
     writing methods inside a transaction.
@@ -63,19 +70,24 @@ class Packs:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
         self._terms = Terms(database)
+        self.parties = KnownParties(database)
 
     def add(self, first: int, heard_at: float, lines: bytes) -> None:
         """Store log lines as a pack, with the numbers from `first` on."""
         events = decode_events(lines)
-        texts = lines.split(b"\n")
+        texts = lines.split(b"\n")[:-1]
+        parties = Counter[str]()
+        for field in _PARTY_FIELDS:
+            parties.update(map(attrgetter(field), events))
+        unknown = self.parties.add(first, parties)
         rows = []
         terms = {}
-        parties: set[str] = set()
-        for block, (shelf, places) in enumerate(_blocks(events), first):
-            data = zlib.compress(b"\n".join([texts[place] for place in places]), 1)
+        for block, (shelf, places) in enumerate(blocks_of(events, texts), first):
+            data = zlib.compress(b"\n".join([texts[place] for place in places]))
             packed_places = struct.pack(f">{len(places)}I", *places)
-            rows.append((block, first, shelf, len(data), packed_places, data))
-            terms[block] = _terms([events[place] for place in places], parties)
+            terms[block] = _terms([events[place] for place in places], unknown)
+            size = len(data) + len(packed_places) + ENTRY_BYTES * len(terms[block])
+            rows.append((block, first, shelf, size, packed_places, data))
         times = list(map(attrgetter("at"), events))
         pack = first, first + len(events) - 1, heard_at
         database = self._database
@@ -84,44 +96,59 @@ class Packs:
             (*pack, min(times).timestamp(), max(times).timestamp()),
         )
         database.executemany("INSERT INTO trace_block VALUES (?, ?, ?, ?, ?, ?)", rows)
-        database.executemany(
-            "INSERT INTO trace_party VALUES (?, ?) ON CONFLICT DO UPDATE SET pack = excluded.pack",
-            [(party, first) for party in sorted(parties) if party],
-        )
         self._terms.add(era_of(first), terms)
+
+    def move_dates(self, first: int, seconds: float) -> None:
+        query = "UPDATE trace_pack SET heard_at = heard_at + ? WHERE first_number >= ?"
+        self._database.execute(query, (seconds, first))
 
     # ---- reading ---------------------------------------------------------------------------------
 
-    def parties(self, pattern: str) -> list[str]:
-        """Return the senders, recipients and clients whose ids are LIKE `pattern`."""
-        rows = self._database.execute("SELECT id FROM trace_party WHERE id LIKE ?", (pattern,))
-        return [party for (party,) in rows]
+    def dates(self, first: int = 0) -> Iterator[Dates]:
+        """Yield the dates of the packs from a number on, oldest first."""
+        query = "SELECT * FROM trace_pack WHERE first_number >= ? ORDER BY 1"
+        return starmap(Dates, self._database.execute(query, (first,)))
+
+    def dates_until(self, heard_at: float, first: int = 0) -> Iterator[Dates]:
+        """Yield the dates from a number on, up to the last pack that was heard before a time."""
+        query = "SELECT max(first_number) FROM trace_pack WHERE first_number >= ? AND heard_at < ?"
+        last = self._database.execute(query, (first, heard_at)).fetchone()[0] or 0
+        return takewhile(lambda pack: pack.first <= last, self.dates(first))
 
     def newest_first(
-        self, conditions: Sequence[Condition], since: float, until: float, before: int
-    ) -> Iterator[Numbered]:
-        """Yield at least the events that meet all conditions, in a period and before a number."""
-        packs = self._database.execute(
-            """SELECT first_number, last_number FROM trace_pack
+        self,
+        conditions: Sequence[Condition],
+        period: tuple[float, float],
+        before: int,
+        wanted: Sequence[list[bytes]] = (),
+    ) -> Iterator[tuple[Dates, list[Numbered]]]:
+        """Yield each pack that reaches into a period and begins before a number, with some events.
+
+        These are at least the events that meet all conditions, and have a needle of each list in
+        `wanted`.
+        """
+        rows = self._database.execute(
+            """SELECT * FROM trace_pack
             WHERE last_at >= ? AND first_at <= ? AND first_number < ? ORDER BY 1 DESC""",
-            (since, until, before),
+            (*period, before),
         )
-        for era, of_era in groupby(packs, lambda pack: era_of(pack[0])):
+        for era, of_era in groupby(starmap(Dates, rows), lambda pack: era_of(pack.first)):
             if not conditions:
-                for first, last in of_era:
-                    yield from reversed(self._events(first, last))
+                for pack in of_era:
+                    yield pack, self._events(pack.first, pack.last, wanted)[::-1]
                 continue
             hits = [(each, self._terms.blocks(era, each)) for each in conditions]
             blocks = sorted(set.intersection(*(set(terms) for _, terms in hits)))
-            for first, last in of_era if blocks else ():
+            for pack in of_era:
+                own = blocks[bisect_left(blocks, pack.first) : bisect_right(blocks, pack.last)]
                 found: list[Numbered] = []
-                for block in blocks[bisect_left(blocks, first) : bisect_right(blocks, last)]:
+                for block in own:
                     needles = [
                         [needle for term in terms[block] for needle in condition[term]]
                         for condition, terms in hits
                     ]
-                    found += self._events(block, block, needles)
-                yield from sorted(found, key=itemgetter(0), reverse=True)
+                    found += self._events(block, block, [*needles, *wanted])
+                yield pack, sorted(found, key=itemgetter(0), reverse=True)
 
     def oldest_first(self, after: int) -> Iterator[Numbered]:
         """Yield at least the events after a number."""
@@ -157,56 +184,69 @@ class Packs:
 
     # ---- deleting --------------------------------------------------------------------------------
 
-    def end_before(self, heard_at: float) -> int:
-        """Return the last number of the packs that were heard before a time, or 0."""
-        query = "SELECT max(last_number) FROM trace_pack WHERE heard_at < ?"
-        return self._database.execute(query, (heard_at,)).fetchone()[0] or 0
-
-    def largest_shelf(self) -> tuple[str, int]:
-        """Return the busy client whose shelf takes the most bytes, and those bytes."""
-        row = self._database.execute(
-            """SELECT shelf, sum(bytes) FROM trace_block WHERE shelf NOT IN (?, ?)
-            GROUP BY 1 ORDER BY 2 DESC""",
-            (COMMON, POSITIONS),
-        ).fetchone()
-        return row or (COMMON, 0)
-
-    def oldest(self, count: int, shelf: str | None = None) -> tuple[int, float]:
-        """Return the last number and time of the oldest `count` packs, of all or of one shelf."""
-        of_shelf = "WHERE first_number IN (SELECT pack FROM trace_block WHERE shelf = :shelf)"
-        last, heard_at = self._database.execute(
-            f"""SELECT max(last_number), max(heard_at) FROM (
-                SELECT * FROM trace_pack {of_shelf if shelf else ""} ORDER BY 1 LIMIT :count
-            )""",  # noqa: S608
-            {"shelf": shelf, "count": count},
-        ).fetchone()
-        return last or 0, heard_at or 0.0
-
-    def drop(self, last: int, shelf: str | None = None) -> None:
-        """Delete the packs that end with the number `last` or before, or only one shelf of them."""
-        database = self._database
-        which = "FROM trace_block WHERE pack <= :last AND " + (
-            "shelf = :shelf" if shelf else "number <= :last"
+    def shelves_like(self, start: str) -> list[str]:
+        """Return the shelves whose names begin with `start`."""
+        query = (
+            "SELECT DISTINCT shelf FROM trace_block WHERE shelf BETWEEN ?1 AND ?1 || char(0x10FFFF)"
         )
-        values = {"last": last, "shelf": shelf}
-        eras = {era_of(pack) for (pack,) in database.execute(f"SELECT pack {which}", values)}
-        database.execute(f"DELETE {which}", values)
-        for era in eras:
-            self._terms.keep_only(era, self._blocks_of(era))
-        if not shelf:
-            ended = database.execute("DELETE FROM trace_pack WHERE first_number <= ?", (last,))
-            if ended.rowcount:
-                database.execute("DELETE FROM trace_party WHERE pack <= ?", (last,))
+        return [shelf for (shelf,) in self._database.execute(query, (start,))]
 
-    def _blocks_of(self, era: int) -> list[int]:
-        packs = self._database.execute("SELECT first_number, last_number FROM trace_pack")
-        query = "SELECT number FROM trace_block WHERE number BETWEEN ? AND ?"
-        return [
-            block
+    def shelf_sizes(self) -> dict[str, int]:
+        """Return the bytes on each shelf that belongs to one client."""
+        query = (
+            "SELECT shelf, sum(bytes) FROM trace_block WHERE shelf > ? AND shelf != ? GROUP BY 1"
+        )
+        return dict(self._database.execute(query, (COMMON, POSITIONS)))
+
+    def drop_oldest(
+        self, last: int, most_bytes: int, shelves: Collection[str] | None = None
+    ) -> Dropped | None:
+        """Delete the oldest packs, or only some shelves of them. Return None if there are none.
+
+        The deletion ends at the number `last`, at the end of an era, or after `most_bytes`.
+        """
+        database = self._database
+        first = self._first_pack(shelves)
+        if first is None or first > last:
+            return None
+        era = era_of(first)
+        blocks = self._blocks_of(era)
+        gone: set[int] = set()
+        size = 0
+        for pack, own in blocks.items():
+            sizes = {
+                number: own_bytes
+                for number, shelf, own_bytes in own
+                if shelves is None or shelf in shelves
+            }
+            if pack.first > last or size >= most_bytes:
+                break
+            if sizes or shelves is None:
+                dropped = pack
+                gone.update(sizes)
+                size += sum(sizes.values())
+        database.executemany("DELETE FROM trace_block WHERE number = ?", zip(sorted(gone)))
+        self._terms.keep_only(era, {each[0] for own in blocks.values() for each in own} - gone)
+        if shelves is None:
+            database.execute("DELETE FROM trace_pack WHERE first_number <= ?", (dropped.first,))
+            self.parties.drop(dropped.last)
+        return Dropped(dropped, size)
+
+    def _first_pack(self, shelves: Collection[str] | None) -> int | None:
+        if shelves is None:
+            return next((pack.first for pack in self.dates()), None)
+        query = "SELECT pack FROM trace_block WHERE shelf = ? ORDER BY 1 LIMIT 1"
+        firsts = (pack for shelf in shelves for (pack,) in self._database.execute(query, (shelf,)))
+        return min(firsts, default=None)
+
+    def _blocks_of(self, era: int) -> dict[Dates, list[tuple[int, str, int]]]:
+        """Return the number, shelf and size of each block of an era, by pack and oldest first."""
+        query = "SELECT number, shelf, bytes FROM trace_block WHERE number BETWEEN ? AND ?"
+        packs = takewhile(lambda pack: era_of(pack.first) == era, self.dates(start_of_era(era)))
+        return {
+            pack: self._database.execute(query, (pack.first, pack.last)).fetchall()
             for pack in packs
-            if era_of(pack[0]) == era
-            for (block,) in self._database.execute(query, pack)
-        ]
+        }
 
 
 def _with_any(lines: dict[int, bytes], needles: list[bytes]) -> dict[int, bytes]:
@@ -215,41 +255,8 @@ def _with_any(lines: dict[int, bytes], needles: list[bytes]) -> dict[int, bytes]
     return {place: line for needle in needles for place, line in lines.items() if needle in line}
 
 
-def _blocks(events: Sequence[MessageEvent]) -> Iterator[tuple[str, list[int]]]:
-    """Yield the shelf of each block, and the places of its events among `events`.
-
-    A sender's messages and the answers to them lie together, because they are read together.
-    """
-    # A flood to a hundred recipients comes back as their answers, so those count against the
-    # flooder. But answers that one client pours out never count against the client that gets them.
-    least = max(BLOCK_EVENTS, BUSY_SHARE * len(events))
-    busy = _frequent([each.client for each in events], least)
-    answered = [each.recipient for each in events if each.references and each.client not in busy]
-    much_answered = _frequent(answered, least)
-    shelves = defaultdict[str, list[int]](list)
-    for place, event in enumerate(events):
-        if event.use_case in POSITION_USE_CASES:
-            shelf = POSITIONS
-        elif event.client in busy:
-            shelf = event.client
-        elif event.references and event.recipient in much_answered:
-            shelf = event.recipient
-        else:
-            shelf = COMMON
-        shelves[shelf].append(place)
-    askers = [each.recipient if each.references else each.sender for each in events]
-    for shelf, places in shelves.items():
-        places.sort(key=askers.__getitem__)
-        for start in range(0, len(places), BLOCK_EVENTS):
-            yield shelf, places[start : start + BLOCK_EVENTS]
-
-
-def _frequent(names: list[str], least: float) -> set[str]:
-    return {name for name, count in Counter(names).items() if count >= least}
-
-
-def _terms(events: Sequence[MessageEvent], parties: set[str]) -> set[int]:
-    """Return the terms of a block, and add its parties to `parties`."""
+def _terms(events: Sequence[MessageEvent], unknown_parties: set[str]) -> set[int]:
+    """Return the terms of a block."""
 
     def values(*fields: str) -> set[str]:
         return set().union(*(map(attrgetter(field), events) for field in fields))
@@ -261,12 +268,13 @@ def _terms(events: Sequence[MessageEvent], parties: set[str]) -> set[int]:
         outcomes.add(Action.UNREPORTED)
     senders = values("sender", "client")
     recipients = values("recipient")
-    parties.update(senders, recipients)
+    hints = set().union(*map(hints_of, unknown_parties & (senders | recipients)))
     return set().union(
         terms_of(Kind.ID, ids),
         terms_of(Kind.CASE_END, [case[-CASE_END_LENGTH:] for case in values("case_id")]),
         terms_of(Kind.SENDER, senders),
         terms_of(Kind.RECIPIENT, recipients),
+        terms_of(Kind.PARTY_HINT, hints),
         terms_of(Kind.USE_CASE, values("use_case")),
         terms_of(Kind.OUTCOME, outcomes),
     )

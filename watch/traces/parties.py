@@ -64,6 +64,34 @@ def listed_ids(name: str, listings: Iterable[Listing]) -> list[str]:
     return [listing.id for listing in listings if _begins(name, listing.name)]
 
 
+def hints_of(party: str) -> set[str]:
+    """Return words of a party's id: each name that means the party asks for one of them.
+
+    A name in the directory is the exception, because the directory has its id.
+    """
+    hints = {party.lower(), party.partition(".")[0], _start_of_id(party)}
+    for whole in (party.rpartition(".")[2], short_name(party)):
+        words = _words(whole)
+        hints |= {" ".join(words[:1]), " ".join(words[:2])}
+    return hints
+
+
+def hints_asked_by(name: str, content: Content) -> set[str]:
+    """Return the hints of which each party that a search term means has at least one."""
+    hints = {name.lower()}
+    if "." not in name:
+        hints.add(" ".join(_words(name)[:2]))
+    partners = named_partners(name, content)
+    for client in content.clients:
+        if client.id in partners:
+            hints |= {client.id.lower(), *map(_start_of_id, client.speaks_for)}
+    return hints
+
+
+def _start_of_id(party: str) -> str:
+    return ".".join(party.split(".")[:2])
+
+
 def _begins(name: str, whole: str) -> bool:
     words = _words(name)
     return bool(words) and _words(whole)[: len(words)] == words

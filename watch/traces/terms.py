@@ -22,6 +22,7 @@ _ROW_BITS: Final = 8
 _FEW_TERMS: Final = 6
 """For more terms than this in one row, unpacking the row is faster than searching it for each."""
 _ENTRY: Final = struct.Struct(">II")
+ENTRY_BYTES: Final = _ENTRY.size
 _APPEND: Final = """INSERT INTO trace_term VALUES (?, ?)
     ON CONFLICT DO UPDATE SET entries = CAST(entries || excluded.entries AS BLOB)"""
 
@@ -35,6 +36,7 @@ class Kind(IntEnum):
     RECIPIENT = 3
     USE_CASE = 4
     OUTCOME = 5
+    PARTY_HINT = 6
 
 
 def terms_of(kind: Kind, values: Iterable[str]) -> set[int]:
@@ -52,6 +54,11 @@ def era_of(pack: int) -> int:
     return pack >> ERA_BITS
 
 
+def start_of_era(era: int) -> int:
+    """Return the lowest number at which a pack of this era can begin."""
+    return era << ERA_BITS
+
+
 class Terms:
     """The table `trace_term`. Call the writing methods inside a transaction."""
 
@@ -61,7 +68,7 @@ class Terms:
     def add(self, era: int, terms_by_block: Mapping[int, set[int]]) -> None:
         entries: list[int] = []
         for block, terms in terms_by_block.items():
-            place = block - (era << ERA_BITS)
+            place = block - start_of_era(era)
             entries += [term << 32 | place for term in terms]
         entries.sort()
         data = struct.pack(f">{len(entries)}Q", *entries)
@@ -88,14 +95,14 @@ class Terms:
                     wanted.intersection_update(words[::2])
                 for term in wanted:
                     for place in _places(entries, term):
-                        found[(era << ERA_BITS) + place].append(term)
+                        found[start_of_era(era) + place].append(term)
         return found
 
     def keep_only(self, era: int, blocks: Collection[int]) -> None:
         """Delete the entries of an era's other blocks."""
         keys = (era << _ROW_BITS, (era + 1) << _ROW_BITS)
         of_era = "FROM trace_term WHERE key >= ? AND key < ?"
-        places = {block - (era << ERA_BITS) for block in blocks}
+        places = {block - start_of_era(era) for block in blocks}
         rows = self._database.execute(f"SELECT * {of_era}", keys).fetchall() if places else []
         self._database.execute(f"DELETE {of_era}", keys)
         for key, data in rows:

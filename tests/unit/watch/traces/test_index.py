@@ -11,7 +11,10 @@ import msgspec
 import pytest
 
 from router import http_client
+from router.core.directory.clients import Client
 from router.core.directory.listing import Listing
+from router.core.directory.version import Content
+from router.core.protocol.reference import Reference
 from router.observe.events import MessageEvent
 from router.settings.sections import WatchConfig
 from storage.database import transaction
@@ -22,7 +25,7 @@ from watch.process.metrics import Findings
 from watch.process.pages import WatchPages
 from watch.process.store import Store
 from watch.traces import index as index_module
-from watch.traces import packs
+from watch.traces import known_parties, packs
 from watch.traces.index import Index
 from watch.traces.parties import listed_ids
 
@@ -185,16 +188,20 @@ def test_a_search_decodes_only_the_events_of_its_answer(
     assert decode.call_count == 16
 
 
-@pytest.mark.parametrize(("most_events", "is_cut"), [(10_000, False), (60, False), (40, True)])
+@pytest.mark.parametrize(
+    ("most_events", "most_found", "is_cut"),
+    [(10_000, 50_000, False), (60, 50_000, False), (60, 100, True)],
+)
 def test_many_ids_need_few_requests_unless_an_answer_cannot_hold_their_events(
     store: Store,
     file: Path,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     most_events: int,
+    most_found: int,
     is_cut: bool,
 ) -> None:
-    monkeypatch.setattr("watch.api.MOST_EVENTS", most_events)
+    monkeypatch.setattr("watch.api.MOST_FOUND", most_found)
     monkeypatch.setattr("watch.traces.index.MOST_EVENTS", most_events)
     monkeypatch.setattr(http_client, "request", request := Mock(wraps=http_client.request))
     events = [event(each) for each in range(4096)]
@@ -213,3 +220,37 @@ def test_a_search_for_thousands_of_ids_finds_exactly_their_events(store: Store) 
     store.index.add(events, T0)
     wanted = [each.distribution_id for each in events[::100]]
     assert ids(store.index.find({*wanted, *map(str, range(5000))})) == wanted
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["fr.fire.west.sdis-50", "FR.fire.west.SDIS-50", "SDIS 50", "sdis", "Manche", "fr.fire.hub"],
+)
+@pytest.mark.parametrize("prefix", ["fr", "fr.fire", "fr.fire.west"])
+def test_a_party_for_which_the_list_has_no_room_is_found_by_each_of_its_names(
+    store: Store, monkeypatch: pytest.MonkeyPatch, name: str, prefix: str
+) -> None:
+    monkeypatch.setattr(known_parties, "MOST_KNOWN", 50)
+    party = "fr.fire.west.sdis-50"
+    content = Content(
+        (Client("fr.fire.hub", speaks_for=(prefix,)),), listings=(Listing(party, name="Manche"),)
+    )
+    store.index.add([event(each, recipient=f"x.y.made-up{each}") for each in range(4096)], T0)
+    others = [event(each, recipient="x.y.z") for each in range(4095)]
+    store.index.add([event(5000, recipient=party), *others], T0)
+    assert store.database.execute("SELECT count(*) FROM trace_party").fetchone() == (50,)
+    assert ids(store.index.newest(Query(recipient=name), T0, content)) == [f"{A}_5000"]
+
+
+def test_no_answer_is_large_and_the_next_one_goes_on_where_it_ended(
+    store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("watch.traces.answer_limits.ANSWER_BYTES", 1_000_000)
+    references = tuple(Reference(f"{number:0250}") for number in range(1199))
+    for number in range(20):
+        store.index.add([event(number, references="x", more_references=references)], T0)
+    assert store.database.execute("SELECT count(*) FROM trace_pack").fetchone() == (1,)
+    first = store.index.newest(Query(), T0)
+    assert len(first.events) == 4 and first.unread
+    assert len(store.index.find({"x"}).events) == len(store.index.following(0, 99).events) == 4
+    assert ids(store.index.newest(Query(before=first.unread.before), T0))[0] == f"{A}_15"

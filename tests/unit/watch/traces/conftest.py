@@ -1,0 +1,1 @@
+from tests.unit.watch.traces.playing import played as played
