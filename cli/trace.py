@@ -209,7 +209,7 @@ def _follow(settings: Config, identifier: str, logs: list[Path], within: Query, 
     tell(f"following {printable(identifier)}")
     _tell_limits(history)
     related = filter(
-        EventFilter(identifier, history.events).accept, events_after(watch, start, tell)
+        EventFilter(identifier, history.events, within).accept, events_after(watch, start, tell)
     )
     for event in chain.from_iterable(each.steps() for each in related):
         stage = stage_of(event)

@@ -4,9 +4,11 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from admin.trace.sources import filter_without_directory
 from admin.trace.story import logged_forms
+from router.conversions.context import own_id
 from router.observe.events import MessageEvent
-from watch.api import Events, EventsError, WatchClient
+from watch.api import Events, EventsError, Query, WatchClient
 
 RETRY_SECONDS: Final = 1.0
 
@@ -14,7 +16,13 @@ RETRY_SECONDS: Final = 1.0
 class EventFilter:
     """Selects, from a stream of events, those of the followed messages and of their answers."""
 
-    def __init__(self, identifier: str, history: list[MessageEvent]) -> None:
+    def __init__(
+        self, identifier: str, history: list[MessageEvent], within: Query | None = None
+    ) -> None:
+        """Follow the messages of `history`, and new ones with the id that pass `within`."""
+        self._passes = filter_without_directory(within) if within else lambda _: True
+        followed = {event.distribution_id for event in history} - {""}
+        self._followed = {*followed, *map(own_id, followed)}
         self._ids = (logged_forms(identifier) | {event.distribution_id for event in history}) - {""}
         self._shown = list(history)
 
@@ -22,7 +30,13 @@ class EventFilter:
         """Return whether to show an event. If so, the event's message is followed from now on."""
         if self._ids.isdisjoint(event.ids) or event in self._shown:
             return False
+        answered = (each.references for each in event.per_reference())
+        if self._followed.isdisjoint((event.distribution_id, *answered)) and not self._passes(
+            event
+        ):
+            return False
         self._shown.append(event)
+        self._followed |= {event.distribution_id, own_id(event.distribution_id)} - {""}
         self._ids |= {event.distribution_id} - {""}
         return True
 

@@ -42,11 +42,11 @@ class Searched(Struct, frozen=True):
         if self.is_empty:
             return (
                 f"{self.source} has nothing of that period, "
-                f"only from {_time(self.since)} to {_time(self.until)}"
+                f"only from {time_text(self.since)} to {time_text(self.until)}"
             )
         since = max(self.since, self.wanted_since)
         until = min(self.until, self.wanted_until)
-        text = f"searched {self.source} from {_time(since)} to {_time(until)}"
+        text = f"searched {self.source} from {time_text(since)} to {time_text(until)}"
         if self.wanted_since < self.since:
             text += "; it has nothing older"
         if self.source == WATCH and since < self.until - DAY_SECONDS - 60:
@@ -61,10 +61,10 @@ def gap_texts(gaps: list[Gap], since: float, until: float) -> list[str]:
         gaps = [Gap(earlier[0].since, max(gap.until for gap in earlier)), *gaps[-LISTED_GAPS:]]
     return [
         f"{WATCH} may lack events {f'of {gap.client} ' if gap.client else ''}"
-        f"from {_time(gap.since)} to {_time(gap.until)}"
+        f"from {time_text(gap.since)} to {time_text(gap.until)}"
         for gap in gaps
     ]
 
 
-def _time(moment: float) -> str:
+def time_text(moment: float) -> str:
     return f"{datetime.fromtimestamp(moment, UTC):%Y-%m-%d %H:%M:%S}Z"

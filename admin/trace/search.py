@@ -7,17 +7,24 @@ its source would know of one.
 import time
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
-from math import inf
+from math import ceil, inf
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
-import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
 from admin.trace.files import ALWAYS
-from admin.trace.nameless import ENDS_OF_PARKING, histories
-from admin.trace.period import DAY_SECONDS, Searched, gap_texts
+from admin.trace.listing import (
+    READING_SECONDS,
+    Describe,
+    Find,
+    key_of,
+    list_messages,
+    pages_until,
+    with_answers,
+)
+from admin.trace.period import DAY_SECONDS, Searched, gap_texts, time_text
 from admin.trace.sources import LogSource, Source, WatchSource
 from admin.trace.story import (
     IN_INBOX_BY_GAP,
@@ -29,12 +36,11 @@ from admin.trace.story import (
     with_unknown_answer,
 )
 from router.conversions.context import own_id
-from router.names import ABOUT_ANOTHER
-from router.observe.events import Action, MessageEvent
+from router.observe.events import MessageEvent
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config
-from watch.api import IDS_MAX, OVERDUE, WAITING, Coverage, EventsError, Query, WatchChanged
-from watch.state import STATE_AFTER, State, Status, statuses
+from watch.api import MOST_FOUND, Coverage, EventsError, Query, WatchChanged
+from watch.state import State, Status, statuses
 from watch.traces.filters import period_of
 
 MOST_EVENTS: Final = 5000
@@ -44,33 +50,18 @@ FILTERED_OUT: Final = "messages with this id that the filters hide: {}"
 TOO_MANY: Final = "there are more events than one answer holds: the oldest are missing"
 NOT_HEARING: Final = "`hubex watch` runs, but is not up to date"
 MAY_BE_MISSING: Final = f"{NOT_HEARING}: the last events may be missing"
-OVER_QUOTA: Final = "over_quota"
-"""The state of a search for the messages that the quota has refused, other than answers."""
-UNREAD_ANSWERS: Final = "unread_answers"
-"""The state of a search for the acknowledgements and error reports that the quota has refused."""
+STOPPED: Final = "the search has stopped early: for older messages, let it end at {}"
 RESTARTS: Final = 2
 """How often a search starts again because another watch has taken over the address."""
-_BY_STATE: Final[dict[str, list[dict[str, Any]]]] = {
-    **{
-        state: [{"outcome": action} for action in STATE_AFTER if STATE_AFTER[action] is state]
-        for state in STATE_AFTER.values()
-    },
-    State.EXPIRED: [{"outcome": Action.EXPIRED}, {"outcome": Action.REFUSED}],
-    State.ACKNOWLEDGED: [{"outcome": Action.FORWARDED}],
-    Action.UNREPORTED: [{"outcome": Action.UNREPORTED}],
-    **{state: [{"outcome": Action.REFUSED}] for state in (OVER_QUOTA, UNREAD_ANSWERS)},
-    **{state: [{"state": str(state)}] for state in (OVERDUE, WAITING, State.FAILED)},
-}
-"""For each state, the query filters with which the watch finds messages that may be in it."""
 
 _ANY_PARTY: Final = Query()
-_Find = Callable[[Collection[str]], list[MessageEvent]]
 
 
 class Traces(Struct):
     """The answer of a search: its messages, oldest first, and what it has read.
 
-    `warnings` say why it may be incomplete. Only a search by id has `events`.
+    `warnings` say why it may be incomplete. Only a search by id has `events`, and counts the
+    messages that its filters have `hidden`.
     """
 
     messages: list[TracedMessage] = []
@@ -78,6 +69,7 @@ class Traces(Struct):
     warnings: list[str] = []
     is_cut: bool = False
     events: list[MessageEvent] = []
+    hidden: int = 0
 
 
 def by_filters(
@@ -104,43 +96,16 @@ def by_filters(
     return _on_one_watch(settings, search)
 
 
-def _list(
-    source: Source, query: Query, state: str, describe_one: Callable[[Status], TracedMessage]
-) -> Traces:
+def _list(source: Source, query: Query, state: str, describe_one: Describe) -> Traces:
     since, until = period_of(query, time.time())
-    traces = Traces()
-    events: list[MessageEvent] = []
-    for filters in _BY_STATE.get(state, [{}]):
-        own_query = replace(query, **filters)
-        found = source.newest(own_query)
-        events += found
-        if _is_cut(own_query, found):
-            since = max(since, min(event.at for event in found).timestamp())
-            traces.is_cut = True
-            traces.warnings = [
-                f"these are the last {len(found)} events only: ask for a shorter time"
-            ]
-    messages = [describe_one(status) for status in _statuses_of(source, events)]
-    if state != Action.UNREPORTED:  # a report stays missed, whatever has happened since
-        messages = [message for message in messages if has_state(message, state)]
-    traces.messages = sorted(messages, key=lambda message: message.stages[0].at)
+    listed = list_messages(source, query, state, describe_one)
+    traces = Traces(listed.messages)
+    if listed.unread_until is not None and listed.unread_until >= since:
+        since = min(listed.unread_until, until, time.time())
+        traces.is_cut = True
+        traces.warnings = [STOPPED.format(time_text(ceil(since)))]
     traces.searched = source.searched(since, until)
     return traces
-
-
-def has_state(message: TracedMessage, state: str) -> bool:
-    """Return whether a message's events allow a `state` of `by_filters`.
-
-    Only the watch knows which of the delivered messages are `OVERDUE` or `WAITING`.
-    """
-    if state == Action.UNREPORTED:
-        return bool(message.unreported)
-    if state in (OVER_QUOTA, UNREAD_ANSWERS):
-        is_answer = message.kind in ABOUT_ANOTHER
-        return message.was_over_quota and is_answer == (state == UNREAD_ANSWERS)
-    if state in (OVERDUE, WAITING):
-        return message.outcome is State.DELIVERED and not message.about
-    return state in ("", message.outcome)
 
 
 def _on_one_watch[T](settings: Config, search: Callable[[WatchSource], T]) -> T:
@@ -149,42 +114,6 @@ def _on_one_watch[T](settings: Config, search: Callable[[WatchSource], T]) -> T:
         with suppress(WatchChanged):
             return search(WatchSource(settings.watch))
     return search(WatchSource(settings.watch))
-
-
-def _statuses_of(source: Source, events: list[MessageEvent]) -> list[Status]:
-    """Return all that is known of each message that these events belong to."""
-    keys = {_key(event) for event in events}
-    # Ask again by id, because the filters miss the answers, whose sender and recipient are swapped.
-    # That also brings the messages of other parties that have the same id.
-    found = [
-        status
-        for status in statuses(_with_answers(source.find, events))
-        if status.subject.distribution_id and not keys.isdisjoint(map(_key, status.events))
-    ]
-    # A message that the hub could not read may have no id. Two logs may be copies of each other.
-    lines = {msgspec.json.encode(each): each for each in events if not each.distribution_id}
-    nameless = [event for event in lines.values() if event.outcome]
-    endings: list[MessageEvent] = []
-    if any(event.action == Action.PARKED for event in nameless):
-        for action in ENDS_OF_PARKING:
-            endings += source.newest(Query(outcome=action))
-        nameless = [event for event in nameless if event not in endings]
-    return found + [statuses(each)[0] for each in histories(nameless, endings)]
-
-
-def _with_answers(find: _Find, events: list[MessageEvent]) -> list[MessageEvent]:
-    ids = {event.distribution_id for event in events} - {""}
-    return find({*ids, *map(own_id, ids)}) if ids else []
-
-
-def _key(event: MessageEvent) -> tuple[str, str, str]:
-    return event.distribution_id, event.client, event.recipient
-
-
-def _is_cut(query: Query, events: list[MessageEvent]) -> bool:
-    if query.state:
-        return len({_key(event) for event in events if not event.references}) >= IDS_MAX
-    return len(events) == query.most
 
 
 def _warnings(watch: WatchSource, since: float, until: float) -> list[str]:
@@ -230,8 +159,9 @@ def by_id(
 ) -> Traces:
     """Return the messages with this id and their answers. Raises EventsError.
 
-    With a sender or recipient in `within`, the id must be one of theirs, and may be the end of a
-    case's id. The source is `logs`, or else the watch, and this machine's log for what it lacks.
+    With a sender or recipient in `within`, only their messages are returned, with the answers to
+    them. The id may then be the end of a case's id, and the sender says whose case that is. The
+    source is `logs`, or else the watch, and this machine's log for what it lacks.
     """
     if logs:
         return _from_logs(logs, identifier, within)
@@ -239,7 +169,7 @@ def by_id(
     has_log = may_read_log and target != STDOUT_TARGET and Path(target).exists()
 
     def search(watch: WatchSource) -> Traces:
-        traces = Traces(events=_related(watch, watch.find, identifier, within))
+        traces = _related(watch, watch.find, identifier, within)
         known = {event.distribution_id for event in traces.events}
         days = settings.watch.trace_days
         periods = _left_to_the_log(traces.events, identifier, watch.coverage, days)
@@ -250,12 +180,14 @@ def by_id(
                 return log.find(ids) + watch.find(ids)
 
             try:
-                traces.events += _related(log, find_in_both, identifier, within)
+                logged = _related(log, find_in_both, identifier, within)
             except WatchChanged:
                 raise
             except EventsError as error:  # the watch's answer is still worth showing
                 traces.warnings.append(str(error))
             else:
+                traces.events += logged.events
+                traces.hidden = max(traces.hidden, logged.hidden)
                 traces.searched = log.searched(-inf, inf)
         traces.messages = [
             _describe(each, watch.coverage)
@@ -288,7 +220,7 @@ def during(traces: Traces, query: Query) -> Traces:
         for message in traces.messages
         if any(since <= stage.at.timestamp() <= until for stage in message.stages)
     ]
-    hidden = len(traces.messages) - len(messages)
+    hidden = traces.hidden + len(traces.messages) - len(messages)
     return replace(
         traces,
         messages=messages,
@@ -300,26 +232,69 @@ def during(traces: Traces, query: Query) -> Traces:
 
 
 def _from_logs(logs: Sequence[Path], identifier: str, within: Query) -> Traces:
-    traces = Traces()
-    source = LogSource(logs, traces.warnings.append)
-    traces.events = _related(source, source.find, identifier, within)
+    damages: list[str] = []
+    source = LogSource(logs, damages.append)
+    traces = _related(source, source.find, identifier, within)
+    traces.warnings += damages
     traces.messages = [_describe_from_log(each) for each in statuses(traces.events)]
     traces.searched = source.searched(-inf, inf)
     return traces
 
 
-def _related(source: Source, find: _Find, identifier: str, within: Query) -> list[MessageEvent]:
+def _related(source: Source, find: Find, identifier: str, within: Query) -> Traces:
+    """Return the events of the messages with an id, of their answers, and of what they answer."""
     if not (within.sender or within.recipient):
-        return find_related_events(find, identifier)
+        return Traces(events=find_related_events(find, identifier))
+    traces = Traces()
+    ends_at = time.perf_counter() + READING_SECONDS
+
+    def ending_with(endings: Collection[str], sender: str) -> list[MessageEvent]:
+        found: list[MessageEvent] = []
+        for ending in endings:
+            query = Query(
+                sender=sender, recipient=within.recipient, ending=ending, most=MOST_EVENTS
+            )
+            own: list[MessageEvent] = []
+            for page in pages_until(ends_at, source, query):
+                own += page.events
+                if len(own) >= MOST_FOUND:
+                    break
+            if page.unread_until is not None:
+                traces.warnings = [TOO_MANY]
+            found += own
+        return found
+
     forms = logged_forms(identifier)
-    query = Query(sender=within.sender, recipient=within.recipient, most=MOST_EVENTS)
-    found = [each for form in forms for each in source.newest(replace(query, ending=form))]
-    events = []
+    found = ending_with(forms, within.sender)
+    wanted = [event for event in found if not forms.isdisjoint(event.ids)]
+    events = find_related_events(find, identifier) if wanted else []
     if cases := {event.case_id for event in found if forms.isdisjoint(event.ids)}:
-        events += _with_answers(find, find(cases))
-    if any(not forms.isdisjoint(event.ids) for event in found):
-        events += find_related_events(find, identifier)
-    return events
+        of_cases = find(cases)
+        wanted += ending_with(cases, "") if within.recipient else of_cases
+        events += with_answers(find, of_cases)
+    traces.events = _with_their_answers(wanted, events)
+    traces.hidden = len(statuses(events)) - len(statuses(traces.events))
+    return traces
+
+
+def _with_their_answers(
+    wanted: list[MessageEvent], events: list[MessageEvent]
+) -> list[MessageEvent]:
+    """Return those of `events` that are about the messages of `wanted`, or about their answers."""
+    answerers = {(own_id(event.distribution_id), event.recipient) for event in wanted}
+    answers = [
+        event
+        for event in events
+        if any(
+            (answer.references, party) in answerers
+            for answer in event.per_reference()
+            for party in (answer.sender, answer.client)
+        )
+    ]
+    keys = set(map(key_of, wanted + answers))
+    # The event of a copy that the hub has not decoded names no recipient.
+    keys |= {(identifier, client, "") for identifier, client, _ in keys}
+    return [event for event in events if key_of(event) in keys]
 
 
 def _left_to_the_log(

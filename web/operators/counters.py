@@ -11,7 +11,8 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from admin.trace.search import OVER_QUOTA, UNREAD_ANSWERS, by_filters
+from admin.trace.listing import OVER_QUOTA, UNREAD_ANSWERS
+from admin.trace.search import by_filters
 from router.settings.config import Config
 from watch.api import EventsError, Query
 from watch.history import daily
@@ -19,7 +20,7 @@ from web.operators.overview import REST_FACTOR
 from web.shared import causes
 
 LISTED_EVENTS: Final = 1000
-"""How many events the search page reads for one list."""
+"""How many events one list of the search page has at most."""
 _DAY_SECONDS: Final = 86_400
 _PERIOD_SECONDS: Final = {
     "overdue": _DAY_SECONDS,

@@ -18,7 +18,7 @@ from watch.state import State
 from web.operators.counters import LISTED_EVENTS, Counters
 from web.operators.diagnosis import Rooms
 from web.operators.overview import Overview
-from web.operators.search import Found, on_vhosts, search
+from web.operators.search import Found, search
 from web.shared.requests import ApiError, answer, guest_of, hub_of, number_of
 
 _MAY_WAIT: Final = "confirmed messages may wait in the hub, without an event"
@@ -59,8 +59,8 @@ async def operations(request: Request) -> Response:
 
     The parameter `id` is a message's id, or a sender or recipient. `from`, `to`, `model`, `vhost`
     and `state` filter the `since` seconds before `until` (epoch seconds). `start` (epoch seconds)
-    replaces `since`. Only the newest `most` events of that period are read. In the answer,
-    `searched` says which period was read, and `notes` what the search could not cover.
+    replaces `since`. The list ends after `most` events of messages that pass all filters. In the
+    answer, `searched` says which period was read, and `notes` what the search could not cover.
     """
     require_operator(request)
     asked = request.query_params
@@ -76,6 +76,7 @@ async def operations(request: Request) -> Response:
         recipient=asked.get("to", "").strip(),
         client=asked.get("id", "").strip(),
         use_case=asked.get("model", "").strip().upper(),
+        vhost=asked.get("vhost", "").replace(",", " ").split(),
         since=until_seconds + since_seconds if since_seconds else 0.0,
         until=until_seconds,
         most=int(max(1, min(MOST_EVENTS, number_of(request, "most", LISTED_EVENTS)))),
@@ -90,8 +91,7 @@ async def operations(request: Request) -> Response:
         notes.insert(0, HUB_NOTES[figures.rooms])
     # The watch's findings do not hold while the hub is at fault, and an answer may wait in the hub.
     overdue = set() if figures.rooms in HUB_NOTES else found.overdue
-    messages = on_vhosts(found.messages, asked.get("vhost", ""))
-    rows = [_row(each, overdue) for each in reversed(messages)]
+    rows = [_row(each, overdue) for each in reversed(found.messages)]
     searched = [each.text() for each in found.searched]
     has_searched = not all(each.is_empty for each in found.searched)
     return answer(

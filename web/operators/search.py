@@ -7,8 +7,9 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from admin.trace.listing import has_state, is_on_vhost
 from admin.trace.period import Searched
-from admin.trace.search import FILTERED_OUT, Traces, by_filters, by_id, has_state
+from admin.trace.search import FILTERED_OUT, Traces, by_filters, by_id
 from admin.trace.story import TracedMessage
 from router.core.directory.version import Content
 from router.settings.config import Config
@@ -74,7 +75,7 @@ def search(config: Config, content: Content, query: Query, state: str) -> Found:
     if state in (OVERDUE, WAITING):
         judged = _judged_among(config, passing, state) if has_watch else set()
         passing = [each for each in passing if (each.distribution_id, each.recipient) in judged]
-    if hidden := len(with_id) - len(passing):
+    if hidden := traces.hidden + len(with_id) - len(passing):
         found.notes.append(FILTERED_OUT.format(hidden))
     found.messages += [each for each in passing if each not in found.messages]
     found.messages.sort(key=lambda message: message.stages[0].at)
@@ -93,15 +94,6 @@ def _with_id(config: Config, query: Query, is_party: bool) -> Traces:
     return by_id(config, query.client, may_read_log=may_read_log)
 
 
-def on_vhosts(messages: list[TracedMessage], vhosts: str) -> list[TracedMessage]:
-    """Return the messages whose recipient's inbox is on one of `vhosts`, or all if that is empty.
-
-    Commas or spaces separate the names. A message that reached no inbox is on its sender's vhost.
-    """
-    names = vhosts.replace(",", " ").split()
-    return [each for each in messages if not names or (each.inbox_vhost or each.vhost) in names]
-
-
 def _is_in_directory(words: str, content: Content) -> bool:
     is_meant = party_test(words, content)
     known = [each.id for each in content.clients] + [each.id for each in content.listings]
@@ -117,6 +109,7 @@ def _passes(message: TracedMessage, query: Query, state: str, content: Content) 
         and query.use_case in ("", message.use_case)
         and any((query.until or -inf) <= age <= (query.since or inf) for age in ages)
         and has_state(message, state)
+        and is_on_vhost(message, query.vhost)
     )
 
 

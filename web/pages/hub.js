@@ -177,8 +177,8 @@ const FRENCH = [
     "un autre `hubex watch` a pris le relais à $1 pendant la recherche : relancez-la",
   ],
   [
-    /^these are the last (\d+) events only: ask for a shorter time$/,
-    "seulement les $1 derniers événements : demandez une durée plus courte",
+    /^the search has stopped early: for older messages, let it end at (.*)$/,
+    "la recherche s'est arrêtée : pour les messages plus anciens, faites-la finir le $1",
   ],
   [/^(.*) is damaged: not all of it can be read$/, "$1 est abîmé : tout n'a pas pu être lu"],
 ];

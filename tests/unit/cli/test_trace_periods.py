@@ -6,11 +6,12 @@ from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 from zoneinfo import ZoneInfo
 
 import pytest
 
+from admin.trace.live import EventFilter
 from admin.trace.period import moment_of
 from admin.trace.story import IN_INBOX, IN_INBOX_BY_GAP, IN_INBOX_BY_LOG
 from router.observe.events import MessageEvent
@@ -18,7 +19,8 @@ from tests.support.pages import WATCH_TOKEN, served
 from tests.support.secret_files import secret_file
 from tests.support.shell import Shell
 from tests.unit.admin.trace.making import write
-from tests.unit.watch.making import CONTENT, HUB, SAMU, SDIS, answer, entry, event, take
+from tests.unit.watch.making import CONTENT, HUB, SAMU, SDIS, answer, entry, event
+from watch.api import Query
 from watch.process.metrics import Findings
 from watch.process.pages import WatchPages
 from watch.process.store import Store
@@ -42,10 +44,12 @@ class Site:
         self.said = ""
         self.states: dict[str, str] = {}
 
-    def hears(self, *events: MessageEvent) -> None:
+    def hears(self, *events: MessageEvent, lost_entries: int = 0) -> None:
+        """Store each event at its own time."""
         for each in events:
-            take(self.store, each)
-        self.store.trim(time.time())
+            with patch("time.time", each.at.timestamp):
+                self.store.take([entry(self.store.position().offset + 1 + lost_entries, each)])
+        self.store.index.trim(time.time(), time.time(), 30)
 
     def log(self, name: str, *events: MessageEvent) -> str:
         write(self.folder / name, events)
@@ -59,7 +63,8 @@ class Site:
 
 
 @pytest.fixture
-def site(tmp_path: Path, shell: Shell) -> Iterator[Site]:
+def site(tmp_path: Path, shell: Shell, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+    monkeypatch.setattr("watch.traces.clock_steps.time", Mock(monotonic=lambda: time.time()))
     findings = Findings()
     findings.content, findings.listener = CONTENT, Listener(Mock())
     findings.heard_at = time.monotonic()
@@ -78,7 +83,7 @@ def site(tmp_path: Path, shell: Shell) -> Iterator[Site]:
 def test_a_list_reaches_back_thirty_days_and_says_where_it_ends(site: Site) -> None:
     site.hears(event("gone", ago(35)), event("old", ago(20)), event("new", ago(0.5)))
     assert site.trace("--from", SDIS, "--since", "40d") == (0, ["old", "new"])
-    assert f"from {datetime.fromtimestamp(ago(30), UTC).date()}" in site.said
+    assert f"from {datetime.fromtimestamp(ago(20), UTC).date()}" in site.said
     assert "nothing older" in site.said
     assert site.trace("--from", SDIS) == (0, ["new"])
     assert "searched `hubex watch` from" in site.said and "nothing older" not in site.said
@@ -174,7 +179,7 @@ def test_the_filters_apply_to_a_log(site: Site) -> None:
 
 def test_a_gap_is_told_and_leaves_open_whether_an_answer_came(site: Site) -> None:
     site.hears(event("long before", ago(9)), event("before", ago(5)))
-    site.store.take([entry(site.store.position().offset + 50, event("after", ago(3)))])
+    site.hears(event("after", ago(3)), lost_entries=50)
     site.hears(event("later", ago(2)))
     site.trace("--since", "10d")
     assert "may lack events from" in site.said
@@ -188,3 +193,42 @@ def test_a_watch_that_is_not_up_to_date_covers_only_what_it_has_heard(site: Site
     site.findings.listener = None
     assert site.trace("one") == (0, ["one"]) and "is not up to date" in site.said
     assert site.trace("--from", SDIS) == (2, [])
+
+
+@pytest.mark.parametrize("has_watch", [True, False])
+def test_with_an_id_the_parties_apply_and_their_answers_stay(site: Site, has_watch: bool) -> None:
+    other = "fr.health.other"
+    to_other = {"recipient": other, "queue": f"{other}.in.message"}
+    events = (
+        event("opens", ago(0.9), case_id="sdis-1234"),
+        event("opens", ago(0.8), case_id="sdis-1234", **to_other),
+        answer("opens", ago(0.7)),
+        event("replies", ago(0.6), case_id="sdis-1234", **TO_SDIS),
+    )
+    site.hears(*events)
+    source = [] if has_watch else [site.log("a.log", *events)]
+    assert site.trace("sdis-1234", "--from", SAMU.id, *source) == (0, ["replies"])
+    assert "the filters hide: 3" in site.said
+    assert site.trace("sdis-1234", "--to", SAMU.id, *source) == (0, ["opens", "ack-opens"])
+    assert site.states["opens"].startswith("delivered and acknowledged")
+    for words in (("opens",), ("1234", "--from", SDIS)):
+        assert site.trace(*words, "--to", other, *source) == (0, ["opens"])
+        assert site.states["opens"].startswith("put into its inbox")
+
+
+def test_the_parties_apply_to_what_is_followed() -> None:
+    accept = EventFilter("case", [], Query(sender=SDIS)).accept
+    news = event("out", case_id="case", **TO_SDIS), event("in", case_id="case"), answer("in")
+    assert list(map(accept, news)) == [False, True, True]
+
+
+@pytest.mark.parametrize("has_watch", [True, False])
+def test_the_end_of_a_case_is_found_behind_the_events_of_another(
+    site: Site, monkeypatch: pytest.MonkeyPatch, has_watch: bool
+) -> None:
+    monkeypatch.setattr("admin.trace.search.MOST_EVENTS", 3)
+    events = [event("old", ago(9), case_id="a-34")]
+    events += [event(f"new{n}", ago(2), case_id="b-34") for n in range(4)]
+    site.hears(*events)
+    source = [] if has_watch else [site.log("a.log", *events)]
+    assert site.trace("34", "--from", SDIS, "--until", "5d", *source) == (0, ["old"])

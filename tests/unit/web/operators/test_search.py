@@ -20,10 +20,10 @@ from watch.api import Query
 from watch.process.metrics import Findings
 from watch.process.pages import WatchPages
 from watch.process.store import Store
-from watch.status.client_status import ClientObservation, judge
+from watch.status.client_status import ClientObservation, Judgement, judge
 from watch.stream.listening import Listener
 from web.operators.counters import Counters
-from web.operators.search import FILTERED_OUT, NO_SUCH_ID, Found, on_vhosts, search
+from web.operators.search import FILTERED_OUT, NO_SUCH_ID, Found, search
 from web.shared.causes import SenderCall
 
 GONE = "fr.health.gone"
@@ -191,9 +191,110 @@ def test_a_senders_row_counts_its_own_list_which_has_only_its_kind_of_trouble(si
 
 
 def test_the_filter_by_vhost_is_about_the_recipients_inbox(site: Site) -> None:
-    site.hears(event("here", ago(9)), event("converted", ago(8), inbox_vhost="w"))
-    found = site.search(recipient=SAMU.id).messages
-    assert [
-        [each.distribution_id for each in on_vhosts(found, vhosts)]
-        for vhosts in ("v", "w", "v, w", "")
-    ] == [["here"], ["converted"], ["here", "converted"], ["here", "converted"]]
+    site.hears(event("here", ago(9), case_id="case"))
+    site.hears(event("converted", ago(8), case_id="case", inbox_vhost="w"))
+    for words in ({}, {"client": "case"}):
+        found = [site.ids(vhost=vhosts, **words) for vhosts in (["v"], ["w"], ["v", "w"], [])]
+        assert found == [["here"], ["converted"], ["here", "converted"], ["here", "converted"]]
+
+
+def history(name: str, state: str, at: float, **fields: Any) -> list[MessageEvent]:
+    """Return the events of a message in a state. Most share their first event with another."""
+    dead = {"reason": "expired", "dead_in": SAMU.inbox("message")}
+
+    def step(action: str, **more: Any) -> MessageEvent:
+        return event(name, at + 0.001 * (action != "parked"), action, **fields | more)
+
+    return {
+        "delivered": [step("forwarded")],
+        "acknowledged": [step("forwarded"), answer(name, at + 0.01, use_case="RC-REF")],
+        "failed": [step("forwarded"), answer(name, at + 0.01, kind="Error")],
+        "refused": [step("refused")],
+        "over_quota": [step("refused", over_quota=True)],
+        "expired": [step("refused", **dead)],
+        "unreported": [step("refused", unreported="inbox_full")],
+        "parked": [step("parked")],
+        "discarded": [step("parked"), step("dropped")],
+    }[state]
+
+
+@pytest.mark.parametrize(
+    ("state", "other"),
+    [
+        ("delivered", "acknowledged"),
+        ("acknowledged", "delivered"),
+        ("refused", "expired"),
+        ("expired", "refused"),
+        ("over_quota", "refused"),
+        ("parked", "discarded"),
+    ],
+)
+def test_a_state_applies_before_the_limit(site: Site, state: str, other: str) -> None:
+    site.hears(*history("wanted", state, ago(99)))
+    site.hears(*(each for n in range(1100) for each in history(f"other{n}", other, ago(9))))
+    found = site.search(state, use_case="RC-EDA")
+    assert ([each.distribution_id for each in found.messages], found.notes) == (["wanted"], [])
+
+
+@pytest.mark.parametrize(
+    "state", ["", "delivered", "failed", "refused", "unreported", "parked", "waiting", "overdue"]
+)
+def test_a_vhost_applies_before_the_limit(site: Site, state: str) -> None:
+    fate = "delivered" if state in ("", "waiting", "overdue") else state
+    site.hears(*history("wanted", fate, ago(99), vhost="w"))
+    site.hears(*(each for n in range(1100) for each in history(f"other{n}", fate, ago(9))))
+    site.findings.judgement = Judgement(late=[*range(9999)], awaited=[*range(9999)])
+    assert site.ids(state, vhost=["w"]) == ["wanted"]
+
+
+def test_a_failure_is_found_after_the_watch_has_ceased_to_list_it(site: Site) -> None:
+    site.hears(*history("old", "failed", ago(3 * 86_400)))
+    site.store.waiting.trim(3 * 86_400)
+    assert site.ids("failed", since=7 * 86_400) == ["old"]
+
+
+def test_the_end_of_a_parking_is_found_behind_many_others(site: Site) -> None:
+    site.hears(event("", ago(9), "parked", **UNDECODED), event("", ago(8), "dropped", **UNDECODED))
+    site.hears(*(event(f"other{n}", ago(7), "dropped") for n in range(1100)))
+    assert site.ids("parked") == []
+
+
+def test_a_full_list_names_the_time_at_which_the_next_one_goes_on(site: Site) -> None:
+    times = [ago(500 - 10 * n) for n in range(30)]
+    for n, at in enumerate(times):
+        site.hears(*history(str(n), "delivered" if n % 2 else "acknowledged", at))
+    found = site.search("delivered", use_case="RC-EDA", most=5)
+    assert [each.distribution_id for each in found.messages] == ["21", "23", "25", "27", "29"]
+    assert found.searched[0].wanted_since == pytest.approx(times[19], abs=0.1)
+    assert found.notes[0].startswith("the search has stopped early")
+
+
+def test_a_search_that_runs_out_of_time_claims_only_what_it_has_read(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("watch.traces.index.PACK_EVENTS", 1)
+    monkeypatch.setattr("watch.traces.answer_limits.SEARCH_SECONDS", 0)
+    site.hears(event("wanted", ago(99), vhost="w"))
+    site.hears(event("other", at := ago(9)))
+    assert site.ids(vhost=["w"]) == ["wanted"]
+    monkeypatch.setattr("admin.trace.listing.READING_SECONDS", 0)
+    found = site.search(vhost=["w"])
+    assert found.messages == [] and found.notes
+    assert found.searched[0].wanted_since == pytest.approx(at, abs=0.1)
+
+
+def test_an_answer_that_is_full_of_one_message_hides_no_other_that_waits(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("watch.traces.index.MOST_EVENTS", 10)
+    site.hears(event("once", ago(99)), *(event("again", ago(50 - n)) for n in range(30)))
+    assert site.ids("overdue") == ["once", "again"]
+
+
+@pytest.mark.parametrize("days", [45, -45])
+def test_the_period_is_that_of_the_page_while_the_clock_of_the_watch_is_wrong(
+    site: Site, monkeypatch: pytest.MonkeyPatch, days: int
+) -> None:
+    site.hears(event("old", ago(999)), event("new", ago(9)))
+    monkeypatch.setattr("watch.process.search.time", Mock(time=lambda: ago(-days * 86_400)))
+    assert site.ids(since=60) == ["new"]
