@@ -22,7 +22,7 @@ from watch.history import days
 from watch.history.calendar import day_of, end_of, first_kept_day, start_of
 from watch.history.coverage import Coverage
 from watch.history.days import Additions, Day, Figures, Weight
-from watch.history.periods import Periods, within
+from watch.history.periods import Periods, between, within
 
 DayKey = tuple[date, int]
 """A day, and the origin of its broker."""
@@ -115,10 +115,17 @@ class History:
             self._execute("DELETE FROM history_key WHERE last_day <= ?", last)
 
     def lost_periods(self, since: float, until: float) -> Periods:
-        """Return the periods between two times of which events never came, or had a wrong date."""
-        stored = self.section_by_day(days.UNSENT, day_of(since), day_of(until))
-        periods = [period for _, section in stored for period in days.periods_in(section)]
-        return within(periods + self.coverage().unsettled().get(days.UNSENT, []), since, until)
+        """Return the missing periods between two times, apart from the history's own two ends."""
+        unsettled = self.coverage().unsettled()
+
+        def periods(section: str) -> Periods:
+            stored = self.section_by_day(section, day_of(since), day_of(until))
+            found = [period for _, values in stored for period in days.periods_in(values)]
+            return found + unsettled.get(section, [])
+
+        counted = periods(days.COUNTED) + periods(days.OLDER_COUNTED)
+        gaps = between(counted, -inf, inf)[1:-1]
+        return within(gaps + periods(days.UNSENT), since, until)
 
     # ---- copies ----------------------------------------------------------------------------------
 

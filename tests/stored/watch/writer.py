@@ -1,7 +1,6 @@
 """Fill and read the watch's file."""
 
 from contextlib import closing
-from inspect import signature
 from itertools import count
 from pathlib import Path
 from typing import Any, get_type_hints
@@ -68,8 +67,7 @@ def _fill_packs(store: Store) -> None:
     with mock.patch("watch.traces.index.PACK_EVENTS", 1):
         store.index.add([event("position", 1003, use_case="GEO-POS")], NOW)
     store.index.add([event("unpacked", 1004)], NOW)
-    takes_time = "now" in signature(store.index.note_left_out).parameters
-    store.index.note_left_out([event("left-out", 1005)], *[NOW] * takes_time)
+    store.index.note_left_out([event("left-out", 1005)], NOW)
 
 
 def _replace_chance(store: Store) -> None:
