@@ -76,7 +76,7 @@ class Index:
     def __init__(
         self,
         database: sqlite3.Connection,
-        lost_periods: Callable[[float, float], Iterable[tuple[float, float]]],
+        lost_periods: Callable[[float, float], Iterable[tuple[float, float]]] = lambda *_: (),
     ) -> None:
         """`lost_periods` gives the times between two others whose events never reached a watch."""
         self._lost_periods = lost_periods
