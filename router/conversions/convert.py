@@ -129,7 +129,7 @@ class Conversion:
         self._leaving, self._entering = compile_maps(
             source_pack, pack, rules.meanings, self._is_to_fire
         )
-        self._steps = _compile_steps(rules, _plan_steps(source, target), self._target_models)
+        self._steps = _compile_steps(rules, plan_steps(source, target), self._target_models)
         self._unchanged = {
             root: self._describe_unchanged(root, model)
             for root, model in source_pack.classes()[2].items()
@@ -386,7 +386,7 @@ def _write_messages(
     return tuple(written)
 
 
-def _plan_steps(source: Side, target: Side) -> list[str]:
+def plan_steps(source: Side, target: Side) -> list[str]:
     """Return the names of the steps from `source` to `target`, or [] if no conversion exists."""
     if source.generation not in GENERATIONS or target.generation not in GENERATIONS:
         return []
