@@ -263,15 +263,16 @@ class MessageEvent(Event):
     faults: tuple[BrokenRule, ...] = ()
     """Up to ten [field, rule] of a refusal, or of the warnings about a forwarded message.
 
+    A parked message has them only if it is an error report that was refused by its sender's fault.
     A field is a dotted path in the model, without its root element and list indexes. It begins with
-    `envelope.` or `header.` outside the model. It is "other" if the sender invented its name, and
-    "" if the fault is of no single field.
+    `envelope.` or `header.` outside the model. It ends with "other" in place of the first name
+    that the sender invented, and is "" if the fault is of no single field.
     """
     waited_ns: int = 0
-    """In `forwarded`, the time from the broker's first acceptance of the message until `at`.
+    """In `forwarded`, the time from the broker's first acceptance until this delivery.
 
     It includes retries, and the time that a replayed message was parked. So the time to the inbox
-    is `waited_ns + duration_ns`.
+    is `waited_ns + duration_ns` (docs/concepts/broker.md#waits).
     """
 
     @property

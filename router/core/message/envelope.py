@@ -23,7 +23,7 @@ from msgspec import Raw, Struct
 
 from router.cause import Cause
 from router.core.directory.clients import Format
-from router.core.message.invalid_bodies import broken_rules, use_cases_in
+from router.core.message.invalid_bodies import broken_rules, name_repeated_elements, use_cases_in
 from router.core.protocol.error_codes import Code, cause, cause_of, cut
 from router.core.protocol.traffic import HARMLESS_USE_CASES, Traffic, traffic_of
 from router.names import KIND_OF_DISTRIBUTION, NO_REFERENCE
@@ -365,7 +365,9 @@ def read_xml(body: bytes, pack: Pack) -> ValidMessage | Unread:
     """Convert an XML body to JSON, then validate it like `read_json`."""
 
     def explain(faults: Sequence[Fault]) -> Cause:
-        return cause_of(in_elements(faults, pack.manifest.envelope.root))
+        text = cause_of(in_elements(faults, pack.manifest.envelope.root))
+        text.broken_rules = broken_rules(name_repeated_elements(faults), pack)
+        return text
 
     try:
         mapped = pack.xml.read_message(body)
@@ -454,5 +456,5 @@ def _refused(
 
 def _explained(faults: Sequence[Fault], pack: Pack, explain: Explain) -> Cause:
     text = explain(faults)
-    text.broken_rules = broken_rules(faults, pack)
+    text.broken_rules = text.broken_rules or broken_rules(faults, pack)
     return text

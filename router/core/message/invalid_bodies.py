@@ -11,16 +11,20 @@ from typing import Final
 
 import msgspec
 from msgspec import Raw, Struct
+from msgspec.structs import replace
 
 from router.cause import BrokenRule
 from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, Pack, field_of
-from validators.model import find_node
+from validators.model import Node, find_node
 
 OTHER_FIELD: Final = "other"
 MOST_RULES: Final = 10
 _EXAMINED_FAULTS: Final = 50
 """More than `MOST_RULES`, because the items of a list may all repeat one mistake."""
-_MOST_PATH_CHARACTERS: Final = 400
+_MOST_STEPS: Final = 32
+"""More levels than any model has."""
+_STEP: Final = re.compile(r'\.([\w-]+)|\["(?:[^"\\]|\\.)*"\]')
+"""Matches a name in a JSON path. A quoted name is no name of a model, and is not captured."""
 _IN_MESSAGE: Final = re.compile(r"\$\.content\[\d+\]\.jsonContent\.embeddedJsonContent\.message\b")
 
 
@@ -59,13 +63,26 @@ def broken_rules(faults: Sequence[Fault], pack: Pack) -> tuple[BrokenRule, ...]:
     return _first_distinct((_field(fault, pack), fault.rule) for fault in examined)
 
 
+def name_repeated_elements(faults: Sequence[Fault]) -> list[Fault]:
+    """Give the rule `repeated` to the faults of an XML body that come from a repeated element.
+
+    The XML reader makes a list of such elements, in which the validator finds a wrong type.
+    """
+    return [
+        replace(fault, rule="repeated") if (fault.rule, fault.found) == ("type", "array") else fault
+        for fault in faults[:_EXAMINED_FAULTS]
+    ]
+
+
 def warned_rules(warnings: Sequence[Fault]) -> tuple[BrokenRule, ...]:
     """Return the first distinct fields and rules of the warnings about a valid message."""
 
     def field(warning: Fault) -> str:
         if warning.rule == NOMENCLATURE_RULE:  # only a field of the pack has a code list
             return field_of(warning).partition(".")[2]
-        return OTHER_FIELD if warning.rule == LEFT_OUT else ""
+        if warning.rule != LEFT_OUT:
+            return ""
+        return OTHER_FIELD if _IN_MESSAGE.match(warning.path) else f"envelope.{OTHER_FIELD}"
 
     return _first_distinct((field(each), each.rule) for each in warnings[:_EXAMINED_FAULTS])
 
@@ -75,16 +92,32 @@ def _first_distinct(rules: Iterator[BrokenRule]) -> tuple[BrokenRule, ...]:
 
 
 def _field(fault: Fault, pack: Pack) -> str:
-    """Return a fault's dotted path in its model, or in the `envelope.` or the `header.`."""
-    if fault.rule == "unknown" or len(fault.path) > _MOST_PATH_CHARACTERS:
-        return OTHER_FIELD
-    path = field_of(fault)
-    if not path:
+    """Return a fault's dotted path in its model, or in the `envelope.` or the `header.`.
+
+    The path ends with `OTHER_FIELD` in place of the first name that the model lacks there.
+    """
+    in_message = _IN_MESSAGE.match(fault.path)
+    steps = _STEP.finditer(fault.path, in_message.end() if in_message else 0)
+    names = [step[1] for step in islice(steps, _MOST_STEPS)]
+    if not names:
         return ""
+    if fault.rule == "unknown":
+        names[-1] = None  # the pack may know this name, and still forbid it here
+
     envelope, header, use_cases = pack.classes()
-    if not _IN_MESSAGE.match(fault.path):
-        return f"envelope.{path}" if find_node(envelope, path) else OTHER_FIELD
-    root, _, inside = path.partition(".")
-    if root not in use_cases:
-        return f"header.{path}" if find_node(header, path) else OTHER_FIELD
-    return inside if not inside or find_node(use_cases[root], inside) else OTHER_FIELD
+    if not in_message:
+        return ".".join(("envelope", *_known_names(envelope, names)))
+    if names[0] in use_cases:
+        return ".".join(_known_names(use_cases[names[0]], names[1:]))
+    return ".".join(("header", *_known_names(header, names)))
+
+
+def _known_names(model: Node, names: Sequence[str | None]) -> Iterator[str]:
+    """Yield the names of a path while the model has them, and then `OTHER_FIELD`."""
+    for name in names:
+        inner = find_node(model, name) if name else None
+        if name is None or inner is None:
+            yield OTHER_FIELD
+            return
+        yield name
+        model = inner

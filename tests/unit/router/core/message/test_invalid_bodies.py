@@ -1,5 +1,7 @@
 """Tests the model, fields and rules that the event of a refused or warned message names."""
 
+import re
+
 import orjson
 import pytest
 from prometheus_client import generate_latest
@@ -67,11 +69,46 @@ def test_an_xml_message_has_the_same_names_as_in_json(outcome):
 
 
 @pytest.mark.parametrize("name", [MARKER, f"caseId.{MARKER}", f"{MARKER} é", "x" * 900])
-def test_a_name_that_the_sender_invented_is_other(outcome, name):
+def test_a_name_that_the_sender_invented_is_other_below_its_known_parent(outcome, name):
     message = case()
-    for place in (message, inner(message), inner(message)["createCase"]["location"]):
+    content = inner(message)["createCase"]
+    note = content["initialAlert"]["notes"][0]
+    for place in (message, message["descriptor"], content, content["location"], note):
         place[name] = {name: 1}
-    assert {field for field, _ in outcome(message).faults} == {"other"}
+    inner(message)["sender"][name] = 1
+    assert {field for field, _ in outcome(message).faults} == {
+        "envelope.other",
+        "envelope.descriptor.other",
+        "header.sender.other",
+        "other",
+        "location.other",
+        "initialAlert.notes.other",
+    }
+
+
+def test_an_unknown_element_or_attribute_of_xml_has_its_known_parent(outcome):
+    xml = pack().xml.write_message(orjson.dumps(case()))
+    xml = xml.replace(b"<city>", b'<city Dupont="1">', 1).replace(b"</caller>", b"<a.b/></caller>")
+    assert set(outcome(xml, content_type="application/xml").faults) == {
+        ("location.city.other", "attribute"),
+        ("initialAlert.caller.other", "unknown"),
+    }
+
+
+@pytest.mark.parametrize(
+    ("name", "field"),
+    [(b"caseId", "caseId"), (b"city", "location.city"), (b"senderID", "envelope.senderID")],
+)
+def test_an_xml_element_that_is_given_twice_is_repeated(outcome, name, field):
+    xml = pack().xml.write_message(orjson.dumps(case()))
+    twice = re.sub(b"<%b>.*?</%b>" % (name, name), rb"\g<0>\g<0>", xml, count=1)
+    assert outcome(twice, content_type="application/xml").faults == ((field, "repeated"),)
+
+
+def test_a_list_in_json_where_none_is_due_has_the_wrong_type(outcome):
+    message = case()
+    inner(message)["createCase"]["caseId"] = ["a", "b"]
+    assert outcome(message).faults == (("caseId", "type"),)
 
 
 def test_a_refusal_has_at_most_ten_faults(outcome):
