@@ -103,14 +103,14 @@ METRICS: Final = (
         "partner hub (`party`), their kind (case, status, position, answer, or harmless for "
         "exercises and requests for positions) and what became of "
         "them (forwarded, refused,"
-        " declined, over_quota, dead_letter, retried, parked, discarded, expired)",
+        " declined, over_quota, no_conversion, dead_letter, retried, parked, discarded, expired)",
     ),
     Metric(
         "hubex_vendor_refusals_total",
         _C,
         ("editor", "code"),
         "Refusals, by the vendor of the sender's software and the error code. A message that ends "
-        "in its recipient's inbox is not counted",
+        "in its recipient's inbox is not counted, nor one that the hub cannot convert",
     ),
     Metric(
         "hubex_sender_bytes_total",

@@ -9,7 +9,7 @@ from typing import Final
 
 from router.core.directory.clients import Client, client_finder
 from router.core.message.envelope import is_error_report, quotes_a_position
-from router.core.protocol.error_codes import Code
+from router.core.protocol.error_codes import NO_CONVERSION, Code
 from router.core.protocol.overdue import Reason
 from router.core.protocol.traffic import Traffic
 from router.core.routing.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry
@@ -47,12 +47,15 @@ ANSWER_MAX_BYTES: Final = 64 * 1024
 def outcome_of(decision: Decision) -> str:
     """Return the value of the label `outcome` for a decision.
 
-    The value is the action of the decision's event, or `dead_letter`, `declined` or `over_quota`.
+    The value is the action of the decision's event, or `dead_letter`, `declined`, `over_quota` or
+    `no_conversion`.
     """
     if isinstance(decision, Refuse) and decision.is_declined:
         return DECLINED
     if isinstance(decision, Refuse) and decision.is_over_quota:
         return OVER_QUOTA
+    if isinstance(decision, Refuse) and decision.lacks_conversion:
+        return NO_CONVERSION
     if isinstance(decision, Refuse) and decision.code is Code.DEAD_LETTER_QUEUED:
         return DEAD_LETTER
     if isinstance(decision, Discard) and decision.reason == REASON_PARKED_EXPIRED:

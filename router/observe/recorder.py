@@ -21,11 +21,11 @@ from math import inf
 from typing import Final
 
 from router import names
-from router.cause import Cause
+from router.cause import BrokenRule, Cause
 from router.core.directory.clients import Client
 from router.core.limits.quota import Use
 from router.core.message.invalid_bodies import warned_rules
-from router.core.protocol.error_codes import Code, cut
+from router.core.protocol.error_codes import NO_CONVERSION, Code, cut
 from router.core.protocol.message_ids import redact
 from router.core.protocol.overdue import Reason
 from router.core.publishing.outcomes import Outcome, OutputKind
@@ -59,6 +59,8 @@ _TRACEPARENT: Final = re.compile(
     rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})"
 )
 """W3C Trace Context, version 00, as an entry of the AMQP headers table."""
+_RULES_OF_THE_HUB: Final = frozenset((NO_CONVERSION, "no_inbox", "kept_too_long"))
+"""The rules by which the hub refuses a message although its sender has done nothing wrong."""
 # Enum members are looked up once, because each lookup costs time on the path of every message.
 _OVERDUE = Role.OVERDUE
 _DEAD_INBOX = Role.DEAD_INBOX
@@ -335,6 +337,7 @@ class Recorder:
             event = self._event(Action.PARKED, delivery, decision.reason, names.PARKED)
             if decision.refused is not None:
                 self._add_refusal(event, decision.refused)
+                event.faults = _own_faults(decision.refused)
             elif decision.client is not None:
                 event.status_code = int(Code.DEAD_LETTER_QUEUED)
         elif isinstance(decision, Retry):
@@ -409,15 +412,15 @@ class Recorder:
             self._tallies.dead_letter(died_in)
             event.reason = cut(reason)
             event.dead_in = cut(died_in)
-        elif refusal.code is not Code.DEAD_LETTER_QUEUED:
+            return event
+        event.faults = refusal.broken_rules
+        if refusal.code is not Code.DEAD_LETTER_QUEUED and not refusal.lacks_conversion:
             self._tallies.refused(refusal)
         return event
 
     def _add_refusal(self, event: MessageEvent, refusal: Refuse) -> None:
-        """Add a refusal's code, cause, faults and sharing rule to an event, and `over_quota`."""
+        """Add a refusal's code, cause and sharing rule to an event, and `over_quota`."""
         event.status_code = int(refusal.code)
-        if isinstance(refusal.cause, Cause) and refusal.code is not Code.DEAD_LETTER_QUEUED:
-            event.faults = refusal.cause.broken_rules
         event.cause = _loggable_cause(refusal)
         event.rule = refusal.rule
         event.over_quota = refusal.is_over_quota
@@ -553,6 +556,13 @@ def _traceparent(delivery: Delivery) -> str:
 def _loggable_cause(report: Refuse) -> str:
     """Return a report's cause without anything that the sender wrote, or "" if it is no `Cause`."""
     return report.cause.logged if isinstance(report.cause, Cause) else ""
+
+
+def _own_faults(refusal: Refuse) -> tuple[BrokenRule, ...]:
+    """Return the faults of a parked error report that its sender has to mend."""
+    if refusal.code is Code.DEAD_LETTER_QUEUED:
+        return ()
+    return tuple(each for each in refusal.broken_rules if each[1] not in _RULES_OF_THE_HUB)
 
 
 def _reference(decision: Decision) -> str:

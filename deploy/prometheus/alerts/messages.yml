@@ -109,7 +109,7 @@ groups:
             sender:hubex_messages:rate45s{traffic!="answer"} > 500
             or sender:hubex_messages:rate45s{traffic="answer"} > 500
               unless on () max_over_time(sender:hubex_messages:rate45s{traffic!="answer"}[15m]) > 100
-            or sum by (vhost, sender, party) (rate(hubex_sender_messages_total{outcome="refused"}[45s])) > 50)
+            or sum by (vhost, sender, party) (rate(hubex_sender_messages_total{outcome=~"refused|no_conversion"}[45s])) > 50)
         for: 3m
         labels: {severity: warning, team: hub}
         annotations:
@@ -119,6 +119,7 @@ groups:
           runbook_url: '{{ $externalLabels.runbooks }}#hubclientfloods'
       # The alert names each sender whose messages are mostly refused, and the vhost alone only if there is no such sender.
       # A sender's refusals for quota say nothing against what it sends, and have their own alert.
+      # Nor do those for lack of a conversion, which count only for the vhost.
       - alert: HubRefusals
         expr: |
           (sum by (vhost, sender, party, editor) (increase(hubex_sender_messages_total{outcome="refused"}[15m]))

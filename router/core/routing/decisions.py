@@ -9,6 +9,7 @@ from typing import Final
 
 from msgspec import Struct, field
 
+from router.cause import BrokenRule, Cause
 from router.conversions.convert import Conversion
 from router.conversions.vehicles import Fleet
 from router.core.directory.clients import Client, Format
@@ -16,7 +17,7 @@ from router.core.directory.sharing import Sharing
 from router.core.directory.vhost_view import Directory
 from router.core.limits.quota import QueueLimits
 from router.core.message.envelope import Envelope, ValidMessage
-from router.core.protocol.error_codes import Code, conversion_code
+from router.core.protocol.error_codes import NO_CONVERSION, Code, conversion_code
 from router.core.protocol.message_ids import (
     ABOUT_NONE,
     CASE_ID,
@@ -252,6 +253,16 @@ class Refuse(Struct, frozen=True):
     (docs/delivery/limits.md#quota)."""
     is_declined: bool = False
     """Whether the recipient has opted out of such messages. These raise no on-call alert."""
+
+    @property
+    def broken_rules(self) -> tuple[BrokenRule, ...]:
+        """The fields and rules that the message is refused for."""
+        return self.cause.broken_rules if isinstance(self.cause, Cause) else ()
+
+    @property
+    def lacks_conversion(self) -> bool:
+        """Whether the message is refused only because the hub cannot convert it."""
+        return ("", NO_CONVERSION) in self.broken_rules
 
 
 class Wait(Struct, frozen=True):

@@ -27,7 +27,7 @@ from router.core.protocol.field_names import mask_unknown_names
 from router.core.routing.checked_message import CheckedMessage
 from router.core.routing.checks import refused_size
 from router.core.routing.decisions import Convert, Decision, Discard, Facts, Forward, Retry, Rules
-from router.core.routing.refusals import Refusal, refuse_checked
+from router.core.routing.refusals import not_converted, refuse_checked
 from validators import LEFT_OUT
 
 _XML: Final = Format.XML  # a global is faster to read than an Enum member
@@ -78,7 +78,7 @@ def route_message(message: CheckedMessage, form: Format, rules: Rules, facts: Fa
     try:
         body, converted_to, lost, filled = _write_for_reader(message, route, form, rules)
     except NotConvertible as error:
-        return refuse_checked(message, Refusal(rules.conversion_code(client), error.cause), facts)
+        return refuse_checked(message, not_converted(error.cause, client, rules), facts)
 
     warnings = reading.warnings
     if warnings and converted_to is None:  # an XML recipient still gets what JSON would leave out

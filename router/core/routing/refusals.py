@@ -9,13 +9,14 @@ from typing import Final, NamedTuple
 from msgspec import structs
 
 from router import names
+from router.cause import Cause
 from router.core.directory.clients import Client
 from router.core.message.envelope import Envelope, is_error_report, scan_answered, scan_kind
-from router.core.protocol.error_codes import Code, cause
+from router.core.protocol.error_codes import NO_CONVERSION, Code, cause
 from router.core.protocol.message_ids import reference_to, within_limit
 from router.core.protocol.overdue import ANSWERS
 from router.core.routing.checked_message import CheckedMessage
-from router.core.routing.decisions import Convert, Facts, Forward, Refuse, Relay
+from router.core.routing.decisions import Convert, Facts, Forward, Refuse, Relay, Rules
 from router.core.routing.delivery import Delivery
 
 ERROR_KIND: Final = "Error"
@@ -49,6 +50,17 @@ def over_quota(decision: Forward | Convert) -> Refuse:
     """
     text = cause("over_quota", reader=names.reader_of(decision.queue), queue=decision.queue)
     return refuse_routed(decision, Refusal(Code.UNROUTABLE_MESSAGE, text), is_over_quota=True)
+
+
+def not_converted(text: str, client: Client, rules: Rules) -> Refusal:
+    """Refuse a client's valid message because it cannot be written for its reader.
+
+    `text` says why. The rule is always `NO_CONVERSION`, also if the result broke rules of the
+    reader's models, because the client's own message has broken none.
+    """
+    explained = Cause(text, text.logged if isinstance(text, Cause) else "")
+    explained.broken_rules = (("", NO_CONVERSION),)
+    return Refusal(rules.conversion_code(client), explained)
 
 
 def refuse_routed(

@@ -32,7 +32,7 @@ from router.core.routing.checks import (
 )
 from router.core.routing.decisions import Convert, Refuse, Relay, Rules
 from router.core.routing.fleets import fits
-from router.core.routing.refusals import Refusal, refuse_routed
+from router.core.routing.refusals import Refusal, not_converted, refuse_routed
 
 _FROM_HEALTH: Final = {"RS-RI": "resourcesInfo", "RS-SR": "resourcesStatus"}
 """The models whose conversion needs earlier messages, and their root elements."""
@@ -138,14 +138,12 @@ def convert_for_reader(
             if too_large is not None:
                 return refuse_routed(convert, too_large)
     except NotConvertible as error:
-        return refuse_routed(convert, Refusal(rules.conversion_code(convert.client), error.cause))
+        return refuse_routed(convert, not_converted(error.cause, convert.client, rules))
 
     drops_properties = is_leaving or other.conversion.changes_perimeter or convert.is_bare_answer
     left_out = None
     if converted.left_out:
-        left_out = refuse_routed(
-            convert, Refusal(rules.conversion_code(convert.client), converted.left_out)
-        )
+        left_out = refuse_routed(convert, not_converted(converted.left_out, convert.client, rules))
     return Relay(
         vhost=other.name,
         queue=convert.queue,

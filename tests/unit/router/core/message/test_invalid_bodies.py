@@ -7,6 +7,7 @@ import pytest
 from prometheus_client import generate_latest
 
 from router.core.routing.decide import decide
+from router.core.routing.parking import not_stored, park
 from router.observe.events import decode_event
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
@@ -131,6 +132,21 @@ def test_a_forwarded_message_names_its_warnings_and_otherwise_nothing(outcome):
     event = outcome(message)
     assert event.action == "forwarded"
     assert event.faults == (("qualification.whatsHappen.code", "nomenclature"),)
+
+
+def test_a_message_that_cannot_be_parked_is_refused_with_a_rule(tmp_path, counts):
+    told = []
+    log = EventLog(str(tmp_path / "log"), tee=lambda each: told.extend(map(decode_event, each)))
+    taken = delivery(body())
+    parked = park(taken, rules(pack()), "publish_nacked")
+    for decision in (parked, not_stored(parked)):
+        taken.decision = decision
+        Recorder(log, counts, 0, "v", [SAMU]).settled(taken, 0.001)
+    assert log.close()
+    assert [(event.action, event.faults) for event in told] == [
+        ("parked", ()),
+        ("refused", (("", "unkept"),)),
+    ]
 
 
 def test_refusals_are_counted_by_vendor_and_code(outcome, counts):

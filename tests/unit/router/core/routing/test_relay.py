@@ -67,6 +67,19 @@ def test_a_relay_drops_amqp_properties_when_it_leaves_the_health_services_or_cha
     assert relay.drops_properties is drops
 
 
+@pytest.mark.parametrize(
+    "payload",
+    [sample("RS-EDA-MAJ", SDIS), vehicles(vehicle("a"))],
+    ids=("no rules for the model", "no vehicle is left"),
+)
+def test_each_kind_of_failed_conversion_has_the_same_rule(payload: bytes) -> None:
+    _, decision = converted(payload, SDIS, FIRE)
+    refusal = decision.left_out if isinstance(decision, Relay) else decision
+    assert refusal.code is Code.MESSAGE_CONVERSION_ERROR
+    assert refusal.broken_rules == (("", "no_conversion"),)
+    assert refusal.cause.logged
+
+
 def test_a_health_case_reaches_a_fire_service_only_after_its_conversion_to_their_model() -> None:
     _, relay = converted(sample("RS-EDA", SDIS), SDIS, FIRE)
     assert [[*use_case_in(each)] for each in relay.bodies] == [["createCase"]] and relay.lost
