@@ -201,7 +201,7 @@ class MessageEvent(Event):
     """The number of retries so far."""
     redelivered: bool = False
     replayed: bool = False
-    """Whether `hubex parked replay` published the message."""
+    """Whether `hubex parked replay` published the message, even if it has been retried since."""
     possible_duplicate: bool = False
     outcome: str = ""
     duration_ns: int = 0

@@ -249,7 +249,7 @@ class Recorder:
             len(delivery.body),
             0,
             delivery.redelivered,
-            False,
+            delivery.replayed,
             delivery.possible_duplicate,
             events.SUCCESS,
             int(latency_seconds * 1e9),
@@ -387,6 +387,7 @@ class Recorder:
             queue=queue,
         )
         event.outcome = outcome
+        event.replayed = delivery.replayed
         event.exercise = facts.is_exercise
         event.reason = reason
         event.body_bytes = len(delivery.body)
