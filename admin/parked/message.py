@@ -1,7 +1,8 @@
 """Describes a parked message, and builds the publish that replays it. Does no I/O.
 
 A replay keeps the body, the client's ids and headers, the publisher, the first-seen time and the
-history. Its headers say that it is a replay, and it carries the duplicate flag.
+history. Its headers say that it is a replay, and it carries the duplicate flag. Its time to the
+inbox includes the time that it was parked.
 """
 
 from hashlib import sha256
@@ -14,7 +15,7 @@ from router.amqp.headers import entry
 from router.amqp.properties import encode_halves
 from router.core.directory.vhost_view import Directory
 from router.core.publishing.outcomes import OutputKind
-from router.core.publishing.outputs import Output, encode_publisher_headers
+from router.core.publishing.outputs import Output, encode_publisher_headers, encode_waited
 from router.core.routing.delivery import Delivery, Role
 
 ID_CHARACTERS: Final = 12
@@ -127,6 +128,7 @@ def replay_of(delivery: Delivery, directory: Directory) -> Output | str:
         headers.append(entry(names.HEADER_FIRST_SEEN, first_seen))
     if history := properties.text(names.HEADER_HISTORY):
         headers.append(entry(names.HEADER_HISTORY, history))
+    headers.append(encode_waited(delivery.waited_ms + properties.number(names.HEADER_PARKED_MS)))
     headers.append(entry(names.HEADER_ORIGIN, names.ORIGIN_REPLAY))
     headers.append(entry(names.HEADER_POSSIBLE_DUPLICATE, True))
     halves = encode_halves(properties, b"".join(headers), None)

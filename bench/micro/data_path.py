@@ -34,6 +34,7 @@ from router.core.publishing.outputs import Output
 from router.core.routing.crash_markers import CrashMarkers
 from router.core.routing.decisions import OtherVhost, Rules
 from router.core.routing.delivery import Role
+from router.core.routing.waits import TIMES, TOKEN_BYTES, StampReader
 from router.observe.events import Action, MessageEvent, decode_events
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
@@ -52,6 +53,7 @@ CONVERTED: Final = "converted"
 
 _SENT_AT: Final = 1_791_000_000
 _PREFETCH: Final = 256
+_TOKEN: Final = b"t" * TOKEN_BYTES
 _MAX_MESSAGE_BYTES: Final = 1 << 20
 _MAX_BUFFER_BYTES: Final = 1 << 28
 _INBOX_TTL_MS: Final = 86_400_000
@@ -157,12 +159,14 @@ def _encode_text(text: str) -> bytes:
 
 
 def _encode_delivery(message: LoadMessage, sender: Client, channel: int, tag: int) -> bytes:
-    """Encode `basic.deliver`, with the properties content_type, delivery_mode and timestamp."""
+    """Encode `basic.deliver`, with content_type, delivery_mode, timestamp and a wait's stamp."""
     method = struct.pack(">HH", 60, 60) + _encode_text("t") + struct.pack(">Q?", tag, False)
     method += _encode_text("hubsante") + _encode_text(f"{sender.id}.out.{message.kind}")
-    header = struct.pack(">HHQH", 60, 0, len(message.body), 0x9040)
+    header = struct.pack(">HHQH", 60, 0, len(message.body), 0x9044)
     header += _encode_text(message.content_type)
     header += struct.pack(">BQ", message.delivery_mode, _SENT_AT)
+    stamp = TIMES.pack(2 + tag % 5, tag) + _TOKEN
+    header += bytes([len(stamp)]) + stamp
     frames = (METHOD, method), (HEADER, header), (BODY, message.body)
     return b"".join(_encode_frame(kind, channel, payload) for kind, payload in frames)
 
@@ -211,6 +215,7 @@ class DataPath:
         channel = cast(AbstractChannel, SimpleNamespace(number=number))
         pipeline.publish_on(channel)
         pipeline.consume_on(channel)
+        pipeline.stamps = StampReader(_TOKEN)
         self._flow.pipelines[source.queue] = pipeline
         self._flow.by_consume[number] = pipeline
         self._flow.by_publish[number] = pipeline

@@ -24,3 +24,4 @@ configMapGenerator:
       - hubex/hubex_tls_trial.erl
       - hubex/hubex_tls_verdict.erl
       - hubex/hubex_tls_x509.erl
+      - hubex/hubex_waits.erl

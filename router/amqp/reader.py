@@ -294,16 +294,17 @@ class Inbound:
             ):
                 properties = data[at + _BEFORE_PROPERTIES_BYTES : behind_header - 1]
                 body = data[behind_header + 7 : after - 1]
+                # Positional for speed (docs/reference/figures.md#cost-of-a-message).
                 events.append(
                     ReceivedMessage(
-                        channel=channel,
-                        tag=tag,
-                        redelivered=redelivered,
-                        reply_code=reply_code,
-                        exchange=exchange,
-                        routing_key=routing_key,
-                        raw_properties=properties,
-                        body=body,
+                        channel,
+                        tag,
+                        redelivered,
+                        reply_code,
+                        exchange,
+                        routing_key,
+                        properties,
+                        body,
                     )
                 )
                 return after

@@ -226,6 +226,7 @@ class Recorder:
             self._count_warning(warning)
             if warning.rule == LEFT_OUT:
                 text = events.LEFT_OUT_TEXT
+        has_headers = delivery.properties is not None and delivery.properties.headers.texts
         # The arguments are positional for speed (docs/reference/figures.md#cost-of-a-message).
         event = MessageEvent(
             _utc(delivery.decided_at or self._at_seconds),
@@ -255,15 +256,16 @@ class Recorder:
             int(latency_seconds * 1e9),
             delivery.transient,
             converted,
-            ", ".join(decision.lost),
-            ", ".join(decision.filled),
+            ", ".join(decision.lost) if decision.lost else "",
+            ", ".join(decision.filled) if decision.filled else "",
             len(decision.warnings),
             facts.ack_refused,
             facts.ack_step,
             inbox_vhost,
-            _traceparent(delivery),
+            _traceparent(delivery) if has_headers else "",
             decision.expiration_ms or 0,
         )
+        event.waited_ns = delivery.waited_ms * 1_000_000
         if decision.warnings:
             event.faults = warned_rules(decision.warnings)
         if facts.is_exercise:

@@ -14,7 +14,7 @@ from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors
 from router.core.assignment import consumer_tag
 from router.core.publishing.outcomes import Failure
 from router.errors import BrokerError
-from router.names import KEPT_MAX_MS, PROBE
+from router.names import KEPT_MAX_MS, PROBE, STAMP_ARGUMENT
 from router.session.flow import Flow
 from router.session.pipeline import Pipeline
 from router.session.scope import ConnectionScope
@@ -173,6 +173,7 @@ class Channels:
         # No `x-priority`: for a consumer that has it, the broker stops the queue until the active
         # one has acknowledged everything, held messages too (docs/delivery/workers.md#assignment).
         tag = consumer_tag(self._worker, queue)
+        stamps = pipeline.stamps
         try:
             async with broker_errors():
                 await channel.basic_qos(
@@ -186,10 +187,11 @@ class Channels:
                 await channel.basic_consume(
                     queue,
                     _ignore,
-                    arguments=CONSUMER_ARGUMENTS,
+                    arguments={**CONSUMER_ARGUMENTS, STAMP_ARGUMENT: stamps.token.decode()},
                     consumer_tag=tag,
                     timeout=RPC_TIMEOUT_SECONDS,
                 )
+            stamps.note_subscribed(self._flow.shared.clock())
         except BrokerError:
             if not self._is_undeliverable(channel):
                 raise

@@ -111,17 +111,20 @@ class Flow:
             if pipeline is None or pipeline.state is not _OPEN:
                 continue
             queue, role = pipeline.source
+            raw_properties, waited_ms = pipeline.stamps.read(event.raw_properties, now)
+            # The arguments are positional for speed (docs/reference/figures.md#cost-of-a-message).
             pipeline.inputs.arrive(
                 Delivery(
-                    queue=queue,
-                    role=role,
-                    tag=event.tag,
-                    redelivered=event.redelivered,
-                    exchange=event.exchange,
-                    routing_key=event.routing_key,
-                    raw_properties=event.raw_properties,
-                    body=event.body,
-                    received_at=now,
+                    queue,
+                    role,
+                    event.tag,
+                    event.redelivered,
+                    event.exchange,
+                    event.routing_key,
+                    raw_properties,
+                    event.body,
+                    now,
+                    waited_ms,
                 )
             )
             pipeline.delivered_at = now

@@ -13,6 +13,7 @@ Invariants (docs/delivery/order.md#order):
 """
 
 import asyncio
+import secrets
 from typing import Final
 
 from aiormq.abc import AbstractChannel
@@ -52,6 +53,7 @@ from router.core.routing.delivery import (
 )
 from router.core.routing.poison import Suspects
 from router.core.routing.refusals import over_quota, unroutable
+from router.core.routing.waits import TOKEN_BYTES, StampReader
 from router.session.outbox import Broken, CatchUp, Measure, ProbeRequest, Resubscribe
 from router.session.relaying import Relayer
 from router.session.shared import PipelineState, SessionState, SourceQueue
@@ -127,6 +129,7 @@ class Pipeline:
         self.waiting = HeldMessages(self.inputs, self.prefetch, shared.pending_max_bytes)
         self._suspects = Suspects(shared.marks, seed_of(shared.rules.vhost, self.source.queue))
         self._relayer = Relayer(shared)
+        self.stamps = StampReader(secrets.token_hex(TOKEN_BYTES // 2).encode())
 
     def publish_on(self, channel: AbstractChannel) -> None:
         """Publish on a newly opened channel, whose publishes are numbered from 1."""
@@ -223,7 +226,10 @@ class Pipeline:
         elif isinstance(decision, Retry):
             self._retry(delivery, decision.reason)
         elif isinstance(decision, Park):
-            self._store(outputs.build_parked_copy(delivery, decision, shared.rules, wall))
+            held_seconds = shared.clock() - delivery.received_at
+            self._store(
+                outputs.build_parked_copy(delivery, decision, shared.rules, wall, held_seconds)
+            )
         elif isinstance(decision, Discard) and decision.unread_by:
             self._log_as_undeliverable(
                 delivery, UndeliverableReason.READS_NO_REPORTS, decision.unread_by
@@ -458,7 +464,8 @@ class Pipeline:
             self._hold(delivery, reason)
             return
 
-        output = outputs.retry(delivery, reason, shared.wall())
+        held_seconds = shared.clock() - delivery.received_at
+        output = outputs.retry(delivery, reason, shared.wall(), held_seconds)
         if output is None:
             self._park(delivery, reason, reason)
         else:

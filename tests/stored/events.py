@@ -76,5 +76,6 @@ def event_with_every_field(second: float, **fields: Any) -> MessageEvent:
         "more_references": (Reference("second-reference", True, "INTEGRE", 300),),
         "host": "hub1.example",
         "exercise": True,
+        "waited_ns": 40_000_000,
     }
     return event("every-field", second, **every | fields)

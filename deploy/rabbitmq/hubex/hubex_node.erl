@@ -19,7 +19,7 @@
     {hubex_tls, ?ALL}, {hubex_tls_x509, ?ALL}, {hubex_tls_trial, ?ALL}, {hubex_tls_verdict, ?ALL},
     {hubex_tls_partners, ?ALL}, {hubex_tls_lists, ?ALL}, {hubex_tls_revoked, ?ALL},
     {hubex_tls_files, ?ALL}, {?MODULE, ?ALL},
-    {hubex_compaction, {[4, 3], [infinity]}}, {hubex_failover, {[4, 3], [4, 4]}}
+    {hubex_waits, {[4, 2], [infinity]}}, {hubex_compaction, {[4, 3], [infinity]}}, {hubex_failover, {[4, 3], [4, 4]}}
 ]).
 %% The facts are published as the description of an empty OTP application with this name. A
 %% monitoring user can read that description for each node in /api/nodes. It needs no majority, and
@@ -33,10 +33,12 @@
 %% of the module together, so that a module that keeps failing stays broken.
 -define(FAILURE_MS, 15000).
 
-%% Clients connect before `start` is called. These two modules refuse what cannot be undone afterwards.
+%% Clients connect before `start` is called. The first two modules refuse what cannot be undone afterwards.
+%% The third must see the workers subscribe.
 before_boot() ->
     catch hubex_blocks:start(),
-    spawn(fun() -> register_early([hubex_consumers, hubex_blocks]) end).
+    catch hubex_waits:start(),
+    spawn(fun() -> register_early([hubex_consumers, hubex_blocks, hubex_waits]) end).
 
 %% The registry starts seconds before the listeners do, also after `rabbitmqctl stop_app`.
 register_early(Modules) ->

@@ -90,19 +90,20 @@ def route_message(message: CheckedMessage, form: Format, rules: Rules, facts: Fa
 
     content_type = CONTENT_TYPE[route.format]
     drops_properties = message.is_bare_answer or message.leaves_health
+    # The arguments are positional for speed (docs/reference/figures.md#cost-of-a-message).
     return Forward(
-        queue=queue,
-        expiration_ms=expiration_ms,
-        body=body,
-        content_type=content_type,
-        converted_to=converted_to,
-        warnings=warnings,
-        client=client,
-        client_id=client.id,
-        facts=facts,
-        lost=lost,
-        filled=filled,
-        drops_properties=drops_properties,
+        queue,
+        expiration_ms,
+        body,
+        content_type,
+        converted_to,
+        warnings,
+        client,
+        client.id,
+        facts,
+        lost,
+        filled,
+        drops_properties,
     )
 
 

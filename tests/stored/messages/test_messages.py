@@ -17,7 +17,7 @@ NEW_FORMAT = (
     "parked or delayed messages have a new format: let tests/stored/messages/writer.py make a "
     "message with each new header, commit, and run `python -m tests.stored.write messages HEAD`"
 )
-IN_NO_COPY = {names.HEADER_POSSIBLE_DUPLICATE, names.HEADER_CONVERSION}
+IN_NO_COPY = {names.HEADER_POSSIBLE_DUPLICATE, names.HEADER_CONVERSION, names.HEADER_PARKED_MS}
 
 
 def stored(fixture: Path) -> dict[str, Copy]:

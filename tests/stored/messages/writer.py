@@ -66,6 +66,12 @@ def copies() -> dict[str, Copy]:
         made[f"parked: {name}"] = parked(make(), names.REASON_NACKED, NOW)
         made[f"delayed: {name}"] = delayed(make(), names.REASON_NACKED, NOW)
 
+    if hasattr(names, "HEADER_WAITED"):
+        for name, make_copy in (("parked", parked), ("delayed", delayed)):
+            late = delivery(body())
+            late.waited_ms = 40_000
+            made[f"{name}: after a wait"] = make_copy(late, names.REASON_NACKED, NOW)
+
     in_order = delivery(body())
     in_order.sequence = SAMU.id
     made["delayed: in order"] = delayed(in_order, names.REASON_NACKED, NOW)

@@ -44,6 +44,7 @@ FULL = {
     "inbox_vhost": "15-15_v2.1",
     "traceparent": f"00-{'1' * 32}-{'2' * 16}-01",
     "life_ms": 3_600_000,
+    "waited_ns": 40_000_000,
     "status_code": 500,
     "reason": "expired",
     "cause": "Le message a expiré",
