@@ -69,7 +69,10 @@ def test_a_relay_drops_amqp_properties_when_it_leaves_the_health_services_or_cha
 
 @pytest.mark.parametrize(
     "payload",
-    [sample("RS-EDA-MAJ", SDIS), vehicles(vehicle("a"))],
+    [
+        sample("RS-EDA-MAJ", SDIS),
+        vehicles({name: ENGINE[name] for name in ENGINE if name != "state"}),
+    ],
     ids=("no rules for the model", "no vehicle is left"),
 )
 def test_each_kind_of_failed_conversion_has_the_same_rule(payload: bytes) -> None:
