@@ -14,8 +14,6 @@ from msgspec import Struct
 from watch.asking import WatchHttp
 
 OTHER: Final = "other"
-NO_CONVERSION: Final = "no_conversion"
-"""The rule of a refusal that is no error of the sender: the hub cannot convert its model."""
 ROWS_MAX: Final = 200_000
 """A question with more rows is refused, because the watch must have them all in memory."""
 ERRORS_MAX: Final = 50_000
@@ -71,7 +69,7 @@ class Counts(Struct, gc=False):
     `delivered` reached their inbox. Of these, `duplicates` were flagged as possible duplicates,
     `expired` then expired there, and `rejected` were rejected by their reader; the last two count
     on the day when that happened. `refused` did not reach an inbox, and `unconvertible` are those
-    of them that broke the rule `NO_CONVERSION`. A message counts as `parked` once, however often it
+    of them that the hub could not convert. A message counts as `parked` once, however often it
     is parked. If a replay then has it delivered or refused, it also counts as that, and as
     `replayed`.
     """

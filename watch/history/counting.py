@@ -7,11 +7,12 @@ from operator import attrgetter
 from typing import Final
 
 from router import names
+from router.conversions.by_design import lost_by_design
 from router.core.directory.clients import ClientOf
+from router.core.protocol.error_codes import NO_CONVERSION
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
 from watch.history import daily, days
-from watch.history.api import NO_CONVERSION
 from watch.history.calendar import day_of
 from watch.history.daily import DailyAdditions
 from watch.history.days import BUCKET_ENDS_NS, Additions
@@ -118,7 +119,8 @@ class Tally:
             if event.faults:
                 self._count_errors(event, 0)
             if event.lost:
-                for field in set(map(known.field, event.lost.split(", "))):
+                lost = set(event.lost.split(", ")) - lost_by_design(event.converted, event.use_case)
+                for field in set(map(known.field, lost)):
                     put(day, days.LOST_FIELDS, (client, reader, event.use_case, *packs, field), 1)
 
         is_answer = first.kind in names.ABOUT_ANOTHER
@@ -143,7 +145,7 @@ class Tally:
         packs = self._vocabulary.pack(vhost), self._vocabulary.pack(event.vhost)
         outcome = "expired" if event.reason == "expired" else "rejected"
         about = *self._route(event, event.dead_in), model, *packs
-        self._put_messages(event.at.timestamp(), about, {outcome: 1})
+        self._put_messages(event.at.timestamp(), about, {outcome: 1, "replayed": event.replayed})
 
     def _origin_in_tally(self, dead_letter: MessageEvent) -> tuple[str, str]:
         """Return the model and vhost of a message that has died as soon as it was delivered."""

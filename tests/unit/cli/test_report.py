@@ -14,7 +14,9 @@ import pytest
 from admin.report.figures import rounded_share
 from cli.parts.terminal import CLOSED_PIPE
 from deploy.local.hubex_process import HUBEX
+from tests.support.history import fill, refused, served
 from tests.support.reported_hub import (
+    CONTENT,
     FIELD_OF_A,
     FORMULA,
     SILENT,
@@ -24,6 +26,7 @@ from tests.support.reported_hub import (
     noon,
     watch_with_history,
 )
+from tests.support.secret_files import secret_file
 from tests.support.shell import in_process
 from tests.support.web_server import config_without_hub
 from watch.history.calendar import start_of
@@ -222,3 +225,21 @@ def test_without_a_watch_there_is_an_error_and_no_report(tmp_path: Path) -> None
     done = in_process("report", "--config", str(tmp_path / "hubex.toml"))
     assert (done.returncode, done.stdout) == (2, "")
     assert "`hubex watch` does not answer" in done.stderr
+
+
+def test_a_refusal_for_lack_of_a_conversion_is_listed_but_is_not_the_vendors(
+    tmp_path: Path,
+) -> None:
+    events = [
+        refused(noon(1), A, B, "new", faults=(("", "no_conversion"),)),
+        refused(noon(1), A, B, "new", faults=((FIELD_OF_A, "type"),)),
+    ]
+    fill(file := tmp_path / "watch.sqlite", CONTENT, events)
+    token_file = secret_file(tmp_path, "the-token-of-this-test")
+    with served(file, CONTENT, Path(token_file)) as watch:
+        config_without_hub(tmp_path, watch={"port": watch.port, "token_file": token_file})
+        config = f"--config={tmp_path / 'hubex.toml'}"
+        blames = {row["rule"]: row["blame"] for row in report("errors", config)["rows"]}
+        assert blames == {"no_conversion": "hub", "type": "sender"}
+        assert report(config)["refused_share"] == 1
+        assert report(config, "--vendor", "Acme")["refused_share"] == 0.5

@@ -136,6 +136,7 @@ addTexts({
     "le hub ne sait pas le convertir : ce n'est pas une erreur de l'émetteur",
     "the hub cannot convert it: no error of the sender",
   ],
+  "rule unkept": ["le hub n'a pas pu le mettre de côté", "the hub could not park it"],
   "rule type": ["mauvais type", "wrong type"],
   "rule required": ["champ manquant", "missing field"],
   "rule unknown": ["champ inconnu", "unknown field"],

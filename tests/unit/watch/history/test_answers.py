@@ -180,6 +180,13 @@ def test_the_lost_fields_are_of_real_clients_only(file):
     assert [each.count for each in ask(file, "lost_fields", content=content).lost_fields] == [1]
 
 
+def test_a_field_that_is_lost_by_design_is_not_counted(file):
+    converted = "v3 15-15 > v2 15-15"
+    lost = "decision.destination, patient"
+    fill(file, CONTENT, [delivered(NOON, A, B, "new", converted=converted, lost=lost)])
+    assert [each.field for each in ask(file, "lost_fields").lost_fields] == ["patient"]
+
+
 def test_a_partner_hub_adds_a_bounded_number_of_routes_and_every_count_stays_right(
     file, monkeypatch
 ):
