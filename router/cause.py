@@ -39,6 +39,8 @@ Their values come from the hub, its directory or the models, and never from a me
 
 BrokenRule = tuple[str, str]
 """A field, or "" if the fault is of no single field, and the rule that a message breaks there."""
+NO_CONVERSION: Final = "no_conversion"
+"""The rule of every refusal of a message that the hub cannot convert. No sender is to blame."""
 
 
 class Cause(str):

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from admin.report.figures import COUNTS, CountsReport, ErrorRow, ErrorsReport, Row, Span
 from admin.report.period import Period, ReportError
-from router.core.protocol.error_codes import NO_CONVERSION
+from router.cause import NO_CONVERSION
 from watch.asking import TooLarge
 from watch.history.api import (
     ROWS_MAX,

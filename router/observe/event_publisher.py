@@ -27,7 +27,7 @@ from yarl import URL
 from router.amqp import headers, writer
 from router.amqp.reader import Confirm, Event, ReceivedMessage
 from router.broker.connection import Link, PersistentLink
-from router.names import EVENTS, HEADER_CLOCK, HEADER_ROUTING
+from router.names import BATCH_CLOCK_HEADER, BATCH_ROUTING_HEADER, EVENTS
 from router.observe.stream import BATCH_MAX_BYTES, EventStream
 
 DRAIN_SECONDS: Final = 2.0
@@ -108,6 +108,6 @@ class EventLink(PersistentLink):
 
 
 def _properties(routing_seconds: float) -> bytes:
-    table = headers.entry(HEADER_CLOCK, int(time.time() * 1000))
-    table += headers.entry(HEADER_ROUTING, int(routing_seconds * 1000))
+    table = headers.entry(BATCH_CLOCK_HEADER, int(time.time() * 1000))
+    table += headers.entry(BATCH_ROUTING_HEADER, int(routing_seconds * 1000))
     return b"".join((_CONTENT_TYPE, len(table).to_bytes(4), table, _PERSISTENT))

@@ -7,9 +7,10 @@ counted as `other`. Each message costs a lookup and a few additions.
 from collections.abc import Iterable
 from typing import Final
 
+from router.cause import NO_CONVERSION
 from router.core.directory.clients import Client, client_finder
 from router.core.message.envelope import is_error_report, quotes_a_position
-from router.core.protocol.error_codes import NO_CONVERSION, Code
+from router.core.protocol.error_codes import Code
 from router.core.protocol.overdue import Reason
 from router.core.protocol.traffic import Traffic
 from router.core.routing.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry

@@ -21,11 +21,11 @@ from math import inf
 from typing import Final
 
 from router import names
-from router.cause import BrokenRule, Cause
+from router.cause import NO_CONVERSION, BrokenRule, Cause
 from router.core.directory.clients import Client
 from router.core.limits.quota import Use
 from router.core.message.invalid_bodies import warned_rules
-from router.core.protocol.error_codes import NO_CONVERSION, Code, cut
+from router.core.protocol.error_codes import Code, cut
 from router.core.protocol.message_ids import redact
 from router.core.protocol.overdue import Reason
 from router.core.publishing.outcomes import Outcome, OutputKind

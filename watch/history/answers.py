@@ -86,7 +86,7 @@ def answer(history: History, query: HistoryQuery, content: Content, now: float) 
 def _vendor_changes(reading: Reading) -> list[VendorChange]:
     keys = reading.of(date.min, date.max).sums(days.VENDORS)
     changes = (VendorChange(client, int(ms) / 1000, vendor) for client, vendor, ms in keys)
-    return sorted(changes, key=attrgetter("since"))
+    return sorted(changes, key=attrgetter("since", "client"))
 
 
 def _lost_fields(reading: Reading, selection: Selection, content: Content) -> list[LostField]:

@@ -7,9 +7,9 @@ from operator import attrgetter
 from typing import Final
 
 from router import names
+from router.cause import NO_CONVERSION
 from router.conversions.by_design import lost_by_design
 from router.core.directory.clients import ClientOf
-from router.core.protocol.error_codes import NO_CONVERSION
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
 from watch.history import daily, days

@@ -26,7 +26,7 @@ from router.broker.connection import acknowledge_entry
 from router.broker.transport import raw_properties
 from router.directory.reader import version_in_force
 from router.errors import BrokerError
-from router.names import DIRECTORY, EVENTS, EVENTS_LOCK, HEADER_CLOCK, HEADER_ROUTING
+from router.names import BATCH_CLOCK_HEADER, BATCH_ROUTING_HEADER, DIRECTORY, EVENTS, EVENTS_LOCK
 from router.observe.stream import BATCH_MAX_BYTES
 from router.status.watches import WatchState
 
@@ -78,8 +78,8 @@ class StreamEntry(Struct, frozen=True, gc=False):
 def _entry_of(message: DeliveredMessage) -> StreamEntry:
     properties = parse(raw_properties(message))
     offset, key = properties.number(_OFFSET), message.routing_key or ""
-    if clock_ms := properties.number(HEADER_CLOCK):
-        routing_ms = properties.number(HEADER_ROUTING)
+    if clock_ms := properties.number(BATCH_CLOCK_HEADER):
+        routing_ms = properties.number(BATCH_ROUTING_HEADER)
         return StreamEntry(offset, key, message.body, clock_ms / 1000, routing_ms / 1000)
     return StreamEntry(offset, key, message.body)
 

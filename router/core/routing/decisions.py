@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec import Struct, field
 
-from router.cause import BrokenRule, Cause
+from router.cause import NO_CONVERSION, BrokenRule, Cause
 from router.conversions.convert import Conversion
 from router.conversions.vehicles import Fleet
 from router.core.directory.clients import Client, Format
@@ -17,7 +17,7 @@ from router.core.directory.sharing import Sharing
 from router.core.directory.vhost_view import Directory
 from router.core.limits.quota import QueueLimits
 from router.core.message.envelope import Envelope, ValidMessage
-from router.core.protocol.error_codes import NO_CONVERSION, Code, conversion_code
+from router.core.protocol.error_codes import Code, conversion_code
 from router.core.protocol.message_ids import (
     ABOUT_NONE,
     CASE_ID,

@@ -9,10 +9,10 @@ from typing import Final, NamedTuple
 from msgspec import structs
 
 from router import names
-from router.cause import Cause
+from router.cause import NO_CONVERSION, Cause
 from router.core.directory.clients import Client
 from router.core.message.envelope import Envelope, is_error_report, scan_answered, scan_kind
-from router.core.protocol.error_codes import NO_CONVERSION, Code, cause
+from router.core.protocol.error_codes import Code, cause
 from router.core.protocol.message_ids import reference_to, within_limit
 from router.core.protocol.overdue import ANSWERS
 from router.core.routing.checked_message import CheckedMessage
