@@ -12,7 +12,7 @@ from deploy.local.hubex_process import HUBEX
 from router.core.directory.version import Content
 from router.status.http import HttpServer
 from watch.process.metrics import Findings
-from watch.process.pages import WatchPages
+from watch.process.pages import REQUEST_SECONDS, WatchPages
 
 ROUNDS: Final = 3
 TimedCommand = Callable[..., tuple[float, str]]
@@ -24,7 +24,7 @@ def served(
     file: Path, folder: Path, content: Content | None = None, *, stdout: int = subprocess.PIPE
 ) -> Iterator[TimedCommand]:
     """Serve the watch's API from a file. The commands' configuration is written into `folder`."""
-    server = HttpServer("127.0.0.1", 0, most_connections=8, request_seconds=60)
+    server = HttpServer("127.0.0.1", 0, most_connections=8, request_seconds=REQUEST_SECONDS)
     token = folder / "token"
     token.touch(0o600)
     token.write_text(uuid.uuid4().hex)

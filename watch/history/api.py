@@ -14,8 +14,10 @@ from msgspec import Struct
 from watch.asking import WatchHttp
 
 OTHER: Final = "other"
-ROWS_MAX: Final = 200_000
+ROWS_MAX: Final = 150_000
 """A question with more rows is refused, because the watch must have them all in memory."""
+ANSWER_SECONDS: Final = 90.0
+"""How long a client waits. A year of 3 000 clients has a hundred million counts."""
 ERRORS_MAX: Final = 50_000
 """The most errors in an answer. Further ones refuse no question: one client can add many."""
 
@@ -239,13 +241,13 @@ class HistoryClient(WatchHttp):
     def history(self, query: HistoryQuery) -> HistoryAnswer:
         """Return the figures of a period. Raises EventsError, or its subclass TooLarge."""
         parameters = urlencode(msgspec.to_builtins(query), doseq=True)
-        return self._get(f"history?{parameters}", HistoryAnswer, wait_seconds=25.0)
+        return self._get(f"history?{parameters}", HistoryAnswer, wait_seconds=ANSWER_SECONDS)
 
     def stored_days(self) -> list[StoredDay]:
         """Return which days the watch has, in order. Raises EventsError."""
-        return self._get("history/days", StoredDays, wait_seconds=25.0).days
+        return self._get("history/days", StoredDays, wait_seconds=ANSWER_SECONDS).days
 
     def packed_day(self, day: StoredDay) -> PackedDay:
         """Return all that the watch has of a day, for a backup. Raises EventsError."""
         page = f"history/day?day={day.day}&origin={day.origin}"
-        return self._get(page, PackedDay, wait_seconds=25.0)
+        return self._get(page, PackedDay, wait_seconds=ANSWER_SECONDS)

@@ -23,13 +23,14 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 from router.settings.sections import ConfigError, WatchConfig
 from router.status.http import json_response, metrics_route
 from watch.api import WAIT_SECONDS_MAX, EventsError, Query, Summary
+from watch.history.api import ANSWER_SECONDS
 from watch.process.history_pages import HistoryPages
 from watch.process.metrics import Findings
 from watch.process.search import search
 from watch.process.store import FILE_ERRORS, Store, Unusable, is_damage
 
 MOST_CONNECTIONS: Final = 64
-REQUEST_SECONDS: Final = WAIT_SECONDS_MAX + 10.0
+REQUEST_SECONDS: Final = max(WAIT_SECONDS_MAX, ANSWER_SECONDS) + 10.0
 POLL_SECONDS: Final = 0.02
 OPEN_PATHS: Final = ("/metrics", "/livez", "/readyz")
 
