@@ -41,6 +41,8 @@ BrokenRule = tuple[str, str]
 """A field, or "" if the fault is of no single field, and the rule that a message breaks there."""
 NO_CONVERSION: Final = "no_conversion"
 """The rule of every refusal of a message that the hub cannot convert. No sender is to blame."""
+RULES_OF_THE_HUB: Final = frozenset((NO_CONVERSION, "no_inbox", "kept_too_long", "unkept"))
+"""The rules by which the hub refuses a message although its sender has done nothing wrong."""
 
 
 class Cause(str):

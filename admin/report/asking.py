@@ -8,9 +8,9 @@ from typing import Final, get_args
 
 from msgspec.structs import replace
 
-from admin.report.figures import COUNTS, CountsReport, ErrorRow, ErrorsReport, Row, Span
+from admin.report.figures import COUNTS, Blame, CountsReport, ErrorRow, ErrorsReport, Row, Span
 from admin.report.period import Period, ReportError
-from router.cause import NO_CONVERSION
+from router.cause import RULES_OF_THE_HUB
 from watch.asking import TooLarge
 from watch.history.api import (
     ROWS_MAX,
@@ -25,6 +25,8 @@ from watch.history.api import Period as EpochPeriod
 from watch.history.calendar import PARIS
 
 KEYS: Final[tuple[GroupKey, ...]] = get_args(GroupKey)
+_BLAMES: Final[dict[str, Blame]] = {**dict.fromkeys(RULES_OF_THE_HUB, "hub"), "expired": "unknown"}
+"""A message may have been sent too late, or have expired while it waited for a router."""
 
 
 def query_of(
@@ -124,7 +126,7 @@ def _error_row(error: ErrorCount) -> ErrorRow:
         moment(error.first_at),
         moment(error.last_at),
         error.vendor,
-        blame="hub" if error.rule == NO_CONVERSION else "sender",
+        blame=_BLAMES.get(error.rule, "sender"),
     )
 
 

@@ -15,6 +15,7 @@ COUNTS: Final = ("delivered", "refused", "expired", "rejected", "parked", "dupli
 """The counts of a row, which `watch.history.api.Counts` explains."""
 CERTIFICATE_DAYS: Final = 60
 
+Blame = Literal["sender", "hub", "unknown"]
 Row = dict[str, str | int | float | None]
 
 
@@ -61,7 +62,7 @@ class ErrorRow(Struct, frozen=True):
     """One error of one client. `code` is 0 for a warning about a message that was delivered.
 
     `vendor` is the one that the client then had. `blame` is "hub" if the client's message was
-    right, and the hub could not convert it.
+    right, as when the hub could not convert it.
     """
 
     client: str
@@ -73,7 +74,7 @@ class ErrorRow(Struct, frozen=True):
     first_at: datetime
     last_at: datetime
     vendor: str
-    blame: Literal["sender", "hub"]
+    blame: Blame
 
 
 class ErrorsReport(Report, frozen=True):

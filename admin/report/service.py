@@ -30,6 +30,7 @@ from watch.history.api import (
     HistoryClient,
     HistoryQuery,
     HubOutage,
+    MoreOutages,
     PastOutage,
     Topic,
     VersionUse,
@@ -76,7 +77,7 @@ def service_report(watch: HistoryClient, query: HistoryQuery, now: datetime) -> 
         to_inbox=answer.to_inbox,
         to_acknowledgement=answer.to_acknowledgement,
         outages=[*map(_outage, answer.outages)],
-        outage_totals=_outage_totals(answer.outages),
+        outage_totals=_outage_totals(answer.outages, answer.more_outages),
         silent=[Contact(*_contact(each)) for each in clients if not (each.sent or each.is_test)],
         versions=_versions(answer.versions),
         certificates=_ending_certificates(present.clients, now),
@@ -99,7 +100,7 @@ def _refused_share(sent: Sequence[Counts], is_selection: bool) -> float | None:
     still_parked = max(0, sum(each.parked - each.replayed for each in sent))
     handled = sum(each.delivered for each in sent) + refused + still_parked
     if is_selection:
-        refused -= sum(each.unconvertible for each in sent)
+        refused -= sum(each.blameless for each in sent)
     return refused / handled if handled else None
 
 
@@ -149,16 +150,18 @@ def _days(period: Period, answer: HistoryAnswer, now: datetime, is_selection: bo
     return rows
 
 
-def _outage_totals(outages: list[PastOutage]) -> list[OutageTotal]:
+def _outage_totals(outages: list[PastOutage], more: list[MoreOutages]) -> list[OutageTotal]:
     """Sum the outages by client and kind. The longest total comes first."""
     groups = defaultdict[tuple[str, str], list[PastOutage]](list)
     for outage in outages:
         groups[outage.client, outage.kind].append(outage)
+    shorter = {(each.client, each.kind): each for each in more}
     totals = []
     for (client, kind), own in groups.items():
         longest = max(own, key=lambda each: each.until - each.since)
-        seconds = round(sum(each.until - each.since for each in own))
-        totals.append(OutageTotal(client, kind, len(own), seconds, _span(longest)))
+        unlisted = shorter.get((client, kind), MoreOutages(client, kind, 0, 0))
+        seconds = round(sum(each.until - each.since for each in own) + unlisted.seconds)
+        totals.append(OutageTotal(client, kind, len(own) + unlisted.count, seconds, _span(longest)))
     return sorted(totals, key=lambda total: -total.seconds)
 
 

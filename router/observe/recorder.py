@@ -21,7 +21,7 @@ from math import inf
 from typing import Final
 
 from router import names
-from router.cause import NO_CONVERSION, BrokenRule, Cause
+from router.cause import RULES_OF_THE_HUB, BrokenRule, Cause
 from router.core.directory.clients import Client
 from router.core.limits.quota import Use
 from router.core.message.invalid_bodies import warned_rules
@@ -59,8 +59,6 @@ _TRACEPARENT: Final = re.compile(
     rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})"
 )
 """W3C Trace Context, version 00, as an entry of the AMQP headers table."""
-_RULES_OF_THE_HUB: Final = frozenset((NO_CONVERSION, "no_inbox", "kept_too_long"))
-"""The rules by which the hub refuses a message although its sender has done nothing wrong."""
 # Enum members are looked up once, because each lookup costs time on the path of every message.
 _OVERDUE = Role.OVERDUE
 _DEAD_INBOX = Role.DEAD_INBOX
@@ -565,7 +563,7 @@ def _own_faults(refusal: Refuse) -> tuple[BrokenRule, ...]:
     """Return the faults of a parked error report that its sender has to mend."""
     if refusal.code is Code.DEAD_LETTER_QUEUED:
         return ()
-    return tuple(each for each in refusal.broken_rules if each[1] not in _RULES_OF_THE_HUB)
+    return tuple(each for each in refusal.broken_rules if each[1] not in RULES_OF_THE_HUB)
 
 
 def _reference(decision: Decision) -> str:

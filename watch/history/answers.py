@@ -8,7 +8,6 @@ from datetime import date
 from functools import cache
 from itertools import accumulate, starmap
 from operator import attrgetter
-from sys import intern
 
 from msgspec.structs import replace
 
@@ -16,19 +15,20 @@ from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from watch.history import days
 from watch.history.api import (
+    OUTAGES_MAX,
     ClientHistory,
     HistoryAnswer,
     HistoryQuery,
     LostField,
+    MoreOutages,
     PastOutage,
     Period,
     Times,
-    VendorChange,
     VersionUse,
 )
 from watch.history.days import BUCKET_SECONDS, SEPARATOR
 from watch.history.errors import most_frequent_errors
-from watch.history.periods import Periods, union
+from watch.history.periods import Periods, seconds_of, union
 from watch.history.reading import Reading, check_size
 from watch.history.rows import Messages
 from watch.history.selection import Selection
@@ -42,9 +42,9 @@ def answer(history: History, query: HistoryQuery, content: Content, now: float) 
     Call this in a transaction, for a single view.
     """
     reading = Reading(history, query.since, query.until)
-    changes = _vendor_changes(reading)
+    changes = history.vendor_changes(reading.journal)
     selection = Selection(query, content, changes)
-    timeline = Timeline(reading, now)
+    timeline = Timeline(reading, now, {client: each[0].since for client, each in changes.items()})
     messages = Messages(reading, selection)
     found = HistoryAnswer(
         missing=list(starmap(Period, timeline.missing())),
@@ -71,7 +71,7 @@ def answer(history: History, query: HistoryQuery, content: Content, now: float) 
             for each in _clients(reading, selection, content, messages, timeline)
         ]
     if "outages" in query.topics:
-        found.outages = _outages(reading, selection)
+        found.outages, found.more_outages = _outages(reading, selection)
         found.hub_outages = timeline.hub_outages()
         found.not_observed = list(starmap(Period, timeline.not_observed()))
     if "errors" in query.topics:
@@ -79,14 +79,9 @@ def answer(history: History, query: HistoryQuery, content: Content, now: float) 
     if "versions" in query.topics:
         found.versions = _versions(reading, selection)
     if "vendors" in query.topics:
-        found.vendors = [each for each in changes if selection.has(each.client, each.vendor)]
+        every = (each for client in sorted(changes) for each in changes[client])
+        found.vendors = [each for each in every if selection.has(each.client, each.vendor)]
     return found
-
-
-def _vendor_changes(reading: Reading) -> list[VendorChange]:
-    keys = reading.of(date.min, date.max).sums(days.VENDORS)
-    changes = (VendorChange(client, int(ms) / 1000, vendor) for client, vendor, ms in keys)
-    return sorted(changes, key=attrgetter("since", "client"))
 
 
 def _lost_fields(reading: Reading, selection: Selection, content: Content) -> list[LostField]:
@@ -114,7 +109,7 @@ def _clients(
         entry = known.get(client) or Client(client)
         yield ClientHistory(
             client,
-            selection.vendors(client)[-1],
+            selection.vendor or selection.vendors(client)[-1],
             sent.get(client, 0),
             received.get(client, 0),
             connected_seconds=presence.get((client, "connected"), 0.0),
@@ -147,22 +142,24 @@ def _percentiles(buckets: list[int]) -> Times:
     return Times(total, *(BUCKET_SECONDS[place] for place in places))
 
 
-def _outages(reading: Reading, selection: Selection) -> list[PastOutage]:
+def _outages(reading: Reading, selection: Selection) -> tuple[list[PastOutage], list[MoreOutages]]:
     is_selected = cache(selection.has_client)
     periods = defaultdict[tuple[str, str], Periods](list)
-    count = 0
-    for key, end in reading.items(days.OUTAGES):
-        client, kind, start = map(intern, key.split(SEPARATOR))
+    for text, end in reading.items(days.OUTAGES):
+        client, kind, start = text.split(SEPARATOR)
         if is_selected(client):
             periods[client, kind].append((int(start), end))
-            check_size(count := count + 1)
     lasts_from = math.ceil(reading.history.coverage().judged_at) or math.inf
-    found = (
-        PastOutage(*key, since, until, is_lasting=since <= lasts_from <= until)
-        for key in periods
-        for since, until in union(periods[key])
-    )
-    return sorted(found, key=attrgetter("since", "client"))
+    listed: list[PastOutage] = []
+    more = []
+    for key in sorted(periods):
+        longest_first = sorted(union(periods.pop(key)), key=lambda each: each[0] - each[1])
+        for since, until in longest_first[:OUTAGES_MAX]:
+            listed.append(PastOutage(*key, since, until, is_lasting=since <= lasts_from <= until))
+        if shorter := longest_first[OUTAGES_MAX:]:
+            more.append(MoreOutages(*key, len(shorter), seconds_of(shorter)))
+        check_size(len(listed))
+    return sorted(listed, key=attrgetter("since", "client")), more
 
 
 def _versions(reading: Reading, selection: Selection) -> list[VersionUse]:

@@ -4,6 +4,7 @@ Other programs read the response: add fields, never rename them. Times are epoch
 that the directory or the models do not know is `OTHER`, and one that the hub could not read is "".
 """
 
+from collections.abc import Iterable
 from datetime import date
 from typing import Final, Literal
 from urllib.parse import urlencode
@@ -16,6 +17,8 @@ from watch.asking import WatchHttp
 OTHER: Final = "other"
 ROWS_MAX: Final = 150_000
 """A question with more rows is refused, because the watch must have them all in memory."""
+OUTAGES_MAX: Final = 1000
+"""The most outages of one client and kind that an answer lists."""
 ANSWER_SECONDS: Final = 90.0
 """How long a client waits. A year of 3 000 clients has a hundred million counts."""
 ERRORS_MAX: Final = 50_000
@@ -70,10 +73,10 @@ class Counts(Struct, gc=False):
 
     `delivered` reached their inbox. Of these, `duplicates` were flagged as possible duplicates,
     `expired` then expired there, and `rejected` were rejected by their reader; the last two count
-    on the day when that happened. `refused` did not reach an inbox, and `unconvertible` are those
-    of them that the hub could not convert. A message counts as `parked` once, however often it
-    is parked. If a replay then has it delivered or refused, it also counts as that, and as
-    `replayed`.
+    on the day when that happened. `refused` did not reach an inbox, and `blameless` are those
+    of them that broke a rule of the hub, such as `no_conversion`. A message counts as `parked`
+    once, however often it is parked. If a replay then has it delivered or refused, it also counts
+    as that, and as `replayed`.
     """
 
     key: tuple[str, ...]
@@ -84,7 +87,7 @@ class Counts(Struct, gc=False):
     parked: int = 0
     duplicates: int = 0
     replayed: int = 0
-    unconvertible: int = 0
+    blameless: int = 0
 
 
 class LostField(Struct, frozen=True):
@@ -145,6 +148,15 @@ class PastOutage(Struct, frozen=True):
     is_lasting: bool = False
 
 
+class MoreOutages(Struct, frozen=True):
+    """The shorter outages of a client that has had more than `OUTAGES_MAX` of one kind."""
+
+    client: str
+    kind: str
+    count: int
+    seconds: float
+
+
 class ErrorCount(Struct, frozen=True):
     """How often a client made one error. A message with several faults counts for each of them.
 
@@ -181,6 +193,12 @@ class VendorChange(Struct, frozen=True):
     vendor: str
 
 
+def vendor_at(changes: Iterable[VendorChange], at: float) -> str | None:
+    """Return the vendor that one client's changes give it at a time, or None before the first."""
+    before = [change.vendor for change in changes if change.since <= at]
+    return before[-1] if before else None
+
+
 class HistoryAnswer(Struct):
     """The response of `/history`.
 
@@ -212,6 +230,7 @@ class HistoryAnswer(Struct):
     sent_days: list[Counts] = []
     error_count: int = 0
     vendors: list[VendorChange] = []
+    more_outages: list[MoreOutages] = []
 
 
 class StoredDay(Struct, frozen=True):

@@ -7,15 +7,17 @@ from operator import attrgetter
 from typing import Final
 
 from router import names
-from router.cause import NO_CONVERSION
+from router.cause import RULES_OF_THE_HUB
 from router.conversions.by_design import lost_by_design
 from router.core.directory.clients import ClientOf
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
 from watch.history import daily, days
+from watch.history.api import OTHER, vendor_at
 from watch.history.calendar import day_of
 from watch.history.daily import DailyAdditions
 from watch.history.days import BUCKET_ENDS_NS, Additions
+from watch.history.tables import VendorChanges
 from watch.history.vocabulary import Vocabulary
 from watch.status.waiting import AcknowledgementWait
 
@@ -35,13 +37,21 @@ class Tally:
     """Counts what one transaction stores, in memory. Pass each event only once.
 
     After `finish`, `history` and `last_day` have the figures. `client_of` maps a party to the
-    client that carries its messages.
+    client that carries its messages. `vendor_changes` reads the stored ones.
     """
 
-    def __init__(self, vocabulary: Vocabulary, client_of: ClientOf, origin_of: OriginOf) -> None:
+    def __init__(
+        self,
+        vocabulary: Vocabulary,
+        client_of: ClientOf,
+        origin_of: OriginOf,
+        vendor_changes: Callable[[], VendorChanges],
+    ) -> None:
         self._vocabulary = vocabulary
         self._client_of = client_of
         self._origin_of = origin_of
+        self._vendor_changes = vendor_changes
+        self._earlier_vendors: VendorChanges | None = None
         self._deliveries = defaultdict[tuple[object, ...], list[MessageEvent]](list)
         self.history = Additions()
         self.last_day = DailyAdditions()
@@ -158,8 +168,8 @@ class Tally:
         return dead_letter.use_case, dead_letter.vhost
 
     def _count_refusal(self, event: MessageEvent) -> None:
-        is_unconvertible = any(rule == NO_CONVERSION for _, rule in event.faults)
-        counts = {"refused": 1, "replayed": event.replayed, "unconvertible": is_unconvertible}
+        is_blameless = any(rule in RULES_OF_THE_HUB for _, rule in event.faults)
+        counts = {"refused": 1, "replayed": event.replayed, "blameless": is_blameless}
         self._count_undelivered(event, counts)
         self._count_errors(event, event.status_code)
 
@@ -206,7 +216,7 @@ class Tally:
         at = event.at.timestamp()
         day = day_of(at)
         client = known.client(event.client)
-        about = client, known.vendor(client), event.use_case, known.pack(event.vhost), str(code)
+        about = client, self._vendor(client, at), event.use_case, known.pack(event.vhost), str(code)
         for fault in set(event.faults) or [("", "")]:
             key = *about, *fault
             self.history.put(day, days.ERRORS, key, 1)
@@ -225,9 +235,19 @@ class Tally:
         reader = known.client(names.reader_of(inbox))
         return client, sender, reader, known.party(event.recipient, reader)
 
+    def _vendor(self, client: str, at: float) -> str:
+        """Return the vendor that a client had at a time, or OTHER if nobody knows."""
+        vendor, since = self._vocabulary.vendor(client)
+        if at >= since:
+            return vendor
+        if self._earlier_vendors is None:
+            self._earlier_vendors = self._vendor_changes()
+        earlier = vendor_at(self._earlier_vendors.get(client, ()), at)
+        return OTHER if earlier is None else earlier
+
     def _put_messages(self, at: float, about: tuple[str, ...], counts: Mapping[str, int]) -> None:
         """Count messages by their outcome. `about` is their route, their model and both packs."""
-        vendors = self._vocabulary.vendor(about[0]), self._vocabulary.vendor(about[2])
+        vendors = self._vendor(about[0], at), self._vendor(about[2], at)
         for outcome, count in counts.items():
             if count:
                 key = *about, outcome, *vendors

@@ -5,7 +5,7 @@ served again. Its page may go on for longer (docs/delivery/watch.md#outages).
 """
 
 import math
-from collections.abc import Container, Iterable
+from collections.abc import Collection, Iterable
 from typing import Final, NamedTuple
 
 from watch.history.calendar import day_of, start_of
@@ -14,6 +14,9 @@ from watch.status.outages import Trouble
 
 BRIDGED_SECONDS: Final = 600.0
 """A room that is not served before and after a shorter pause of the rounds has one outage."""
+
+_Key = tuple[str, str]
+"""A client, and the kind of an outage."""
 
 
 class _Logged(NamedTuple):
@@ -29,50 +32,53 @@ class OutageLog:
     """
 
     def __init__(self, stored: Iterable[tuple[str, int]], judged_at: float) -> None:
-        self._lasting: dict[tuple[str, str], _Logged] = {}
+        self._logged: dict[_Key, _Logged] = {}
+        """The last outage of each kind that each client had."""
         self._last: dict[str, tuple[float, str]] = {}
         """The end and the kind of each client's last outage."""
-        for key, until in stored:
-            client, kind, since = key.split(SEPARATOR)
-            self._note_end(client, kind, until)
+        self._lasting: set[_Key] = set()
+        self._unserved_at: dict[_Key, float] = {}
+        for text, until in sorted(stored, key=lambda item: item[1]):
+            client, kind, since = text.split(SEPARATOR)
+            self._note((client, kind), int(since), until)
             if until >= math.ceil(judged_at) > 0:
-                self._lasting[client, kind] = _Logged(int(since), until)
+                self._lasting.add((client, kind))
 
     def count(
-        self, troubles: Iterable[Trouble], unserved: Container[tuple[str, str]], at: float
+        self, troubles: Iterable[Trouble], unserved: Collection[_Key], at: float
     ) -> Additions:
         """Return the figures of what `OutageFinder` has found in a round at an epoch time."""
         additions = Additions()
-        lasting = {
-            key: logged
-            for key, logged in self._lasting.items()
-            if key in unserved and at - logged.until < BRIDGED_SECONDS
-        }
+        self._unserved_at |= dict.fromkeys(unserved, at)
+        self._lasting.intersection_update(unserved)
         for trouble in troubles:
             key = trouble.client, trouble.fault.value
             came_at = at - trouble.age_seconds
             last_end, last_kind = self._last.get(trouble.client, (0.0, ""))
             # Cases that were young when a room recovered belong to the outage that has ended.
-            is_left_over = came_at < last_end and last_kind != key[1] and key not in unserved
-            if key not in lasting and not is_left_over:
-                since = min(max(came_at, last_end), at)
-                if key in unserved:
-                    lasting[key] = _Logged(since, since)
-                else:
-                    until = at - trouble.ended_seconds_ago
-                    additions.add_period(OUTAGES, since, until, key)
-                    self._note_end(*key, until)
-        for key, logged in lasting.items():
-            additions.add_period(OUTAGES, max(logged.since, _day_start(logged.until)), at, key)
-            lasting[key] = _Logged(logged.since, at)
-            self._note_end(*key, at)
-        self._lasting = lasting
+            if came_at < last_end and last_kind != key[1] and key not in unserved:
+                continue
+            # The room may have come back before its expired cases were an outage.
+            until = max(at - trouble.ended_seconds_ago, self._unserved_at.get(key, 0.0))
+            begins_at = came_at if key in self._lasting else max(came_at, last_end)
+            self._log(additions, key, min(begins_at, until), until)
+            if key in unserved:
+                self._lasting.add(key)
+        for key in self._lasting:
+            until = self._logged[key].until
+            self._log(additions, key, until if at - until < BRIDGED_SECONDS else at, at)
         return additions
 
-    def _note_end(self, client: str, kind: str, until: float) -> None:
+    def _log(self, additions: Additions, key: _Key, since: float, until: float) -> None:
+        """Add a period. If it continues the last one, it takes that one's key in the day."""
+        before = self._logged.get(key)
+        if before is not None and since <= before.until:
+            since = max(before.since, start_of(day_of(before.until)))
+            until = max(before.until, until)
+        additions.add_period(OUTAGES, since, until, key)
+        self._note(key, since, until)
+
+    def _note(self, key: _Key, since: float, until: float) -> None:
+        client, kind = key
+        self._logged[key] = _Logged(since, until)
         self._last[client] = max(self._last.get(client, (0.0, "")), (until, kind))
-
-
-def _day_start(at: float) -> float:
-    """Return the start of a time's day. Earlier days already have their part of an outage."""
-    return start_of(day_of(at))

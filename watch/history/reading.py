@@ -27,11 +27,11 @@ class Reading:
         self.history = history
         self.since = since
         self.until = until
-        self._journal = history.journal()
+        self.journal = history.journal()
 
     def unfolded(self, section: str) -> Iterator[tuple[date, dict[str, int]]]:
         """Yield a section of each day that the journal has, also outside the period."""
-        for (day, _), figures in self._journal.items():
+        for (day, _), figures in self.journal.items():
             if section in figures:
                 yield day, figures[section]
 

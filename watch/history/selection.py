@@ -1,28 +1,24 @@
 """Decides which clients, messages and errors a query is about. No I/O."""
 
 from bisect import bisect_right
-from collections import defaultdict
-from collections.abc import Iterable
 from operator import attrgetter
 
 from router.core.directory.version import Content
-from watch.history.api import HistoryQuery, VendorChange
+from watch.history.api import HistoryQuery
 from watch.history.calendar import end_of, start_of
+from watch.history.tables import VendorChanges
 from watch.history.vocabulary import vendor_of
 
 
 class Selection:
-    """A query's `clients` and `vendor`, given all known changes of vendors, in order."""
+    """A query's `clients` and `vendor`, given all known changes of vendors."""
 
-    def __init__(
-        self, query: HistoryQuery, content: Content, changes: Iterable[VendorChange]
-    ) -> None:
+    def __init__(self, query: HistoryQuery, content: Content, changes: VendorChanges) -> None:
         self._query = query
         self._named = set(query.clients)
         self._today = {client.id: vendor_of(client) for client in content.clients}
-        self._changes = defaultdict[str, list[VendorChange]](list)
-        for change in changes:
-            self._changes[change.client].append(change)
+        self._changes = changes
+        self.vendor = query.vendor
         self.is_everybody = not (query.clients or query.vendor)
 
     def first_vendor(self, client: str) -> str:

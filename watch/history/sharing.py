@@ -62,7 +62,10 @@ class Exchange:
         if not (self._on_broker if is_on_broker else Weights()).note(copy):
             return
         key, weight = copy.about()
-        if key[0] >= self._first_day and Weights(self._history.weights()).lacks(key, weight):
+        own = Weights(self._history.weights())
+        # A copy with fewer messages may still have outages and presence that the file has lost.
+        is_longer = key in own and own.lacks(key, (own[key][0], weight[1]))
+        if key[0] >= self._first_day and (is_longer or own.lacks(key, weight)):
             try:
                 day = copy.day()
             except ValueError:  # then the broker lacks this day, and gets this watch's

@@ -7,7 +7,7 @@ so that a year is small and quick to sum, and a fold reads only the keys that th
 
 import sqlite3
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from datetime import date
 from itertools import batched
@@ -19,6 +19,7 @@ from msgspec import msgpack
 
 from storage.database import transaction
 from watch.history import days
+from watch.history.api import VendorChange
 from watch.history.calendar import day_of, end_of, first_kept_day, start_of
 from watch.history.coverage import Coverage
 from watch.history.days import Additions, Day, Figures, Weight
@@ -26,6 +27,8 @@ from watch.history.periods import Periods, between, within
 
 DayKey = tuple[date, int]
 """A day, and the origin of its broker."""
+VendorChanges = dict[str, list[VendorChange]]
+"""The changes of each client, in order."""
 
 JOURNAL_MAX_BYTES: Final = 2 * 1024**2
 """A longer journal is folded. Each answer reads the whole journal, and each fold writes a day."""
@@ -113,6 +116,17 @@ class History:
             self._execute("DELETE FROM history_day WHERE day <= ?", last)
             self._execute("DELETE FROM history_section WHERE day <= ?", last)
             self._execute("DELETE FROM history_key WHERE last_day <= ?", last)
+
+    def vendor_changes(self, journal: Mapping[DayKey, Figures] | None = None) -> VendorChanges:
+        """Return all recorded vendors. Pass the `journal` if it has been read already."""
+        sections = [each for _, each in self.section_by_day(days.VENDORS, date.min, date.max)]
+        unfolded = self.journal() if journal is None else journal
+        sections += (figures.get(days.VENDORS, {}) for figures in unfolded.values())
+        parts = {tuple(key.split(days.SEPARATOR)) for section in sections for key in section}
+        changes = defaultdict[str, list[VendorChange]](list)
+        for since_ms, client, vendor in sorted((int(ms), who, name) for who, name, ms in parts):
+            changes[client].append(VendorChange(client, since_ms / 1000, vendor))
+        return dict(changes)
 
     def lost_periods(self, since: float, until: float) -> Periods:
         """Return the missing periods between two times, apart from the history's own two ends."""

@@ -1,6 +1,7 @@
 """Says of each moment of a period whether it was counted, observed, and routed."""
 
 from collections import defaultdict
+from collections.abc import Mapping
 from datetime import date
 from functools import cached_property
 from math import inf
@@ -14,12 +15,18 @@ from watch.history.reading import Reading
 
 LAG_SECONDS: Final = 30.0
 """The last seconds before now are not missing: the watch's next round will have seen them."""
+ROUNDING_SECONDS: Final = 2.0
+"""Periods are stored in whole seconds, so a shorter gap between two says nothing."""
 
 
 class Timeline:
-    """The periods of a reading, up to the epoch time `now`."""
+    """The periods of a reading, up to the epoch time `now`.
 
-    def __init__(self, reading: Reading, now: float) -> None:
+    `known_since` says when the history first knew of each client.
+    """
+
+    def __init__(self, reading: Reading, now: float, known_since: Mapping[str, float]) -> None:
+        self._known_since = known_since
         self._reading = reading
         self._now = now
         self._since = start_of(reading.since)
@@ -79,15 +86,16 @@ class Timeline:
         return self._periods(days.OBSERVED)
 
     def not_observed(self) -> Periods:
-        return self._gaps(self._observed + self._hub_outages + self.older_rules)
+        gaps = self._gaps(self._observed + self._hub_outages + self.older_rules)
+        return [(since, until) for since, until in gaps if until - since >= ROUNDING_SECONDS]
 
     def presence(self) -> dict[tuple[str, str], float]:
         """Return each client's seconds that were "connected", "observed" and "unobserved".
 
         A client's time is that of the days on which it was observed, and of the days after them on
-        which nobody was. No time counts before the first observation.
+        which nobody was. No time counts before the history began, or the client was added.
         """
-        first = min(self._first_start(days.OBSERVED), self._first_start(days.OLDER_COUNTED))
+        first = min(self._first_start(days.COUNTED), self._first_start(days.OLDER_COUNTED))
         # The older rules have stored how long the rooms were observed, but not when.
         unobserved = within(self._gaps(self._observed), first, inf)
         totals = defaultdict[str, float](float)
@@ -97,10 +105,18 @@ class Timeline:
             for key, ms in values.items():
                 totals[key] += ms / 1000
             lacking_seconds += self._unobserved_seconds(day, unobserved, values)
+            before = set(present) if lacking_seconds else set()
             present = [key for key in values if key.endswith("\tobserved")] or present
             if present and lacking_seconds:
                 for key in present:
-                    totals[key.replace("\tobserved", "\tunobserved")] += lacking_seconds
+                    client, _ = _client_and_kind(key)
+                    seconds = lacking_seconds
+                    added_at = self._known_since.get(client, 0.0)
+                    if key not in before and start_of(day) < added_at < end_of(day):
+                        seconds = min(
+                            seconds, seconds_of(within(unobserved, added_at, end_of(day)))
+                        )
+                    totals[f"{client}\tunobserved"] += seconds
                 lacking_seconds = 0.0
         return {_client_and_kind(key): seconds for key, seconds in totals.items()}
 

@@ -4,7 +4,7 @@ Every part of a key comes from the directory, from the models or from the hub's 
 else a sender has written becomes OTHER, so the history holds no payload and has a bounded size.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from router.core.directory.clients import Client, client_finder
@@ -19,15 +19,24 @@ def vendor_of(client: Client) -> str:
 
 
 class Vocabulary:
-    """The names of a directory, and the models' field names."""
+    """The names of a directory, and the models' field names.
 
-    def __init__(self, content: Content, field_names: Collection[str] = ()) -> None:
+    `changed_at` says when each client's entry was last changed, in epoch seconds.
+    """
+
+    def __init__(
+        self,
+        content: Content,
+        field_names: Collection[str] = (),
+        changed_at: Mapping[str, float] | None = None,
+    ) -> None:
         self._clients = {client.id for client in content.clients}
         self._listed = {listing.id for listing in content.listings}
         self._client_of = client_finder(content.clients)
         self._packs = {vhost.name: vhost.pack for vhost in content.vhosts}
         self._field_names = field_names
-        self.vendors = {client.id: vendor_of(client) for client in content.clients}
+        since = changed_at or {}
+        self._vendors = {it.id: (vendor_of(it), since.get(it.id, 0.0)) for it in content.clients}
 
     def client(self, name: str) -> str:
         return name if name in self._clients else OTHER
@@ -42,8 +51,9 @@ class Vocabulary:
             return self._client_of(name), name
         return "", OTHER if name else ""
 
-    def vendor(self, client: str) -> str:
-        return self.vendors.get(client, "")
+    def vendor(self, client: str) -> tuple[str, float]:
+        """Return a client's vendor, and since when it has surely had that one."""
+        return self._vendors.get(client, ("", 0.0))
 
     def pack(self, vhost: str) -> str:
         return self._packs.get(vhost, OTHER)

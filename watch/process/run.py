@@ -179,7 +179,9 @@ class Watch:
         self._version = version
         self.findings.content = version.content
         self._client_of = client_finder(version.content.clients)
-        self._vocabulary = Vocabulary(version.content, field_names(self._packs_folder))
+        # The clock of the machine that made a change may be ahead.
+        changed_at = {name: min(at, time.time()) for name, at in version.changed_at.items()}
+        self._vocabulary = Vocabulary(version.content, field_names(self._packs_folder), changed_at)
         self._directory_origin = version.first_number
         self._has_directory.set()
         self._report_trouble("directory", "")

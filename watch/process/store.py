@@ -151,7 +151,7 @@ class Store:
         return taken
 
     def tally(self, vocabulary: Vocabulary = NO_NAMES, client_of: ClientOf = str) -> Tally:
-        return Tally(vocabulary, client_of, self.waiting.origin_of)
+        return Tally(vocabulary, client_of, self.waiting.origin_of, self.history.vendor_changes)
 
     def add(self, tally: Tally, origin: int) -> None:
         """Store what a tally has counted, on the broker of this origin."""

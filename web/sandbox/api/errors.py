@@ -12,7 +12,7 @@ from starlette.responses import Response
 
 from admin.report.asking import moment, spans_of
 from admin.report.period import Period
-from watch.history.api import ErrorCount, HistoryClient, HistoryQuery, VendorChange
+from watch.history.api import ErrorCount, HistoryClient, HistoryQuery, VendorChange, vendor_at
 from watch.history.vocabulary import vendor_of
 from web.shared.reports import from_history
 from web.shared.requests import ApiError, answer, guest_of, hub_of
@@ -72,7 +72,7 @@ def _read(
     ids = tuple(client.id for client in own)
     query = HistoryQuery(*period, topics=("errors", "vendors"), clients=ids)
     whole = watch.history(query)
-    vendors = {client.id: _vendor_at(invited_at, client, whole.vendors) for client in own}
+    vendors = {client.id: _vendor_of(invited_at, client, whole.vendors) for client in own}
     rows: list[ErrorCount] = []
     for since, clients in clients_from.items():
         if since <= period.until:
@@ -92,9 +92,8 @@ def _read(
     }
 
 
-def _vendor_at(at: float, client: _Own, changes: Sequence[VendorChange]) -> str | None:
+def _vendor_of(at: float, client: _Own, changes: Sequence[VendorChange]) -> str | None:
     """Return the vendor that a client had at a time, or None if nobody knows."""
     if client.changed_at <= at:
         return client.vendor
-    before = [each.vendor for each in changes if each.client == client.id and each.since <= at]
-    return before[-1] if before else None
+    return vendor_at((each for each in changes if each.client == client.id), at)

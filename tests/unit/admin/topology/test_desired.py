@@ -282,7 +282,8 @@ def test_the_internal_vhost_has_its_queues_with_their_limits_and_minimal_permiss
         256 << 20,
         "1D",
     )
-    copy, sandbox = own.policies
+    copy, sandbox, history = own.policies
+    assert history.definition == {"max-length-bytes": 1024**3}
     assert (sandbox.definition["message-ttl"], sandbox.definition["overflow"]) == (
         600_000,
         "drop-head",

@@ -81,10 +81,10 @@ def test_the_topology_plan_for_an_empty_broker_creates_everything_in_dependency_
     actual = Actual(missing, {"hubex-admin": ("administrator",)}, disk_free_bytes=100 * GIB)
     result = plan(config, version(A, B), None, actual)
     assert not result.faults and not result.lock_out and not result.take_away
-    own = [type(each).__name__ for each in result.make[:21]]
-    objects = [*["PutPolicy"] * 2, *["CreateExchange"] * 4, *["CreateQueue"] * 6, *["Bind"] * 4]
+    own = [type(each).__name__ for each in result.make[:22]]
+    objects = [*["PutPolicy"] * 3, *["CreateExchange"] * 4, *["CreateQueue"] * 6, *["Bind"] * 4]
     assert own == ["CreateVhost", "SetRights", *objects, "CreateUser", "CreateUser", "SetRights"]
-    assert names.DIRECTORY in str(result.make[8])
+    assert names.DIRECTORY in str(result.make[9])
     order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[21:]))
     # Without rights of its own the administrator declares nothing.
     assert order[:2] == ["CreateVhost", "SetRights"]

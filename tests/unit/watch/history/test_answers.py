@@ -11,13 +11,22 @@ from msgspec.structs import replace
 
 from router.core.directory.clients import Client
 from router.core.directory.listing import Listing
-from router.core.directory.version import Content
+from router.core.directory.version import Change, ChangeKind, Content, Version
 from router.core.directory.vhosts import Vhost
-from tests.support.history import acknowledged, delivered, expired, fill, refused, served
+from tests.support.history import acknowledged, delivered, entry, expired, fill, refused, served
 from watch.asking import TooLarge
 from watch.history import days
-from watch.history.api import Counts, HistoryAnswer, HistoryClient, HistoryQuery, Period
+from watch.history.api import (
+    Counts,
+    HistoryAnswer,
+    HistoryClient,
+    HistoryQuery,
+    MoreOutages,
+    Period,
+)
 from watch.history.calendar import PARIS, end_of, start_of
+from watch.history.recording import Recorder
+from watch.history.vocabulary import Vocabulary
 from watch.process.store import Store
 
 A, B, HUB, SDIS = "fr.health.a", "fr.health.b", "fr.fire.nexsis", "fr.fire.nexsis.sdis-50"
@@ -252,3 +261,44 @@ def test_days_that_a_wrong_clock_has_stored_as_seen_under_the_older_rules_are_mi
         Period(start_of(DAY), start_of(NEXT_DAY)),
         Period(upgraded_at + 60, end_of(NEXT_DAY)),
     ]
+
+
+@pytest.mark.parametrize(("has_known", "vendor"), [(True, "Acme"), (False, "other")])
+def test_an_error_that_is_read_after_a_change_of_vendor_is_not_the_new_ones(
+    file, has_known, vendor
+):
+    sold = replace(CONTENT, clients=(Client(A, editor="Best"), *CONTENT.clients[1:]))
+    with closing(Store(file, may_create=True)) as store:
+        if has_known:
+            version = Version(number=1, by="", at=datetime.now(PARIS), content=CONTENT)
+            Recorder(store.history).note_vendors(version, NOON, 1)
+        events = [refused(at, A, B, "new") for at in (NOON, NOON + 600)]
+        store.take([entry(1, events)], str, 1, Vocabulary(sold, (), {A: NOON + 300}))
+    errors = ask(file, "errors", content=sold).errors
+    assert {each.vendor: each.first_at for each in errors} == {vendor: NOON, "Best": NOON + 600}
+
+
+def test_a_room_with_very_many_outages_has_its_longest_listed_and_the_rest_summed(
+    file, monkeypatch
+):
+    monkeypatch.setattr("watch.history.answers.OUTAGES_MAX", 2)
+    fill(file, CONTENT, outages=[(B, "unread", NOON + 99 * n, NOON + 100 * n) for n in range(1, 6)])
+    found = ask(file, "outages")
+    assert [each.until - each.since for each in found.outages] == [4, 5]
+    assert found.more_outages == [MoreOutages(B, "unread", 3, 6)]
+
+
+def test_a_new_client_is_not_charged_with_what_was_not_observed_before_it_was_added(file):
+    fill(
+        file,
+        CONTENT,
+        seen=[(NOON, end_of(DAY))],
+        not_observed=[(NOON, NOON + 300), (NOON + 900, NOON + 910)],
+        presence=[(NOON + 700, 60, {A: True, B: True})],
+    )
+    added = Change(B, ChangeKind.ADDED, 2, "", datetime.fromtimestamp(NOON + 600, PARIS))
+    with closing(Store(file)) as store:
+        version = Version(number=2, by="", at=added.at, content=CONTENT, changes=(added,))
+        Recorder(store.history).note_vendors(version, NOON + 600, 1)
+    clients = ask(file, "clients", until=DAY, clients=(A, B)).clients
+    assert [each.unobserved_seconds for each in clients] == [310, 10]

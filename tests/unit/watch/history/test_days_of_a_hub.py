@@ -12,6 +12,7 @@ from tests.support.history_world import DAY, FIRST_DAY, HOUR, A, Watch, World
 from tests.support.seeds import chance
 from watch.history.api import Period
 from watch.history.calendar import day_of, end_of, start_of
+from watch.history.copies import Copy
 from watch.history.periods import Periods, between, within, without
 
 EXACT_SECONDS = 4
@@ -272,3 +273,16 @@ def test_old_days_push_no_newer_ones_out_of_a_full_stream(world):
     world.run(60, 20)
     assert world.closed_days == before
     assert before[-1].about()[0][0] == day_of(world.now) - timedelta(1)
+
+
+def test_a_watch_that_counts_a_day_anew_takes_the_observations_of_its_backup(world):
+    watch = Watch(world)
+    world.run(3 * HOUR)
+    watch.store.history.settle(1)
+    world.closed_days.append(Copy.of_day(watch.store.history.day((FIRST_DAY, 1))))
+    world.run(60)
+    watch.lose_file()
+    watch.start()
+    (room, _) = watch.ask("clients").clients
+    assert room.connected_seconds == pytest.approx(3 * HOUR, abs=2)
+    assert_is_true(world, watch)

@@ -7,13 +7,15 @@ import msgspec
 import pytest
 
 from tests.support.history_world import FIRST_DAY, World
-from tests.unit.watch.making import CONTENT, HUB, SAMU, answer, event
+from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, answer, event
+from watch.history import days
 from watch.history.answers import answer as answer_of
 from watch.history.api import HistoryQuery
+from watch.history.outage_log import OutageLog
 from watch.history.recording import Recorder
 from watch.process.store import Store
 from watch.status.client_status import ClientObservation, judge
-from watch.status.outages import OutageFinder
+from watch.status.outages import Fault, OutageFinder, Trouble
 from watch.stream.listening import StreamEntry
 
 STEP = 2
@@ -159,3 +161,38 @@ def test_an_outage_by_rejections_ends_with_the_next_case_that_is_taken(room):
     room.acknowledges("c")
     room.wait(60)
     assert room.outages() == [("rejected", 0, 302)]
+
+
+def test_an_outage_lasts_until_the_room_is_back_also_if_that_is_before_its_page(room):
+    room.is_connected = False
+    for name in "abc":
+        room.gets(name)
+        room.loses(name, "expired")
+        room.wait(30)
+    room.wait(18)
+    room.is_connected = True
+    room.wait(60)
+    assert room.outages() == [("unread", 0, 120)]
+
+
+def test_after_a_long_pause_of_the_rounds_an_absent_room_has_a_new_outage():
+    log, key = OutageLog([], 0), ("room", "unread")
+    figures = {}
+    for at, troubles in (
+        (NOW, [Trouble("room", Fault.UNREAD, 130)]),
+        (NOW + 900, []),
+        (NOW + 960, []),
+    ):
+        for more in log.count(troubles, {key}, at).values():
+            days.add(figures, more)
+    assert figures[days.OUTAGES] == {
+        f"room\tunread\t{NOW - 130:.0f}": NOW,
+        f"room\tunread\t{NOW + 900:.0f}": NOW + 960,
+    }
+
+
+def test_cases_that_are_skipped_one_after_the_other_add_one_key():
+    log = OutageLog([], 0)
+    skipped = [Trouble("hub", Fault.SKIPPED, 130)]
+    rounds = (log.count(skipped, (), NOW + 12 * number) for number in range(100))
+    assert len({key for each in rounds for day in each.values() for key in day[days.OUTAGES]}) == 1

@@ -144,7 +144,9 @@ def test_every_http_endpoint_except_metrics_and_health_probes_requires_the_token
     closed = set(msgspec.json.decode(page(port, "/")[1])["paths"]) - set(OPEN_PATHS)
     assert closed >= {"/summary", "/events"}
     for path in closed:
-        assert page(port, path, WATCH_TOKEN)[0] == (400 if path == "/history" else 200)
+        assert page(port, path, WATCH_TOKEN)[0] == (
+            400 if path in ("/history", "/history/day") else 200
+        )
         for wrong in ("", WATCH_TOKEN[:-1], WATCH_TOKEN + "x", "é"):
             assert page(port, path, wrong)[0] == 401, (path, wrong)
 

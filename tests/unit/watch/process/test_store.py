@@ -1,8 +1,10 @@
 """The watch's file stores each stream entry once and atomically, and is rebuilt if unusable."""
 
 import sqlite3
+import time
 from contextlib import closing
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -10,7 +12,7 @@ from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.unit.watch.making import NOW, answer, entry, event, take, waiting_ids
 from watch.process.run import Watch
-from watch.process.store import ASIDE, ASIDE_SECONDS, FILE_ERRORS, Store, is_damage
+from watch.process.store import ASIDE, FILE_ERRORS, Store, is_damage
 from watch.stream.listening import BARRIER_PREFIX, StreamEntry
 
 
@@ -122,7 +124,12 @@ def test_an_unusable_event_database_is_replaced_and_the_old_file_is_kept_for_an_
     ):
         watch.take([entry(0, event("1"))])
         assert waiting_ids(store) == ["1"] and aside.stat().st_size == len(before)
-        store.trim(aside.stat().st_ctime + ASIDE_SECONDS + 1)
+        later = aside.stat().st_ctime + 4000
+        store.trim(later)
+        assert aside.exists()  # the clock may be wrong
+        for hours in (2, 4):
+            with patch("time.monotonic", return_value=time.monotonic() + 3600 * hours):
+                store.trim(later)
     assert not aside.exists()
 
 
