@@ -85,7 +85,7 @@ def test_the_topology_plan_for_an_empty_broker_creates_everything_in_dependency_
     objects = [*["PutPolicy"] * 3, *["CreateExchange"] * 4, *["CreateQueue"] * 6, *["Bind"] * 4]
     assert own == ["CreateVhost", "SetRights", *objects, "CreateUser", "CreateUser", "SetRights"]
     assert names.DIRECTORY in str(result.make[9])
-    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[21:]))
+    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[22:]))
     # Without rights of its own the administrator declares nothing.
     assert order[:2] == ["CreateVhost", "SetRights"]
     assert order[2:] == ["PutPolicy", "CreateExchange", "CreateQueue", "Bind"]
