@@ -28,7 +28,7 @@ addTexts({
   ],
   "hubOutageTotal": ["Interruptions du hub", "Outages of the hub"],
   "notObservedTotal": ["Non observé", "Not observed"],
-  "missingTotal": ["Compté en partie", "Not counted in full"],
+  "missingTotal": ["Heures manquantes", "Missing hours"],
   "hubOutages title": ["Interruptions du hub", "Outages of the hub"],
   "hubOutages what": ["Aucun routeur n'acheminait les messages.", "No router routed messages."],
   "notObserved title": ["Temps non observé", "Time that was not observed"],
