@@ -16,7 +16,6 @@ from tests.deployed.box import CACHE, RIG, ROOT, outside
 
 FOLDER: Final = CACHE / "images"
 UNSTABLE: Final = cache() / "unstable"
-BASE: Final = re.findall(r"^FROM (\S+)$", (ROOT / "Dockerfile").read_text(), re.MULTILINE)[-1]
 OF_THE_MACHINE: Final = ("/etc/pip.conf", "/etc/ssl/certs", "/etc/apt/apt.conf.d")
 """By these a build finds its packages where this machine finds them. None is in the image."""
 PATH: Final = "/usr/local/bin:/usr/sbin:/usr/bin"
@@ -53,10 +52,7 @@ STAND_INS: Final[dict[str, dict[str, Any]]] = {
 def build(name: str, source: Path, options: str = "") -> Path:
     """Build an image, from the layers of earlier builds where they fit. Return the folder of its
     layers."""
-    if BASE.partition(":")[0] not in outside("buildah images"):
-        outside(f"""made=$(buildah from scratch); buildah add --quiet $made "{CACHE}/base" /
-            buildah config --env PATH={PATH} $made
-            buildah commit --quiet --rm --format=docker $made {BASE}""")
+    _make_base(source if (source / "Dockerfile").exists() else ROOT)
     volumes = " ".join(
         f"--volume={place}:{place}:ro" for place in OF_THE_MACHINE if Path(place).exists()
     )
@@ -68,6 +64,29 @@ def build(name: str, source: Path, options: str = "") -> Path:
             --layers {volumes} {options} --tag={name} "{source}"
         buildah push --quiet --disable-compression {name} "dir:{folder}" """)
     return folder
+
+
+def _make_base(checkout: Path) -> None:
+    """Make a stand-in for the base image of a checkout's Dockerfile, with the Python that it names.
+
+    The last release may need another Python than this one, for which its packages are locked.
+    """
+    dockerfile = (checkout / "Dockerfile").read_text()
+    base, version = re.findall(r"(?m)^FROM (python:([\d.]+)\S*)$", dockerfile)[-1]
+    if base in outside("buildah images --format '{{.Name}}:{{.Tag}}'"):
+        return
+    python = f"/opt/python{version}"
+    steps = f"buildah config --env PATH={PATH} $made"
+    if version != (ROOT / ".python-version").read_text().strip():
+        steps = f"""rm -rf "{CACHE}/python"
+            micromamba create --yes --quiet --override-channels --channel conda-forge \\
+                --always-copy --prefix "{CACHE}/python" --relocate-prefix {python} python={version}
+            ln -sf /etc/ssl/certs/ca-certificates.crt "{CACHE}/python/ssl/cert.pem"
+            buildah add --quiet $made "{CACHE}/python" {python}
+            buildah config --env PATH={python}/bin:{PATH} $made"""
+    outside(f"""made=$(buildah from scratch); buildah add --quiet $made "{CACHE}/base" /
+        {steps}
+        buildah commit --quiet --rm --format=docker $made {base}""")
 
 
 def layers(folder: Path) -> list[Path]:
