@@ -47,6 +47,7 @@ spec:
               envFrom: [{secretRef: {name: backup}}]
               env:
                 - {name: HUBEX_CONFIG, value: /etc/hubex/hubex.toml}
+                - {name: HUBEX_WATCH__HOST, value: watch} # it has today's counts
                 - {name: HUBEX_BACKUP_PRUNES, value: "yes"}
                 - {name: RESTIC_HOST, value: kubernetes} # each pod has another name
                 - {name: RESTIC_CACHE_DIR, value: /tmp/cache}
@@ -112,7 +113,7 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: backup}
 subjects: [{kind: ServiceAccount, name: backup}]
 ---
-# The broker, the API server of Kubernetes, and the repository wherever that is.
+# The broker, a watch, the API server of Kubernetes, and the repository wherever that is.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -122,3 +123,17 @@ spec:
     matchLabels: {app.kubernetes.io/name: backup}
   policyTypes: [Egress]
   egress: [{}]
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: watch-from-backup
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: watch}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: backup}
+      ports: [{port: 9439}]
