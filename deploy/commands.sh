@@ -77,6 +77,7 @@ kubernetes)
     restart() {
         case $1 in
         broker | prometheus | alertmanager) kubectl delete pod "$(_pods "$1")" ;;
+        watch) kubectl rollout restart statefulset/watch ;;
         *) kubectl rollout restart "deployment/$(_name "$1")" ;;
         esac
     }

@@ -126,7 +126,7 @@ services:
     stop_grace_period: 30s
     restart: unless-stopped
 
-  # `hubex watch`; also the place for commands.
+  # `hubex watch`, whose file lies on the volume `site`; also the place for commands.
   administration:
     <<: *hubex
     depends_on:

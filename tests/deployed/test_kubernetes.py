@@ -133,10 +133,10 @@ def test_prometheus_scrapes_both_delivery_watch_pods(site: Site) -> None:
     eventually("both are read", lambda: "=> 2 @" in site.run(query))
 
 
-def test_delivery_watch_web_ui_and_admin_pods_are_rescheduled_when_their_machine_dies(
+def test_the_other_watch_takes_over_and_web_ui_and_admin_pods_move_when_their_machine_dies(
     site: Site,
 ) -> None:
-    replicas = {"watch": 2, "pages": 1, "administration": 1}
+    replicas = {"pages": 1, "administration": 1}
     machine = site.machines("watch")[eventually("a watch is active", lambda: active_watch(site))]
     number = machine.removeprefix("node-")
     site.run(f"""kubectl cordon --selector 'kubernetes.io/hostname!={machine}'
@@ -153,7 +153,7 @@ def test_delivery_watch_web_ui_and_admin_pods_are_rescheduled_when_their_machine
     with site.traffic() as passes:
         site.run(f'"{RIG}/power-off.sh" {number}')
         began = time.monotonic()
-        eventually("all three are replaced", are_replaced)
+        eventually("both are replaced", are_replaced)
         print(f"replaced {time.monotonic() - began:.0f} s after the machine died")
         passes()
         eventually("another watch is active", lambda: active_watch(site) in site.machines("watch"))
@@ -161,6 +161,7 @@ def test_delivery_watch_web_ui_and_admin_pods_are_rescheduled_when_their_machine
         assert RECIPIENT in site.run("on administration cat clients.toml")
         assert SENDER in site.run(f"hubex trace --from {SENDER}")
         site.run(f"MACHINE={machine}\n{commands('# it is off')}")
+        eventually("the dead watch is replaced", lambda: len(site.machines("watch")) == 2)
         site.run(f'"{RIG}/node.sh" {number}; MACHINE={machine}\n{commands("# it is back")}')
         site.wait_whole()
 
@@ -195,7 +196,7 @@ def test_an_upgrade_and_a_rollback_on_kubernetes_keep_messages_flowing(site: Sit
     with site.traffic() as passes:
         for version in (NEWER, VERSION):
             assert "nothing to change" in site.run(
-                f"CHECKOUT={site.checkout_of(version)}\n{commands('ln -sfn')}"
+                f"CHECKOUT={site.checkout_of(version)}\n{commands('carry-watch-files.sh')}"
             )
             for part in ("administration", "router", "watch", "ihm"):
                 assert version in site.run(f"on {part} hubex --version")

@@ -21,6 +21,8 @@ secretGenerator:
     files: [alertmanager.yml, prometheus.yml]
 patches:
   - path: sizes.yaml
+  - path: watch-volume.yaml
+    target: {kind: StatefulSet, name: watch}
   - path: addresses.yaml
   - path: test-interface.yaml
     target: {kind: Ingress, name: test-interface}

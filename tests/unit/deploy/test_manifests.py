@@ -17,6 +17,7 @@ import pytest
 from router.directory.file import read_directory_file
 from router.process.machine import UNSETTLED_MAX_BYTES, needed_bytes
 from router.settings.config import Config, load_config
+from router.settings.sections import WatchConfig
 from tests.support.deployment import DEPLOY, RUNBOOKS, Cluster, Object, built
 from tests.support.needs import KUSTOMIZE, need
 from tests.support.network_policies import may_reach
@@ -144,9 +145,38 @@ def test_the_internet_facing_pod_has_no_administrator_secret_or_volume(site: Clu
 def test_watch_pages_and_admin_pods_have_one_container_and_leave_a_dead_node_within_a_minute(
     site: Cluster, name: str
 ) -> None:
-    pod = site.get("Deployment", name)["spec"]["template"]["spec"]
+    pod = dict(site.pods())[name]["spec"]
     seconds = {each["key"]: each["tolerationSeconds"] for each in pod["tolerations"]}
     assert len(pod["containers"]) == 1 and seconds["node.kubernetes.io/unreachable"] < 60
+
+
+def test_each_watch_keeps_its_file_on_a_volume_that_outlives_its_container(site: Cluster) -> None:
+    watch = site.get("StatefulSet", "watch")["spec"]
+    (claim,) = watch["volumeClaimTemplates"]
+    assert claim["spec"]["storageClassName"] == "fast"
+    pod = watch["template"]["spec"]
+    for container in (*pod["initContainers"], *pod["containers"]):
+        mounts = {each["mountPath"]: each["name"] for each in container["volumeMounts"]}
+        assert mounts[str(configuration(container).watch.file.parent)] == claim["metadata"]["name"]
+    assert site.get("Service", watch["serviceName"])["spec"]["publishNotReadyAddresses"], (
+        "a pod that waits for its file must find itself in DNS"
+    )
+    # With Compose, the file is in the image's working directory.
+    service = load(DEPLOY / "compose.yaml")["services"]["administration"]
+    assert "HUBEX_WATCH__FILE" not in service["environment"] and "working_dir" not in service
+    assert not WatchConfig().file.is_absolute() and "site:/etc/hubex" in service["volumes"]
+    assert "\nWORKDIR /etc/hubex\n" in (DEPLOY.parent / "Dockerfile").read_text()
+
+
+def test_the_backup_job_can_ask_a_watch_for_todays_counts_but_no_router(site: Cluster) -> None:
+    job = site.get("CronJob", "backup")["spec"]["jobTemplate"]["spec"]["template"]
+    settings = configuration(job["spec"]["containers"][0]).watch
+    service = site.get("Service", settings.host)["spec"]
+    labels = job["metadata"]["labels"]
+    assert service["selector"] == {NAME: "watch"} and service["ports"][0]["port"] == settings.port
+    assert may_reach(site, labels, service["selector"], settings.port)
+    assert not may_reach(site, labels, {NAME: "router"}, 9419)
+    assert f"'key': 'watch-token', 'path': '{Path(settings.token_file).name}'" in str(job)
 
 
 def test_no_container_runs_as_root(site: Cluster) -> None:
