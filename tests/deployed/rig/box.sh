@@ -28,12 +28,15 @@ done
 mount -o remount,ro /sys/fs/cgroup
 
 mount -t tmpfs tmpfs /run
-for each in /var/lib /var/log /opt; do
+for each in /var/lib /var/log; do
     mkdir -p "$STATE/box$each"
     mount --bind "$STATE/box$each" "$each"
 done
-mkdir -p "$STATE"/etc/{up,work}
-mount -t overlay overlay -o "lowerdir=/etc,upperdir=$STATE/etc/up,workdir=$STATE/etc/work" /etc
+# What these two hold stays readable: the tests' Python may be in /opt.
+for each in /etc /opt; do
+    mkdir -p "$STATE$each"/{up,work}
+    mount -t overlay overlay -o "lowerdir=$each,upperdir=$STATE$each/up,workdir=$STATE$each/work" "$each"
+done
 
 ip link set lo up
 ip link add cni0 type bridge
