@@ -60,7 +60,11 @@ def ask(site: Site, pod: str, command: str) -> str:
 
 
 def is_traced(site: Site, pod: str, identifier: str) -> bool:
-    return identifier in ask(site, pod, f"trace {identifier} --json")
+    """Return whether a watch knows of the message's delivery.
+
+    The id alone proves nothing, because an overdue notice brings it into the stream again.
+    """
+    return "forwarded and confirmed" in ask(site, pod, f"trace {identifier} --json")
 
 
 def delivered(site: Site, pod: str) -> dict[str, int]:
@@ -207,6 +211,8 @@ def test_the_backup_cron_job_saves_enough_to_restore_the_clients_and_the_certifi
 
 
 def test_the_way_back_leaves_only_the_last_releases_watches(site: Site, old: Path) -> None:
+    # The restored folder has no key of this client.
+    site.run(f"cp ~/lost/tls/clients/{RECIPIENT}.pem pilot/tls/clients")
     site.wait_whole()
     with site.traffic():
         site.run(f"CHECKOUT={old}\n{commands('delete statefulset/watch')}")
