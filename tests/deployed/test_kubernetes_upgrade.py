@@ -203,7 +203,7 @@ def test_the_backup_cron_job_saves_enough_to_restore_the_clients_and_the_certifi
     differences = site.run("diff -rq ~/lost pilot || true").splitlines()
     assert {line.rpartition(": ")[2] for line in differences} == {
         *(f"{client}.pem" for client in (SENDER, RECIPIENT, STOLEN)),
-        *("audit.log", "hubex.toml", "repository"),
+        *("audit.log", "history-restored.jsonl", "hubex.toml", "repository"),
     }
     site.run(f"""command hubex pki renew {SENDER} --folder pilot/tls
         test -e pilot/tls/clients/{SENDER}.pem
