@@ -106,6 +106,8 @@ class Coverage(Struct):
         stamp = batch.stamp
         last = self.workers.get(stamp.stream)
         if self.may_have_gap and (last is None or stamp.number > last.number + 1):
+            if not self._is_proven:  # the batches that are gone may have shown a clock's step
+                self._take_back(self.leapt_from)
             self._begin_gap()
         self.may_have_gap = False
         if last is not None and stamp.number <= last.number:
@@ -301,6 +303,17 @@ class Coverage(Struct):
         """The time up to which the stream has been read, also if no worker is heard."""
         is_quiet = self.quiet_looks > QUIET_LOOKS and self.seen_since and not self.may_have_gap
         return max(self.known_at, self.looked_at) if is_quiet else self.known_at
+
+    @property
+    def has_exact_ends(self) -> bool:
+        """Whether batches bring their workers' clocks, or the watch has looked and found none."""
+        clocks = [each.claimed_offset_seconds is not None for each in self.workers.values()]
+        return any(clocks) if clocks else self.looked_at > 0
+
+    @property
+    def surely_read_at(self) -> float:
+        """A time that is not after the last batch even if a clock was ahead, or 0 for none."""
+        return self.known_at if self._is_proven else self.leapt_from or self.known_at
 
     @property
     def has_outage(self) -> bool:

@@ -21,7 +21,7 @@ from storage.database import transaction
 from watch.history import days
 from watch.history.api import VendorChange
 from watch.history.calendar import day_of, end_of, first_kept_day, start_of
-from watch.history.coverage import Coverage
+from watch.history.coverage import SKEW_SECONDS, Coverage
 from watch.history.days import Additions, Day, Figures, Weight
 from watch.history.periods import Periods, between, within
 
@@ -129,8 +129,9 @@ class History:
         return dict(changes)
 
     def lost_periods(self, since: float, until: float) -> Periods:
-        """Return the missing periods between two times, apart from the history's own two ends."""
-        unsettled = self.coverage().unsettled()
+        """Return the missing periods between two times."""
+        coverage = self.coverage()
+        unsettled = coverage.unsettled()
 
         def periods(section: str) -> Periods:
             stored = self.section_by_day(section, day_of(since), day_of(until))
@@ -139,6 +140,8 @@ class History:
 
         counted = periods(days.COUNTED) + periods(days.OLDER_COUNTED)
         gaps = between(counted, -inf, inf)[1:-1]
+        if coverage.has_exact_ends:
+            gaps += between(counted, since + SKEW_SECONDS, until - SKEW_SECONDS)
         return within(gaps + periods(days.UNSENT), since, until)
 
     # ---- copies ----------------------------------------------------------------------------------

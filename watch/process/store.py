@@ -197,10 +197,12 @@ class Store:
         step = 1
         events = []
         is_uncounted = False
+        read_at = inf
         # The broker uses one offset for itself whenever it begins a segment of the stream.
         has_skipped = entry.offset - 2 > position.offset >= 0
         if has_skipped or position.offset < 0:
             coverage.may_have_gap = True
+            read_at = coverage.surely_read_at or inf
         try:
             if not entry.key.startswith(BARRIER_PREFIX):
                 events = decode_events(entry.body)
@@ -216,7 +218,8 @@ class Store:
         if step > 1 or has_skipped:
             taken.has_gap = True
             self.waiting.set_doubtful()
-            self.index.note_lost(events[0].at.timestamp() if events else time.time(), time.time())
+            now = time.time()
+            self.index.note_lost(events[0].at.timestamp() if events else now, now, read_at)
         if step and events:
             taken.events += events
             followed = self.waiting.take(

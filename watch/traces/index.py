@@ -158,12 +158,16 @@ class Index:
             since = began if client else min(began, end_of(earlier, inf) or began)
             self._gaps.add(Gap(since - GAP_MARGIN_SECONDS, now, client))
 
-    def note_lost(self, next_at: float, now: float) -> None:
-        """Record that events were lost between the last stored one and the one of `next_at`."""
+    def note_lost(self, next_at: float, now: float, read_at: float = inf) -> None:
+        """Record that events were lost between the last stored one and the one of `next_at`.
+
+        `read_at` is not after the last stored one, whatever its date says.
+        """
         self._read_clock(now)
         if not self._value("SELECT heard_at FROM newest"):
             return
         since = end_of(self._dates(), max(next_at, now)) or self._start(min(next_at, now))
+        since = min(since, read_at)
         is_dated_early = next_at < max(since - GAP_MARGIN_SECONDS, now - LAG_SECONDS)
         until = now if is_dated_early else next_at
         self._add_gap(Gap(min(since, until) - GAP_MARGIN_SECONDS, max(since, until)))
