@@ -225,11 +225,14 @@ class Index:
 
     def _start(self, now: float) -> float:
         """Return since when the file has all events, by what it holds rather than what it noted."""
-        noted, heard_at = self._database.execute(
-            "SELECT coalesce(covered_from, ?), heard_at FROM newest", (now,)
+        noted, heard_at, followed_from = self._database.execute(
+            "SELECT coalesce(covered_from, ?), heard_at, followed_from FROM newest", (now,)
         ).fetchone()
         oldest = next(self._dates(), None)
         if oldest is None:
+            if followed_from is None:
+                # No event vouches for the clock that noted the start, but the stream keeps a day.
+                noted = max(noted, now - DAY_SECONDS)
             return float(min(now, max(noted, heard_at)))
         start = start_of(self._dates(), now)
         # The last pack that was deleted may overlap with the oldest that is left.

@@ -47,8 +47,9 @@ class Site:
     def hears(self, *events: MessageEvent, lost_entries: int = 0) -> None:
         """Store each event at its own time."""
         for each in events:
+            offset = self.store.position().offset + 1 + lost_entries
             with patch("time.time", each.at.timestamp):
-                self.store.take([entry(self.store.position().offset + 1 + lost_entries, each)])
+                self.store.take([entry(offset, each, at_ms=int(1000 * each.at.timestamp()))])
         self.store.index.trim(time.time(), time.time(), 30)
 
     def log(self, name: str, *events: MessageEvent) -> str:

@@ -40,9 +40,11 @@ def answer(identifier: str, at: float = NOW + 1, **fields: Any) -> MessageEvent:
     return event(f"ack-{identifier}", at, references=identifier, **way | fields)
 
 
-def entry(offset: int, *events: MessageEvent, number: int | None = None) -> StreamEntry:
-    """Return a stream entry from a single worker that sends one batch each second."""
-    at_ms = 1000 * (offset + 1)
+def entry(
+    offset: int, *events: MessageEvent, number: int | None = None, at_ms: int | None = None
+) -> StreamEntry:
+    """Return a stream entry from a single worker, which by default sends one batch each second."""
+    at_ms = at_ms or 1000 * (offset + 1)
     key = f"host/0.a:{offset + 1 if number is None else number}:{at_ms}:{at_ms}"
     return StreamEntry(offset, key, msgspec.json.Encoder().encode_lines(events))
 
