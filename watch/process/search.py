@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Callable, Iterator
-from functools import cache
 from itertools import islice
 from math import inf
 from typing import NamedTuple
@@ -15,8 +14,7 @@ from watch.api import IDS_MAX, OVERDUE, WAITING, Events, IndexedEvent, Query, Un
 from watch.process.metrics import Findings
 from watch.process.store import Store
 from watch.traces.dates import DAY_SECONDS
-from watch.traces.filters import period_of
-from watch.traces.parties import PARTIES, party_test
+from watch.traces.filters import party_filters, period_of
 
 
 class _Message(NamedTuple):
@@ -53,8 +51,9 @@ def _in_state(store: Store, findings: Findings, state: str) -> Iterator[_Message
     """Yield the messages in a state, newest first."""
     if state not in (OVERDUE, WAITING):
         # Counted from the newest, so a new failure can make an answer repeat one, but not skip one.
+        end = Query().before
         for count, row in enumerate(store.waiting.failed(), 1):
-            yield _Message(Query().before - count, *row)
+            yield _Message(end - count, *row)
         return
     judgement = findings.judgement
     rowids = set(judgement.late if state == OVERDUE else judgement.awaited)
@@ -67,11 +66,7 @@ def _in_state(store: Store, findings: Findings, state: str) -> Iterator[_Message
 def _message_test(query: Query, content: Content, now: float) -> Callable[[_Message], bool]:
     """Return a test of whether a message may pass the query's filters."""
     since, until = period_of(query, now)
-    parties = [
-        (cache(party_test(getattr(query, key), content)), fields)
-        for key, fields in PARTIES.items()
-        if getattr(query, key)
-    ]
+    parties = party_filters(query, content)
 
     def passes(message: _Message) -> bool:
         return (

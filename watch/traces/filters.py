@@ -15,14 +15,21 @@ def period_of(query: Query, now: float) -> tuple[float, float]:
     return now - query.since if query.since else -inf, now - query.until if query.until else inf
 
 
-def event_test(query: Query, content: Content, now: float) -> Callable[[MessageEvent], bool]:
-    """Return a test of whether an event passes the filters by party, time, model and so on."""
-    since, until = period_of(query, now)
-    parties = [
+def party_filters(
+    query: Query, content: Content
+) -> list[tuple[Callable[[str], bool], tuple[str, ...]]]:
+    """Return a test of ids for each party that a query names, and the fields that it applies to."""
+    return [
         (cache(party_test(getattr(query, key), content)), fields)
         for key, fields in PARTIES.items()
         if getattr(query, key)
     ]
+
+
+def event_test(query: Query, content: Content, now: float) -> Callable[[MessageEvent], bool]:
+    """Return a test of whether an event passes the filters by party, time, model and so on."""
+    since, until = period_of(query, now)
+    parties = party_filters(query, content)
 
     def passes(event: MessageEvent) -> bool:
         if query.outcome == Action.UNREPORTED:
