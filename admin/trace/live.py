@@ -31,9 +31,8 @@ class EventFilter:
         if self._ids.isdisjoint(event.ids) or event in self._shown:
             return False
         answered = (each.references for each in event.per_reference())
-        if self._followed.isdisjoint((event.distribution_id, *answered)) and not self._passes(
-            event
-        ):
+        is_followed = not self._followed.isdisjoint((event.distribution_id, *answered))
+        if not (is_followed or self._passes(event)):
             return False
         self._shown.append(event)
         self._followed |= {event.distribution_id, own_id(event.distribution_id)} - {""}

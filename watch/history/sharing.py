@@ -174,8 +174,10 @@ class Sharing:
 
         async def give() -> None:
             while True:
-                facts = {"is_active": self._is_active, "has_dropped": stream.has_dropped}
-                for key in exchange.days_to_give(**facts):
+                due = exchange.days_to_give(
+                    is_active=self._is_active, has_dropped=stream.has_dropped
+                )
+                for key in due:
                     await stream.write(exchange.give(key))
                     await asyncio.sleep(PAUSE_SECONDS)
                 await asyncio.sleep(PASS_SECONDS)
