@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import pytest
 
+from admin.trace.story import IN_INBOX, IN_INBOX_BY_GAP
 from deploy.local import LocalCluster, state_root, temporary_cluster
 from router.core.directory.clients import Client
 from router.core.protocol.overdue import Deadline, Reason
@@ -192,7 +193,8 @@ def test_an_emergency_case_purged_from_its_inbox_is_never_reported_as_received(s
     cause = hub.party(SENDER).reported(500, purged, "no record of an acknowledgement")["errorCause"]
     reads.close()
     assert not any(word in cause for word in ("taken", "delivered", "received"))
-    assert site.trace(purged) == ("delivered", "put into its inbox; no acknowledgement")
+    # The whole minute in which a clock was stepped may count as a gap.
+    assert site.trace(purged) in (("delivered", IN_INBOX), ("delivered", IN_INBOX_BY_GAP))
 
 
 def lose_and_check(site: Site, lose: Callable[[], None]) -> None:
