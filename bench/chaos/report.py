@@ -1,15 +1,23 @@
 """Checks that the service report of a chaos run tells what the run did (docs/delivery/watch.md)."""
 
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain
+from math import inf
+from pathlib import Path
 from typing import Final
 
-from bench.accounting.ledger import LedgerResult
+from msgspec import Struct
+
+from bench.accounting.journal import NOWHERE, RecordKind, records
 from bench.chaos.faults import CUT_SECONDS, Act, FaultTarget
 from bench.chaos.result import Reported, Strike
 from bench.failure import BenchFailure
 from bench.generator.processes import wait_until
+from router.observe.events import Action
 from router.settings.sections import WatchConfig
+from watch.api import MOST_EVENTS, Query, WatchClient
 from watch.asking import EventsError
 from watch.history.api import HistoryAnswer, HistoryClient, HistoryQuery, Period
 from watch.history.calendar import day_of
@@ -21,18 +29,27 @@ STRIKING_SECONDS: Final = 2.0
 """How long a fault may take to strike all its victims."""
 
 
+class _Journey(Struct):
+    """What the journals say of one message. Times are epoch seconds."""
+
+    published_at: float = -inf
+    arrived_at: float = inf
+    copies: int = 0
+
+
 class ReportCheck:
     """Reads the history of a watch from now on. The methods raise BenchFailure."""
 
     def __init__(self, watch: WatchConfig, clients: Sequence[str]) -> None:
         self._watch = HistoryClient(watch)
+        self._traces = WatchClient(watch)
         self._clients = tuple(clients)
         self._began = time.time()
         # The broker may have the events of an earlier run.
         self._delivered_before = _delivered(self._settled())
 
     def finish(
-        self, ledger: LedgerResult, strikes: Sequence[Strike], load_began: float
+        self, journals: Iterable[Path], strikes: Sequence[Strike], load_began: float
     ) -> tuple[Reported, list[str]]:
         """Return the report's figures, and a line for each that is untrue.
 
@@ -41,15 +58,46 @@ class ReportCheck:
         answer = self._settled()
         missing = self._periods(answer.missing, load_began)
         outages = self._periods(answer.hub_outages, load_began)
+        journeys = _journeys(journals, self._clients)
+        counted = self._traced_deliveries()
+        uncounted = {name: each for name, each in journeys.items() if name not in counted}
         reported = Reported(
-            _delivered(answer) - self._delivered_before, seconds_of(missing), seconds_of(outages)
+            delivered=_delivered(answer) - self._delivered_before,
+            uncounted=len(uncounted),
+            duplicates=counted.total() - len(counted),
+            missing_seconds=seconds_of(missing),
+            outage_seconds=seconds_of(outages),
         )
-        untrue = [*_untrue_counts(reported, ledger)]
+        untrue = [*_untrue_counts(reported, counted, journeys)]
+        if hidden := [
+            name
+            for name, each in uncounted.items()
+            if not within(missing, each.published_at, each.arrived_at)
+        ]:
+            untrue.append(f"the report lacks {_some(hidden)} outside its missing periods")
         for strike in strikes:
             at = load_began + strike.at_seconds
             if not _is_listed(strike, at, outages):
                 untrue.append(f"{strike.kind.name}: the report has no outage of the hub")
         return reported, untrue
+
+    def _traced_deliveries(self) -> Counter[str]:
+        """Return how often the watch has seen each message of the run delivered, by its id."""
+        counted = Counter[str]()
+        after = 0
+        while True:
+            try:
+                page = self._traces.events(Query(after=after, most=MOST_EVENTS))
+            except EventsError as error:
+                raise BenchFailure(str(error)) from error
+            if not page.events:
+                return counted
+            after = page.last
+            counted.update(
+                event.distribution_id
+                for event in (each.event for each in page.events)
+                if event.action == Action.FORWARDED and event.at.timestamp() >= self._began
+            )
 
     def _periods(self, periods: Iterable[Period], since: float) -> Periods:
         return within(((each.since, each.until) for each in periods), since, time.time())
@@ -81,12 +129,37 @@ def _delivered(answer: HistoryAnswer) -> int:
     return sum(row.delivered for row in answer.rows)
 
 
-def _untrue_counts(reported: Reported, ledger: LedgerResult) -> Iterator[str]:
-    """Yield a line for a wrong count. A killed worker's last events are in a missing period."""
-    arrivals = ledger.delivered + ledger.marked_duplicates + ledger.unmarked_duplicates
-    is_too_low = reported.delivered < ledger.delivered and not reported.missing_seconds
-    if is_too_low or reported.delivered > arrivals:
-        yield f"the report has {reported.delivered} deliveries, and the inboxes had {arrivals}"
+def _journeys(journals: Iterable[Path], senders: Sequence[str]) -> dict[str, _Journey]:
+    """Return the messages that have reached an inbox, by their ids."""
+    offset_seconds = time.time() - time.monotonic()
+    journeys: dict[str, _Journey] = {}
+    for record in chain.from_iterable(map(records, journals)):
+        if record.client == NOWHERE:
+            continue
+        journey = journeys.setdefault(f"{senders[record.client]}_{record.number}", _Journey())
+        at = offset_seconds + record.nanoseconds / 1e9
+        if record.kind in (RecordKind.PUBLISHED, RecordKind.RESENT):
+            journey.published_at = at
+        elif record.kind == RecordKind.RECEIVED:
+            journey.arrived_at = min(at, journey.arrived_at)
+            journey.copies += 1
+    return {name: each for name, each in journeys.items() if each.copies}
+
+
+def _untrue_counts(
+    reported: Reported, counted: Counter[str], journeys: Mapping[str, _Journey]
+) -> Iterator[str]:
+    """Yield a line for each way in which the report counts what did not arrive."""
+    if reported.delivered != counted.total():
+        yield f"the report has {reported.delivered} deliveries, and the traces {counted.total()}"
+    if invented := [
+        name for name, count in counted.items() if count > journeys.get(name, _Journey()).copies
+    ]:
+        yield f"the report has more deliveries than arrivals for {_some(invented)}"
+
+
+def _some(ids: Sequence[str]) -> str:
+    return f"{len(ids)} of the messages, such as {ids[0]}"
 
 
 def _is_listed(strike: Strike, at: float, outages: Periods) -> bool:

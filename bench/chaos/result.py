@@ -75,9 +75,15 @@ def outages(strikes: Sequence[Strike]) -> Iterable[str]:
 
 
 class Reported(Struct, frozen=True):
-    """What the service report says of the time of a run."""
+    """What the service report says of the time of a run.
+
+    `delivered` is the ledger's count, less the messages that are `uncounted` because their events
+    were lost, and with the `duplicates` that the broker has confirmed to the hub.
+    """
 
     delivered: int
+    uncounted: int
+    duplicates: int
     missing_seconds: float
     outage_seconds: float
 
@@ -185,7 +191,8 @@ def summary(run: Chaos) -> Iterable[str]:
     )
     if reported := run.reported:
         yield (
-            f"the service report: {reported.delivered} deliveries of {counts.delivered} messages, "
+            f"the service report: {reported.delivered} deliveries ({counts.delivered} messages "
+            f"- {reported.uncounted} without events + {reported.duplicates} duplicates), "
             f"{reported.missing_seconds:.0f} s missing, "
             f"{reported.outage_seconds:.0f} s of outages of the hub"
         )

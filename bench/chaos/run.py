@@ -103,6 +103,7 @@ class ChaosRun:
         self._options = options
         self._say = say
         self._load_began = 0.0
+        self._journals: tuple[Path, ...] = ()
         clients = make_clients(options.clients)
         self._pairs = list(zip(clients[::2], clients[1::2], strict=False))
         self._hub = BenchHub(cluster, folder, clients, vhost=vhost, workers=options.workers)
@@ -128,7 +129,7 @@ class ChaosRun:
                     router, power, struck
                 )
                 power.check_reports()
-                reported, untrue = report.finish(ledger_result, strikes, self._load_began)
+                reported, untrue = report.finish(self._journals, strikes, self._load_began)
                 router.running.stop()
             machine = describe_machine(hub.versions())
         finally:
@@ -180,6 +181,7 @@ class ChaosRun:
             load.wait_received(self._options.clients * RUN_UP_MESSAGES)
             strikes = []
             self._load_began = time.time()
+            self._journals = load.journals
             for strike in self._strikes(Striker(load, router, victims, rate)):
                 strikes.append(strike)
                 struck(strike)
