@@ -5,13 +5,14 @@ from typing import Final
 import msgspec
 
 from router import http_client
+from router.phrases import phrase_of
 from router.settings.sections import HttpConfig, host_and_port
 from router.status.health import Health, HealthReport, Part, PartKind, report
+from router.status.reasons import Why
 
 TIMEOUT_SECONDS: Final = 10.0
 """How long to wait for the router, which checks the balancer and Elasticsearch before it answers.
 """
-_NO_ANSWER: Final = "no answer at"
 
 
 def fetch_health(http: HttpConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> HealthReport:
@@ -24,14 +25,14 @@ def fetch_health(http: HttpConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> 
         answer = http_client.request("GET", url, timeout_seconds=timeout_seconds)
         return msgspec.json.decode(answer.body, type=HealthReport)
     except msgspec.MsgspecError:
-        reason = "the answer is not from a hub"
+        reason = Why.NO_HUB()
     except http_client.HttpError as error:
-        reason = str(error)
-    return report([Part(PartKind.HUB, "hubex", Health.DOWN, f"{_NO_ANSWER} {url} ({reason})")])
+        reason = phrase_of(error)
+    return report(
+        [Part.of(PartKind.HUB, "hubex", Health.DOWN, Why.NO_ANSWER(url=url, error=reason))]
+    )
 
 
 def is_unanswered(found: HealthReport) -> bool:
     """Return whether `fetch_health` has made this report itself, because no router answered."""
-    return any(
-        part.kind is PartKind.HUB and part.why.startswith(_NO_ANSWER) for part in found.parts
-    )
+    return any(part.has(Why.NO_ANSWER) for part in found.parts)

@@ -188,8 +188,11 @@ def _key_advice(settings: Config, keys: list[Download]) -> Iterator[str]:
 
 def guests(context: typer.Context, json: AsJson = False, config: ConfigFile = None) -> None:
     """List the current guests and logins, and when they expire."""
-    with _access(context, config) as (_, access):
-        invited = access.guests()
+    from web.shared.access import in_force
+
+    with _access(context, config) as (settings, access):
+        rights = (in_force(each, bool(settings.login.issuer)) for each in access.guests())
+        invited = list(filter(None, rights))
     if json:
         return print_json([_as_json(guest) for guest in invited])
     for guest in invited:

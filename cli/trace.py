@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from admin.trace.context import remarks
 from admin.trace.live import EventFilter, events_after
 from admin.trace.period import DAY_SECONDS, moment_of
-from admin.trace.search import MOST_EVENTS, NOT_HEARING, Traces, by_filters, by_id, during
+from admin.trace.search import MOST_EVENTS, Traces, by_filters, by_id, during
 from admin.trace.story import (
     TracedMessage,
     client_status_text,
@@ -29,6 +29,7 @@ from clientlib.display import printable
 from router.core.protocol.overdue import Reason
 from router.settings.config import Config
 from watch.api import EventsError, Query, WatchClient
+from watch.asking import Unanswered
 
 
 def register(app: typer.Typer) -> None:
@@ -135,7 +136,7 @@ def _during(query: Query, start: float, end: float) -> Query:
 def _list(settings: Config, query: Query, logs: list[Path], json: bool) -> None:
     traces = by_filters(settings, query, logs=logs)
     for message in traces.messages:
-        say(msgspec.json.encode(message).decode() if json else list_text(message))
+        say(_json_of(message) if json else list_text(message))
     _tell_limits(traces)
     if not traces.messages:
         _tell_none(traces, "no message was found")
@@ -181,7 +182,7 @@ def _tell_none(traces: Traces, text: str) -> None:
 def _list_late(settings: Config, json: bool) -> None:
     summary = WatchClient(settings.watch).summary()
     if not summary.hears:
-        fail(f"{NOT_HEARING}: see `hubex health`")
+        fail(f"{Unanswered.NOT_HEARING()}: see `hubex health`")
     late = [verdict for verdict in summary.verdicts if verdict.waiting or verdict.overdue]
     for verdict in late:
         say(msgspec.json.encode(verdict).decode() if json else client_status_text(verdict) + "\n")
@@ -195,8 +196,12 @@ def _list_late(settings: Config, json: bool) -> None:
         raise typer.Exit(1)
 
 
+def _json_of(message: TracedMessage) -> str:
+    return msgspec.json.encode(message, enc_hook=str).decode()
+
+
 def _show(message: TracedMessage, json: bool) -> None:
-    say(msgspec.json.encode(message).decode() if json else message_text(message) + "\n")
+    say(_json_of(message) if json else message_text(message) + "\n")
 
 
 def _follow(settings: Config, identifier: str, logs: list[Path], within: Query, json: bool) -> None:
@@ -216,7 +221,10 @@ def _follow(settings: Config, identifier: str, logs: list[Path], within: Query, 
         if json:
             echo(
                 msgspec.json.encode(
-                    {"distribution_id": event.distribution_id, **msgspec.to_builtins(stage)}
+                    {
+                        "distribution_id": event.distribution_id,
+                        **msgspec.to_builtins(stage, enc_hook=str),
+                    }
                 )
             )
         else:

@@ -15,7 +15,7 @@ from msgspec import Meta, Struct
 from router.core.protocol.overdue import Reason
 from router.observe.events import MessageEvent
 from watch.asking import EventsError as EventsError
-from watch.asking import WatchHttp
+from watch.asking import Unanswered, WatchHttp
 
 WAIT_SECONDS_MAX: Final = 20.0
 MOST_EVENTS: Final = 10_000
@@ -321,9 +321,6 @@ class SameWatchClient(WatchClient):
         answer = super()._get(page, shape, wait_seconds)
         numbering = getattr(answer, "numbering", self._numbering)
         if self._numbering not in (None, numbering):
-            raise WatchChanged(
-                f"another `hubex watch` took over at {self._address} during the search: "
-                "search again"
-            )
+            raise WatchChanged(Unanswered.TAKEN_OVER(address=self._address))
         self._numbering = numbering
         return answer

@@ -9,11 +9,37 @@ import msgspec
 from msgspec import Struct
 
 from router import http_client
+from router.phrases import Wording
 from router.settings.sections import ConfigError, WatchConfig, host_and_port
 
 TIMEOUT_SECONDS: Final = 5.0
 TOO_LARGE: Final = 422
 """The HTTP status that stands for `TooLarge`."""
+
+
+class Unanswered(Wording):
+    """Why a watch gives no answer, or an incomplete one."""
+
+    SILENT = (
+        "`hubex watch` ne répond pas à {address}",
+        "`hubex watch` does not answer at {address} ({reason})",
+    )
+    OTHER_TOKEN = (
+        "`hubex watch` ne répond pas à {address} : watch.token manque ici, ou n'est pas le sien",
+        "`hubex watch` does not answer at {address} (it has another watch.token, or none)",
+    )
+    UNCONFIGURED = (
+        "`hubex watch` ne peut pas être interrogé à {address} : « {reason} »",
+        "`hubex watch` does not answer at {address} ({reason})",
+    )
+    TAKEN_OVER = (
+        "un autre `hubex watch` a pris le relais à {address} pendant la recherche : relancez-la",
+        "another `hubex watch` took over at {address} during the search: search again",
+    )
+    NOT_HEARING = (
+        "`hubex watch` tourne, mais n'est pas à jour",
+        "`hubex watch` runs, but is not up to date",
+    )
 
 
 class EventsError(Exception):
@@ -46,8 +72,9 @@ class WatchHttp:
                 return msgspec.json.decode(answer.body, type=shape)
             if answer.status == TOO_LARGE:
                 raise TooLarge("the answer has too many rows")
-            is_unauthorized = answer.status == 401
-            reason = "it has another watch.token, or none" if is_unauthorized else answer.reason
+            code = Unanswered.OTHER_TOKEN if answer.status == 401 else Unanswered.SILENT
+            reason = answer.reason
         except (ConfigError, http_client.HttpError, msgspec.MsgspecError) as error:
+            code = Unanswered.UNCONFIGURED if isinstance(error, ConfigError) else Unanswered.SILENT
             reason = str(error)
-        raise EventsError(f"`hubex watch` does not answer at {self._address} ({reason})")
+        raise EventsError(code(address=self._address, reason=reason))

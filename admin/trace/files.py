@@ -22,9 +22,11 @@ from typing import Final
 
 import msgspec
 
+from admin.trace.wording import Note
 from router.core.protocol.reference import Reference
 from router.observe.events import MessageEvent, field_name, read_line
 from router.observe.log_files import EVENT_START, PACKED, files_of
+from router.phrases import Phrase
 from watch.api import EventsError
 
 CHUNK_BYTES: Final = 4 * 1024 * 1024
@@ -59,7 +61,7 @@ class LocalLogs:
     def __init__(
         self,
         log: Path,
-        tell: Callable[[str], None] = lambda _: None,
+        tell: Callable[[Phrase], None] = lambda _: None,
         periods: Sequence[tuple[float, float]] = ALWAYS,
     ) -> None:
         """Remember the log's path. A damaged file is reported to `tell`, and read in part.
@@ -134,18 +136,16 @@ class LocalLogs:
                         self._has_read(event.at.timestamp())
                         yield text, event
         except EOFError, zlib.error, gzip.BadGzipFile:
-            self._tell_once(f"{path} is damaged: not all of it can be read")
+            self._tell_once(Note.DAMAGED(path=path))
         if unreadable:
-            self._tell_once(
-                f"{path}: {unreadable} {'line' if unreadable == 1 else 'lines'} could not be read "
-                "(cut, damaged or not the hub's): events may be missing"
-            )
+            noun = "line" if unreadable == 1 else "lines"
+            self._tell_once(Note.UNREADABLE_LINES(path=path, count=unreadable, lines=noun))
 
     def _has_read(self, *times: float) -> None:
         times += self.period or ()
         self.period = min(times), max(times)
 
-    def _tell_once(self, text: str) -> None:
+    def _tell_once(self, text: Phrase) -> None:
         if text not in self._told:
             self._told.add(text)
             self._tell(text)

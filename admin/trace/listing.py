@@ -26,6 +26,8 @@ OVER_QUOTA: Final = "over_quota"
 """The state of a search for the messages that the quota has refused, other than answers."""
 UNREAD_ANSWERS: Final = "unread_answers"
 """The state of a search for the acknowledgements and error reports that the quota has refused."""
+REJECTED: Final = "rejected"
+"""The state of a search for the messages that their reader has rejected. They are no refusals."""
 READING_SECONDS: Final = 10.0
 """A search asks for no further page after this time."""
 _BY_STATE: Final[dict[str, list[dict[str, Any]]]] = {
@@ -36,7 +38,7 @@ _BY_STATE: Final[dict[str, list[dict[str, Any]]]] = {
     State.EXPIRED: [{"outcome": Action.EXPIRED}, {"outcome": Action.REFUSED}],
     State.ACKNOWLEDGED: [{"outcome": Action.FORWARDED}],
     Action.UNREPORTED: [{"outcome": Action.UNREPORTED}],
-    **{state: [{"outcome": Action.REFUSED}] for state in (OVER_QUOTA, UNREAD_ANSWERS)},
+    **{state: [{"outcome": Action.REFUSED}] for state in (OVER_QUOTA, UNREAD_ANSWERS, REJECTED)},
     **{state: [{"state": str(state)}] for state in (OVERDUE, WAITING, State.FAILED)},
 }
 """For each state, the query filters with which the watch finds messages that may be in it."""
@@ -80,7 +82,7 @@ def has_state(message: TracedMessage, state: str) -> bool:
         return message.was_over_quota and is_answer == (state == UNREAD_ANSWERS)
     if state in (OVERDUE, WAITING):
         return message.outcome is State.DELIVERED and not message.about
-    return state in ("", message.outcome)
+    return state in ("", REJECTED if message.was_rejected else message.outcome)
 
 
 def is_on_vhost(message: TracedMessage, vhosts: Collection[str]) -> bool:

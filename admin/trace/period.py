@@ -9,6 +9,8 @@ from typing import Final
 from msgspec import Struct
 
 from admin.moments import parse_moment
+from admin.trace.wording import Note
+from router.phrases import Phrase, Plain, joined
 from watch.api import Gap
 
 WATCH: Final = "`hubex watch`"
@@ -38,32 +40,34 @@ class Searched(Struct, frozen=True):
     def is_empty(self) -> bool:
         return self.wanted_until < self.since or self.wanted_since > self.until
 
-    def text(self) -> str:
+    def text(self) -> Phrase:
         if self.is_empty:
-            return (
-                f"{self.source} has nothing of that period, "
-                f"only from {time_text(self.since)} to {time_text(self.until)}"
-            )
+            return _about_period(Note.OTHER_PERIOD, self.since, self.until, source=self.source)
         since = max(self.since, self.wanted_since)
         until = min(self.until, self.wanted_until)
-        text = f"searched {self.source} from {time_text(since)} to {time_text(until)}"
+        notes = [_about_period(Note.SEARCHED, since, until, source=self.source)]
         if self.wanted_since < self.since:
-            text += "; it has nothing older"
+            notes.append(Note.NOTHING_OLDER())
         if self.source == WATCH and since < self.until - DAY_SECONDS - 60:
-            text += "; positions are kept for a day"
-        return text
+            notes.append(Note.POSITIONS())
+        return joined(Plain.SEMICOLON, notes)
 
 
-def gap_texts(gaps: list[Gap], since: float, until: float) -> list[str]:
+def gap_texts(gaps: list[Gap], since: float, until: float) -> list[Phrase]:
     """Return a warning for each of the last gaps in a period, and one for all earlier ones."""
     gaps = [gap for gap in gaps if gap.until >= since and gap.since <= until]
     if earlier := gaps[:-LISTED_GAPS]:
         gaps = [Gap(earlier[0].since, max(gap.until for gap in earlier)), *gaps[-LISTED_GAPS:]]
     return [
-        f"{WATCH} may lack events {f'of {gap.client} ' if gap.client else ''}"
-        f"from {time_text(gap.since)} to {time_text(gap.until)}"
+        _about_period(
+            Note.CLIENTS_GAP if gap.client else Note.GAP, gap.since, gap.until, client=gap.client
+        )
         for gap in gaps
     ]
+
+
+def _about_period(note: Note, since: float, until: float, **arguments: str) -> Phrase:
+    return note(since=time_text(since), until=time_text(until), **arguments)
 
 
 def time_text(moment: float) -> str:

@@ -27,30 +27,25 @@ from admin.trace.listing import (
 from admin.trace.period import DAY_SECONDS, Searched, gap_texts, time_text
 from admin.trace.sources import LogSource, Source, WatchSource
 from admin.trace.story import (
-    IN_INBOX_BY_GAP,
-    IN_INBOX_BY_LOG,
     TracedMessage,
     describe,
     find_related_events,
     logged_forms,
     with_unknown_answer,
 )
+from admin.trace.wording import Fate, Note
 from router.conversions.context import own_id
 from router.observe.events import MessageEvent
 from router.observe.sink import STDOUT_TARGET
+from router.phrases import Phrase, Plain, joined, phrase_of
 from router.settings.config import Config
 from watch.api import MOST_FOUND, Coverage, EventsError, Query, WatchChanged
+from watch.asking import Unanswered
 from watch.state import State, Status, statuses
 from watch.traces.filters import period_of
 
 MOST_EVENTS: Final = 5000
 """The maximum number of events that a search by parties returns. Most messages have one event."""
-NOT_IN_WATCH: Final = "some of these events are in its log, and not in `hubex watch`"
-FILTERED_OUT: Final = "messages with this id that the filters hide: {}"
-TOO_MANY: Final = "there are more events than one answer holds: the oldest are missing"
-NOT_HEARING: Final = "`hubex watch` runs, but is not up to date"
-MAY_BE_MISSING: Final = f"{NOT_HEARING}: the last events may be missing"
-STOPPED: Final = "the search has stopped early: for older messages, let it end at {}"
 RESTARTS: Final = 2
 """How often a search starts again because another watch has taken over the address."""
 
@@ -66,7 +61,7 @@ class Traces(Struct):
 
     messages: list[TracedMessage] = []
     searched: list[Searched] = []
-    warnings: list[str] = []
+    warnings: list[Phrase] = []
     is_cut: bool = False
     events: list[MessageEvent] = []
     hidden: int = 0
@@ -77,12 +72,12 @@ def by_filters(
 ) -> Traces:
     """Return the messages that match the query, from `logs` or else from the watch.
 
-    `state` is a `State`, `OVERDUE`, `WAITING`, `OVER_QUOTA`, `UNREAD_ANSWERS`, "unreported" for
-    messages whose error report could not be delivered and was only logged, or "" for any state.
-    Raises EventsError.
+    `state` is a `State`, `OVERDUE`, `WAITING`, `OVER_QUOTA`, `UNREAD_ANSWERS`, `REJECTED`,
+    "unreported" for messages whose error report could not be delivered and was only logged, or ""
+    for any state. Raises EventsError.
     """
     if logs:
-        damages: list[str] = []
+        damages: list[Phrase] = []
         traces = _list(LogSource(logs, damages.append), query, state, _describe_from_log)
         traces.warnings += damages
         return traces
@@ -103,7 +98,7 @@ def _list(source: Source, query: Query, state: str, describe_one: Describe) -> T
     if listed.unread_until is not None and listed.unread_until >= since:
         since = min(listed.unread_until, until, time.time())
         traces.is_cut = True
-        traces.warnings = [STOPPED.format(time_text(ceil(since)))]
+        traces.warnings = [Note.STOPPED(until=time_text(ceil(since)))]
     traces.searched = source.searched(since, until)
     return traces
 
@@ -116,18 +111,22 @@ def _on_one_watch[T](settings: Config, search: Callable[[WatchSource], T]) -> T:
     return search(WatchSource(settings.watch))
 
 
-def _warnings(watch: WatchSource, since: float, until: float) -> list[str]:
+def _warnings(watch: WatchSource, since: float, until: float) -> list[Phrase]:
     """Return why the watch's answers about a period may be incomplete."""
     return [
-        *([] if watch.coverage.is_up_to_date else [MAY_BE_MISSING]),
-        *([TOO_MANY] if watch.was_cut else []),
+        *(
+            []
+            if watch.coverage.is_up_to_date
+            else [joined(Plain.COLON, (Unanswered.NOT_HEARING(), Note.LAST_MISSING()))]
+        ),
+        *([Note.TOO_MANY()] if watch.was_cut else []),
         *gap_texts(watch.coverage.gaps, since, until),
     ]
 
 
 def _describe_from_log(status: Status) -> TracedMessage:
     """Describe a message from a log. Another machine may have routed its answer."""
-    return with_unknown_answer(describe(status), IN_INBOX_BY_LOG)
+    return with_unknown_answer(describe(status), Fate.IN_INBOX_BY_LOG)
 
 
 def _describe(status: Status, coverage: Coverage) -> TracedMessage:
@@ -143,7 +142,7 @@ def _describe(status: Status, coverage: Coverage) -> TracedMessage:
     message = describe(status)
     # The watch decides by itself that a message is lost, and it does so because of a gap.
     if may_lack_answer and status.state is State.DELIVERED:
-        return with_unknown_answer(message, IN_INBOX_BY_GAP)
+        return with_unknown_answer(message, Fate.IN_INBOX_BY_GAP)
     return message
 
 
@@ -184,7 +183,7 @@ def by_id(
             except WatchChanged:
                 raise
             except EventsError as error:  # the watch's answer is still worth showing
-                traces.warnings.append(str(error))
+                traces.warnings.append(phrase_of(error))
             else:
                 traces.events += logged.events
                 traces.hidden = max(traces.hidden, logged.hidden)
@@ -196,7 +195,7 @@ def by_id(
             for each in statuses(traces.events)
         ]
         if not known.issuperset(event.distribution_id for event in traces.events):
-            traces.warnings.append(f"this machine only: {NOT_IN_WATCH}")
+            traces.warnings.append(Note.THIS_MACHINE(why=Note.NOT_IN_WATCH()))
         traces.searched[:0] = watch.searched(-inf, inf)
         traces.warnings += _warnings(watch, *_around(traces.events))
         return traces
@@ -208,7 +207,7 @@ def by_id(
             where = "goes to standard output" if target == STDOUT_TARGET else f"is not at {target}"
             raise EventsError(f"{error}, and the log {where}: use --log FILE") from None
         traces = _from_logs([Path(target)], identifier, within)
-        traces.warnings.insert(0, f"this machine only: {error}")
+        traces.warnings.insert(0, Note.THIS_MACHINE(why=phrase_of(error)))
         return traces
 
 
@@ -227,12 +226,12 @@ def during(traces: Traces, query: Query) -> Traces:
         searched=[
             replace(each, wanted_since=since, wanted_until=until) for each in traces.searched
         ],
-        warnings=traces.warnings + ([FILTERED_OUT.format(hidden)] if hidden else []),
+        warnings=traces.warnings + ([Note.FILTERED_OUT(count=hidden)] if hidden else []),
     )
 
 
 def _from_logs(logs: Sequence[Path], identifier: str, within: Query) -> Traces:
-    damages: list[str] = []
+    damages: list[Phrase] = []
     source = LogSource(logs, damages.append)
     traces = _related(source, source.find, identifier, within)
     traces.warnings += damages
@@ -260,7 +259,7 @@ def _related(source: Source, find: Find, identifier: str, within: Query) -> Trac
                 if len(own) >= MOST_FOUND:
                     break
             if page.unread_until is not None:
-                traces.warnings = [TOO_MANY]
+                traces.warnings = [Note.TOO_MANY()]
             found += own
         return found
 

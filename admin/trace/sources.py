@@ -15,6 +15,7 @@ from admin.trace.files import ALWAYS, LocalLogs
 from admin.trace.period import DAY_SECONDS, WATCH, Searched
 from router.core.directory.version import Content
 from router.observe.events import MESSAGES, Action, MessageEvent
+from router.phrases import Phrase
 from router.settings.sections import WatchConfig
 from watch.api import Coverage, Query, SameWatchClient
 from watch.traces.dates import SKEW_SECONDS
@@ -86,7 +87,7 @@ class LogSource:
     def __init__(
         self,
         logs: Sequence[Path],
-        tell: Callable[[str], None],
+        tell: Callable[[Phrase], None],
         periods: Sequence[tuple[float, float]] = ALWAYS,
     ) -> None:
         self._logs = {log.absolute(): LocalLogs(log.absolute(), tell, periods) for log in logs}

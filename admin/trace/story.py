@@ -4,49 +4,26 @@ This module does no I/O.
 """
 
 import textwrap
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from admin.trace.wording import ClientState, Death, Detail, Fate, Step, Untold
 from clientlib.display import printable
 from clientlib.language import translate_cause
 from router import names
 from router.conversions.context import own_id
 from router.core.protocol.message_ids import ERROR_STEP, redact
 from router.core.protocol.overdue import Reason
-from router.core.routing.delivery import UndeliverableReason
 from router.observe.events import Action, MessageEvent
+from router.phrases import NOTHING, Phrase, Plain, joined
 from watch.api import ClientStatus
 from watch.state import State, Status
 
-IN_INBOX: Final = "put into its inbox; no acknowledgement"
-IN_INBOX_BY_LOG: Final = "put into its inbox; an answer may be in another machine's log"
-IN_INBOX_BY_GAP: Final = "put into its inbox; an answer may be among the events that are missing"
-CLIENT_STATUS_TEXTS: Final[dict[str, str]] = {
-    Reason.SERVED: "is served",
-    Reason.BLOCKED: "is blocked by an operator",
-    Reason.NOT_CONNECTED: "is not connected",
-    Reason.LINK_DOWN: "has its link down",
-    Reason.NOT_READING: "is connected and does not read",
-    Reason.NOT_ACKNOWLEDGING: "does not acknowledge",
-    Reason.BUSY: "is working through a backlog",
-    Reason.REJECTING: "rejects its cases",
-    Reason.UNKNOWN: "cause unknown, the broker cannot be asked",
-}
-"""The English words for each client status that the watch reports."""
 _WITH_CAUSE: Final = (State.REFUSED, State.PARKED, State.LOST)
-UNDELIVERABLE_TEXTS: Final[dict[str, str]] = {
-    UndeliverableReason.INBOX_FULL: "its info inbox was full",
-    UndeliverableReason.READS_NO_REPORTS: "it reads no reports",
-    UndeliverableReason.NO_INBOX: "its info inbox was missing",
-    UndeliverableReason.INBOX_SILENT: "the broker did not store the report",
-    UndeliverableReason.NOBODY: "nobody gets a report about such a message",
-    UndeliverableReason.BUG: "the hub failed to make the report",
-}
-"""The English words for each reason why an error report could not be delivered."""
 
 
 class Stage(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -57,11 +34,11 @@ class Stage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """
 
     at: datetime
-    what: str
+    what: Phrase
     queue: str = ""
     replica: str = ""
     duration_ms: float | None = None
-    detail: str = ""
+    detail: Phrase = NOTHING
 
 
 class TracedMessage(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -72,17 +49,21 @@ class TracedMessage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """
 
     distribution_id: str
-    state: str
+    state: Phrase
     outcome: State
     cause: str = ""
     """Why the message was refused, or the text of a report that could not be delivered.
 
     The text is in French, then in English after " / ".
     """
-    unreported: str = ""
+    unreported: Phrase = NOTHING
     """Which client did not get the last error report about this message, and why."""
     was_over_quota: bool = False
     """Whether the quota has refused the message, even if a later copy was delivered."""
+    was_rejected: bool = False
+    """Whether the `outcome` is `refused` although the hub has put the message into an inbox."""
+    status_code: int = 0
+    """The code of the error report, if the `outcome` is `refused`."""
     vhost: str = ""
     inbox_vhost: str = ""
     """The vhost of the recipient's inbox, if it differs from `vhost`."""
@@ -143,16 +124,18 @@ def describe(status: Status) -> TracedMessage:
         or status.state in _WITH_CAUSE
     )
     # Its sender gets a refusal (500), but an operator looks for it among the expired messages.
-    has_expired_in_inbox = (
-        status.state is State.REFUSED and bool(last.dead_in) and last.reason == "expired"
-    )
+    is_dead = status.state is State.REFUSED and bool(last.dead_in)
+    has_expired_in_inbox = is_dead and last.reason == "expired"
+    outcome = State.EXPIRED if has_expired_in_inbox else status.state
     return TracedMessage(
         distribution_id=subject.distribution_id,
         state=_state_text(status),
-        outcome=State.EXPIRED if has_expired_in_inbox else status.state,
+        outcome=outcome,
         cause=(undeliverable or last).cause if has_cause else "",
-        unreported=_undeliverable_text(undeliverable) if undeliverable else "",
+        unreported=_undeliverable_text(undeliverable) if undeliverable else NOTHING,
         was_over_quota=any(event.over_quota for event in status.events),
+        was_rejected=is_dead and not has_expired_in_inbox,
+        status_code=last.status_code if outcome is State.REFUSED else 0,
         vhost=subject.vhost,
         inbox_vhost=subject.inbox_vhost,
         sender=subject.sender,
@@ -168,100 +151,84 @@ def describe(status: Status) -> TracedMessage:
     )
 
 
-def with_unknown_answer(message: TracedMessage, in_inbox: str) -> TracedMessage:
+def with_unknown_answer(message: TracedMessage, in_inbox: Fate) -> TracedMessage:
     """Take back the claim that no answer has come, for a source that would not know of one."""
-    if message.state == IN_INBOX:
-        return replace(message, state=in_inbox)
-    return replace(message, state=message.state.removeprefix("no acknowledgement, and "))
+    state = message.state
+    if state.code is Fate.IN_INBOX:
+        return replace(message, state=in_inbox())
+    if state.code is Fate.LOST:
+        return replace(message, state=Fate.PERHAPS_LOST(**state.arguments))
+    return message
 
 
-def _state_text(status: Status) -> str:
+def _state_text(status: Status) -> Phrase:
     """Return the state of a message as a phrase for the operator."""
     last = status.last
     if status.answer is not None:
-        other = (
-            ", but another copy was refused"
-            if last.action == Action.REFUSED and not last.dead_in
-            else ""
-        )
-        return f"{_answered(status.answer)} ({status.answer.distribution_id}){other}"
+        answered = _answered(status.answer)(answer=status.answer.distribution_id)
+        is_refused = last.action == Action.REFUSED and not last.dead_in
+        return joined(Plain.COMMA, (answered, Fate.COPY_REFUSED())) if is_refused else answered
     if status.state is State.LOST:
-        notification = "was not told" if last.unreported else "was told to send it again (500)"
-        return f"no acknowledgement, and the broker has lost data: its sender {notification}"
-    if last.action in _BY_OPERATOR:
-        return _BY_OPERATOR[last.action]
+        return Fate.LOST(told=Fate.NOT_TOLD() if last.unreported else Fate.TOLD_TO_RESEND())
+    if last.action in (Action.DROPPED, Action.REPLAYED):
+        return Step.named(last.action)
     if last.dead_in:
-        notification = "was told (500)" if last.queue else "was not told"
-        return f"not delivered: {last.reason} in {last.dead_in}, its sender {notification}"
-    return {
-        State.SENT: "in the router's hands",
-        # An acknowledgement or an error is never acknowledged, so do not say that none has come.
-        State.DELIVERED: "put into its inbox" if status.subject.references else IN_INBOX,
-        State.REFUSED: f"refused {last.status_code} {last.reason}",
-        State.RETRIED: f"waits for another try ({last.reason})",
-        State.PARKED: f"parked ({last.reason})",
-        State.DISCARDED: "only recorded, put into no inbox"
-        if last.unreported
-        else f"discarded ({last.reason})",
-        State.EXPIRED: "expired while it was parked",
-    }.get(
-        status.state,
-        "overdue, and nothing else is known" if last.action in _NOTICES else last.action,
-    )
+        told = Fate.TOLD() if last.queue else Fate.NOT_TOLD()
+        return Fate.DEAD(reason=_reason(last), queue=last.dead_in, told=told)
+    # An acknowledgement or an error is never acknowledged, so do not say that none has come.
+    if status.state is State.DELIVERED and status.subject.references:
+        return Fate.ANSWER_IN_INBOX()
+    if status.state is State.DISCARDED and last.unreported:
+        return Fate.ONLY_RECORDED()
+    if fate := _FATES.get(status.state):
+        return fate(code=last.status_code, reason=last.reason)
+    return Fate.ONLY_OVERDUE() if last.action in _NOTICES else Plain.NAME(name=last.action)
 
 
-def _undeliverable_text(event: MessageEvent) -> str:
+def _reason(event: MessageEvent) -> str:
+    return Death.named(event.reason) if event.dead_in and event.reason else event.reason
+
+
+def _undeliverable_text(event: MessageEvent) -> Phrase:
     """Say which client did not get the error report of this event, and why."""
-    subjects = {Action.UNREPORTED: " that it is overdue", Action.FORWARDED: " what was left out"}
-    what = subjects.get(event.action, "")
-    code = f" ({event.status_code})" if event.status_code else ""
-    return (
-        f"{event.unreported_to} was not told{what}{code}: "
-        f"{UNDELIVERABLE_TEXTS.get(event.unreported, event.unreported)}"
+    subject = {Action.UNREPORTED: Detail.OF_DELAY, Action.FORWARDED: Detail.OF_OMISSION}
+    words = (
+        Detail.NOT_TOLD(client=event.unreported_to),
+        subject.get(event.action, Plain.NOTHING)(),
+        f"({event.status_code})" if event.status_code else "",
     )
+    return joined(Plain.COLON, (joined(Plain.BLANK, words), Untold.named(event.unreported)))
 
 
-def _answered(answer: MessageEvent) -> str:
+def _answered(answer: MessageEvent) -> Fate:
     if answer.kind != "Ack":
         # An error does not prove that the message was received: a partner hub may have written it.
-        return "answered with an error"
+        return Fate.ERROR_ANSWERED
     if answer.ack_refused:
-        return "delivered and refused by its recipient"
-    return "delivered and " + (
-        "failed at its recipient" if answer.ack_step == ERROR_STEP else "acknowledged"
-    )
+        return Fate.DECLINED
+    return Fate.FAILED if answer.ack_step == ERROR_STEP else Fate.ACKNOWLEDGED
 
 
+_FATES: Final = {
+    State.SENT: Fate.IN_ROUTER,
+    State.DELIVERED: Fate.IN_INBOX,
+    State.REFUSED: Fate.REFUSED,
+    State.RETRIED: Fate.RETRIED,
+    State.PARKED: Fate.PARKED,
+    State.DISCARDED: Fate.DISCARDED,
+    State.EXPIRED: Fate.EXPIRED,
+}
 _FROM: Final = {
-    names.DEAD_INBOX: "came back from its inbox",
-    names.DEAD_SHARD: "came back from its dispatch queue",
-    names.DEAD_PARKED: "came to the end of its parking",
-    names.UNKNOWN_QUEUE: "received with a key of no client",
+    names.DEAD_INBOX: Step.FROM_INBOX,
+    names.DEAD_SHARD: Step.FROM_DISPATCH,
+    names.DEAD_PARKED: Step.FROM_PARKING,
+    names.UNKNOWN_QUEUE: Step.OF_NO_CLIENT,
 }
 """The words for a message's arrival from each queue other than a client's dispatch queue."""
-_BY_OPERATOR: Final[dict[str, str]] = {
-    Action.DROPPED: "dropped by an operator",
-    Action.REPLAYED: "replayed by an operator",
-}
-_BECAME: Final = {
-    "forwarded": "forwarded and confirmed",
-    "refused": "refused, report confirmed",
-    "retried": "to be tried again",
-    "parked": "parked",
-    "discarded": "discarded",
-    "expired": "expired",
-    "unreported": "overdue, sender not told",
-    "noticed": "overdue, sender told",
-    "lost": "broker lost data, sender told",
-    **_BY_OPERATOR,
-}
-"""The words for each action."""
-_BECAME_WITHOUT_REPORT: Final = {
-    "lost": "broker lost data, sender not told",
-    "discarded": "only recorded",
-}
-"""The words that replace those of `_BECAME` if the error report could not be delivered."""
+_WITHOUT_REPORT: Final = {Action.LOST: Step.LOST_UNTOLD, Action.DISCARDED: Step.ONLY_RECORDED}
+"""The words for an action whose error report could not be delivered."""
 _NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
+_TROUBLES: Final = {*Reason} - {Reason.UNKNOWN, Reason.SERVED, Reason.LOST}
 
 
 def stage_of(event: MessageEvent) -> Stage:
@@ -270,92 +237,77 @@ def stage_of(event: MessageEvent) -> Stage:
     if event.action == Action.RECEIVED:
         return Stage(
             at=event.at,
-            what=_received(event),
+            what=_received(event)(),
             queue=event.queue,
             replica=replica,
             detail=_received_how(event),
         )
     at = event.at + timedelta(microseconds=event.duration_ns // 1000)
     if event.action == Action.REFUSED and not event.queue:
-        what = "refused, sender not told"
-    elif event.unreported and event.action in _BECAME_WITHOUT_REPORT:
-        what = _BECAME_WITHOUT_REPORT[event.action]
+        what = Step.REFUSED_UNTOLD()
+    elif event.unreported and event.action in _WITHOUT_REPORT:
+        what = _WITHOUT_REPORT[event.action]()
     else:
-        what = _BECAME.get(event.action, event.action)
+        what = Step.named(event.action)
     return Stage(
         at=at,
         what=what,
         queue=event.queue,
         replica=replica,
         duration_ms=event.duration_ns / 1e6 if event.duration_ns else None,
-        detail=_how(event),
+        detail=joined(Plain.COMMA, _details(event)),
     )
 
 
-def _received(event: MessageEvent) -> str:
+def _received(event: MessageEvent) -> Step:
     # docs/delivery/failures.md#retries
     is_retry = event.attempt and event.queue == names.UNKNOWN_QUEUE
     if event.queue in _FROM and not is_retry:
         return _FROM[event.queue]
     if event.attempt:
-        return "came back for another try"
-    return "replayed and checked" if event.replayed else "received and checked"
+        return Step.RETRY_RECEIVED
+    return Step.REPLAY_RECEIVED if event.replayed else Step.RECEIVED
 
 
-def _received_how(event: MessageEvent) -> str:
-    return ", ".join(
-        word
-        for word, holds in (
-            (f"attempt {event.attempt + 1}", event.attempt),
-            ("redelivered", event.redelivered),
-        )
-        if holds
+def _received_how(event: MessageEvent) -> Phrase:
+    details = (
+        Detail.ATTEMPT(number=event.attempt + 1) if event.attempt else "",
+        Detail.REDELIVERED() if event.redelivered else "",
     )
+    return joined(Plain.COMMA, details)
 
 
-def _how(event: MessageEvent) -> str:
-    """Return the details of an outcome: its code and reason, conversions, and flags."""
-    code = str(event.status_code or "")
+def _details(event: MessageEvent) -> Iterator[Phrase]:
+    """Yield the details of an outcome: its code and reason, conversions, and flags."""
     is_reason_implied = (
         event.action in (*_NOTICES, Action.LOST) or event.reason == names.REASON_READS_NO_REPORTS
     )
     code_and_reason = (
-        code,
-        "" if is_reason_implied else event.reason,
-        f"in {event.dead_in}" if event.dead_in else "",
+        str(event.status_code or ""),
+        "" if is_reason_implied else _reason(event),
+        Detail.IN_QUEUE(queue=event.dead_in) if event.dead_in else "",
     )
-    has_client_status = event.action in _NOTICES and event.reason in CLIENT_STATUS_TEXTS.keys() - {
-        Reason.UNKNOWN,
-        Reason.SERVED,
-    }
-    client_status = (
-        f"its recipient {CLIENT_STATUS_TEXTS[event.reason]}" if has_client_status else ""
-    )
+    yield joined(Plain.BLANK, code_and_reason)
     if event.action in _NOTICES and event.reason == Reason.ACK_REFUSED:
-        client_status = "the hub refused its recipient's acknowledgement"
-    changes = (("converted to", event.converted), ("lost:", event.lost), ("filled:", event.filled))
-    conversion_notes = [f"{label} {text}" for label, text in changes if text]
-    ack_notes = (
-        "says refused" if event.ack_refused else "",
-        f"says {event.ack_step}" if event.ack_step else "",
-    )
-    duplicate_note = ("marked possible duplicate" if event.possible_duplicate else "",)
-    undeliverable_note = f"report only recorded ({event.unreported})" if event.unreported else ""
-    quota = "over quota: its recipient does not read" if event.over_quota else ""
-    return ", ".join(
-        filter(
-            None,
-            (
-                " ".join(filter(None, code_and_reason)),
-                client_status,
-                quota,
-                *conversion_notes,
-                *ack_notes,
-                *duplicate_note,
-                undeliverable_note,
-            ),
-        )
-    )
+        yield Detail.ACK_REFUSED()
+    elif event.action in _NOTICES and event.reason in _TROUBLES:
+        yield Detail.RECIPIENT(status=ClientState.named(event.reason))
+    if event.over_quota:
+        yield Detail.OVER_QUOTA()
+    if event.converted:
+        yield Detail.CONVERTED(target=event.converted)
+    if event.lost:
+        yield Detail.LOST_FIELDS(fields=event.lost)
+    if event.filled:
+        yield Detail.FILLED_FIELDS(fields=event.filled)
+    if event.ack_refused:
+        yield Detail.SAYS_REFUSED()
+    if event.ack_step:
+        yield Detail.SAYS(step=event.ack_step)
+    if event.possible_duplicate:
+        yield Detail.DUPLICATE()
+    if event.unreported:
+        yield Detail.REPORT_RECORDED(why=event.unreported)
 
 
 # ---- as text for people --------------------------------------------------------------------------
@@ -448,7 +400,7 @@ def client_status_text(status: ClientStatus) -> str:
     """
     who = (
         f"{status.client}{' (test client)' * status.is_test}:",
-        CLIENT_STATUS_TEXTS[status.reason],
+        ClientState.named(status.reason),
     )
     since = (
         status.since

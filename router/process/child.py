@@ -15,6 +15,7 @@ from contextlib import suppress
 import msgspec
 from msgspec import Struct
 
+from router.phrases import Phrase
 from router.process.heartbeat import (
     FD_VARIABLE,
     MARKS_VARIABLE,
@@ -27,6 +28,7 @@ from router.process.machine import worker_count
 from router.process.supervisor_metrics import WorkerMetrics
 from router.settings.config import Config, as_bytes
 from router.status.health import DirectorySummary, ExitCause, WorkerStatus
+from router.status.reasons import Why
 
 WORKER_MODULE = "router.process.worker"
 LONGEST_WHY_CHARACTERS = 200
@@ -135,11 +137,12 @@ class Child:
         self._started_at = 0.0
         self._last_beat_at: float | None = None
         self._ready = False
-        self.why = "is starting"
+        self.why: str = Why.WORKER_STARTS()
         """The reason why the worker is not ready."""
         self._layout = DirectorySummary()
         self._faults: tuple[str, ...] = ()
         self._task_faults: dict[str, str] = {}
+        self._are_streams_silent = False
         self._buffer = b""
 
     def start(self, now: float) -> None:
@@ -148,7 +151,7 @@ class Child:
         self._last_beat_at = None
         self._buffer = b""
         self._ready = False
-        self.why = "is starting"
+        self.why = Why.WORKER_STARTS()
         self.restart_at = None
         self.kill_at = None
         self.hung = False
@@ -224,6 +227,7 @@ class Child:
             self._layout = report.layout or self._layout
             self._faults = report.faults
             self._task_faults = report.task_faults
+            self._are_streams_silent = report.are_streams_silent
         if report.changes:
             self._metrics.take(self.index, report.changes)
 
@@ -257,7 +261,7 @@ class Child:
         """Have a hung process print its stack on standard error, and schedule its kill."""
         self.hung = True
         self._ready = False
-        self.why = "its event loop hangs"
+        self.why = Why.WORKER_HANGS()
         self.kill_at = now + self._rules.stack_seconds
         self.signal(STACK_SIGNAL)
 
@@ -280,7 +284,7 @@ class Child:
         self.kill_at = None
         self._last_beat_at = None
         self._ready = False
-        self.why = f"died ({cause})"
+        self.why = Why.WORKER_DIED(cause=cause)
         if again:
             self.restart_at = now + self._pauses.after(alive_seconds)
             self.restarts[cause] = self.restarts.get(cause, 0) + 1
@@ -293,10 +297,11 @@ class Child:
             pid=None if self.process is None else self.process.pid,
             live=self.process is not None and self.beaten and not self.hung,
             ready=self._ready,
-            why=self.why[:LONGEST_WHY_CHARACTERS],
+            why=self.why if isinstance(self.why, Phrase) else self.why[:LONGEST_WHY_CHARACTERS],
             last_beat_at=self._last_beat_at,
             restarts=dict(self.restarts),
             layout=self._layout,
             faults=self._faults if self.process is not None else (),
             task_faults=self._task_faults if self.process is not None else {},
+            are_streams_silent=self.process is not None and self._are_streams_silent,
         )

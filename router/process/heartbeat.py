@@ -59,6 +59,7 @@ class WorkerReport(msgspec.Struct, omit_defaults=True):
     """The problems that keep the worker from serving the whole directory, sent with `ready`."""
     task_faults: dict[str, str] = {}
     """What is wrong with each failing background task, by its name. It is sent with `ready`."""
+    are_streams_silent: bool = False
     changes: tuple[MetricUpdate, ...] = ()
 
 
@@ -108,10 +109,16 @@ class SupervisorLink:
         layout: DirectorySummary | None = None,
         faults: tuple[str, ...] = (),
         task_faults: dict[str, str] | None = None,
+        are_streams_silent: bool = False,
     ) -> None:
         """Send the worker's readiness, with the reason if it is not ready, when it changes."""
         report = WorkerReport(
-            ready=ready, why=why, layout=layout, faults=faults, task_faults=task_faults or {}
+            ready=ready,
+            why=why,
+            layout=layout,
+            faults=faults,
+            task_faults=task_faults or {},
+            are_streams_silent=are_streams_silent,
         )
         if report != self._ready:
             self._ready = report

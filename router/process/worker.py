@@ -61,7 +61,7 @@ from router.session.other_vhosts import OtherVhosts
 from router.session.vhost import VhostSession
 from router.settings.config import Config, from_bytes, load_config
 from router.settings.strict import SettingsError
-from router.status.health import STREAM_SILENT_SECONDS, STREAMS_SILENT, DirectorySummary
+from router.status.health import STREAM_SILENT_SECONDS, DirectorySummary
 from router.tasks import RestartedParts, TaskScope, until_one_ends
 from router.tls.contexts import broker_tls, next_context
 
@@ -225,15 +225,20 @@ class Worker:
         content = content_of(version)
         faults += self._directory.slips
         faults += memory_faults(self._config, len(content.vhosts))
-        if self._are_streams_silent:
-            faults.append(STREAMS_SILENT)
         needs_watch = version is not None and has_deadlines(content.deadlines)
         number = version.number if version else 0
         senders = tuple(
             (name, len(session.rules.directory.senders)) for name, session in self._sessions.items()
         )
         layout = DirectorySummary(number, content.vhosts, content.shovels, needs_watch, senders)
-        self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults), self._part_faults)
+        self._link.ready(
+            not waiting,
+            "; ".join(waiting),
+            layout,
+            tuple(faults),
+            self._part_faults,
+            self._are_streams_silent,
+        )
 
     # ---- sessions --------------------------------------------------------------------------------
 

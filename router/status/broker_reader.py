@@ -31,6 +31,7 @@ from router.broker.queues import (
 from router.directory.release import releases_of_routers
 from router.http_client import reused_connections
 from router.names import PROBE, UNREADABLE, client_of_dispatch_queue
+from router.phrases import Phrase, Plain, joined, phrase_of
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from router.status.certificates import CertificateExpiry, own_authority
@@ -39,6 +40,7 @@ from router.status.links import link_states
 from router.status.members import member_parts
 from router.status.movement import Movement, holder
 from router.status.nodes import Nodes, administrator_parts
+from router.status.reasons import Why
 from router.status.replicas import Replicas
 from router.status.revocation import revocation_parts, revocations_of
 from router.status.watches import NAME, clock_part, watch_parts
@@ -75,7 +77,7 @@ class _Source(Struct):
     read: Callable[[], list[Part]]
     last: list[Part] = []
     read_at: float = float("-inf")
-    error: str = "the broker has not answered yet"
+    error: Phrase = Why.NOT_ANSWERED_YET()
 
 
 class BrokerReader:
@@ -131,9 +133,9 @@ class BrokerReader:
             try:
                 source.last = source.read()
                 source.read_at = self._clock()
-                source.error = f"the broker has not answered for {STALE_SECONDS:.0f} s"
+                source.error = Why.NOT_ANSWERED_FOR(seconds=STALE_SECONDS)
             except ManagementError as error:
-                source.error = str(error)
+                source.error = phrase_of(error)
 
     def parts(self) -> list[Part]:
         """Return the parts of the health report that are about the broker.
@@ -142,18 +144,13 @@ class BrokerReader:
         monitoring user, one such part is the whole result.
         """
         if not self._sources:
-            return [
-                Part(
-                    PartKind.NODE,
-                    "all",
-                    Health.DEGRADED,
-                    "not known: monitor.password_file is not set",
-                )
-            ]
+            why = Why.NOT_KNOWN(error=Why.NO_MONITOR())
+            return [Part.of(PartKind.NODE, "all", Health.DEGRADED, why)]
         now = self._clock()
         parts = []
         for source in self._sources:
-            unknown = Part(source.kind, source.name, Health.DEGRADED, f"not known: {source.error}")
+            why = Why.NOT_KNOWN(error=source.error)
+            unknown = Part.of(source.kind, source.name, Health.DEGRADED, why)
             is_fresh = now - source.read_at < self._pause_seconds(source) + STALE_SECONDS
             parts += source.last if is_fresh else [unknown]
         return parts
@@ -178,7 +175,7 @@ class BrokerReader:
         yield _Source(
             PartKind.CLOCK,
             host,
-            lambda: [clock_part(host, "router", monitor.clock_ahead_seconds())],
+            lambda: [clock_part(host, Why.OF_ROUTER(), monitor.clock_ahead_seconds())],
         )
         if self._layout().links:
             yield _Source(PartKind.LINK, "all", partial(self._read_links, monitor))
@@ -230,21 +227,22 @@ class BrokerReader:
         standstills = movement.standstills(queues, self._clock())
         for still in standstills[:STANDSTILLS_NAMED]:
             who = holder(monitor.consumers_of(vhost, still.queue), self._config.broker.user)
-            waits = f"{still.messages} waiting, none settled for {still.seconds:.0f} s"
-            faults.append(f"{still.queue} stands still: {waits}, held by {who}")
+            faults.append(
+                Why.STANDS_STILL(
+                    queue=still.queue, messages=still.messages, seconds=still.seconds, holder=who
+                )
+            )
         if len(standstills) > STANDSTILLS_NAMED:
-            faults.append(f"more queues that stand still: {len(standstills) - STANDSTILLS_NAMED}")
+            faults.append(Why.MORE_STAND_STILL(count=len(standstills) - STANDSTILLS_NAMED))
         if unreadable := sum(queue.messages_ready for queue in queues if queue.name == UNREADABLE):
-            faults.append(f"{UNREADABLE} holds messages that the hub could not read: {unreadable}")
+            faults.append(Why.UNREADABLE_MESSAGES(queue=UNREADABLE, count=unreadable))
         layout = self._layout()
         found = sum(client_of_dispatch_queue(queue.name) is not None for queue in queues)
         missing = dict(layout.dispatch_queues).get(vhost, 0) - found
         if missing > 0:
-            faults.append(
-                f"clients without their dispatch queue: {missing}; run `hubex topology apply`"
-            )
-        parts = [Part(PartKind.QUEUES, vhost, Health.DEGRADED, fault) for fault in faults]
-        return parts or [Part(PartKind.QUEUES, vhost, Health.UP)]
+            faults.append(Why.NO_DISPATCH_QUEUE(count=missing))
+        parts = [Part.of(PartKind.QUEUES, vhost, Health.DEGRADED, fault) for fault in faults]
+        return parts or [Part.of(PartKind.QUEUES, vhost, Health.UP)]
 
     def _read_policies(self, monitor: Monitor, vhost: str) -> list[Part]:
         """Check that the hub's policies are as configured, and no other endangers messages."""
@@ -253,22 +251,16 @@ class BrokerReader:
             monitor.policies(vhost, which) for which in ("policies", "operator-policies")
         )
         ours = tuple(hub_policies(self._config, len(layout.vhosts), has_nack_delay(existing)))
-        # The playbook's await-up.sh recognizes these words during an upgrade.
-        faults = [
-            f"policy {policy.name} is not as this hub's configuration wants it: "
-            "`hubex topology apply`"
-            for policy in ours
-            if policy not in existing
-        ]
+        faults = [Why.OTHER_POLICY(name=policy.name) for policy in ours if policy not in existing]
         queues = (*hub_queues(()), *map(Queue, sorted(self._known_client_queues(monitor, vhost))))
         for fault in find_overruling_policies(vhost, ours, existing, operators, queues):
-            faults.append(f"{fault.path.partition('] ')[2]} {fault.problem}")
+            faults.append(phrase_of(f"{fault.path.partition('] ')[2]} {fault.problem}"))
         return [
-            Part(
+            Part.of(
                 PartKind.POLICIES,
                 vhost,
                 Health.DEGRADED if faults else Health.UP,
-                "; ".join(faults),
+                joined(Plain.SEMICOLON, faults),
             )
         ]
 
@@ -292,6 +284,6 @@ class BrokerReader:
             link = state.link
             health = Health.DEGRADED if state.why else Health.UP
             # A shovel stays connected to a partner's node that is cut off, and takes nothing.
-            detail = state.why or f"connected to {host_and_port(link.host, link.port)}"
-            parts.append(Part(PartKind.LINK, link.name, health, detail))
+            detail = state.why or Why.CONNECTED_TO(address=host_and_port(link.host, link.port))
+            parts.append(Part.of(PartKind.LINK, link.name, health, detail))
         return parts

@@ -17,12 +17,14 @@ from router.core.directory.slips import model_slips, policy_slips
 from router.directory.file import DirectoryFileError, read_directory_file
 from router.observe.shipping import ElasticsearchError, newest_shipped
 from router.observe.sink import STDOUT_TARGET
+from router.phrases import NOTHING, Phrase, phrase_of
 from router.settings.config import Config, load_config
 from router.settings.pack_folders import pack_folder
 from router.settings.secret_files import flawed_files
 from router.settings.sections import host_and_port
 from router.settings.strict import SettingsError
 from router.status.health import PATIENCE_SECONDS, DirectorySummary, Health, Part, PartKind
+from router.status.reasons import Why
 from router.tls.contexts import HUNG_UP, TlsFiles, handshake_failure
 from validators.manifest import MANIFEST, ManifestError, read_manifest
 
@@ -83,16 +85,16 @@ def balancer_part(host: str, port: int, tls: TlsFiles | None, lists_refuse: bool
         reason = _connection_error(host, port, tls)
     except _Refused as refusal:
         if lists_refuse:
-            return Part(PartKind.BALANCER, name, Health.UP, "it answers; see the revocation list")
-        reason = str(refusal)
+            return Part.of(PartKind.BALANCER, name, Health.UP, Why.SEE_REVOCATION_LIST())
+        reason = phrase_of(refusal)
     if reason:
-        return Part(PartKind.BALANCER, name, Health.DOWN, reason)
+        return Part.of(PartKind.BALANCER, name, Health.DOWN, reason)
     if tls is not None and tls.why:
-        return Part(PartKind.BALANCER, name, Health.DEGRADED, tls.why)
-    return Part(PartKind.BALANCER, name, Health.UP)
+        return Part.of(PartKind.BALANCER, name, Health.DEGRADED, phrase_of(tls.why))
+    return Part.of(PartKind.BALANCER, name, Health.UP)
 
 
-def _connection_error(host: str, port: int, tls: TlsFiles | None) -> str:
+def _connection_error(host: str, port: int, tls: TlsFiles | None) -> Phrase:
     """Return why no broker answers, or "" if one does. Raises _Refused."""
     try:
         with socket.create_connection((host, port), PATIENCE_SECONDS) as connection:
@@ -101,14 +103,16 @@ def _connection_error(host: str, port: int, tls: TlsFiles | None) -> str:
             with tls.context().wrap_socket(connection, server_hostname=host) as encrypted:
                 return _protocol_error(encrypted, by_tls=True)
     except ssl.SSLCertVerificationError as error:
-        return f"no TLS: {handshake_failure(error)}"
+        return Why.NO_TLS(error=phrase_of(handshake_failure(error)))
     except ssl.SSLError as error:
-        raise _Refused(f"no TLS: {handshake_failure(error)}") from None
+        raise _Refused(Why.NO_TLS(error=phrase_of(handshake_failure(error)))) from None
+    except ConnectionRefusedError:
+        return Why.NO_CONNECTION(error=Why.CONNECTION_REFUSED())
     except OSError as error:
-        return f"no connection ({error.strerror or 'no answer in time'})"
+        return Why.NO_CONNECTION(error=phrase_of(error.strerror or Why.NO_ANSWER_IN_TIME()))
 
 
-def _protocol_error(connection: socket.socket, *, by_tls: bool) -> str:
+def _protocol_error(connection: socket.socket, *, by_tls: bool) -> Phrase:
     """Send the AMQP header. Return what is wrong with the reply, or "". Raises _Refused."""
     try:
         # A server that has closed the connection may have sent the reason before.
@@ -118,16 +122,16 @@ def _protocol_error(connection: socket.socket, *, by_tls: bool) -> str:
     except GONE:
         answer = b""
     if answer == METHOD_FRAME:
-        return ""
+        return NOTHING
     if answer == TLS_ALERT and not by_tls:
-        return "it speaks TLS, and the router does not: broker.ca_file is not set"
+        return Why.SPEAKS_TLS()
     if not answer and by_tls:
         # With TLS 1.3 a broker refuses the certificate after the handshake, and may close without
         # giving a reason.
-        raise _Refused("it hung up: it may refuse the router's certificate")
+        raise _Refused(Why.MAY_REFUSE_CERTIFICATE())
     if not answer:
-        return "it hung up: no broker is behind it"
-    return "what answers there is no AMQP broker"
+        return Why.NO_BROKER_BEHIND()
+    return Why.NO_AMQP()
 
 
 # ---- the log -------------------------------------------------------------------------------------
@@ -142,22 +146,18 @@ def log_part(config: Config, lost_lines: int, written_at: float, host: str) -> P
     target = config.log.target
     name = "standard output" if target == STDOUT_TARGET else target
     if lost_lines:
-        return Part(
-            PartKind.LOG, name, Health.DEGRADED, f"{lost_lines} lines were lost in the last minutes"
-        )
+        return Part.of(PartKind.LOG, name, Health.DEGRADED, Why.LINES_LOST(count=lost_lines))
     if not config.elasticsearch.url:
-        return Part(PartKind.LOG, name, Health.UP, "no line was lost lately")
+        return Part.of(PartKind.LOG, name, Health.UP, Why.NO_LINE_LOST())
     try:
         newest = newest_shipped(config.elasticsearch, host, PATIENCE_SECONDS)
     except (ElasticsearchError, SettingsError) as error:
-        return Part(PartKind.LOG, name, Health.DEGRADED, str(error))
+        return Part.of(PartKind.LOG, name, Health.DEGRADED, phrase_of(error))
     if newest is None:
-        return Part(
-            PartKind.LOG, name, Health.DEGRADED, "elasticsearch has no line of this machine"
-        )
+        return Part.of(PartKind.LOG, name, Health.DEGRADED, Why.NOT_SHIPPED())
     if (late_seconds := written_at - newest.timestamp()) > LATE_SECONDS:
-        return Part(PartKind.LOG, name, Health.DEGRADED, f"shipping is {late_seconds:.0f} s behind")
-    return Part(PartKind.LOG, name, Health.UP, "shipped")
+        return Part.of(PartKind.LOG, name, Health.DEGRADED, Why.SHIPPED_LATE(seconds=late_seconds))
+    return Part.of(PartKind.LOG, name, Health.UP, Why.SHIPPED())
 
 
 # ---- files ---------------------------------------------------------------------------------------
@@ -172,12 +172,11 @@ def file_parts(
     pack, only the manifest is checked. A missing directory file gives no part.
     """
     if config_file is not None:
-        yield _file(
-            config_file, "a restart would not take it", lambda path: load_config(path, os.environ)
-        )
+        yield _file(config_file, Why.STOPS_RESTART, lambda path: load_config(path, os.environ))
     if config.directory.file.exists():
-        refused = "topology apply would not take it"
-        yield _file(config.directory.file, refused, lambda path: _check_directory(path, config))
+        yield _file(
+            config.directory.file, Why.STOPS_APPLY, lambda path: _check_directory(path, config)
+        )
     for name in dict.fromkeys(vhost.pack for vhost in layout.vhosts):
         yield _pack(name, config.packs.folder)
     yield from secret_parts(config)
@@ -186,8 +185,8 @@ def file_parts(
 def secret_parts(config: Config) -> Iterable[Part]:
     """Yield a part for each flawed file of a password, among those that this process can read."""
     for file, flaw in flawed_files(config):
-        advice = "docs/how-to/change-a-secret.md"
-        yield Part(PartKind.FILE, Path(file).name, Health.DEGRADED, f"it {flaw}: {advice}")
+        why = Why.PASSWORD_STOPS_NODE if flaw.stops_node else Why.PASSWORD_IS_MISREAD
+        yield Part.of(PartKind.FILE, Path(file).name, Health.DEGRADED, why(flaw=flaw))
 
 
 def _check_directory(path: Path, config: Config) -> None:
@@ -196,12 +195,12 @@ def _check_directory(path: Path, config: Config) -> None:
         raise DirectoryFileError(*slips, source=str(path))
 
 
-def _file(path: Path, refused: str, read: Callable[[Path], object]) -> Part:
+def _file(path: Path, refused: Why, read: Callable[[Path], object]) -> Part:
     try:
         read(path)
     except SettingsError as error:
-        return Part(PartKind.FILE, path.name, Health.DEGRADED, f"{refused}: {error}")
-    return Part(PartKind.FILE, path.name, Health.UP)
+        return Part.of(PartKind.FILE, path.name, Health.DEGRADED, refused(error=phrase_of(error)))
+    return Part.of(PartKind.FILE, path.name, Health.UP)
 
 
 def backup_parts(stamp: Path, host: str, now: float) -> Iterable[Part]:
@@ -216,30 +215,24 @@ def backup_parts(stamp: Path, host: str, now: float) -> Iterable[Part]:
     except OSError, ValueError:
         return
     if not succeeded_at:
-        yield Part(PartKind.BACKUP, host, Health.DEGRADED, "none has succeeded yet")
+        yield Part.of(PartKind.BACKUP, host, Health.DEGRADED, Why.NO_BACKUP())
         return
     age_seconds = max(0.0, now - succeeded_at)
     health = Health.DEGRADED if age_seconds > BACKUP_OLD_SECONDS else Health.UP
-    age = (
-        f"{age_seconds / 3600:.0f} hours"
-        if age_seconds >= 2 * 3600
-        else f"{age_seconds / 60:.0f} minutes"
-    )
-    yield Part(PartKind.BACKUP, host, health, f"the last one succeeded {age} ago")
+    if age_seconds >= 2 * 3600:
+        why = Why.BACKUP_HOURS_AGO(hours=age_seconds / 3600)
+    else:
+        why = Why.BACKUP_MINUTES_AGO(minutes=age_seconds / 60)
+    yield Part.of(PartKind.BACKUP, host, health, why)
 
 
 def _pack(name: str, imported: Path) -> Part:
     try:
         version = read_manifest((pack_folder(name, imported) / MANIFEST).read_bytes()).version
     except ManifestError as error:
-        return Part(
-            PartKind.PACK,
-            name,
-            Health.DEGRADED,
-            f"a restart would not take it: {'; '.join(error.faults)}",
-        )
+        why = Why.STOPS_RESTART(error=phrase_of("; ".join(error.faults)))
     except OSError as error:
-        return Part(
-            PartKind.PACK, name, Health.DEGRADED, f"a restart would not find it ({error.strerror})"
-        )
-    return Part(PartKind.PACK, name, Health.UP, f"version {version}")
+        why = Why.NOT_FOUND(error=phrase_of(str(error.strerror)))
+    else:
+        return Part.of(PartKind.PACK, name, Health.UP, Why.VERSION(version=version))
+    return Part.of(PartKind.PACK, name, Health.DEGRADED, why)

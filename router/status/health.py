@@ -7,13 +7,15 @@ balancer refuses new connections.
 
 from collections.abc import Iterable
 from enum import StrEnum
-from typing import Final
+from typing import Final, Self
 
 from msgspec import Struct
 
 from router.core.directory.links import LinkShovels
 from router.core.directory.vhosts import Vhost
 from router.names import CASES, DIRECTORY, EVENTS
+from router.phrases import NOTHING, Phrase, Translated, phrase_of
+from router.status.reasons import Why
 
 STALE_SECONDS: Final = 5.0
 """A supervisor whose loop has not run for this long counts as dead."""
@@ -22,12 +24,9 @@ PATIENCE_SECONDS: Final = 1.0
 STREAMS: Final = "streams"
 STREAM_SILENT_SECONDS: Final = 20.0
 """How long the event stream may go without a confirm; more than a leader election takes."""
-STREAMS_SILENT: Final = (
-    f"{EVENTS} has confirmed nothing for {STREAM_SILENT_SECONDS:.0f} s. The streams ({EVENTS}, "
-    f"{DIRECTORY}, {CASES}) replicate over ports of their own, which queues do not need: if all "
-    "nodes run, look for a node whose disk hangs, and open 6000-6500 between them"
+STREAMS_SILENT: Final = Why.STREAMS_SILENT(
+    events=EVENTS, seconds=STREAM_SILENT_SECONDS, streams=f"{EVENTS}, {DIRECTORY}, {CASES}"
 )
-"""The only text in `WorkerStatus.faults` that is not about the directory."""
 
 
 class Phase(StrEnum):
@@ -77,9 +76,10 @@ class WorkerStatus(Struct, frozen=True):
     restarts: dict[ExitCause, int]
     layout: DirectorySummary = DirectorySummary()
     faults: tuple[str, ...] = ()
-    """What is wrong with the newest directory or its use; may include `STREAMS_SILENT`."""
+    """What is wrong with the newest directory or its use."""
     task_faults: dict[str, str] = {}
     """What is wrong with each of the worker's failing background tasks, by the task's name."""
+    are_streams_silent: bool = False
 
 
 class HubStatus(Struct, frozen=True):
@@ -147,12 +147,34 @@ class PartKind(StrEnum):
 
 
 class Part(Struct, frozen=True):
-    """The health of one component. `why` says what is wrong, or gives a detail if it is UP."""
+    """The health of one component. `why` says what is wrong, or gives a detail if it is UP.
+
+    `why_fr` says the same in French, and `codes` to programs: they are names of `Why`.
+    """
 
     kind: PartKind
     name: str
     health: Health
     why: str = ""
+    why_fr: str = ""
+    codes: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, kind: PartKind, name: str, health: Health, why: Phrase = NOTHING) -> Self:
+        return cls(kind, name, health, str(why), why.french, why.codes)
+
+    def has(self, *reasons: Why) -> bool:
+        """Return whether the part has any of these reasons."""
+        return any(each.name in self.codes for each in reasons)
+
+    @property
+    def is_unknown(self) -> bool:
+        """Whether the check has found nothing out, because the broker has not told it."""
+        return self.codes[:1] == (Why.NOT_KNOWN.name,)
+
+    @property
+    def translated(self) -> Translated:
+        return Translated(self.why_fr or self.why, self.why)
 
 
 class HealthReport(Struct, frozen=True):
@@ -186,18 +208,18 @@ def hub_parts(status: HubStatus, now: float) -> list[Part]:
     replicas = [_worker_part(worker) for worker in status.workers]
     up = sum(part.health is Health.UP for part in replicas)
     if now - status.at >= STALE_SECONDS:
-        hub = Health.DOWN, "its supervisor hangs"
+        hub = Health.DOWN, Why.SUPERVISOR_HANGS()
     elif status.phase is not Phase.RUNNING:
-        hub = Health.DOWN, "it is stopping"
+        hub = Health.DOWN, Why.STOPPING()
     elif not up:
-        hub = Health.DOWN, "no worker is ready"
+        hub = Health.DOWN, Why.NO_WORKER_READY()
     else:
         hub = (
             (Health.UP if up == len(replicas) else Health.DEGRADED),
-            f"{up} of {len(replicas)} workers ready",
+            Why.WORKERS_READY(ready=up, all=len(replicas)),
         )
     return [
-        Part(PartKind.HUB, "hubex", *hub),
+        Part.of(PartKind.HUB, "hubex", *hub),
         *replicas,
         *_task_parts(status),
         *_directory_parts(status),
@@ -208,29 +230,27 @@ def _task_parts(status: HubStatus) -> list[Part]:
     parts = []
     for worker in status.workers:
         for task, fault in worker.task_faults.items():
-            parts.append(
-                Part(PartKind.TASK, task, Health.DEGRADED, f"worker {worker.index}: {fault}")
-            )
+            why = Why.TASK_FAILS(index=worker.index, fault=phrase_of(fault))
+            parts.append(Part.of(PartKind.TASK, task, Health.DEGRADED, why))
     return parts
 
 
 def _worker_part(worker: WorkerStatus) -> Part:
     name = f"worker {worker.index}"
     if worker.live and worker.ready:
-        return Part(PartKind.REPLICA, name, Health.UP)
-    return Part(PartKind.REPLICA, name, Health.DOWN, worker.why or "not ready")
+        return Part.of(PartKind.REPLICA, name, Health.UP)
+    return Part.of(
+        PartKind.REPLICA, name, Health.DOWN, phrase_of(worker.why) or Why.WORKER_NOT_READY()
+    )
 
 
 def _directory_parts(status: HubStatus) -> list[Part]:
     number = status.layout.number
     faults = dict.fromkeys(fault for worker in status.workers for fault in worker.faults)
-    parts = [
-        Part(PartKind.DIRECTORY, DIRECTORY, Health.DEGRADED, fault)
-        for fault in faults
-        if fault != STREAMS_SILENT
-    ]
+    reasons = [each if number else Why.NO_DIRECTORY(fault=each) for each in map(phrase_of, faults)]
+    parts = [Part.of(PartKind.DIRECTORY, DIRECTORY, Health.DEGRADED, why) for why in reasons]
     if number and not parts:
-        parts.append(Part(PartKind.DIRECTORY, DIRECTORY, Health.UP, f"version {number}"))
-    if STREAMS_SILENT in faults:
-        parts.append(Part(PartKind.QUEUES, STREAMS, Health.DEGRADED, STREAMS_SILENT))
+        parts.append(Part.of(PartKind.DIRECTORY, DIRECTORY, Health.UP, Why.VERSION(version=number)))
+    if any(worker.are_streams_silent for worker in status.workers):
+        parts.append(Part.of(PartKind.QUEUES, STREAMS, Health.DEGRADED, STREAMS_SILENT))
     return parts

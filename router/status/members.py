@@ -5,19 +5,11 @@ gets no part here, because it is already reported as DOWN.
 """
 
 from collections.abc import Collection, Iterable, Sequence
-from typing import Final
 
 from router.broker.node_report import ListedNode
+from router.phrases import NOTHING, Phrase
 from router.status.health import Health, Part, PartKind
-
-TWO_NODES: Final = (
-    "the cluster has two nodes, and the loss of either stops the hub: start the third"
-)
-NOT_REPORTED: Final = (
-    "not known: it has just started, or it lacks the files of deploy/rabbitmq: "
-    "install them and restart it"
-)
-DRAINED: Final = "it is in maintenance: restart it when the work is done"
+from router.status.reasons import Why
 
 
 def member_parts(nodes: Sequence[ListedNode], vhosts: Collection[str]) -> Iterable[Part]:
@@ -27,28 +19,24 @@ def member_parts(nodes: Sequence[ListedNode], vhosts: Collection[str]) -> Iterab
     cannot survive the loss of either.
     """
     if len(nodes) == 2:
-        yield Part(PartKind.MEMBERS, "all", Health.DEGRADED, TWO_NODES)
+        yield Part.of(PartKind.MEMBERS, "all", Health.DEGRADED, Why.TWO_NODES())
     for node in nodes if len(nodes) > 1 else ():
         if node.running:
             problem = _problem(node, vhosts)
-            yield Part(
+            yield Part.of(
                 PartKind.MEMBERS, node.name, Health.DEGRADED if problem else Health.UP, problem
             )
 
 
-def _problem(node: ListedNode, vhosts: Collection[str]) -> str:
+def _problem(node: ListedNode, vhosts: Collection[str]) -> Phrase:
     if node.being_drained:
-        return DRAINED
+        return Why.DRAINED()
     guard = node.guard()
     if guard is None or guard.lacks is None:
-        return NOT_REPORTED
+        return Why.NOT_REPORTED()
     lacks = {vhost: guard.lacks[vhost] for vhost in sorted(guard.lacks) if vhost in vhosts}
     if not lacks:
-        return ""
+        return NOTHING
     vhost = next(iter(lacks))
     count = sum(each.count for each in lacks.values())
-    example = f"{lacks[vhost].first} of {vhost}"
-    return (
-        f"queues and streams without their member here: {count}, such as {example}: "
-        "`hubex topology apply`"
-    )
+    return Why.LACKS_MEMBERS(count=count, queue=lacks[vhost].first, vhost=vhost)

@@ -13,6 +13,8 @@ from msgspec import Struct
 from router.broker.listings import Consumer, QueueFlow
 from router.broker.queue_consumers import worker_behind
 from router.names import DEAD_QUEUES, DISPATCH_PREFIX, OVERDUE
+from router.phrases import Phrase, Plain, joined
+from router.status.reasons import Why
 
 STANDSTILL_SECONDS: Final = 30.0
 _OTHER_QUEUES: Final = (*DEAD_QUEUES, OVERDUE)
@@ -65,18 +67,18 @@ class Movement:
         return [each for each in found if each.seconds >= STANDSTILL_SECONDS]
 
 
-def holder(consumers: Iterable[Consumer], router_user: str) -> str:
+def holder(consumers: Iterable[Consumer], router_user: str) -> Phrase:
     """Describe a queue's active consumers, so that an operator can close their connections."""
-    return (
-        " and ".join(sorted(_described(each, router_user) for each in consumers if each.active))
-        or "no consumer"
-    )
+    active = sorted(_described(each, router_user) for each in consumers if each.active)
+    return joined(Plain.AND, active) or Why.NO_CONSUMER()
 
 
-def _described(consumer: Consumer, router_user: str) -> str:
+def _described(consumer: Consumer, router_user: str) -> Phrase:
     worker = worker_behind(consumer, router_user)
     channel = consumer.channel_details
-    who = "a foreign consumer" if worker is None else f"worker {worker}"
+    who = Why.FOREIGN_CONSUMER() if worker is None else Why.WORKER(worker=worker)
     if not channel.user:
-        return f"{who} (without a channel)"
-    return f"{who} (user {channel.user}, connection {channel.connection_name}, node {channel.node})"
+        return Why.WITHOUT_CHANNEL(who=who)
+    return Why.WITH_CHANNEL(
+        who=who, user=channel.user, connection=channel.connection_name, node=channel.node
+    )

@@ -9,34 +9,18 @@ from itertools import combinations
 from typing import Final
 
 from router.broker.node_report import ListedNode
+from router.phrases import Phrase, Plain, joined, phrase_of
 from router.status.health import Health, Part, PartKind
+from router.status.reasons import Why
 
 CUT_SECONDS: Final = 12.0
 """A link must look cut for this long before it is reported.
 
 A node's list of peers may be 10 s old, so a node that stops or starts looks like a cut link.
 """
-UNREACHED: Final = "it is stopped, or cut off from the other nodes"
-STARTING: Final = "it does not serve, although the other nodes reach it: it is starting or stopping"
-BLOCKED: Final = "publishers are blocked"
-NO_GUARD: Final = (
-    "it has just started, or it has no guard, so a client can stop the hub, and a transaction can "
-    "lose messages: install the files of deploy/rabbitmq and restart it"
-)
-ACCEPTS_AMQP10: Final = (
-    "it accepts AMQP 1.0: install deploy/rabbitmq/advanced.config and restart it"
-)
-IN_CLEAR: Final = (
-    "it sends messages to the other nodes in clear: see docs/how-to/renew-a-certificate.md"
-)
-OTHER_RELEASE: Final = (
-    "its Erlang modules are of another release than the routers: "
-    "install the files of deploy/rabbitmq and restart it"
-)
 APPROVED_TAG: Final = "hubex-approved"
 """The user tag by which an operator vouches for an administrator that is not the hub's."""
 DEFAULT_ADMINISTRATOR: Final = "guest"
-FOREIGN: Final = "it is not the hub's, and can read every message"
 
 Link = frozenset[str]
 
@@ -80,27 +64,19 @@ class Nodes:
         for node in nodes:
             own_links = [link for link in cut if node.name in link]
             ends = sorted(end for link in own_links for end in link - {node.name})
-            faults = [f"its link to {end} is cut" for end in ends]
+            faults = [Why.LINK_CUT(node=end) for end in ends]
             if node.running:
                 faults += _faults(node, nodes, modules)
             if node.running or faults:
                 users = (user for name, user, _ in closed if name == node.name)
-                facts = (
-                    f"it has disconnected {user}, which held too much of its memory"
-                    for user in users
-                )
+                facts = (Why.DISCONNECTED(user=user) for user in users)
                 health = Health.DEGRADED if faults else Health.UP
-                parts.append(Part(PartKind.NODE, node.name, health, "; ".join((*faults, *facts))))
+                why = joined(Plain.SEMICOLON, (*faults, *facts))
+                parts.append(Part.of(PartKind.NODE, node.name, health, why))
             else:
                 is_starting = now - self._starting_since.get(node.name, now) >= CUT_SECONDS
-                parts.append(
-                    Part(
-                        PartKind.NODE,
-                        node.name,
-                        Health.DOWN,
-                        STARTING if is_starting else UNREACHED,
-                    )
-                )
+                why = Why.STARTING() if is_starting else Why.UNREACHED()
+                parts.append(Part.of(PartKind.NODE, node.name, Health.DOWN, why))
         return parts
 
 
@@ -114,8 +90,11 @@ def administrator_parts(nodes: Sequence[ListedNode], own: str) -> Iterable[Part]
     tags = {name: user_tags for guard in guards for name, user_tags in guard.administrators.items()}
     for name in sorted(tags.keys() - {own}):
         is_approved = APPROVED_TAG in tags[name] and name != DEFAULT_ADMINISTRATOR
-        yield Part(
-            PartKind.ADMINISTRATOR, name, Health.UP if is_approved else Health.DEGRADED, FOREIGN
+        yield Part.of(
+            PartKind.ADMINISTRATOR,
+            name,
+            Health.UP if is_approved else Health.DEGRADED,
+            Why.FOREIGN(),
         )
 
 
@@ -149,25 +128,25 @@ def _cut_links(nodes: Sequence[ListedNode]) -> Iterable[Link]:
             yield frozenset(pair)
 
 
-def _faults(node: ListedNode, cluster: Sequence[ListedNode], modules: str) -> Iterable[str]:
+def _faults(node: ListedNode, cluster: Sequence[ListedNode], modules: str) -> Iterable[Phrase]:
     """Yield what is wrong with a running node."""
     if len(cluster) > 1 and sum(each.running for each in cluster) == 1:
-        yield "it reaches no other node"
+        yield Why.ALONE()
     if node.mem_alarm:
-        yield f"memory alarm: {BLOCKED}"
+        yield Why.MEMORY_ALARM()
     if node.disk_free_alarm:
-        yield f"disk alarm: {BLOCKED}"
+        yield Why.DISK_ALARM()
     if node.partitions:
-        yield f"apart from {', '.join(node.partitions)}"
+        yield Why.APART(nodes=", ".join(node.partitions))
     guard = node.guard()
     if guard is None:
-        yield NO_GUARD if node.applications else "not known: it has reported no figures yet"
+        yield Why.NO_GUARD() if node.applications else Why.NOT_KNOWN(error=Why.NO_FIGURES())
         return
     if modules and guard.modules != modules:
-        yield OTHER_RELEASE
+        yield Why.OTHER_RELEASE()
     if guard.accepts_amqp10:
-        yield ACCEPTS_AMQP10
+        yield Why.ACCEPTS_AMQP10()
     if len(cluster) > 1 and not guard.has_cluster_tls:
-        yield IN_CLEAR
+        yield Why.IN_CLEAR()
     for module, reason in sorted(guard.broken.items()):
-        yield f"{module}.erl does not work: {reason}"
+        yield Why.BROKEN_MODULE(module=module, error=phrase_of(reason))

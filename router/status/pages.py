@@ -26,7 +26,8 @@ def router_routes(
         now = status()
         reasons = now.reasons()
         workers = [
-            {"worker": w.index, "live": w.live, "ready": w.ready, "why": w.why} for w in now.workers
+            {"worker": w.index, "live": w.live, "ready": w.ready, "why": str(w.why)}
+            for w in now.workers
         ]
         body = {"ready": not reasons, "phase": now.phase, "why": reasons, "workers": workers}
         return json_response(body, 503 if reasons else 200)

@@ -13,6 +13,7 @@ from typing import Final
 from msgspec import Struct
 
 from router.status.health import Health, Part, PartKind
+from router.status.reasons import Why
 
 REMEMBERED_SECONDS: Final = 900.0
 """How long a missing machine is reported, which leaves the on-call operator time to look."""
@@ -91,7 +92,9 @@ def machine_of(worker: str) -> str:
 
 def _part(name: str, workers: int, machine: _Machine, now: float) -> Part:
     if not workers:
-        reason = f"none of its workers has read anything for {now - machine.seen_at:.0f} s"
-        return Part(PartKind.REPLICA, name, Health.DOWN, reason)
+        reason = Why.NO_WORKER_READS(seconds=now - machine.seen_at)
+        return Part.of(PartKind.REPLICA, name, Health.DOWN, reason)
     health = Health.UP if workers == machine.most else Health.DEGRADED
-    return Part(PartKind.REPLICA, name, health, f"{workers} of {machine.most} workers read")
+    return Part.of(
+        PartKind.REPLICA, name, health, Why.WORKERS_READ(reading=workers, all=machine.most)
+    )

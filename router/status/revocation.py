@@ -6,24 +6,11 @@ authority's clients, a node refuses all their new connections. Their open connec
 
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
-from typing import Final
 
 from router.broker.node_report import ListedNode, RevocationList, Revocations
+from router.phrases import NOTHING, Phrase, Plain, joined, phrase_of
 from router.status.health import Health, Part, PartKind
-
-LOCKED_OUT: Final = "no list is in force for its certificates: the broker refuses new connections"
-TURNED_AWAY: Final = "a certificate was refused, because no list covers it: add it to the sources"
-REVOKED: Final = (
-    "this authority is revoked, and its clients are refused: replace it in ca.pem and the sources"
-)
-BY_ANOTHER_KEY: Final = (
-    "another key's list answers for its certificates, or none does: give each key a source"
-)
-NOT_TRIED: Final = (
-    "not tried, because its authority is unknown or not valid: add that to ca.pem or to a link's "
-    "ca_file, or delete the list"
-)
-NO_JUDGE: Final = "some handshakes lack the hub's checks: install this release's advanced.config"
+from router.status.reasons import Why
 
 
 def revocations_of(nodes: Sequence[ListedNode]) -> dict[str, Revocations]:
@@ -50,24 +37,23 @@ def revocation_parts(by_node: dict[str, Revocations], own_authority: str = "") -
 
     `own_authority` is the CN of the issuer of the router's certificate.
     """
-    nodes_by_finding: dict[tuple[str, Health, str], list[str]] = {}
+    nodes_by_finding: dict[tuple[str, Health, Phrase], list[str]] = {}
     for node, report in sorted(by_node.items()):
         for finding in _findings(report, own_authority):
             nodes_by_finding.setdefault(finding, []).append(node)
     for (name, health, reason), nodes in nodes_by_finding.items():
-        where = (
-            "" if health is Health.UP and len(nodes) == len(by_node) else f"on {', '.join(nodes)}: "
-        )
-        yield Part(PartKind.REVOCATION_LIST, name, health, where + reason)
+        is_usual = health is Health.UP and len(nodes) == len(by_node)
+        why = reason if is_usual else Why.ON_NODES(nodes=", ".join(nodes), reason=reason)
+        yield Part.of(PartKind.REVOCATION_LIST, name, health, why)
 
 
-def _findings(report: Revocations, own_authority: str) -> Iterator[tuple[str, Health, str]]:
+def _findings(report: Revocations, own_authority: str) -> Iterator[tuple[str, Health, Phrase]]:
     """Yield the name, health and explanation of each finding in one node's report."""
-    failed = report.failed and f"; the last fetch failed: {report.failed}"
+    failed = Why.FETCH_FAILED(error=phrase_of(report.failed)) if report.failed else NOTHING
     if not report.is_judge:
-        yield "all", Health.DEGRADED, NO_JUDGE
+        yield "all", Health.DEGRADED, Why.NO_JUDGE()
     for name in report.locked_out:
-        yield name, Health.DOWN, LOCKED_OUT + failed
+        yield name, Health.DOWN, joined(Plain.SEMICOLON, (Why.LOCKED_OUT(), failed))
     # A handshake may give the name in lower case.
     for name in (
         each
@@ -78,34 +64,30 @@ def _findings(report: Revocations, own_authority: str) -> Iterator[tuple[str, He
             each.authority == own_authority and not each.refusal for each in report.lists
         )
         stops_routers = name.casefold() == own_authority.casefold() and not has_list
-        yield name, Health.DOWN if stops_routers else Health.DEGRADED, TURNED_AWAY
+        yield name, Health.DOWN if stops_routers else Health.DEGRADED, Why.TURNED_AWAY()
     for name in report.revoked:
-        yield name, Health.DEGRADED, REVOKED
+        yield name, Health.DEGRADED, Why.REVOKED()
     for name in report.by_another_key:
-        yield name, Health.DEGRADED, BY_ANOTHER_KEY
+        yield name, Health.DEGRADED, Why.BY_ANOTHER_KEY()
     for each in report.lists:
         if each.refusal:
-            yield (
-                _name(each),
-                Health.DEGRADED,
-                f"the broker does not take this file: {each.refusal}",
-            )
+            yield _name(each), Health.DEGRADED, Why.LIST_REFUSED(error=phrase_of(each.refusal))
         elif each.is_of_partner:
-            yield _name(each), Health.UP, f"{_extent(each)}; for links only{failed}"
+            facts = *_extent(each), Why.FOR_LINKS_ONLY(), failed
+            yield _name(each), Health.UP, joined(Plain.SEMICOLON, facts)
         elif not each.is_tried:
-            yield _name(each), Health.DEGRADED, NOT_TRIED
+            yield _name(each), Health.DEGRADED, Why.NOT_TRIED()
         else:
-            yield _name(each), Health.UP, _extent(each) + failed
+            yield _name(each), Health.UP, joined(Plain.SEMICOLON, (*_extent(each), failed))
 
 
-def _extent(revocation_list: RevocationList) -> str:
+def _extent(revocation_list: RevocationList) -> Iterator[Phrase]:
     """Describe until when a revocation list is valid, and if it covers only some certificates."""
-    text = f"until {datetime.fromtimestamp(revocation_list.ends, UTC):%Y-%m-%d %H:%M} UTC"
+    yield Why.VALID_UNTIL(end=datetime.fromtimestamp(revocation_list.ends, UTC))
     if revocation_list.part:
-        text += f"; partial: only for certificates that name {' or '.join(revocation_list.part)}"
+        yield Why.ONLY_SOME(points=joined(Plain.OR, revocation_list.part))
     if revocation_list.has_deltas:
-        text += "; partial: its delta lists are not read"
-    return text
+        yield Why.NO_DELTAS()
 
 
 def _name(revocation_list: RevocationList) -> str:

@@ -14,16 +14,15 @@ from msgspec import Struct
 
 from router.broker.listings import Consumer
 from router.names import EVENTS
+from router.phrases import Phrase, Plain, joined, phrase_of
 from router.status.health import Health, Part, PartKind
+from router.status.reasons import Why
 
 TAG_PREFIX: Final = "hubex-watch "
 TAG_MAX_BYTES: Final = 255
 BEHIND_SECONDS: Final = 15
 """An active watch that lags this far behind the events is DEGRADED: its notices come late."""
 NAME: Final = "hubex watch"
-NONE_RUNS: Final = "none runs, so no sender is told of an overdue message: start it"
-NONE_IS_ACTIVE: Final = "none is active, so no sender is told of an overdue message"
-SAYS_NOTHING: Final = "one runs and does not say its state: it is starting, or of another release"
 
 
 class WatchState(Struct, frozen=True, array_like=True):
@@ -70,21 +69,21 @@ def watch_parts(consumers: Iterable[Consumer], *, is_needed: bool) -> list[Part]
         }
         return [
             _watch_part(states),
-            *(clock_part(host, "watch", ahead) for host, ahead in wrong.items()),
+            *(clock_part(host, Why.OF_WATCH(), ahead) for host, ahead in wrong.items()),
         ]
-    reason = SAYS_NOTHING if any(each.queue.name == EVENTS for each in living) else NONE_RUNS
-    return [Part(PartKind.WATCH, NAME, Health.DEGRADED, reason)] if is_needed else []
+    reason = (
+        Why.SAYS_NOTHING if any(each.queue.name == EVENTS for each in living) else Why.NONE_RUNS
+    )
+    return [Part.of(PartKind.WATCH, NAME, Health.DEGRADED, reason())] if is_needed else []
 
 
-def clock_part(host: str, process: str, ahead_seconds: int) -> Part:
+def clock_part(host: str, whose: Phrase, ahead_seconds: int) -> Part:
     """Return the health of a process's clock, given how far it is ahead of the broker's clock."""
     if not ahead_seconds:
-        return Part(PartKind.CLOCK, host, Health.UP)
-    reason = (
-        f"the {process}'s clock is {abs(ahead_seconds)} s "
-        f"{'ahead of' if ahead_seconds > 0 else 'behind'} the broker's"
-    )
-    return Part(PartKind.CLOCK, host, Health.DEGRADED, reason)
+        return Part.of(PartKind.CLOCK, host, Health.UP)
+    code = Why.CLOCK_AHEAD if ahead_seconds > 0 else Why.CLOCK_BEHIND
+    reason = code(whose=whose, seconds=abs(ahead_seconds))
+    return Part.of(PartKind.CLOCK, host, Health.DEGRADED, reason)
 
 
 def newest_states(consumers: Iterable[Consumer]) -> list[WatchState]:
@@ -104,13 +103,18 @@ def _watch_part(states: Sequence[WatchState]) -> Part:
     active = [state for state in states if state.is_active]
     is_up_to_date = any(state.behind_seconds < BEHIND_SECONDS for state in active)
     is_well = is_up_to_date and not any(state.trouble for state in states)
-    facts = [*([] if active else [NONE_IS_ACTIVE]), *map(_described, states)]
-    return Part(PartKind.WATCH, NAME, Health.UP if is_well else Health.DEGRADED, "; ".join(facts))
-
-
-def _described(state: WatchState) -> str:
-    """Describe a watch's role and its lag, or its error, in which case the lag is unknown."""
-    role = f"{state.name} {'is active' if state.is_active else 'stands by'}"
-    return (
-        f"{role}: {state.trouble}" if state.trouble else f"{role}, {state.behind_seconds} s behind"
+    facts = [*([] if active else [Why.NONE_IS_ACTIVE()]), *map(_described, states)]
+    return Part.of(
+        PartKind.WATCH,
+        NAME,
+        Health.UP if is_well else Health.DEGRADED,
+        joined(Plain.SEMICOLON, facts),
     )
+
+
+def _described(state: WatchState) -> Phrase:
+    """Describe a watch's role and its lag, or its error, in which case the lag is unknown."""
+    role = (Why.IS_ACTIVE if state.is_active else Why.STANDS_BY)(name=state.name)
+    if state.trouble:
+        return joined(Plain.COLON, (role, phrase_of(state.trouble)))
+    return joined(Plain.COMMA, (role, Why.BEHIND(seconds=state.behind_seconds)))

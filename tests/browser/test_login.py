@@ -289,6 +289,29 @@ def test_with_single_sign_on_an_invitation_grants_guest_access_but_not_operator_
     assert status_of_search(page, pages) == 404
 
 
+def test_two_tabs_can_log_in_at_once_and_abandoned_attempts_do_not_pile_up(
+    page: Page, pages: Site
+) -> None:
+    other = page.context.new_page()
+    for _ in range(login.MOST_ATTEMPTS):
+        other.goto(f"{pages.url}/login")
+    page.goto(f"{pages.url}/login?next=/exploitation/messages")
+    other.goto(f"{pages.url}/login")
+    assert len(page.context.cookies(pages.url)) == login.MOST_ATTEMPTS
+    for tab, address in ((page, "/exploitation/messages"), (other, "/exploitation")):
+        tell_name(tab, "marie")
+        expect(tab.get_by_role("button", name="Se déconnecter (marie)")).to_be_visible()
+        assert tab.url == pages.url + address
+
+
+def test_a_tester_who_opens_an_operators_page_is_offered_the_login(page: Page, pages: Site) -> None:
+    tester = {"name": "paul", "is_operator": False, "clients": [], "names": {}}
+    page.route("**/api/me", lambda route: route.fulfill(json=tester))
+    page.goto(f"{pages.url}/exploitation")
+    page.get_by_role("button", name="Se connecter").click()
+    page.wait_for_url(re.compile("//localhost:"))
+
+
 @pytest.mark.parametrize("url", ["https://hub.example", "https://Hub.Example:443"])
 def test_behind_a_proxy_the_web_ui_accepts_posts_only_from_its_public_origin(
     page: Page, tmp_path: Path, url: str

@@ -1,95 +1,125 @@
-"""Tests that the operators' search page shows a message's stages in the page's language."""
+"""The operators' search page: what it shows of a message, and what its controls do."""
 
-from playwright.sync_api import Browser, expect
+import time
+from collections.abc import Iterator
+from datetime import UTC, datetime
 
-from admin.trace import story
-from router.core.protocol.overdue import Reason
-from tests.support.browser import window
-from tests.support.hub import A, S
-from tests.support.ihm import Site, enter, send_story
-from web.operators import search
-from web.operators.operations import HUB_NOTES
+import pytest
+from playwright.sync_api import Browser, Page, expect
 
-SAID = {
-    "received and checked": "reçu et vérifié",
-    "attempt 2, redelivered": "tentative 2, redistribué par le broker",
-    "500 expired in q.in.message, marked possible duplicate": (
-        "500 expiré dans q.in.message, marqué comme doublon possible"
-    ),
-    "500 rejected in q.in.message": "500 rejeté dans q.in.message",
-    "300 INVALID_MESSAGE": "300 INVALID_MESSAGE",
-    "converted to xml, lost: a, b, says RECU": "converti en xml, perdu : a, b, dit RECU",
-    "lost: a, filled: b, c": "perdu : a, complété par le hub : b, c",
-    "not delivered: expired in q.in.message, its sender was told (500)": (
-        "pas remis : expiré dans q.in.message, son émetteur a été prévenu (500)"
-    ),
-    "no acknowledgement, and the broker has lost data: "
-    "its sender was told to send it again (500)": (
-        "pas d'acquittement, et le broker a perdu des données : "
-        "son émetteur a été prié de le renvoyer (500)"
-    ),
-    "delivered and acknowledged (x), but another copy was refused": (
-        "remis et acquitté (x), mais une autre copie a été refusée"
-    ),
-    "this machine only: `hubex watch` does not answer at localhost:1 (refused)": (
-        "cette machine seulement : `hubex watch` ne répond pas à localhost:1"
-    ),
-    "searched `hubex watch` from 2026-12-01 10:00:00Z to 2026-12-03 10:00:00Z; "
-    "it has nothing older; positions are kept for a day": (
-        "recherche dans `hubex watch` du 2026-12-01 10:00:00Z au 2026-12-03 10:00:00Z ; "
-        "rien de plus ancien n'y est gardé ; les positions sont gardées un jour"
-    ),
-    story.IN_INBOX_BY_LOG: (
-        "déposé dans sa file ; une réponse peut être dans le journal d'une autre machine"
-    ),
-}
-"""Sentences of `hubex trace`, each with the French text that the pages must show."""
-ALL = (
-    *(*story._FROM.values(), *story._BECAME.values(), *story._BECAME_WITHOUT_REPORT.values()),
-    *(
-        f"its recipient {words}"
-        for why, words in story.CLIENT_STATUS_TEXTS.items()
-        if why not in (Reason.SERVED, Reason.UNKNOWN)
-    ),
-    *HUB_NOTES.values(),
-    *(search.NO_SUCH_ID, search.ONLY_IDS, search.FILTERED_OUT.format(2)),
-    "only recorded, put into no inbox",
-    *("received and checked", "replayed and checked", "came back for another try"),
-    *(story.IN_INBOX, "put into its inbox", "in the router's hands", "expired while it was parked"),
-    *("refused 300 INVALID_MESSAGE", "waits for another try (x)", "parked (x)", "discarded (x)"),
-    *("delivered and acknowledged (x)", "answered with an error (x)"),
-    *("delivered and refused by its recipient (x)", "delivered and failed at its recipient (x)"),
-)
-"""The sentences of `hubex trace` that the pages must translate."""
-SCRIPT = (
-    "async (all) => { const { said } = await import('/pages/hub.js'); "
-    "return all.map((one) => said(one)); }"
-)
+from tests.support.browser import look, window
+from tests.support.hub import A, B, S
+from tests.support.ihm import REAL, Site, enter, send_story
+
+MISTYPED = "fr.health.hub.samu001"
+"""An address that looks like that of `REAL`."""
+
+
+@pytest.fixture
+def page(site: Site, browser: Browser) -> Iterator[Page]:
+    with window(browser, "ERR_FAILED", "status of 40", timezone_id="UTC") as context:
+        yield enter(context, site.invite(S, A, operator=True))
+
+
+def search(page: Page, address: str, rows: int) -> None:
+    """Open a search, again and again until the watch has the messages."""
+    for _ in range(100):
+        page.goto(address)
+        expect(page.locator(".searched").first).to_be_visible()
+        if page.locator("#search td button").count() == rows:
+            return
+        page.wait_for_timeout(200)
+    expect(page.locator("#search td button")).to_have_count(rows)
+
+
+def field_time(at: float) -> str:
+    return f"{datetime.fromtimestamp(at, UTC):%Y-%m-%dT%H:%M}"
 
 
 def test_message_stages_and_states_are_shown_in_the_language_of_the_page(
-    site: Site, browser: Browser
+    site: Site, page: Page
 ) -> None:
-    with window(browser) as context:
-        page = enter(context, site.invite(S, A, operator=True))
-        identifier = send_story(page)
-        page.get_by_role("tab", name="Journal").click()
-        expect(page.get_by_role("tabpanel")).to_contain_text("transmis et confirmé")
-        page.goto(f"{site.url}/exploitation?id={identifier}")
-        page.locator("#search td button").first.click()
-        expect(page.locator("#search table")).to_contain_text("transmis et confirmé")
-        expect(page.locator(".searched").first).to_contain_text("recherche dans `hubex watch` du ")
-        page.goto(f"{site.url}/exploitation?start=2020-01-01T00:00&until=2020-01-02T00:00")
-        expect(page.locator(".searched")).to_contain_text("n'a rien de cette période")
-        expect(page.locator("#search")).not_to_contain_text("Rien ne correspond")
+    identifier = send_story(page)
+    page.get_by_role("tab", name="Journal").click()
+    expect(page.get_by_role("tabpanel")).to_contain_text("transmis et confirmé")
+    page.goto(f"{site.url}/exploitation?start=2020-01-01T00:00&until=2020-01-02T00:00")
+    expect(page.locator(".searched")).to_contain_text("n'a rien de cette période")
+    expect(page.locator("#search")).not_to_contain_text("Rien ne correspond")
+    page.goto(f"{site.url}/exploitation?id={identifier}")
+    page.locator("#search td button").first.click()
+    expect(page.locator("#search table")).to_contain_text("transmis et confirmé")
+    expect(page.locator(".searched").first).to_contain_text("recherche dans hubex watch du ")
+    page.get_by_role("button", name="English").click()
+    expect(page.locator(".searched").first).to_contain_text("searched hubex watch from ")
+    page.locator("#search td button").first.click()
+    expect(page.locator("#search table")).to_contain_text("forwarded and confirmed")
 
-        assert page.evaluate(SCRIPT, list(SAID)) == list(SAID.values())
-        unchanged = [
-            one
-            for one, french in zip(ALL, page.evaluate(SCRIPT, ALL), strict=True)
-            if one == french
-        ]
-        assert unchanged == []
-        page.get_by_role("button", name="English").click()
-        expect(page.get_by_role("button", name="Français")).to_be_visible()
-        assert page.evaluate(SCRIPT, list(SAID)) == list(SAID)
+
+def test_a_mistyped_address_is_shown_as_it_was_written(site: Site, page: Page) -> None:
+    sender = site.hub.party(S)
+    sender.send(wrong := sender.message(MISTYPED))
+    sender.send(right := sender.message(REAL))
+    search(page, f"{site.url}/exploitation/messages?id={wrong['distributionID']}", 1)
+    row = page.locator("#search td button")
+    expect(row).to_have_text(f"SDIS 50 → {MISTYPED}")
+    expect(page.locator("#search .badge")).to_contain_text("refusé 501")
+    row.click()
+    expect(page.locator("#search table")).to_contain_text(f"{S} → {MISTYPED}")
+    look(page, "search-mistyped", "light")
+    search(page, f"{site.url}/exploitation/messages?id={right['distributionID']}", 1)
+    expect(row).to_have_text("SDIS 50 → SAMU 001")
+
+
+def test_a_period_counts_from_the_start_and_a_state_is_found_at_any_age(
+    site: Site, page: Page
+) -> None:
+    site.hub.party(B).send(site.hub.party(B).message("fr.health.nobody"))
+    own = f"{site.url}/exploitation/messages?from={B}"
+    search(page, own, 1)
+    page.get_by_label("Depuis").fill(field_time(time.time() - 1800))
+    page.get_by_label("Pendant").select_option("600")
+    page.get_by_role("button", name="Chercher").click()
+    expect(page.locator(".searched")).to_contain_text("n'a rien de cette période")
+    page.get_by_label("Pendant").select_option("3600")
+    page.get_by_role("button", name="Chercher").click()
+    expect(page.locator("#search td button")).to_have_count(1)
+    page.go_back()
+    expect(page.get_by_label("Pendant")).to_have_value("600")
+    expect(page.locator(".searched")).to_contain_text("n'a rien de cette période")
+
+    page.goto(f"{own}&state=refused")
+    expect(page.locator("#search td button")).to_have_count(1)
+    expect(page.locator(".searched")).to_contain_text("rien de plus ancien n'y est gardé")
+
+
+def test_a_cut_list_leads_to_the_older_messages(site: Site, page: Page) -> None:
+    sender = site.hub.party(A)
+    for name in ("older", "newer"):
+        sender.send(sender.message(f"fr.health.{name}"))
+        page.wait_for_timeout(2100)  # the link names whole seconds
+    own = f"{site.url}/exploitation/messages?from={A}&state=refused"
+    search(page, own, 2)
+    page.goto(f"{own}&most=1")
+    expect(page.locator("#search td button")).to_contain_text("newer")
+    page.get_by_role("link", name="Messages plus anciens").click()
+    expect(page.locator("#search td button")).to_contain_text("older")
+
+
+def test_a_search_says_that_the_server_is_away(site: Site, page: Page) -> None:
+    page.goto(f"{site.url}/exploitation/messages")
+    expect(page.locator(".searched")).to_be_visible()
+    page.route("**/api/operations*", lambda route: route.abort())
+    page.get_by_role("button", name="Chercher").click()
+    expect(page.get_by_role("alert")).to_contain_text("Le serveur de ces pages ne répond pas")
+
+
+def test_a_mistyped_page_is_a_page_and_an_open_one_closes_after_a_revocation(
+    site: Site, page: Page
+) -> None:
+    page.goto(f"{site.url}/exploitation/mesages")
+    expect(page.get_by_role("heading", name="Cette page ne s'ouvre pas")).to_be_visible()
+    page.goto(f"{site.url}/c/{S}/erreurs")
+    expect(page.locator("main form")).to_be_visible()
+    site.hub.hubex("ihm", "revoke", "essai", "--config", str(site.hub.config))
+    page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+    expect(page.get_by_role("heading", name="Bienvenue")).to_be_visible()

@@ -15,8 +15,6 @@ from deploy.local import LocalCluster
 from router import names
 from router.core.directory.clients import Client, Format
 from router.core.protocol.overdue import Deadline, Overdue, Reason
-from router.status.health import STREAMS_SILENT
-from router.status.nodes import NO_GUARD
 from tests.support.amqp import Properties
 from tests.support.browser import SIZES, look, window
 from tests.support.hub import A, B, Hub, S, removed_afterwards, wait_until
@@ -36,36 +34,6 @@ NOT_READING = Client("fr.health.samu720", phone="02 43 00 00 72", vhosts=(HERE,)
 INBOX_MAX_BYTES = 4 * 1024 * 1024
 """A small inbox limit, so that about 150 unread messages fill a quota."""
 ON_BOTH = Client("fr.health.samu140", phone="02 31 00 00 15", vhosts=(HERE, THERE))
-REASONS = {
-    "monitor.password_file is not set": "monitor.password_file n'est pas renseigné",
-    "memory alarm: publishers are blocked; apart from rabbit@b": (
-        "alarme de mémoire : plus rien ne peut être publié ; séparé de rabbit@b"
-    ),
-    "dispatch.fr.a stands still: 1 waiting, none settled for 31 s, "
-    "held by a foreign consumer (user u, connection c, "
-    "node n)": (
-        "dispatch.fr.a n'avance plus : 1 en attente, aucun traité depuis 31 s, tenue par un "
-        "consommateur étranger (utilisateur u, nœud n)"
-    ),
-    "no connection (no answer in time)": "pas de connexion (pas de réponse à temps)",
-    "no TLS: the certificate has expired": "pas de TLS : …",
-    "none is active, so no sender is told; a/1 stands by, 90 s behind; b/2 stands by: disk, full": (
-        "aucune n'est active ; a/1 est en réserve, avec 90 s de retard ; "
-        "b/2 ne peut pas travailler : voyez `hubex health`"
-    ),
-    "a/1 is active, 20 s behind": "a/1 est active, avec 20 s de retard",
-    "the watch's clock is 3600 s behind the broker's": "elle retarde de 3600 s sur celle du broker",
-    NO_GUARD: (
-        "il vient de démarrer, ou il n'a pas de garde, et un client peut alors arrêter le hub : "
-        "installez les fichiers de deploy/rabbitmq et redémarrez-le"
-    ),
-    STREAMS_SILENT: (
-        "les streams ne confirment rien depuis 20 s : si tous les nœuds tournent, cherchez un nœud "
-        "dont le disque ne répond plus, et ouvrez entre eux les ports 6000-6500"
-    ),
-    "a sentence that is not known, sorry": "",
-}
-"""Sentences of the health report, each with the French text that the page must show."""
 
 
 @pytest.fixture(scope="module")
@@ -166,7 +134,6 @@ def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(
         go_to(tab, "État")
         expect(tab.locator("#calls")).to_be_visible()
         script = "async ([name, all]) => all.map((await import('/pages/health.js'))[name])"
-        assert tab.evaluate(script, ["reason", list(REASONS)]) == list(REASONS.values())
         assert tab.evaluate(script, ["sentence", ["new"]]) == [
             "Un composant du hub est en défaut (new)."
         ]

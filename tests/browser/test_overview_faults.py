@@ -10,8 +10,10 @@ from playwright.sync_api import Browser, Page, expect
 
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
+from router.core.protocol.overdue import Deadline
 from tests.support import partner
 from tests.support.browser import look, window
+from tests.support.conversions import SAMPLES, holding
 from tests.support.hub import A, B, Hub, wait_until
 from tests.support.ihm import Site
 from tests.support.pages import Guest
@@ -58,6 +60,31 @@ def test_with_the_router_stopped_the_pages_blame_the_router_and_no_room(
         look(tab, "search-router-stopped", "light")
 
 
+def test_rejected_cases_are_no_refusals_and_the_headline_doubts_without_a_watch(
+    make_hub: Callable[..., Hub], browser: Browser
+) -> None:
+    hub = make_hub([Client(A), Client(B)], deadlines=[Deadline("*", 600)])
+    hub.start()
+    sender, reader = hub.party(A), hub.party(B)
+    reader.amqp.consume(reader.inbox("message"), 1)
+    with pages_of(hub, browser) as (site, tab):
+        sender.send(sender.message("fr.health.nobody"))
+        for _ in range(3):
+            sender.send(holding(sender, reader, SAMPLES["RC-EDA"]))
+            reader.amqp.reject(reader.amqp.next(), requeue=False)
+        expect(tab.locator("#calls")).to_contain_text("3 dossiers rejetés")
+        expect(tab.locator("#count-refused b")).to_have_text("1")
+        expect(tab.locator("#chart-hour")).to_contain_text("refusés 1")
+        tab.get_by_role("link", name="Voir les dossiers rejetés").click()
+        expect(tab.locator("#search .badge")).to_have_text(["✕ rejeté par le destinataire"] * 3)
+        look(tab, "search-rejected", "light")
+        tab.go_back()
+        site.stop("watch")
+        expect(tab.locator("#health")).to_contain_text("on ne sait pas si chaque centre les reçoit")
+        expect(tab.locator("#causes")).to_contain_text("hubex watch ne répond pas à ")
+        look(tab, "overview-watch-stopped", "light")
+
+
 def test_a_dropped_or_replayed_message_is_no_longer_parked(
     make_hub: Callable[..., Hub], browser: Browser
 ) -> None:
@@ -91,7 +118,9 @@ def test_a_dropped_or_replayed_message_is_no_longer_parked(
         expect(tab.locator("#count-parked b")).to_have_text("1")
         hubex("parked", "replay", second)
         expect(tab.locator("#count-parked b")).to_have_text("0")
-        assert [each["state"] for each in listed("discarded")] == ["dropped by an operator"] * 2
+        assert [each["state"]["en"] for each in listed("discarded")] == [
+            "dropped by an operator"
+        ] * 2
         assert not any("command" in each for each in listed(""))
         assert "dropped by an operator" in hubex("trace", f"{A}_dropped")
         assert "dropped by an operator" in hubex("trace", f"{A}_dropped", "--log", str(hub.log))

@@ -294,6 +294,7 @@ class _Inbox:
         self._overdue = 0
         self._earlier = 0
         self._late_seconds = 0.0
+        self._late_at = inf
 
     def add(
         self,
@@ -379,6 +380,7 @@ class _Inbox:
         elif age_seconds >= allowed_seconds:
             # An expiry before the deadline is the sender's choice, not the recipient's failure.
             self._late_seconds = age_seconds
+            self._late_at = message.at
             self._is_busy |= is_in_backlog
             self._late_recipients.add(message.recipient)
         judgement.late.append(message.rowid)
@@ -478,14 +480,16 @@ class _Inbox:
         """Return the client's status, given the messages that were added."""
         (reason, seconds) = self._cause()
         client = self._client
-        since = None if reason is Reason.SERVED else self._wall - seconds
+        since = self._wall - seconds
+        if reason in (Reason.NOT_ACKNOWLEDGING, Reason.BUSY):
+            since = min(since, self._late_at)  # a message's age leaves out the hub's outages
         rejections = self._rejections()
         recipients = self._late_recipients | {each.recipient for each in rejections}
         return ClientStatus(
             client=client.id,
             reason=reason,
             vhosts=(vhost,),
-            since=since,
+            since=None if reason is Reason.SERVED else since,
             messages=self._seen.messages if self._seen else None,
             cases=len(self._case_hashes),
             overdue=self._overdue,

@@ -1,6 +1,7 @@
 """The counters of the operators' overview page.
 
-Invariant: a counter is the length of the list that it opens, because both come from one search.
+Invariant: a counter that is not cut is the length of the list that it opens, because both come
+from one search.
 """
 
 import threading
@@ -19,8 +20,8 @@ from watch.history import daily
 from web.operators.overview import REST_FACTOR
 from web.shared import causes
 
-LISTED_EVENTS: Final = 1000
-"""How many events one list of the search page has at most."""
+COUNTED_EVENTS: Final = 1000
+"""Where a counter stops. It is counted again and again, so it reads less than a list."""
 _DAY_SECONDS: Final = 86_400
 _PERIOD_SECONDS: Final = {
     "overdue": _DAY_SECONDS,
@@ -80,7 +81,7 @@ class Counters:
             recipient=counter.party.get("to", ""),
             client=counter.party.get("id", ""),
             since=counter.since,
-            most=LISTED_EVENTS,
+            most=COUNTED_EVENTS,
         )
         traces = by_filters(self._config, query, counter.state)
         return replace(counter, count=len(traces.messages), is_cut=traces.is_cut)

@@ -11,16 +11,16 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.trace.search import NOT_HEARING
 from router.core.directory.version import Content
 from router.core.protocol.overdue import Reason
-from router.names import UNREADABLE
+from router.phrases import NOTHING, Phrase
 from router.status.health import Health, HealthReport, Part, PartKind
+from router.status.reasons import Why
 from watch.api import ClientStatus, Summary
+from watch.asking import Unanswered
 from web.shared.causes import (
     ALARM,
     BROKER,
-    NOT_KNOWN,
     OVER_QUOTA,
     BrokerView,
     Passing,
@@ -66,7 +66,7 @@ class Facts(Struct, frozen=True):
     report: HealthReport
     broker: BrokerView
     summary: Summary | None
-    watch_error: str = ""
+    watch_error: Phrase = NOTHING
     others_forward: bool = False
 
     @property
@@ -86,9 +86,9 @@ class Diagnosis(Struct, frozen=True):
     """The headline and "Whom to call".
 
     The headline is `passing`, and its reservations: the real clients that are `cut_off`, the real
-    senders that are `over_quota`, and the number of real clients' `overdue` messages. `statuses`
-    are those of the watch's findings that hold. `idle` names the test clients that are away, with
-    nothing waiting. `overdue` is None if it is not known.
+    senders that are `over_quota` towards others, and the number of real clients' `overdue`
+    messages. `statuses` are those of the watch's findings that hold. `idle` names the test clients
+    that are away, with nothing waiting. `overdue` is None if it is not known.
     """
 
     passing: Passing
@@ -122,6 +122,7 @@ def diagnose(facts: Facts) -> Diagnosis:
     idle = [each.client for each in unserved if _is_idle(each) and _is_cut_off(each)]
     cut_off = [call.status.client for call in calls if call.is_cut_off and not call.status.is_test]
     overdue = sum(each.overdue for each in statuses if not each.is_test)
+    over_quota = [call for call in senders if call.reason == OVER_QUOTA and not call.is_test]
     return Diagnosis(
         passing,
         causes,
@@ -131,7 +132,7 @@ def diagnose(facts: Facts) -> Diagnosis:
         sender_calls=senders,
         idle=[client for client in idle if client not in called_senders],
         cut_off=list(dict.fromkeys(cut_off)),
-        over_quota=[call for call in senders if call.reason == OVER_QUOTA and not call.is_test],
+        over_quota=[call for call in over_quota if call.recipient not in cut_off],
         overdue=overdue if summary.hears else None,
     )
 
@@ -150,7 +151,7 @@ def _find_causes(facts: Facts, listed: Sequence[ClientStatus]) -> tuple[Passing,
     return find_causes(
         facts.report,
         facts.broker,
-        NOT_HEARING if is_behind else facts.watch_error,
+        Unanswered.NOT_HEARING() if is_behind else facts.watch_error,
         called_links,
         others_forward=facts.others_forward,
     )
@@ -176,7 +177,8 @@ def _makes_rooms_look_bad(part: Part) -> bool:
     A mere warning may last for days, and must not hide a room that is really cut off.
     """
     if part.kind is PartKind.QUEUES:
-        return part.health is not Health.UP and not part.why.startswith((UNREADABLE, NOT_KNOWN))
+        is_harmless = part.is_unknown or part.has(Why.UNREADABLE_MESSAGES)
+        return part.health is not Health.UP and not is_harmless
     return part.kind in (PartKind.BALANCER, PartKind.REVOCATION_LIST) and part.health is Health.DOWN
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from math import inf
 from typing import Any, Final
 
 import msgspec
@@ -12,24 +13,37 @@ from starlette.routing import Route
 from admin.trace.search import MOST_EVENTS
 from admin.trace.story import TracedMessage as Traced
 from router.core.directory.version import Content
+from router.phrases import Wording, translated
 from router.settings.config import Config
 from watch.api import OVERDUE, EventsError, Query, WatchChanged
 from watch.state import State
-from web.operators.counters import LISTED_EVENTS, Counters
-from web.operators.diagnosis import Rooms
+from web.operators.counters import Counters
 from web.operators.overview import Overview
 from web.operators.search import Found, search
 from web.shared.requests import ApiError, answer, guest_of, hub_of, number_of
 
-_MAY_WAIT: Final = "confirmed messages may wait in the hub, without an event"
-HUB_NOTES: Final = {
-    Rooms.NO_ROUTER: "no router runs: confirmed messages wait, and have no event until one does",
-    Rooms.UNPROVEN: f"no router is seen to work: {_MAY_WAIT}",
-    Rooms.BROKER_DOWN: f"the broker is down: {_MAY_WAIT}",
-    Rooms.BROKER_ALARM: f"the broker has an alarm: {_MAY_WAIT}",
-    Rooms.HELD_UP: f"the hub is at fault: {_MAY_WAIT}",
-}
-"""What each fault of the hub means for a search."""
+_MAY_WAIT_FR: Final = "des messages confirmés peuvent attendre dans le hub, sans événement"
+_MAY_WAIT_EN: Final = "confirmed messages may wait in the hub, without an event"
+
+
+class HubNote(Wording):
+    """What a fault of the hub means for a search, by the name of its `Rooms`."""
+
+    NO_ROUTER = (
+        "aucun routeur ne tourne : les messages confirmés attendent, et n'ont pas d'événement "
+        "d'ici là",
+        "no router runs: confirmed messages wait, and have no event until one does",
+    )
+    UNPROVEN = (
+        f"aucun routeur n'est vu fonctionner : {_MAY_WAIT_FR}",
+        f"no router is seen to work: {_MAY_WAIT_EN}",
+    )
+    BROKER_DOWN = f"le broker est arrêté : {_MAY_WAIT_FR}", f"the broker is down: {_MAY_WAIT_EN}"
+    BROKER_ALARM = (
+        f"le broker est en alarme : {_MAY_WAIT_FR}",
+        f"the broker has an alarm: {_MAY_WAIT_EN}",
+    )
+    HELD_UP = f"le hub est en défaut : {_MAY_WAIT_FR}", f"the hub is at fault: {_MAY_WAIT_EN}"
 
 
 def require_operator(request: Request) -> None:
@@ -58,28 +72,29 @@ async def operations(request: Request) -> Response:
     """Search the messages of all clients as `hubex trace` does, for operators only.
 
     The parameter `id` is a message's id, or a sender or recipient. `from`, `to`, `model`, `vhost`
-    and `state` filter the `since` seconds before `until` (epoch seconds). `start` (epoch seconds)
-    replaces `since`. The list ends after `most` events of messages that pass all filters. In the
-    answer, `searched` says which period was read, and `notes` what the search could not cover.
+    and `state` filter the period that `period_asked` gives. The list ends after `most` events of
+    messages that pass all filters, and `rest` then has the start and the end of what is left.
+    In the answer, `searched` says which period was read, and `notes` what could not be covered.
     """
     require_operator(request)
     asked = request.query_params
     parties = hub_of(request).parties
-    until_seconds = max(0.0, time.time() - number_of(request, "until", float("inf")))
-    since_seconds = number_of(request, "since", 0)
-    if start := number_of(request, "start", 0):
-        since_seconds = time.time() - until_seconds - start
-        if since_seconds <= 0:
-            raise ApiError(400, "Le début est après la fin.", "The start is after the end.")
+    now = time.time()
+    start, until = period_asked(
+        number_of(request, "start", -inf),
+        number_of(request, "since", 0),
+        number_of(request, "until", inf),
+        now,
+    )
     query = Query(
         sender=asked.get("from", "").strip(),
         recipient=asked.get("to", "").strip(),
         client=asked.get("id", "").strip(),
         use_case=asked.get("model", "").strip().upper(),
         vhost=asked.get("vhost", "").replace(",", " ").split(),
-        since=until_seconds + since_seconds if since_seconds else 0.0,
-        until=until_seconds,
-        most=int(max(1, min(MOST_EVENTS, number_of(request, "most", LISTED_EVENTS)))),
+        since=now - start if start > -inf else 0.0,
+        until=now - until,
+        most=int(max(1, min(MOST_EVENTS, number_of(request, "most", MOST_EVENTS)))),
     )
     source: Overview = request.app.state.overview
     found, figures = await asyncio.gather(
@@ -87,16 +102,36 @@ async def operations(request: Request) -> Response:
         asyncio.to_thread(source.figures, parties.content),
     )
     notes = found.notes
-    if figures.rooms in HUB_NOTES:
-        notes.insert(0, HUB_NOTES[figures.rooms])
+    if hub_note := HubNote.__members__.get(figures.rooms.name):
+        notes.insert(0, hub_note())
     # The watch's findings do not hold while the hub is at fault, and an answer may wait in the hub.
-    overdue = set() if figures.rooms in HUB_NOTES else found.overdue
+    overdue = set() if hub_note else found.overdue
     rows = [_row(each, overdue) for each in reversed(found.messages)]
     searched = [each.text() for each in found.searched]
     has_searched = not all(each.is_empty for each in found.searched)
     return answer(
-        {"notes": notes, "searched": searched, "has_searched": has_searched, "messages": rows}
+        {
+            "notes": notes,
+            "searched": searched,
+            "has_searched": has_searched,
+            "messages": rows,
+            "rest": found.rest,
+        }
     )
+
+
+def period_asked(start: float, seconds: float, until: float, now: float) -> tuple[float, float]:
+    """Return the start and the end of a search, in epoch seconds. Raises ApiError (400).
+
+    The period lasts `seconds`, unless that is 0: from its `start` if it has one, or else up to its
+    end. It ends no later than `until`.
+    """
+    until = min(until, now)
+    if start >= until:
+        raise ApiError(400, "Le début est après la fin.", "The start is after the end.")
+    if not seconds:
+        return start, until
+    return (start, min(until, start + seconds)) if start > -inf else (until - seconds, until)
 
 
 def _find(config: Config, content: Content, query: Query, state: str) -> Found:
@@ -128,7 +163,7 @@ def _row(message: Traced, overdue: set[tuple[str, str]]) -> dict[str, Any]:
     reason = {"reason": OVERDUE} if is_overdue else {}
     which = f"show {message.distribution_id}" if message.distribution_id else "list"
     command = {"command": f"hubex parked {which}"} if message.outcome is State.PARKED else {}
-    return {**msgspec.to_builtins(message), **reason, **command}
+    return {**msgspec.to_builtins(message, enc_hook=translated), **reason, **command}
 
 
 ROUTES: Final = [

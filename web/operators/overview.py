@@ -20,8 +20,10 @@ from router.core.directory.version import Content
 from router.core.protocol.overdue import Reason
 from router.http_client import reused_connections
 from router.names import CASES, CASES_COPY, DIRECTORY, DIRECTORY_COPY, PARKED, PROBE, SANDBOX
+from router.phrases import NOTHING, phrase_of
 from router.settings.config import Config
 from router.status.health import HealthReport
+from router.status.reasons import Why
 from watch.api import ClientDay, ClientStatus, EventsError, Minute, WatchClient
 from web.operators.diagnosis import Call, Facts, Rooms, diagnose
 from web.shared.causes import BrokerView, Passing, RootCause, SenderCall, is_router_down
@@ -129,10 +131,10 @@ class Overview:
 
         try:
             summary = self._watch.summary()
-            watch_error = ""
+            watch_error = NOTHING
         except EventsError as error:
             summary = None
-            watch_error = str(error)
+            watch_error = phrase_of(error)
         report = fetch_health(self._http)
         last_forwarded_at = summary.last_forwarded_at if summary else None
         others_forward = self._others_forward(report, last_forwarded_at)
@@ -186,13 +188,13 @@ class Overview:
     @reused_connections()
     def _ask_broker(self, content: Content) -> BrokerView:
         if self._monitor is None:
-            return BrokerView(error="monitor.password_file is not set")
+            return BrokerView(error=Why.NO_MONITOR())
         try:
             queues = [
                 queue for vhost in content.vhosts for queue in self._monitor.all_queues(vhost.name)
             ]
         except ManagementError as error:
-            return BrokerView(error=str(error), is_unreachable=isinstance(error, Unreachable))
+            return BrokerView(error=phrase_of(error), is_unreachable=isinstance(error, Unreachable))
         return BrokerView(queues=tuple(queues))
 
 

@@ -9,30 +9,48 @@ from msgspec.structs import replace
 
 from admin.trace.listing import has_state, is_on_vhost
 from admin.trace.period import Searched
-from admin.trace.search import FILTERED_OUT, Traces, by_filters, by_id
+from admin.trace.search import Traces, by_filters, by_id
 from admin.trace.story import TracedMessage
+from admin.trace.wording import Note
 from router.core.directory.version import Content
+from router.phrases import Phrase, Wording
 from router.settings.config import Config
 from watch.api import IDS_AT_ONCE, OVERDUE, WAITING, EventsError, Query, WatchClient
 from watch.traces.filters import period_of
 from watch.traces.parties import party_test
 
 LIST_SECONDS: Final = 600.0
-"""How far a search without a period looks back. It finds an id of any age, though."""
-NO_SUCH_ID: Final = "no message has this whole id; for the end of a case's id, give its sender too"
-ONLY_IDS: Final = "without `hubex watch`, only ids are found, and no clients"
+"""How far a search without a period looks back. It finds an id or a state of any age, though."""
 
 MessageKey = tuple[str, str]
 """A message's id and its recipient."""
 
 
+class Advice(Wording):
+    """Why a search has not found its words."""
+
+    NO_SUCH_ID = (
+        "aucun message n'a cet identifiant entier ; pour la fin de celui d'un dossier, donnez "
+        "aussi son émetteur ou son destinataire",
+        "no message has this whole id; for the end of a case's id, give its sender or recipient",
+    )
+    ONLY_IDS = (
+        "sans `hubex watch`, on ne trouve que des identifiants, et pas de clients",
+        "without `hubex watch`, only ids are found, and no clients",
+    )
+
+
 class Found(Struct):
-    """The messages of a search, oldest first. `notes` say what the search could not cover."""
+    """The messages of a search, oldest first. `notes` say what the search could not cover.
+
+    If the list is cut, `rest` has the start and the end of the period that is left.
+    """
 
     messages: list[TracedMessage] = []
-    notes: list[str] = []
+    notes: list[Phrase] = []
     searched: list[Searched] = []
     overdue: set[MessageKey] = set()
+    rest: tuple[float, float] | None = None
 
 
 def search(config: Config, content: Content, query: Query, state: str) -> Found:
@@ -41,12 +59,14 @@ def search(config: Config, content: Content, query: Query, state: str) -> Found:
     `state` is as for `by_filters`. Raises EventsError.
     """
     words = query.client
-    listing = replace(query, since=query.since or query.until + LIST_SECONDS)
+    listing = query if query.since or state else replace(query, since=query.until + LIST_SECONDS)
     found = Found()
     has_watch = True
     try:
         listed = by_filters(config, listing, state)
         found = Found(listed.messages, listed.warnings, listed.searched)
+        if listed.is_cut:
+            found.rest = period_of(listing, time.time())[0], listed.searched[0].wanted_since
         found.overdue = _judged(config, listing, OVERDUE)
     except EventsError:
         if not words:
@@ -64,10 +84,10 @@ def search(config: Config, content: Content, query: Query, state: str) -> Found:
         found.searched = [
             replace(each, wanted_since=since, wanted_until=until) for each in traces.searched
         ]
-    if has_watch and not (is_party or with_id or query.sender):
-        found.notes.append(NO_SUCH_ID)
+    if has_watch and not (is_party or with_id or query.sender or query.recipient):
+        found.notes.append(Advice.NO_SUCH_ID())
     if not (has_watch or with_id):
-        found.notes.append(ONLY_IDS)
+        found.notes.append(Advice.ONLY_IDS())
 
     passing = [each for each in with_id if _passes(each, query, state, content)]
     if has_watch:
@@ -76,7 +96,7 @@ def search(config: Config, content: Content, query: Query, state: str) -> Found:
         judged = _judged_among(config, passing, state) if has_watch else set()
         passing = [each for each in passing if (each.distribution_id, each.recipient) in judged]
     if hidden := traces.hidden + len(with_id) - len(passing):
-        found.notes.append(FILTERED_OUT.format(hidden))
+        found.notes.append(Note.FILTERED_OUT(count=hidden))
     found.messages += [each for each in passing if each not in found.messages]
     found.messages.sort(key=lambda message: message.stages[0].at)
     return found
@@ -86,8 +106,8 @@ def _with_id(config: Config, query: Query, is_party: bool) -> Traces:
     """Return the messages that have the search's words as an id, or as the end of a case's id."""
     # The log is slow to read, and is not for the name of a party.
     may_read_log = not is_party
-    if query.sender:
-        within = Query(sender=query.sender)
+    if query.sender or query.recipient:
+        within = Query(sender=query.sender, recipient=query.recipient)
         traces = by_id(config, query.client, within=within, may_read_log=may_read_log)
         if traces.messages:
             return traces

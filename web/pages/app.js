@@ -9,6 +9,7 @@ import { main, of, openShell, OPERATOR_PLACES, partsOf } from "./shell.js";
 import { text } from "./texts.js";
 
 const AGAIN_MS = 3000;
+const ACCESS_CHECK_MS = 15000;
 const PAGES_IN_FOLDERS = ["exchanges", "overview", "recette", "report", "write"];
 const CLIENT_PAGES = new Map([
   ["", "exchanges"],
@@ -97,6 +98,11 @@ const welcome = (login) =>
       <p><a href="/verifier">${text("checkFree")}</a></p>`,
   );
 
+const goToOwnPages = (guest, client) =>
+  client || guest.is_operator
+    ? goHome(client?.name)
+    : render(empty(text("clientGone"), text("askInvitation")), main);
+
 async function start() {
   const { page, name, rest } = place();
   const { guest, client, login } = await openShell(page, name);
@@ -113,12 +119,35 @@ async function start() {
     return welcome(login);
   }
   if (page === "home" || (page in OPERATOR_PLACES && !guest.is_operator)) {
-    return client || guest.is_operator
-      ? goHome(client?.name)
-      : render(empty(text("clientGone"), text("askInvitation")), main);
+    return page !== "home" && login.is_offered
+      ? door("operating", logInButton())
+      : goToOwnPages(guest, client);
+  }
+  if (guest) {
+    leaveWhenAccessEnds();
   }
   await showPage(page, client, rest);
 }
+
+/** A page that asks nothing by itself would otherwise stay open after a revocation. */
+function leaveWhenAccessEnds() {
+  async function check() {
+    // A server that is away has revoked nobody.
+    if (!document.hidden && !(await get("/api/me", {}).catch(() => true))) {
+      location.reload();
+    }
+  }
+  setInterval(check, ACCESS_CHECK_MS);
+  document.addEventListener("visibilitychange", check);
+}
+
+// Paper cannot be unfolded.
+addEventListener("beforeprint", () => {
+  for (const folded of main.querySelectorAll("details:not([open])")) {
+    folded.open = true;
+    addEventListener("afterprint", () => folded.removeAttribute("open"), { once: true });
+  }
+});
 
 async function showPage(page, client, rest) {
   if (!page || (rest && !client)) {

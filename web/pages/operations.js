@@ -3,12 +3,11 @@
 import { html, render } from "/vendor/lit-html.js";
 import { get } from "./api.js";
 import { causeOf } from "./cause.js";
-import { drawWith, redraw, update } from "./drawing.js";
-import { said } from "./hub.js";
+import { drawWith, update } from "./drawing.js";
 import { badge, counted, exact, exerciseMark, learnNames, short, span } from "./names.js";
-import { alertLine, command, empty, loading } from "./parts.js";
+import { alertLine, command, empty, loading, withCode } from "./parts.js";
 import { main } from "./shell.js";
-import { addTexts, text } from "./texts.js";
+import { addTexts, text, told } from "./texts.js";
 
 addTexts({
   moreFilters: ["Plus de filtres", "More filters"],
@@ -18,7 +17,18 @@ addTexts({
   start: ["Depuis", "Since"],
   until: ["Jusqu'à (sinon maintenant)", "Until (else now)"],
   find: ["Chercher", "Search"],
-  usualPeriod: ["10 min (id : tout)", "10 min (id: any)"],
+  usualPeriod: ["10 min (id, état : tout)", "10 min (id, state: any)"],
+  rejected: ["rejeté par le destinataire", "rejected by its recipient"],
+  serverSilent: [
+    "Le serveur de ces pages ne répond pas. Réessayez.",
+    "The server of these pages does not answer. Try again.",
+  ],
+  showAll: ["Tout afficher", "Show all"],
+  olderMessages: ["Messages plus anciens", "Older messages"],
+  widenPeriod: [
+    "Essayez une période plus longue, d'autres mots ou un autre filtre.",
+    "Try a longer period, other words or another filter.",
+  ],
   waitingState: ["en attente", "waiting"],
   over_quota: ["refusé pour le quota", "refused for quota"],
   unread_answers: ["réponse refusée pour le quota", "answer refused for quota"],
@@ -32,9 +42,11 @@ addTexts({
 
 export const DAY_SECONDS = 86400;
 const ROWS = 20;
+const TIMEOUT_MS = 60000;
 const STATES = [
   "overdue",
   "refused",
+  "rejected",
   "over_quota",
   "unread_answers",
   "parked",
@@ -69,10 +81,10 @@ export const messagesAt = (criteria) => `/exploitation/messages?${new URLSearchP
 export const openSearch = (criteria) => location.assign(messagesAt(criteria));
 
 export function show() {
-  state.criteria = Object.fromEntries(new URLSearchParams(location.search));
   drawWith(() => render(page(state), main));
-  redraw();
-  search(state.criteria);
+  search();
+  addEventListener("popstate", search);
+  addEventListener("beforeprint", showAll);
   addEventListener("keydown", (event) => {
     if (event.key === "/" && !event.target.closest("input, select")) {
       event.preventDefault();
@@ -86,19 +98,25 @@ export function show() {
 function submit(event) {
   event.preventDefault();
   const fields = [...new FormData(event.target)].map(([name, value]) => [name, value.trim()]);
-  search(Object.fromEntries(fields));
+  const address = messagesAt(fields.filter(([, value]) => value));
+  if (address !== location.pathname + location.search) {
+    history.pushState(null, "", address);
+  }
+  search();
 }
 
-async function search(criteria) {
+const showAll = () => update(state, { rowCount: Infinity });
+
+/** Searches what the page's address asks for. */
+async function search() {
+  const criteria = Object.fromEntries(new URLSearchParams(location.search));
   // While a search runs, the last one's rows must not pass for its answer.
   update(state, { criteria, found: null, problem: "" });
-  const given = Object.fromEntries(Object.entries(criteria).filter(([, value]) => value));
-  history.replaceState(null, "", messagesAt(given));
   for (const field of main.querySelectorAll("[name]")) {
     field.value = criteria[field.name] ?? "";
   }
 
-  const { found, problem } = await find(given);
+  const { found, problem } = await find(criteria);
   if (state.criteria !== criteria) {
     return;
   }
@@ -113,14 +131,21 @@ async function find(criteria) {
     query.set("start", new Date(criteria.start) / 1000);
   }
   if (criteria.until) {
-    query.set("until", new Date(criteria.until) / 1000 + 60); // to the end of that minute
+    const hasSeconds = criteria.until.split(":").length > 2;
+    // To the end of that second or minute.
+    query.set("until", new Date(criteria.until) / 1000 + (hasSeconds ? 1 : 60));
   }
   try {
-    const found = await get(`/api/operations?${query}`);
+    const found = await get(`/api/operations?${query}`, {
+      signal: AbortSignal.timeout(TIMEOUT_MS),
+    });
     await learnNames(found.messages.flatMap((each) => [each.sender, each.client, each.recipient]));
     return { found, problem: "" };
   } catch (error) {
-    return { found: null, problem: error.message };
+    if (error.status === 401) {
+      location.reload();
+    }
+    return { found: null, problem: error.status ? error.message : text("serverSilent") };
   }
 }
 
@@ -132,11 +157,28 @@ const page = ({ criteria, found, problem }) =>
     ${searchForm(criteria)} ${alertLine(problem, "note warn")}
     ${found?.notes.map((note) => html`<p class="note warn">${inLocalTime(note)}</p>`)}
     ${found?.searched.map((line) => html`<p class="quiet searched">${inLocalTime(line)}</p>`)}
-    ${found ? results(found) : ""} ${found || problem ? "" : loading()}
+    ${found ? results(found) : ""} ${found?.rest ? olderLink(found.rest) : ""}
+    ${found || problem ? "" : loading()}
   </div>`;
 
 const inLocalTime = (sentence) =>
-  said(sentence).replace(/(\d{4}-\d\d-\d\d) ([\d:]{8}Z)/g, (_, day, at) => exact(`${day}T${at}`));
+  withCode(
+    told(sentence).replace(/(\d{4}-\d\d-\d\d) ([\d:]{8}Z)/g, (_, day, at) => exact(`${day}T${at}`)),
+  );
+
+/** Returns epoch seconds as the value of a field for a local time. */
+function fieldTime(seconds) {
+  const offsetSeconds = 60 * new Date(1000 * seconds).getTimezoneOffset();
+  return new Date(1000 * (seconds - offsetSeconds)).toISOString().slice(0, 19);
+}
+
+/** Draws the link to what a cut list has left out. `start` is null if the period has none. */
+function olderLink([start, until]) {
+  const period = { start: start ? fieldTime(start) : "", since: "", until: fieldTime(until) };
+  return html`<p>
+    <a href=${messagesAt({ ...state.criteria, ...period })}>${text("olderMessages")}</a>
+  </p>`;
+}
 
 const searchForm = ({ from, to, model, vhost, start, until }) =>
   html`<form class="box stack" role="search" @submit=${submit}>
@@ -156,7 +198,7 @@ const searchForm = ({ from, to, model, vhost, start, until }) =>
   </form>`;
 
 const input = (name, label, type = "text") =>
-  html`<label>${text(label)}<br /><input name=${name} type=${type} /></label>`;
+  html`<label>${text(label)}<br /><input name=${name} type=${type} step="any" /></label>`;
 
 const choice = (name, label, options) =>
   html`<label>
@@ -175,10 +217,9 @@ const otherOption = (value, options) =>
 
 function results({ messages, has_searched }) {
   if (!messages.length) {
-    return has_searched ? empty(text("noMatch"), text("widen")) : "";
+    return has_searched ? empty(text("noMatch"), text("widenPeriod")) : "";
   }
   const further = messages.length - state.rowCount;
-  const showMore = () => update(state, { rowCount: state.rowCount + ROWS });
   return html`
     <div class="box">
       <h2>${counted(messages.length, "caseMessages")}</h2>
@@ -192,12 +233,12 @@ function results({ messages, has_searched }) {
         ${messages.slice(0, state.rowCount).map(row)}
       </table>
     </div>
-    ${further > 0 ? html`<button @click=${showMore}>${text("more")} (${further})</button>` : ""}
+    ${further > 0 ? html`<button @click=${showAll}>${text("showAll")} (+${further})</button>` : ""}
   `;
 }
 
 function row(message) {
-  const { sender, client, recipient, outcome, reason } = message;
+  const { sender, client, recipient, outcome } = message;
   const isUnfolded = state.unfolded === message;
   const toggle = () => update(state, { unfolded: isUnfolded ? null : message });
   return html`
@@ -211,8 +252,7 @@ function row(message) {
       </td>
       <td>${message.use_case} ${exerciseMark(message)}</td>
       <td>
-        ${badge({ state: outcome, reason })}
-        ${outcome === "discarded" ? html`<br />${said(message.state)}` : ""}
+        ${stateBadge(message)} ${outcome === "discarded" ? html`<br />${told(message.state)}` : ""}
         ${message.unreported ? html`<br /><b class="bad">${text("unreported")}</b>` : ""}
       </td>
     </tr>
@@ -220,14 +260,20 @@ function row(message) {
   `;
 }
 
+const stateBadge = ({ outcome, reason, status_code, was_rejected }) =>
+  was_rejected
+    ? html`<span class="badge refused">✕ ${text("rejected")}</span>`
+    : badge({ state: outcome, reason, code: status_code });
+
 const trace = (message) =>
   html`<tr>
     <td colspan="4">
       <p class="code">${message.distribution_id}</p>
-      <p class="quiet">${said(message.state)}</p>
+      <p class="code">${message.sender ?? message.client ?? "?"} → ${message.recipient ?? "?"}</p>
+      <p class="quiet">${told(message.state)}</p>
       ${message.case_id ? caseLink(message.case_id) : ""}
       ${message.cause ? html`<p class="bad cause">${causeOf(message.cause)}</p>` : ""}
-      ${message.unreported ? html`<p class="bad">${said(message.unreported)}</p>` : ""}
+      ${message.unreported ? html`<p class="bad">${told(message.unreported)}</p>` : ""}
       ${message.stages.map(stage)} ${message.command ? command(message.command) : ""}
     </td>
   </tr>`;
@@ -237,5 +283,5 @@ const caseLink = (id) =>
 
 const stage = ({ at, what, detail, queue, replica }) =>
   html`<p>
-    ${exact(at)} ${said(what)} ${said(detail)} <span class="quiet code">${queue} ${replica}</span>
+    ${exact(at)} ${told(what)} ${told(detail)} <span class="quiet code">${queue} ${replica}</span>
   </p>`;

@@ -65,3 +65,18 @@ export const command = (lines) =>
     <pre>${lines}</pre>
     ${copyButton(lines)}
   </div>`;
+
+/** Draws a sentence of the hub, in which backticks enclose code. */
+export const withCode = (words) =>
+  words.split("`").map((piece, at) => (at % 2 ? html`<code>${piece}</code>` : piece));
+
+/** Draws the first items in a line, and "+3", which unfolds the others. */
+export function fewThenAll(most, items, separator) {
+  const line = (some) => some.map((item, at) => [at ? separator : "", item]);
+  const others = items.slice(most);
+  const folded = html`<details>
+    <summary>+${others.length}</summary>
+    ${line(others)}
+  </details>`;
+  return [line(items.slice(0, most)), others.length ? folded : ""];
+}

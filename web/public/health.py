@@ -16,6 +16,7 @@ from router import names
 from router.core.directory.clients import Client, force_of
 from router.core.directory.version import Content
 from router.core.directory.vhosts import FIRE, HEALTH
+from router.phrases import NOTHING
 from router.status.health import Health, HealthReport, PartKind
 from web.shared.causes import ALARM, BROKER, MANAGEMENT, BrokerView, Passing, RootCause, find_causes
 
@@ -151,7 +152,7 @@ class _ComponentStatuses:
 
     def __init__(self, snapshot: HealthSnapshot) -> None:
         self._snapshot = snapshot
-        self._passing, self._causes = find_causes(snapshot.report, snapshot.broker, "")
+        self._passing, self._causes = find_causes(snapshot.report, snapshot.broker, NOTHING)
         self._read = {
             (queue.vhost, queue.name) for queue in snapshot.broker.queues if queue.consumers
         }

@@ -27,6 +27,8 @@ from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, monitor_of
 from router.core.directory.version import Content
 from router.http_client import reused_connections
+from router.phrases import phrase_of
+from router.status.reasons import Why
 from router.tasks import TaskScope
 from web.public.annuaire import (
     CLIENTS_PATH,
@@ -175,7 +177,7 @@ def ask_broker(
     The function lists consumers, which costs the broker far less than listing all queues.
     """
     if monitor is None:
-        return BrokerView(error="monitor.password_file is not set"), frozenset()
+        return BrokerView(error=Why.NO_MONITOR()), frozenset()
     partners = {client.id for client in fire_partners(content)}
     queues = list[QueueDepth]()
     links = [link for link in content.links if link.client in partners and link.fetches]
@@ -195,7 +197,7 @@ def ask_broker(
             moving.update((vhost, each.name) for each in monitor.shovels(vhost) if each.is_moving)
     except ManagementError as error:
         return BrokerView(
-            error=str(error), is_unreachable=isinstance(error, Unreachable)
+            error=phrase_of(error), is_unreachable=isinstance(error, Unreachable)
         ), frozenset()
     return BrokerView(connected, tuple(queues)), frozenset(moving)
 

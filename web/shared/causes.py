@@ -14,13 +14,12 @@ from msgspec import Struct
 from router.broker.listings import QueueDepth
 from router.core.directory.version import Content
 from router.names import DISPATCH_PREFIX, INFO
+from router.phrases import NOTHING, Phrase, Translated, translated
 from router.status.health import STREAMS, Health, HealthReport, Part, PartKind
-from router.status.members import NOT_REPORTED
-from router.status.nodes import BLOCKED
+from router.status.reasons import Why
 from watch.api import ClientDay
 from watch.history.daily import BY_QUOTA, UNREAD_ANSWERS
 
-NOT_KNOWN: Final = "not known: "
 ASK_THE_BROKER: Final = frozenset(
     {
         PartKind.REPLICA,
@@ -43,6 +42,7 @@ HOLD_UP: Final = frozenset(
     {PartKind.QUEUES, PartKind.BALANCER, PartKind.REVOCATION_LIST, PartKind.LINK}
 )
 """The kinds of health checks whose failure means that some messages are not delivered."""
+_ALARMS: Final = Why.MEMORY_ALARM, Why.DISK_ALARM
 BROKER = "broker"
 ALARM = "alarm"
 MANAGEMENT = "management"
@@ -80,7 +80,7 @@ class BrokerView(Struct, frozen=True):
 
     connected: frozenset[tuple[str, str]] = frozenset()
     queues: tuple[QueueDepth, ...] = ()
-    error: str = ""
+    error: Phrase = NOTHING
     is_unreachable: bool = False
 
 
@@ -88,13 +88,13 @@ class RootCause(Struct, frozen=True):
     """One root cause of trouble, shown as one row of the overview page.
 
     `kind` is the kind of the failing health checks, `names` are their names, and `details` are
-    their reasons in English.
+    their reasons.
     """
 
     kind: str
     health: Health
     names: tuple[str, ...] = ()
-    details: tuple[str, ...] = ()
+    details: tuple[Translated, ...] = ()
 
 
 class SenderCall(Struct, frozen=True):
@@ -125,7 +125,7 @@ class SenderCall(Struct, frozen=True):
 def find_causes(
     report: HealthReport,
     broker: BrokerView,
-    watch_error: str,
+    watch_error: Phrase,
     called_links: Collection[str] = (),
     *,
     others_forward: bool = False,
@@ -137,16 +137,14 @@ def find_causes(
     that a message was forwarded recently, although this machine's router was already down.
     """
     bad = [part for part in report.parts if part.health is not Health.UP]
-    unknown = [
-        part for part in bad if part.kind in ASK_THE_BROKER and part.why.startswith(NOT_KNOWN)
-    ]
+    unknown = [part for part in bad if part.kind in ASK_THE_BROKER and part.is_unknown]
     # A node that has just started, or lacks the hub's files, cannot report its queue members
     # either. Show only the node's own problem.
     nodes = {part.name for part in _of(bad, PartKind.NODE)}
     bad = [
         part
         for part in bad
-        if part not in unknown and not (part.why == NOT_REPORTED and part.name in nodes)
+        if part not in unknown and not (part.has(Why.NOT_REPORTED) and part.name in nodes)
     ]
     # A broker without a valid revocation list runs, and refuses the probe of its port and any
     # worker that connects.
@@ -160,7 +158,7 @@ def find_causes(
     causes = []
     explained = {PartKind.BALANCER} if is_refusing else set[PartKind]()
     # An alarm on one node blocks publishers on all nodes.
-    if alarms := [part for part in _of(bad, PartKind.NODE) if BLOCKED in part.why]:
+    if alarms := [part for part in _of(bad, PartKind.NODE) if part.has(*_ALARMS)]:
         causes.append(_cause(ALARM, Health.DOWN, alarms))
         bad = [part for part in bad if part not in alarms]
         explained |= {PartKind.QUEUES, PartKind.WATCH}
@@ -175,17 +173,11 @@ def find_causes(
     if any(part.name == STREAMS for part in _of(bad, PartKind.QUEUES)):
         explained.add(PartKind.WATCH)  # it reads a stream
     elif watch_error and not (alarms or is_stopped):
-        causes.append(RootCause(PartKind.WATCH, Health.DEGRADED, (), (watch_error,)))
+        causes.append(RootCause(PartKind.WATCH, Health.DEGRADED, (), (translated(watch_error),)))
         explained.add(PartKind.WATCH)
     if broker.error or unknown:
-        causes.append(
-            RootCause(
-                MANAGEMENT,
-                Health.DEGRADED,
-                (),
-                (broker.error or unknown[0].why.removeprefix(NOT_KNOWN),),
-            )
-        )
+        why = translated(broker.error) if broker.error else unknown[0].translated
+        causes.append(RootCause(MANAGEMENT, Health.DEGRADED, (), (why,)))
     # The hub's own check only counts its workers. A link that does not send is already listed with
     # the clients to telephone.
     explained.add(PartKind.HUB)
@@ -247,7 +239,7 @@ def _by_kind(parts: Iterable[Part]) -> list[RootCause]:
 
 def _cause(kind: str, health: Health, parts: Sequence[Part]) -> RootCause:
     names = dict.fromkeys(part.name for part in parts)
-    details = dict.fromkeys(part.why for part in parts)
+    details = dict.fromkeys(part.translated for part in parts)
     return RootCause(kind, health, tuple(names), tuple(details))
 
 

@@ -5,7 +5,7 @@ A person enters by an invitation or, as an operator, through the team's identity
 The server stores nothing for a login that has only begun, so strangers cannot fill its memory. The
 browser keeps a random seed in a cookie. The state, the nonce and the PKCE verifier are derived from
 that seed and from a key of this process. The seed ends with the page to return to, so the state
-covers that page too.
+covers that page too. Each attempt has its own cookie, because several tabs may log in at once.
 """
 
 import asyncio
@@ -43,7 +43,9 @@ from web.shared.requests import (
 )
 
 CALLBACK: Final = "/login/callback"
-SEED_COOKIE: Final = "hubex-login"
+SEED_COOKIE_PREFIX: Final = "hubex-login-"
+MOST_ATTEMPTS: Final = 4
+"""How many seeds a browser keeps. A proxy refuses a request with too many cookies."""
 ATTEMPT_SECONDS: Final = 600
 SESSION_SECONDS: Final = 8 * 3600
 """A login through the provider lasts for one work shift."""
@@ -192,6 +194,10 @@ def page_after_login(asked: str) -> str:
     return asked if is_page else FIRST_PAGE
 
 
+def _seed_cookie(state: str) -> str:
+    return SEED_COOKIE_PREFIX + state[:12]
+
+
 class LoginRoutes:
     """Serves the login and logout routes. Use it only on the event loop's thread."""
 
@@ -237,7 +243,12 @@ class LoginRoutes:
             return self._refuse(error, page)
         response = RedirectResponse(url, 303)
         # Lax: the browser comes back from the provider's site, and would hold back a strict cookie.
-        set_cookie(request, response, SEED_COOKIE, seed, ATTEMPT_SECONDS, samesite="lax")
+        name = _seed_cookie(attempt.state)
+        set_cookie(request, response, name, seed, ATTEMPT_SECONDS, samesite="lax")
+        # A browser sends the oldest cookie first.
+        earlier = [each for each in request.cookies if each.startswith(SEED_COOKIE_PREFIX)]
+        for abandoned in earlier[: 1 - MOST_ATTEMPTS]:
+            response.delete_cookie(abandoned)
         return response
 
     async def _finish(self, request: Request) -> Response:
@@ -245,7 +256,8 @@ class LoginRoutes:
 
         If the login is refused, return the page that explains why.
         """
-        seed = request.cookies.get(SEED_COOKIE, "")
+        seed_cookie = _seed_cookie(request.query_params.get("state", ""))
+        seed = request.cookies.get(seed_cookie, "")
         page = page_after_login(unquote(seed.split(".", 2)[-1]))
         try:
             attempt = self._attempt_of(request, seed)
@@ -260,7 +272,7 @@ class LoginRoutes:
             plain_page("Connexion", link), headers={"Refresh": f"0; url={address}"}
         )
         set_cookie(request, response, COOKIE, cookie, SESSION_SECONDS)
-        response.delete_cookie(SEED_COOKIE)
+        response.delete_cookie(seed_cookie)
         return response
 
     def _attempt(self, seed: str) -> LoginAttempt:

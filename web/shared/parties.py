@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from clientlib.connect import ClientError, directory_in_force
 from clientlib.display import short_name
-from router.core.directory.clients import Client
+from router.core.directory.clients import Client, client_finder
 from router.core.directory.version import Content, Version, completed
 from router.core.directory.vhost_view import Directory
 from router.core.directory.vhosts import Vhost
@@ -144,9 +144,18 @@ class Parties:
         return None if self._version is None else content
 
     def names(self, ids: Iterable[str]) -> dict[str, str]:
-        """Return the display name of each id: from the directory, or else derived from the id."""
+        """Return the display name of each id: its listing's, or else one derived from the id.
+
+        An id that the directory lacks stays as it is: a mistyped one would get a real room's name.
+        """
         listed = {listing.id: listing.name for listing in self.content.listings}
-        return {party_id: listed.get(party_id) or short_name(party_id) for party_id in ids}
+        client_of = client_finder(self.content.clients)
+
+        def derived(party_id: str) -> str:
+            is_known = client_of(party_id) or party_id == self.config.hub.id
+            return short_name(party_id) if is_known else party_id
+
+        return {party_id: listed.get(party_id) or derived(party_id) for party_id in ids}
 
     async def directory(self, vhost: str) -> Directory:
         """Return the directory of a vhost, which is empty if the hub has no such vhost.

@@ -14,6 +14,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import Response
 
+from router.phrases import translated
 from web.shared.access import Guest, in_force
 from web.shared.client_paths import client_name
 from web.shared.fairness import turn
@@ -31,8 +32,9 @@ class ApiError(HTTPException):
 
 
 def answer(value: Any, status: int = 200) -> Response:
-    """Return a JSON response."""
-    return Response(msgspec.json.encode(value), status, media_type="application/json")
+    """Return a JSON response. A `Phrase` in it is given in both languages."""
+    body = msgspec.json.encode(value, enc_hook=translated)
+    return Response(body, status, media_type="application/json")
 
 
 def plain_page(title: str, content: str) -> str:

@@ -10,7 +10,6 @@ from typing import Any
 
 import pytest
 
-from admin.trace.search import MOST_EVENTS
 from deploy.local import LocalCluster
 from deploy.local.access import settings_toml
 from deploy.local.hubex_process import HubexProcess
@@ -217,7 +216,8 @@ def test_the_operator_page_shows_the_same_message_states_as_trace(
     hub: Hub, second: Replica, operator: Guest, sent: list[str]
 ) -> None:
     same_as_the_logs(hub, second)
-    page = json.loads(operator.ask(f"/api/operations?to={S}&since=7200&most={MOST_EVENTS}"))
+    answer = operator.ask(f"/api/operations?to={S}&since=7200")
+    page = json.loads(answer, object_hook=lambda each: each.get("en", each))
     told = page["messages"][::-1]
     for config in (hub.config, second.config):
         done = hub.hubex("trace", "--to", S, "--since", "2h", "--json", "--config", str(config))
@@ -274,7 +274,7 @@ def test_without_the_delivery_watch_the_trace_command_uses_only_the_local_log_an
     assert sorted(done.returncode for done in found) == [0, 1], "one replica had it"
     assert all("this machine only: `hubex watch` does not answer" in done.stderr for done in found)
     by_page = json.loads(operator.ask(f"/api/operations?id={sent[1]}"))
-    assert by_page["notes"][0].startswith("this machine only: `hubex watch` does not answer")
+    assert by_page["notes"][0]["en"].startswith("this machine only: `hubex watch` does not answer")
     assert bool(by_page["messages"]) == bool(found[0].stdout)
     with pytest.raises(urllib.error.HTTPError) as listing:
         operator.ask("/api/operations")

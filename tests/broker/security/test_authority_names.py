@@ -6,7 +6,7 @@ from cryptography.x509.name import _ASN1Type
 from cryptography.x509.oid import NameOID
 
 from deploy.pki.making import Signer
-from router.status.revocation import LOCKED_OUT
+from router.status.reasons import Why
 from tests.support.revocation import (
     IN_TELETEX,
     in_latin1,
@@ -41,7 +41,7 @@ def test_an_authority_with_an_unusual_name_is_locked_out_only_until_its_list_is_
     site: Site, shown: str
 ) -> None:
     site.trust(authority := signed(None, NAMES[shown]))
-    site.wait_health("DOWN", f"{shown}: on {site.cluster.nodes[0].name}: {LOCKED_OUT}")
+    site.wait_health("DOWN", f"{shown}: on {site.cluster.nodes[0].name}: {Why.LOCKED_OUT()}")
     good, stolen = (site.client(authority, "/a") for _ in range(2))
     without_point = signed(authority, "CN=client")
     site.answers["/a"] = made_list(authority, -1, 99, revoked=[stolen])

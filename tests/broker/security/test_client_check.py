@@ -13,7 +13,7 @@ from cryptography import x509
 from deploy.local.node import BOOT_SECONDS
 from deploy.pki.making import Signer
 from deploy.pki.revocation import Listed
-from router.status.revocation import BY_ANOTHER_KEY, LOCKED_OUT, NOT_TRIED, TURNED_AWAY
+from router.status.reasons import Why
 from tests.support.modules import (
     evaluate,
     guard_of,
@@ -97,7 +97,7 @@ def test_the_revoked_clients_of_both_keys_of_one_authority_stay_out(
     site.wait_in(clients[0].good)
     assert [site.verdict(each.good) for each in clients] == ["in", "in"]
     assert [site.verdict(each.stolen) for each in clients] == ["revoked", "revoked"]
-    site.wait_health("DEGRADED", BY_ANOTHER_KEY)
+    site.wait_health("DEGRADED", Why.BY_ANOTHER_KEY())
 
 
 @pytest.mark.parametrize("constraint", CONSTRAINTS)
@@ -143,7 +143,7 @@ def test_a_list_from_another_url_answers_only_while_the_issuers_key_has_a_list(
     site.wait_in(signed(old, CLIENT, old_url), old)
 
     assert all(site.refusals(stolen, new))
-    site.wait_health("DEGRADED", TURNED_AWAY)
+    site.wait_health("DEGRADED", Why.TURNED_AWAY())
     assert site.verdict(signed(new, CLIENT, old_url), new) == "in", "the list at its own URL"
     assert site.verdict(signed(new, CLIENT), new) == "in", "it names no URL"
     assert site.verdict(signed(old, CLIENT, new_url), old) == "in", "its key has a list"
@@ -162,7 +162,7 @@ def test_health_is_down_for_a_source_that_only_the_list_of_another_url_would_cov
     client = site.client(keys[1], "/new")
     site.put_source(client)
     site.put(keys[0], 0, as_fetched(made_list(keys[0], -1, 99), f"{site.url}/old"))
-    site.wait_health("DOWN", LOCKED_OUT)
+    site.wait_health("DOWN", Why.LOCKED_OUT())
     assert all(site.refusals(client))
 
     site.remove(keys[0], 0)
@@ -343,7 +343,7 @@ def test_otp_decodes_a_list_that_was_not_tried_and_still_refuses_its_revoked_cli
     good, stolen = clients_of(authority)
     site.put(authority, 0, made_list(authority, -1, 99, revoked=[stolen]))
     site.wait_in(good, authority)
-    site.wait_health("DEGRADED", NOT_TRIED)
+    site.wait_health("DEGRADED", Why.NOT_TRIED())
     with traced(site) as count:
         assert [site.verdict(each, authority) for each in (good, stolen)] == ["in", "revoked"]
     assert count.handshakes == 4
@@ -361,7 +361,9 @@ def test_a_certificate_outside_its_lists_scope_is_refused_without_decoding_and_h
     with traced(site) as count:
         assert site.verdict(signed(authority, "CN=below", url, is_authority=True)) == UNDETERMINED
     assert (count.handshakes, count.decoded_lists) == (2, 0)
-    site.wait_health("DEGRADED", f"only users: on {site.cluster.nodes[0].name}: {TURNED_AWAY}")
+    site.wait_health(
+        "DEGRADED", f"only users: on {site.cluster.nodes[0].name}: {Why.TURNED_AWAY()}"
+    )
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import pytest
 
 from deploy.pki.making import Signer, pem
 from router.settings.files import write_atomically
-from router.status.revocation import NOT_TRIED
+from router.status.reasons import Why
 from tests.support.hub import Hub
 from tests.support.partner_tls import stand_in
 from tests.support.revocation import made_list, namesake_of, signed, signer_of
@@ -35,7 +35,7 @@ def test_a_partners_list_leaves_health_up_as_long_as_a_link_trusts_its_signer(
     with stand_in(site, make_hub, root) as partner:
         site.wait_health("UP", FOR_LINKS)
         write_atomically(partner.ca_file, pem(namesake_of(root).certificate))
-        site.wait_health("DEGRADED", NOT_TRIED)
+        site.wait_health("DEGRADED", Why.NOT_TRIED())
 
 
 def test_the_list_of_a_partners_intermediate_leaves_health_up_if_a_link_trusts_its_root(
@@ -52,7 +52,7 @@ def test_the_list_of_a_partners_intermediate_leaves_health_up_if_a_link_trusts_i
 @pytest.mark.parametrize("has_our_name", (True, False), ids=("our name", "another name"))
 def test_a_root_that_only_the_sources_have_degrades_health(site: Site, has_our_name: bool) -> None:
     foreign_root_with_list(site, has_our_name)
-    site.wait_health("DEGRADED", NOT_TRIED)
+    site.wait_health("DEGRADED", Why.NOT_TRIED())
 
 
 def test_our_last_good_list_stays_in_force_when_a_namesakes_list_replaces_its_file(
@@ -65,5 +65,5 @@ def test_our_last_good_list_stays_in_force_when_a_namesakes_list_replaces_its_fi
 
     site.put_source(namesake := namesake_of(root))
     site.put(namesake, 0, made_list(namesake, -1, 99, revoked=[good]))
-    site.wait_health("DEGRADED", NOT_TRIED)
+    site.wait_health("DEGRADED", Why.NOT_TRIED())
     assert [site.verdict(good), site.verdict(stolen)] == ["in", "revoked"]

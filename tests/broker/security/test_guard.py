@@ -14,7 +14,8 @@ from router.broker.monitor import Monitor
 from router.core.directory.clients import Client
 from router.directory.release import own_release
 from router.names import INBOX_EXCHANGE, dispatch_queue
-from router.status.nodes import ACCEPTS_AMQP10, APPROVED_TAG, FOREIGN, NO_GUARD, OTHER_RELEASE
+from router.status.nodes import APPROVED_TAG
+from router.status.reasons import Why
 from tests.support.amqp import Closed, Lost, Properties
 from tests.support.hub import MIB, A, B, Hub, wait_until
 from tests.support.party import Party
@@ -252,23 +253,23 @@ def test_the_health_check_names_a_node_whose_modules_are_of_another_release(hub:
     def tell(digest: str) -> None:
         hub.cluster.ctl("eval", f'hubex_node:tell(modules, <<"{digest}">>).')
 
-    assert OTHER_RELEASE not in faults(hub)
+    assert Why.OTHER_RELEASE() not in faults(hub)
     tell("another")
     try:
-        wait_until("health says it", lambda: OTHER_RELEASE in faults(hub))
+        wait_until("health says it", lambda: Why.OTHER_RELEASE() in faults(hub))
     finally:
         tell(own_release().modules)
-    wait_until("all is well again", lambda: OTHER_RELEASE not in faults(hub))
+    wait_until("all is well again", lambda: Why.OTHER_RELEASE() not in faults(hub))
 
 
 def test_the_health_check_flags_a_node_that_accepts_amqp_1_0(hub: Hub) -> None:
-    assert ACCEPTS_AMQP10 not in faults(hub)
+    assert Why.ACCEPTS_AMQP10() not in faults(hub)
     hub.cluster.ctl("eval", "application:set_env(rabbit, session_max_per_connection, 64).")
     try:
-        wait_until("health says so", lambda: ACCEPTS_AMQP10 in faults(hub))
+        wait_until("health says so", lambda: Why.ACCEPTS_AMQP10() in faults(hub))
     finally:
         hub.cluster.ctl("eval", "application:set_env(rabbit, session_max_per_connection, 0).")
-    wait_until("it is over", lambda: ACCEPTS_AMQP10 not in faults(hub))
+    wait_until("it is over", lambda: Why.ACCEPTS_AMQP10() not in faults(hub))
 
 
 def test_the_health_check_names_unknown_broker_administrators_until_deleted_or_approved(
@@ -280,11 +281,11 @@ def test_the_health_check_names_unknown_broker_administrators_until_deleted_or_a
     try:
         tag("guest", "administrator")
         tag("rené", "administrator")
-        wait_until("health names both", lambda: faults(hub).count(FOREIGN) == 2)
-        assert f"administrator rené: {FOREIGN}" in faults(hub)
+        wait_until("health names both", lambda: faults(hub).count(Why.FOREIGN()) == 2)
+        assert f"administrator rené: {Why.FOREIGN()}" in faults(hub)
         tag("rené", f"administrator,{APPROVED_TAG}")
         wait_until(
-            "only guest is a fault", lambda: faults(hub) == f"administrator guest: {FOREIGN}"
+            "only guest is a fault", lambda: faults(hub) == f"administrator guest: {Why.FOREIGN()}"
         )
     finally:
         hub.management.delete("users", "guest")
@@ -295,10 +296,10 @@ def test_the_health_check_names_unknown_broker_administrators_until_deleted_or_a
 def test_the_health_check_flags_a_node_whose_module_against_abusive_clients_is_stopped(
     hub: Hub,
 ) -> None:
-    assert NO_GUARD not in faults(hub)
+    assert Why.NO_GUARD() not in faults(hub)
     hub.cluster.ctl("eval", "application:stop(hubex_guard).")
     try:
-        wait_until("health says so", lambda: NO_GUARD in faults(hub))
+        wait_until("health says so", lambda: Why.NO_GUARD() in faults(hub))
     finally:
         hub.cluster.ctl("eval", "application:start(hubex_guard).")
-    wait_until("it is over", lambda: NO_GUARD not in faults(hub))
+    wait_until("it is over", lambda: Why.NO_GUARD() not in faults(hub))

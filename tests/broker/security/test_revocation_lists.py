@@ -14,13 +14,7 @@ from deploy.local import LocalCluster
 from deploy.pki.making import CLOCKS_APART, key_pem, pem
 from router.core.directory.clients import Client
 from router.settings.files import write_atomically
-from router.status.revocation import (
-    BY_ANOTHER_KEY,
-    LOCKED_OUT,
-    NOT_TRIED,
-    REVOKED,
-    TURNED_AWAY,
-)
+from router.status.reasons import Why
 from tests.support.hub import A, Hub, started, wait_until
 from tests.support.revocation import (
     ends_of,
@@ -101,7 +95,7 @@ def test_a_partial_revocation_list_covers_only_certificates_naming_its_distribut
         False,
     ]
     site.wait_health(
-        "DEGRADED", f"Autorité en deux parts: on {site.cluster.nodes[0].name}: {TURNED_AWAY}"
+        "DEGRADED", f"Autorité en deux parts: on {site.cluster.nodes[0].name}: {Why.TURNED_AWAY()}"
     )
     site.fetch(*good, authority)
     assert [site.gets_in(each, authority) for each in (*good, *stolen)] == [
@@ -134,7 +128,7 @@ def test_clients_of_a_revoked_intermediate_certificate_authority_are_refused(
     site.answers["/root"] = made_list(root, -1, 99, *extensions, revoked=[former, current])
     site.fetch(good)
     assert not site.gets_in(good, current) and not site.gets_in(good)
-    site.wait_health("DEGRADED", REVOKED)
+    site.wait_health("DEGRADED", Why.REVOKED())
 
 
 def test_a_partial_revocation_list_installed_by_hand_covers_only_its_own_distribution_point(
@@ -155,7 +149,7 @@ def test_two_authority_keys_with_one_name_get_separate_revocation_lists_until_on
         f"/{at}": made_list(key, -1, 99, revoked=[stolen[at]]) for at, key in enumerate(keys)
     }
     site.fetch(good[0])
-    site.wait_health("DEGRADED", BY_ANOTHER_KEY)
+    site.wait_health("DEGRADED", Why.BY_ANOTHER_KEY())
     site.fetch(*good)
     assert [site.gets_in(each) for each in (*good, *stolen)] == [True, True, False, False]
     site.trust(keys[1])
@@ -195,7 +189,7 @@ def test_the_expiry_shown_for_node_and_hub_user_certificates_is_the_earliest_in_
         hub.start()
         for (use, name), seconds in ends.items():
             hub.wait_metric("hubex_certificate_expires_seconds", seconds, use=use, name=name)
-    site.wait_health("DOWN", NOT_TRIED)
+    site.wait_health("DOWN", Why.NOT_TRIED())
 
 
 @pytest.mark.long
@@ -205,7 +199,7 @@ def test_the_newest_revocation_list_applies_and_survives_file_damage_and_a_resta
     authority = signed(None, "CN=by hand")
     site.trust(authority)
     good, stolen = (signed(authority, "CN=client") for _ in range(2))
-    site.wait_health("DOWN", f"by hand: on {site.cluster.nodes[0].name}: {LOCKED_OUT}")
+    site.wait_health("DOWN", f"by hand: on {site.cluster.nodes[0].name}: {Why.LOCKED_OUT()}")
     for number, hours, revoked in ((1, -9, []), (3, -1, [stolen]), (4, -8, [])):
         site.put(authority, number, made_list(authority, hours, 99, revoked=revoked))
     assert site.gets_in(good) and not site.gets_in(stolen)

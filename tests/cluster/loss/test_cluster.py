@@ -17,7 +17,7 @@ from bench.chaos.result import summary, timeline_row
 from bench.chaos.run import ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
-from router.status.nodes import UNREACHED
+from router.status.reasons import Why
 from tests.support import maintenance
 from tests.support.bench_load import wait_confirmed, wait_more
 from tests.support.hub import Hub
@@ -135,7 +135,7 @@ def test_the_hub_keeps_delivering_during_a_network_partition_and_the_health_chec
         assert load.stop_sending(FAILOVER_PATIENCE_SECONDS), "every publish is confirmed"
         verdict = load.finish()
         assert verdict.ok, verdict.faults
-        said = f"its link to {trio.nodes[1].name} is cut" if len(cut_from) == 1 else UNREACHED
+        said = f"its link to {trio.nodes[1].name} is cut" if len(cut_from) == 1 else Why.UNREACHED()
         wait_until(
             "health names the cut",
             lambda: f"{trio.nodes[0].name}: {said}" in hub.get("/health")[1],

@@ -14,7 +14,7 @@ from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
 from deploy.local.node import Node
 from router import names
 from router.status.health import STREAMS_SILENT
-from router.status.nodes import UNREACHED
+from router.status.reasons import Why
 from tests.support.bench_load import wait_more
 from tests.support.disks import (
     UNOPENED_PROBE_FILE,
@@ -87,7 +87,7 @@ def wait_ended(hub: Hub, victim: Node, why: str) -> None:
     )
     wait_until(
         "health names the node",
-        lambda: f"{victim.name}: {UNREACHED}" in hub.get("/health")[1],
+        lambda: f"{victim.name}: {Why.UNREACHED()}" in hub.get("/health")[1],
         FAILOVER_PATIENCE_SECONDS,
     )
 

@@ -1,6 +1,7 @@
 """What `hubex ihm revoke` says about the keys that a guest downloaded."""
 
 import json
+from contextlib import closing
 
 import pytest
 
@@ -10,6 +11,7 @@ from router.observe.audit import Audit
 from tests.support.audit import actions_in
 from tests.support.shell import Shell
 from tests.support.web_server import config_without_hub
+from web.shared.access import Access
 
 A, B = "fr.health.a", "fr.fire.b"
 
@@ -67,6 +69,24 @@ def test_operator_invitations_are_refused_when_an_identity_provider_is_configure
     code, _, error = shell("ihm", "invite", "--operator", "--for", "marie")
     assert code == 2 and "identity provider" in error
     assert shell("ihm", "invite", A, "--for", "marie")[0] == 0
+
+
+def test_the_list_of_guests_has_only_the_rights_in_force(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with closing(Access(config_without_hub(shell.folder).ihm.file)) as access:
+        access.invite("invited", (), is_operator=True)
+        access.invite("both", (A,), is_operator=True)
+        access.log_in("logged in", 60)
+
+    def rights() -> dict[str, bool]:
+        guests = json.loads(shell("ihm", "guests", "--json")[1][0])
+        return {each["name"]: each["is_operator"] for each in guests}
+
+    assert rights() == {"invited": True, "both": True}
+    monkeypatch.setenv("HUBEX_LOGIN__ISSUER", "https://id.example.org")
+    monkeypatch.setenv("HUBEX_LOGIN__OPERATOR_GROUPS", '["operators"]')
+    assert rights() == {"logged in": True, "both": False}
 
 
 def test_an_invitation_for_an_unknown_client_is_refused_and_nothing_is_stored(shell: Shell) -> None:

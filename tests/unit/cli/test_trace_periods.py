@@ -13,7 +13,7 @@ import pytest
 
 from admin.trace.live import EventFilter
 from admin.trace.period import moment_of
-from admin.trace.story import IN_INBOX, IN_INBOX_BY_GAP, IN_INBOX_BY_LOG
+from admin.trace.wording import Fate
 from router.observe.events import MessageEvent
 from tests.support.pages import WATCH_TOKEN, served
 from tests.support.secret_files import secret_file
@@ -147,7 +147,7 @@ def test_a_case_of_today_shows_its_older_messages_from_the_watch_and_the_log(sit
     site.hears(*events[1:])
     site.log("own.log", *events)
     assert site.trace("case") == (0, ["m20", "m5", "m0"])
-    assert list(site.states.values()) == [IN_INBOX_BY_LOG, IN_INBOX, IN_INBOX]
+    assert list(site.states.values()) == [Fate.IN_INBOX_BY_LOG(), Fate.IN_INBOX(), Fate.IN_INBOX()]
     assert site.trace("m5") == (0, ["m5"]) and "own.log" not in site.said
 
 
@@ -164,7 +164,9 @@ def test_all_logs_are_read_and_none_claims_that_no_answer_came(
 ) -> None:
     first = site.log("a.log", event("one", ago(50)))
     second = site.log("b.log", answer("one", ago(49.9)))
-    assert site.trace(*words, first) == (0, ["one"]) and site.states["one"] == IN_INBOX_BY_LOG
+    assert (
+        site.trace(*words, first) == (0, ["one"]) and site.states["one"] == Fate.IN_INBOX_BY_LOG()
+    )
     site.trace(*words, first, second)
     assert site.states["one"].startswith("delivered and acknowledged")
     assert site.said.count("searched ") == 2
@@ -185,7 +187,7 @@ def test_a_gap_is_told_and_leaves_open_whether_an_answer_came(site: Site) -> Non
     site.trace("--since", "10d")
     assert "may lack events from" in site.said
     states = [site.states[each] for each in ("long before", "before", "later")]
-    assert states == [IN_INBOX, IN_INBOX_BY_GAP, IN_INBOX]
+    assert states == [Fate.IN_INBOX(), Fate.IN_INBOX_BY_GAP(), Fate.IN_INBOX()]
     assert site.trace("--since", "60h") == (0, ["later"]) and "may lack" not in site.said
 
 

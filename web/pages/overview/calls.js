@@ -1,8 +1,9 @@
 // Whom to call: the recipients that are not served, and the senders that are in trouble.
 
 import { html } from "/vendor/lit-html.js";
-import { atMost, counted, hour, short, span } from "../names.js";
-import { DAY_SECONDS, messagesAt, openSearch } from "../operations.js";
+import { counted, hour, short, span } from "../names.js";
+import { messagesAt, openSearch } from "../operations.js";
+import { fewThenAll } from "../parts.js";
 import { text } from "../texts.js";
 
 export const NAMES_SHOWN = 6;
@@ -27,7 +28,9 @@ export function whomToCall({ at, rooms, recipient_calls, sender_calls, idle, cli
 }
 
 const idleClients = (ids) =>
-  html`<p class="quiet">${text("idleTests")}${atMost(NAMES_SHOWN, ids.map(short)).join(", ")}</p>`;
+  html`<div class="quiet">
+    ${text("idleTests")}${fewThenAll(NAMES_SHOWN, ids.map(short), ", ")}
+  </div>`;
 
 const foldedList = (rows) => html`
   <ul>
@@ -68,11 +71,13 @@ function whatWaits(call, isCutOff) {
     messages && counted(messages, "inInbox"),
   ].filter(Boolean);
   const vhost = call.vhosts.join(", "); // a client may have another row, for its other vhosts
-  const traces = messagesAt({ to: call.client, vhost, state: "waiting", since: DAY_SECONDS });
+  const link = (state, words) =>
+    html`<p><a href=${messagesAt({ to: call.client, vhost, state })}>${text(words)}</a></p>`;
   return html`<div>
     <b>${lead}</b>
     <p class="quiet">${more.join(" · ")}</p>
-    ${cases || overdue || messages ? html`<a href=${traces}>${text("seeWaiting")}</a>` : ""}
+    ${cases || overdue || messages ? link("waiting", "seeWaiting") : ""}
+    ${rejected ? link("rejected", "seeRejected") : ""}
   </div>`;
 }
 

@@ -1,9 +1,10 @@
 // Whether messages pass, and if not, why. It is about real rescues, and ignores test clients.
 
 import { html } from "/vendor/lit-html.js";
-import { advice, reason, sentence } from "../health.js";
-import { atMost, clock, counted, short, span } from "../names.js";
-import { text } from "../texts.js";
+import { advice, sentence } from "../health.js";
+import { clock, counted, short, span } from "../names.js";
+import { fewThenAll, withCode } from "../parts.js";
+import { text, told } from "../texts.js";
 import { NAMES_SHOWN, recipientOf } from "./calls.js";
 
 const DETAILS_SHOWN = 3;
@@ -33,7 +34,7 @@ function healthOf({ passing, causes }, but) {
 }
 
 /** Returns what follows "Messages pass", such as ", except to SAMU 50", or "". */
-function reservations({ passing, cut_off, over_quota, overdue }) {
+function reservations({ passing, rooms, cut_off, over_quota, overdue }) {
   if (passing !== "all") {
     return "";
   }
@@ -44,6 +45,9 @@ function reservations({ passing, cut_off, over_quota, overdue }) {
     clause("towards", [...new Set(over_quota.map(recipientOf))], "rooms");
   if (exceptions) {
     return exceptions;
+  }
+  if (["unwatched", "unasked"].includes(rooms) && !overdue) {
+    return text("butUnknown");
   }
   return overdue ? text("butLate") + counted(overdue, "areOverdue") : "";
 }
@@ -64,16 +68,14 @@ function lastDelivery({ at, last_forwarded_at, minutes }) {
 }
 
 function cause({ kind, health, names, details }) {
-  const reasons = [...new Set(details.map(reason))].filter(Boolean);
+  const reasons = [...new Set(details.map(told))].filter(Boolean).map(withCode);
   const places = names.filter((name) => name !== "all");
-  const where = atMost(NAMES_SHOWN, places).join(", ");
-  const why = atMost(DETAILS_SHOWN, reasons).join(" · ");
   return html`<li>
     <b class=${health}>${sentence(kind)}</b>
-    <p>${withCode([where, why].filter(Boolean).join(" — "))}</p>
+    <div>
+      ${fewThenAll(NAMES_SHOWN, places, ", ")} ${places.length && reasons.length ? "—" : ""}
+      ${fewThenAll(DETAILS_SHOWN, reasons, " · ")}
+    </div>
     <p class="quiet">${withCode(advice(kind))}</p>
   </li>`;
 }
-
-const withCode = (words) =>
-  words.split("`").map((piece, at) => (at % 2 ? html`<code>${piece}</code>` : piece));

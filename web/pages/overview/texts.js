@@ -23,6 +23,10 @@ addTexts({
   "concerns": ["Concerne notamment ", "Those concerned include "],
   "casesRejected": ["dossier rejeté|dossiers rejetés", "case rejected|cases rejected"],
   "butLate": [", mais ", ", but "],
+  "butUnknown": [
+    ", mais on ne sait pas si chaque centre les reçoit",
+    ", but it is not known whether each control room gets them",
+  ],
   "areOverdue": [
     "message est en retard|messages sont en retard",
     "message is overdue|messages are overdue",
@@ -148,6 +152,7 @@ addTexts({
     "message is parked in all:|messages are parked in all:",
   ],
   "seeWaiting": ["Voir les messages en attente", "See the waiting messages"],
+  "seeRejected": ["Voir les dossiers rejetés", "See the rejected cases"],
   "see refused": ["Voir les refus", "See the refusals"],
   "see unreported": ["Voir les rapports non remis", "See the missed reports"],
   "chart hour": ["Dernière heure, par minute", "Last hour, by minute"],

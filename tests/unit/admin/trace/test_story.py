@@ -1,6 +1,5 @@
 """Tests how a message's events are turned into its stages and its current state."""
 
-from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -8,7 +7,6 @@ import pytest
 
 from admin.trace.live import EventFilter
 from admin.trace.story import (
-    UNDELIVERABLE_TEXTS,
     TracedMessage,
     client_status_text,
     describe,
@@ -479,13 +477,6 @@ def test_trace_shows_an_undelivered_overdue_notice_without_hiding_a_later_acknow
         story("a_1", *passed("a_1"), notice, *acknowledged("a_1", 70))[0].outcome == "acknowledged"
     )
     assert only(notice).state == "overdue, and nothing else is known"
-
-
-def test_each_reason_for_an_undelivered_report_has_an_english_and_a_french_text() -> None:
-    french = (Path(__file__).parents[4] / "web" / "pages" / "hub.js").read_text()
-    assert [
-        why for why in UndeliverableReason if f"/^{UNDELIVERABLE_TEXTS[why]}$/," not in french
-    ] == []
 
 
 def test_the_trace_list_shows_the_refusal_cause_when_sender_and_recipient_are_unknown() -> None:

@@ -11,7 +11,7 @@ from unittest.mock import Mock
 import pytest
 
 from admin.trace.live import EventFilter, events_after
-from admin.trace.search import NOT_HEARING, by_filters, by_id
+from admin.trace.search import by_filters, by_id
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from storage.database import transaction
@@ -84,7 +84,7 @@ def test_a_search_says_that_the_watch_which_took_over_is_still_filling_its_file(
     address.findings.listener = None
     address.change("empty", 1)
     traces = by_filters(address.settings, QUERY)
-    assert traces.messages == [] and traces.warnings[0].startswith(NOT_HEARING)
+    assert traces.messages == [] and "NOT_HEARING" in traces.warnings[0].codes
 
 
 def test_a_search_by_id_takes_all_its_events_from_one_watch(address: Address) -> None:

@@ -4,7 +4,6 @@ import pytest
 from msgspec.structs import replace
 
 from router.status.health import (
-    STREAMS_SILENT,
     DirectorySummary,
     Health,
     HubStatus,
@@ -81,7 +80,7 @@ def test_hub_health_follows_the_number_of_ready_workers() -> None:
     assert of_hub(worker(0), phase=Phase.DRAINING) == (DOWN, "it is stopping")
     assert of_hub(worker(0), now=6.0) == (DOWN, "its supervisor hangs")
     replica = hub_parts(HubStatus(0.0, Phase.RUNNING, (worker(3, False, "no connection"),)), 1.0)[1]
-    assert replica == Part(PartKind.REPLICA, "worker 3", DOWN, "no connection")
+    assert replica == Part(PartKind.REPLICA, "worker 3", DOWN, "no connection", "« no connection »")
 
 
 def test_directory_health_is_degraded_while_any_worker_cannot_apply_all_of_it() -> None:
@@ -111,7 +110,7 @@ def test_health_is_degraded_and_names_the_streams_and_their_ports_when_streams_d
         last_beat_at=0.0,
         restarts={},
         layout=DirectorySummary(7),
-        faults=(STREAMS_SILENT,),
+        are_streams_silent=True,
     )
     found = report(hub_parts(HubStatus(0.0, Phase.RUNNING, (worker,)), 0.0))
     (why,) = found.why

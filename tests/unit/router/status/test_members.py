@@ -5,7 +5,8 @@ from typing import Any
 
 from router.broker.node_report import GUARD, Application, ListedNode
 from router.status.health import Health
-from router.status.members import DRAINED, NOT_REPORTED, TWO_NODES, member_parts
+from router.status.members import member_parts
+from router.status.reasons import Why
 
 THREE_LACK = {"v": {"count": 2, "first": "dispatch.00"}, "w": {"count": 1, "first": "hub.cases"}}
 
@@ -40,9 +41,9 @@ def test_health_lists_missing_queue_replicas_per_running_node_for_the_hub_vhosts
 
 def test_queue_replica_health_flags_a_node_that_has_not_reported_or_is_in_maintenance() -> None:
     nodes = node("a", None), ListedNode("b", True), node("c", THREE_LACK, being_drained=True)
-    assert said(*nodes) == {"a": NOT_REPORTED, "b": NOT_REPORTED, "c": DRAINED}
+    assert said(*nodes) == {"a": Why.NOT_REPORTED(), "b": Why.NOT_REPORTED(), "c": Why.DRAINED()}
 
 
 def test_queue_replica_health_flags_a_two_node_cluster_and_skips_a_single_node() -> None:
-    assert said(node("a", {}), node("b", {})) == {"all": TWO_NODES, "a": "", "b": ""}
+    assert said(node("a", {}), node("b", {})) == {"all": Why.TWO_NODES(), "a": "", "b": ""}
     assert said(node("a", None)) == {}

@@ -7,17 +7,8 @@ import pytest
 
 from router.broker.node_report import GUARD, Application, ListedNode
 from router.status.health import Health
-from router.status.nodes import (
-    APPROVED_TAG,
-    CUT_SECONDS,
-    IN_CLEAR,
-    NO_GUARD,
-    OTHER_RELEASE,
-    STARTING,
-    UNREACHED,
-    Nodes,
-    administrator_parts,
-)
+from router.status.nodes import APPROVED_TAG, CUT_SECONDS, Nodes, administrator_parts
+from router.status.reasons import Why
 
 WELL = {"accepts_amqp10": False, "peers": [], "has_cluster_tls": True, "broken": {}}
 
@@ -47,9 +38,9 @@ def test_health_lists_each_broker_node_with_its_problem() -> None:
     ) == [
         (Health.UP, ""),
         (Health.DEGRADED, "memory alarm: publishers are blocked"),
-        (Health.DEGRADED, NO_GUARD),
+        (Health.DEGRADED, Why.NO_GUARD()),
         (Health.DEGRADED, "not known: it has reported no figures yet"),
-        (Health.DOWN, UNREACHED),
+        (Health.DOWN, Why.UNREACHED()),
     ]
 
 
@@ -65,7 +56,7 @@ def test_health_reports_a_network_partition_on_both_affected_nodes(b: ListedNode
 def test_a_node_that_just_stopped_is_reported_as_down_and_not_as_partitioned() -> None:
     assert said([node("a", "c"), ListedNode("b"), node("c", "ab")], CUT_SECONDS - 1)[1] == (
         Health.DOWN,
-        UNREACHED,
+        Why.UNREACHED(),
     )
 
 
@@ -79,7 +70,7 @@ def test_a_cluster_node_that_reaches_no_other_node_is_degraded() -> None:
 
 def test_a_node_without_inter_node_tls_is_degraded_unless_it_has_no_peers() -> None:
     in_clear = guarded(peers=["b"], has_cluster_tls=False)
-    assert said([in_clear, node("b", "a")]) == [(Health.DEGRADED, IN_CLEAR), (Health.UP, "")]
+    assert said([in_clear, node("b", "a")]) == [(Health.DEGRADED, Why.IN_CLEAR()), (Health.UP, "")]
     assert said([in_clear]) == [(Health.UP, "")]
 
 
@@ -112,10 +103,10 @@ def test_health_flags_unapproved_broker_administrators_and_always_flags_guest() 
 
 def test_a_stopped_node_that_its_peers_still_reach_is_reported_as_starting_after_a_delay() -> None:
     nodes = [node("a", "bc"), ListedNode("b"), node("c", "ab")]
-    assert said(nodes, CUT_SECONDS - 1)[1] == (Health.DOWN, UNREACHED), (
+    assert said(nodes, CUT_SECONDS - 1)[1] == (Health.DOWN, Why.UNREACHED()), (
         "its peers may not have noticed its end yet"
     )
-    assert said(nodes, CUT_SECONDS)[1] == (Health.DOWN, STARTING)
+    assert said(nodes, CUT_SECONDS)[1] == (Health.DOWN, Why.STARTING())
 
 
 def test_health_flags_a_node_with_modules_of_another_release_if_the_hubs_release_is_known() -> None:
@@ -129,6 +120,6 @@ def test_health_flags_a_node_with_modules_of_another_release_if_the_hubs_release
     assert (
         why(with_modules("a", modules="old"), "new")
         == why(with_modules("a"), "new")
-        == OTHER_RELEASE
+        == Why.OTHER_RELEASE()
     )
     assert why(with_modules("a", modules="old"), "") == ""

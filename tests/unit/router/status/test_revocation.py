@@ -5,7 +5,8 @@ The nodes' own checks are tested in tests/broker/security/test_revocation_lists.
 
 from router.broker.node_report import RevocationList, Revocations
 from router.status.health import Health
-from router.status.revocation import LOCKED_OUT, NO_JUDGE, NOT_TRIED, list_ends, revocation_parts
+from router.status.reasons import Why
+from router.status.revocation import list_ends, revocation_parts
 
 VALID = RevocationList("1.r0", "CA", 1200)
 WELL, UNTIL = Revocations((VALID,), ""), "until 1970-01-01 00:20 UTC"
@@ -26,7 +27,7 @@ def test_health_shows_the_expiry_of_a_valid_revocation_list_and_the_last_fetch_e
 def test_health_names_the_node_that_locks_clients_out_for_lack_of_a_valid_revocation_list() -> None:
     assert said(a=WELL, b=Revocations((), "", locked_out=("CA",), turned_away=("ca",))) == [
         ("CA (1.r0)", Health.UP, f"on a: {UNTIL}"),
-        ("CA", Health.DOWN, f"on b: {LOCKED_OUT}"),
+        ("CA", Health.DOWN, f"on b: {Why.LOCKED_OUT()}"),
     ]
 
 
@@ -45,7 +46,7 @@ def test_a_missing_revocation_list_is_down_for_the_routers_ca_and_degraded_for_a
 
 def test_a_node_whose_listeners_bypass_the_revocation_check_is_degraded() -> None:
     assert said(a=Revocations((), "", is_judge=False)) == [
-        ("all", Health.DEGRADED, f"on a: {NO_JUDGE}")
+        ("all", Health.DEGRADED, f"on a: {Why.NO_JUDGE()}")
     ]
 
 
@@ -55,7 +56,7 @@ def test_a_list_that_was_not_tried_is_up_only_if_it_is_a_partners_and_is_not_ref
         return said(a=Revocations((each,), ""))[0][1:]
 
     assert said_of(True) == (Health.UP, f"{UNTIL}; for links only")
-    assert said_of(False) == (Health.DEGRADED, f"on a: {NOT_TRIED}")
+    assert said_of(False) == (Health.DEGRADED, f"on a: {Why.NOT_TRIED()}")
     assert said_of(True, "it has ended")[0] is Health.DEGRADED
 
 

@@ -5,6 +5,7 @@ import time
 from typing import Any
 
 import pytest
+from msgspec.structs import astuple
 
 from router.broker.listings import Channel, Consumer, Named
 from router.broker.management import Management, Unreachable
@@ -12,14 +13,8 @@ from router.broker.monitor import Monitor
 from router.names import DIRECTORY, EVENTS
 from router.status.broker_reader import BrokerReader
 from router.status.health import DirectorySummary, Health, Part, PartKind
-from router.status.watches import (
-    NONE_IS_ACTIVE,
-    NONE_RUNS,
-    SAYS_NOTHING,
-    TAG_PREFIX,
-    WatchState,
-    watch_parts,
-)
+from router.status.reasons import Why
+from router.status.watches import TAG_PREFIX, WatchState, watch_parts
 from tests.unit.admin.topology.support import config_in
 
 UP, DEGRADED = Health.UP, Health.DEGRADED
@@ -43,7 +38,7 @@ def said(*consumers: Consumer, is_needed: bool = True) -> list[tuple[Health, str
 @pytest.mark.parametrize(
     "states, health, why",
     [
-        ([], DEGRADED, NONE_RUNS),
+        ([], DEGRADED, Why.NONE_RUNS()),
         ([ACTIVE], UP, "b/1 is active, 0 s behind"),
         ([WatchState("b/1", True, 14)], UP, "b/1 is active, 14 s behind"),
         ([WatchState("b/1", True, 15)], DEGRADED, "b/1 is active, 15 s behind"),
@@ -57,7 +52,11 @@ def said(*consumers: Consumer, is_needed: bool = True) -> list[tuple[Health, str
             DEGRADED,
             "b/1 is active, 60 s behind; a/2 stands by, 0 s behind",
         ),
-        ([WatchState("a/2", False, 3)], DEGRADED, f"{NONE_IS_ACTIVE}; a/2 stands by, 3 s behind"),
+        (
+            [WatchState("a/2", False, 3)],
+            DEGRADED,
+            f"{Why.NONE_IS_ACTIVE()}; a/2 stands by, 3 s behind",
+        ),
         ([WatchState("b/1", True, trouble="disk full")], DEGRADED, "b/1 is active: disk full"),
         (
             [ACTIVE, WatchState("a/2", trouble="disk full")],
@@ -69,7 +68,8 @@ def said(*consumers: Consumer, is_needed: bool = True) -> list[tuple[Health, str
 def test_health_combines_all_delivery_watch_processes_into_one_status_that_names_each(
     states: list[WatchState], health: Health, why: str
 ) -> None:
-    assert parts(*states) == [Part(PartKind.WATCH, "hubex watch", health, why)]
+    (part,) = parts(*states)
+    assert astuple(part)[:4] == (PartKind.WATCH, "hubex watch", health, why)
 
 
 def test_health_uses_the_newest_state_of_a_delivery_watch_in_any_order_of_the_consumers() -> None:
@@ -79,14 +79,16 @@ def test_health_uses_the_newest_state_of_a_delivery_watch_in_any_order_of_the_co
 
 def test_a_consumer_without_a_channel_is_not_counted_as_a_running_delivery_watch() -> None:
     assert said(consumer(ACTIVE.tag(), user=""), consumer("x", EVENTS, user="")) == [
-        (DEGRADED, NONE_RUNS)
+        (DEGRADED, Why.NONE_RUNS())
     ]
 
 
 def test_a_watch_with_an_unreadable_consumer_tag_is_reported_as_degraded_and_not_as_absent() -> (
     None
 ):
-    assert said(consumer("x", EVENTS), consumer(f"{TAG_PREFIX}{{}}")) == [(DEGRADED, SAYS_NOTHING)]
+    assert said(consumer("x", EVENTS), consumer(f"{TAG_PREFIX}{{}}")) == [
+        (DEGRADED, Why.SAYS_NOTHING())
+    ]
 
 
 def test_health_mentions_no_absent_delivery_watch_if_no_acknowledgement_deadline_is_set() -> None:
@@ -104,9 +106,9 @@ def test_health_reports_the_clock_skew_of_each_delivery_watch_by_host() -> None:
         WatchState("b/1", True, 0, 3600), WatchState("a/2", False, 0, -40), WatchState("c/3")
     )
     assert watch.health is UP
-    assert clocks == [
-        Part(PartKind.CLOCK, "b", DEGRADED, "the watch's clock is 3600 s ahead of the broker's"),
-        Part(PartKind.CLOCK, "a", DEGRADED, "the watch's clock is 40 s behind the broker's"),
+    assert [astuple(each)[:4] for each in clocks] == [
+        (PartKind.CLOCK, "b", DEGRADED, "the watch's clock is 3600 s ahead of the broker's"),
+        (PartKind.CLOCK, "a", DEGRADED, "the watch's clock is 40 s behind the broker's"),
     ]
 
 

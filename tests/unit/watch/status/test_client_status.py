@@ -203,6 +203,11 @@ def test_a_client_recovers_by_acknowledging_long_after_its_last_overdue_message(
         assert (found.reason, found.overdue) == (reason, 1)
 
 
+def test_an_outage_of_the_hub_does_not_move_the_start_of_a_missing_acknowledgement() -> None:
+    after_outage = message(70, at=NOW - 370)
+    assert of_samu(judged(READS, after_outage)).since == NOW - 370
+
+
 def test_an_overdue_message_from_before_a_client_recovered_does_not_affect_its_next_alert() -> None:
     old, recovered = message(4000), {"acknowledged_at": {("v", SAMU.id): HUB_NOW - 100}}
     away = of_samu(judged(replace(ABSENT, messages=0), old, **recovered))

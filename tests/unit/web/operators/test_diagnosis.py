@@ -8,10 +8,11 @@ from msgspec.structs import replace
 from router.broker.listings import QueueDepth
 from router.core.protocol.overdue import Reason
 from router.names import UNREADABLE
+from router.phrases import phrase_of
 from router.status.health import Health, Part, PartKind, report
-from router.status.nodes import BLOCKED
-from tests.unit.watch.making import CONTENT, NOW, SAMU
-from watch.api import ClientStatus, Summary
+from router.status.reasons import Why
+from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU
+from watch.api import ClientDay, ClientStatus, Summary
 from web.operators.diagnosis import Facts, Rooms, diagnose
 from web.shared.causes import BrokerView, Passing
 
@@ -19,10 +20,17 @@ BROKERS = {
     "up": [],
     "unasked": [],
     "warns": [Part(PartKind.REVOCATION_LIST, "ca", Health.DEGRADED, "not tried")],
-    "has unreadable": [Part(PartKind.QUEUES, "v", Health.DEGRADED, f"{UNREADABLE} holds 1")],
+    "has unreadable": [
+        Part.of(
+            PartKind.QUEUES,
+            "v",
+            Health.DEGRADED,
+            Why.UNREADABLE_MESSAGES(queue=UNREADABLE, count=1),
+        )
+    ],
     "has a broken link": [Part(PartKind.LINK, "far (v)", Health.DEGRADED, "it is starting")],
     "down": [Part(PartKind.NODE, "rabbit@a", Health.DOWN, "not running")],
-    "alarm": [Part(PartKind.NODE, "rabbit@a", Health.DEGRADED, f"disk alarm: {BLOCKED}")],
+    "alarm": [Part.of(PartKind.NODE, "rabbit@a", Health.DEGRADED, Why.DISK_ALARM())],
     "stalls": [Part(PartKind.QUEUES, "v", Health.DEGRADED, "dispatch.a stands still")],
     "locks out": [Part(PartKind.REVOCATION_LIST, "ca", Health.DOWN, "expired")],
 }
@@ -43,11 +51,17 @@ LATE = ClientStatus(SAMU.id, Reason.NOT_ACKNOWLEDGING, ("v",), overdue=1)
 def facts_of(broker: str, router: str, watch: str, room: ClientStatus) -> Facts:
     no_router = [Part(PartKind.HUB, "hubex", Health.DOWN, "no answer")] * (router != "runs")
     dispatch = QueueDepth(SAMU.dispatch_queue, "v", consumers=int(router != "stopped"))
-    view = BrokerView(error="away") if broker == "unasked" else BrokerView(queues=(dispatch,))
+    view = (
+        BrokerView(error=Why.NO_MONITOR())
+        if broker == "unasked"
+        else BrokerView(queues=(dispatch,))
+    )
     summary = Summary(watch == "hears", None, [], [], [room] * (watch == "hears"))
     parts = report([*BROKERS[broker], *no_router])
     facts = Facts(NOW, CONTENT, parts, view, summary, others_forward=router == "elsewhere")
-    return replace(facts, summary=None, watch_error="away") if watch == "silent" else facts
+    return (
+        replace(facts, summary=None, watch_error=phrase_of("away")) if watch == "silent" else facts
+    )
 
 
 @pytest.mark.parametrize(("broker", "router", "watch"), [*product(BROKERS, ROUTERS, WATCHES)])
@@ -84,3 +98,13 @@ def test_without_a_router_the_router_is_named_and_not_the_watch(
 
 def test_a_healthy_hub_with_served_rooms_says_that_none_is_cut_off() -> None:
     assert diagnose(facts_of("up", "runs", "hears", STATUSES[0])).rooms is Rooms.NONE_CUT_OFF
+
+
+@pytest.mark.parametrize(("reason", "named"), [(Reason.NOT_READING, 0), (Reason.SERVED, 1)])
+def test_the_headline_does_not_name_a_quota_towards_a_room_that_it_names_as_cut_off(
+    reason: Reason, named: int
+) -> None:
+    facts = facts_of("up", "runs", "hears", ClientStatus(SAMU.id, reason, ("v",)))
+    day = ClientDay(HUB.id, 0, 0, 0, 0, {}, 0, None, None, 0, NOW, None, SAMU.id)
+    found = diagnose(replace(facts, summary=replace(facts.summary, clients=[day])))
+    assert (len(found.sender_calls), len(found.over_quota)) == (1, named)

@@ -13,9 +13,11 @@ from router.core.directory.version import Content
 from router.core.directory.vhosts import HEALTH, Vhost
 from router.core.protocol.overdue import Reason
 from router.names import DISPATCH_PREFIX
+from router.phrases import translated
 from router.settings.config import Config
 from router.settings.sections import HttpConfig, WatchConfig
 from router.status.health import report
+from router.status.reasons import Why
 from watch.api import ClientStatus, Summary, WatchClient
 from web.operators.overview import Figures, Overview, WaitingQueue, waiting
 from web.shared.causes import Passing
@@ -116,14 +118,14 @@ def test_the_overview_caches_its_broker_query_and_reports_an_unreachable_broker(
     several = gathering(api)
     assert several.figures(CONTENT) is several.figures(CONTENT) and api.asked == 1
     found = gathering(Api([], away=True)).figures(CONTENT)
-    assert found.causes[-1].details == ("nobody there",)
+    assert [each.en for each in found.causes[-1].details] == ["nobody there"]
     assert (found.calls, found.parked, found.clients[0].verdicts) == (None, None, [])
-    assert gathering(None).figures(CONTENT).causes[-1].details == (
-        "monitor.password_file is not set",
-    )
+    assert gathering(None).figures(CONTENT).causes[-1].details == (translated(Why.NO_MONITOR()),)
 
 
 def test_the_overview_shows_no_figures_when_router_and_delivery_watch_are_unreachable() -> None:
     found = gathering(Api([])).figures(CONTENT)
-    assert found.passing == "none" and found.causes[0].details[0].startswith("no answer at http://")
+    assert found.passing == "none" and found.causes[0].details[0].en.startswith(
+        "no answer at http://"
+    )
     assert (found.latency, found.overdue, found.minutes) == (None, None, None)

@@ -3,12 +3,14 @@
 import time
 from collections.abc import Iterator
 from contextlib import closing
+from math import inf
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
 
 import pytest
 
+from admin.trace.wording import Note
 from router.names import NO_REFERENCE
 from router.observe.events import MessageEvent
 from router.settings.config import Config
@@ -23,7 +25,8 @@ from watch.process.store import Store
 from watch.status.client_status import ClientObservation, Judgement, judge
 from watch.stream.listening import Listener
 from web.operators.counters import Counters
-from web.operators.search import FILTERED_OUT, NO_SUCH_ID, Found, search
+from web.operators.operations import period_asked
+from web.operators.search import Advice, Found, search
 from web.shared.causes import SenderCall
 
 GONE = "fr.health.gone"
@@ -92,13 +95,14 @@ def test_the_same_id_to_another_recipient_is_not_listed(site: Site, state: str) 
     assert [each.recipient for each in site.search(state, recipient=SDIS).messages] == [SDIS]
 
 
-def test_a_message_that_expired_in_its_inbox_is_expired_and_a_rejected_one_refused(
+def test_a_message_that_expired_in_its_inbox_is_expired_and_a_rejected_one_no_refusal(
     site: Site,
 ) -> None:
     for reason in ("expired", "rejected"):
         dead = event(reason, ago(5), "refused", reason=reason, dead_in=SAMU.inbox("message"))
         site.hears(event(reason, ago(9)), dead)
-    assert (site.ids("expired"), site.ids("refused")) == (["expired"], ["rejected"])
+    assert (site.ids("expired"), site.ids("rejected")) == (["expired"], ["rejected"])
+    assert site.ids("refused") == []
 
 
 def test_a_dropped_message_is_no_longer_parked_or_awaited(site: Site) -> None:
@@ -138,7 +142,7 @@ def test_the_parking_of_a_message_without_an_id_ends_too(
 def test_every_filter_applies_to_an_id(site: Site, filters: dict[str, Any]) -> None:
     site.hears(event("one", ago(3600)))
     found = site.search(client="one", **filters)
-    assert (found.messages, found.notes) == ([], [FILTERED_OUT.format(1)])
+    assert (found.messages, found.notes) == ([], [Note.FILTERED_OUT(count=1)])
 
 
 def test_an_id_of_any_age_passes_the_filters_that_it_meets(site: Site) -> None:
@@ -152,15 +156,16 @@ def test_words_are_tried_as_a_party_whatever_the_directory_says_and_as_an_id(sit
     site.hears(event(GONE, ago(7), sender=HUB.id))
     assert (site.ids(client=GONE), site.ids(client=SDIS)) == (["old", GONE], ["far"])
     assert site.search(client=SDIS).notes == []
-    assert site.search(client="nothing").notes == [NO_SUCH_ID]
+    assert site.search(client="nothing").notes == [Advice.NO_SUCH_ID()]
 
 
 def test_the_end_of_a_cases_id_is_found_within_its_sender_weeks_later(site: Site) -> None:
     site.hears(event("in", ago(20 * 86_400), case_id="sdis.1234"))
     site.hears(event("out", ago(9), case_id="samu.1234", **TO_SDIS))
     assert site.ids(client="1234", sender="SDIS 50") == ["in"]
+    assert site.ids(client="1234", recipient=SAMU.id) == ["in"]
     found = site.search(client="1234")
-    assert (found.messages, found.notes) == ([], [NO_SUCH_ID])
+    assert (found.messages, found.notes) == ([], [Advice.NO_SUCH_ID()])
     assert "it has nothing older" in found.searched[0].text()
 
 
@@ -267,6 +272,7 @@ def test_a_full_list_names_the_time_at_which_the_next_one_goes_on(site: Site) ->
     assert [each.distribution_id for each in found.messages] == ["21", "23", "25", "27", "29"]
     assert found.searched[0].wanted_since == pytest.approx(times[19], abs=0.1)
     assert found.notes[0].startswith("the search has stopped early")
+    assert found.rest == (-inf, found.searched[0].wanted_since)
 
 
 def test_a_search_that_runs_out_of_time_claims_only_what_it_has_read(
@@ -298,3 +304,23 @@ def test_the_period_is_that_of_the_page_while_the_clock_of_the_watch_is_wrong(
     site.hears(event("old", ago(999)), event("new", ago(9)))
     monkeypatch.setattr("watch.process.search.time", Mock(time=lambda: ago(-days * 86_400)))
     assert site.ids(since=60) == ["new"]
+
+
+def test_a_state_is_found_at_any_age_unless_a_period_is_given(site: Site) -> None:
+    site.hears(event("late", ago(7200)), event("kept", ago(2 * 86_400), "parked"))
+    assert (site.ids("overdue"), site.ids("parked")) == (["late"], ["kept"])
+    assert site.ids() == site.ids("overdue", since=600) == []
+
+
+@pytest.mark.parametrize(
+    ("start", "seconds", "until", "period"),
+    [
+        (100, 600, inf, (100, 700)),
+        (100, 600, 400, (100, 400)),
+        (-inf, 600, 900, (300, 900)),
+        (900, 600, inf, (900, 1000)),
+        (-inf, 0, inf, (-inf, 1000)),
+    ],
+)
+def test_each_control_of_the_period_applies(start, seconds, until, period) -> None:
+    assert period_asked(start, seconds, until, now=1000) == period

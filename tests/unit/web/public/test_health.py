@@ -11,6 +11,7 @@ from router.broker.node_report import ListedNode
 from router.core.directory.clients import Client, Naming
 from router.core.directory.version import Content
 from router.core.directory.vhosts import PartnerLink, Vhost
+from router.phrases import phrase_of
 from router.status.health import Health, Part, PartKind, report
 from router.status.nodes import Nodes
 from web.public.health import HealthSnapshot, national_health
@@ -38,7 +39,7 @@ LINK = PartnerLink(
 READ = {(vhost, client.dispatch_queue) for client in (NEXSIS, SAMU) for vhost in client.vhosts}
 READ |= {(vhost.name, "dispatch.unknown") for vhost in VHOSTS}
 INBOXES = {("fire", "fr.health.fire.message"), ("fire", "fr.health.fire.ack")}
-AWAY = BrokerView(error="secret", is_unreachable=True)
+AWAY = BrokerView(error=phrase_of("secret"), is_unreachable=True)
 NO_ROUTER = Part(PartKind.HUB, "hubex", Health.DOWN, "secret")
 NO_PORT = Part(PartKind.BALANCER, "secret", Health.DOWN, "secret")
 
@@ -151,7 +152,7 @@ CASES: dict[str, tuple[list[Part], BrokerView, str]] = {
     "only the management API is away": ([], AWAY, "DEGRADED UNKNOWN UNKNOWN DEGRADED UNKNOWN"),
     "no router and no monitoring user": (
         [NO_ROUTER],
-        BrokerView(error="secret"),
+        BrokerView(error=phrase_of("secret")),
         "DOWN DOWN DOWN DEGRADED DOWN",
     ),
 }

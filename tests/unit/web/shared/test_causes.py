@@ -11,16 +11,18 @@ from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.core.protocol.error_codes import Code
 from router.core.protocol.overdue import Reason
+from router.phrases import phrase_of
 from router.status.health import Health, Part, PartKind, report
 from router.status.members import member_parts
 from router.status.nodes import Nodes
+from router.status.reasons import Why
 from watch.api import ClientDay
 from watch.history.daily import BY_POLICY, BY_QUOTA, UNREAD_ANSWERS
 from web.shared import causes
 from web.shared.causes import BrokerView, find_causes, find_sender_calls
 
 PAGES = Path(causes.__file__).parents[1] / "pages"
-AWAY = BrokerView(error="cannot be reached", is_unreachable=True)
+AWAY = BrokerView(error=phrase_of("cannot be reached"), is_unreachable=True)
 NO_WORKER = [
     Part(PartKind.HUB, "hubex", Health.DOWN, "no worker is ready"),
     *(Part(PartKind.REPLICA, f"worker {index}", Health.DOWN, "no broker") for index in range(2)),
@@ -34,12 +36,15 @@ def degraded(kind: PartKind, name: str = "v", why: str = "bad") -> Part:
 
 
 def rows(*parts: Part, broker: BrokerView | None = None, watch: str = "") -> list[str]:
-    passing, found = find_causes(report(parts), broker or BrokerView(), watch)
+    passing, found = find_causes(report(parts), broker or BrokerView(), phrase_of(watch))
     return [passing, *(cause.kind for cause in found)]
 
 
 def test_the_overview_shows_a_broker_outage_as_one_row_and_keeps_unrelated_faults() -> None:
-    unknown = [degraded(kind, why="not known: away") for kind in causes.ASK_THE_BROKER]
+    unknown = [
+        Part.of(kind, "v", Health.DEGRADED, Why.NOT_KNOWN(error="away"))
+        for kind in causes.ASK_THE_BROKER
+    ]
     parts = (*NO_WORKER, NO_PORT, degraded(PartKind.DIRECTORY), *unknown)
     assert rows(*parts, broker=AWAY, watch="hears nothing") == ["none", "broker"]
     assert rows(*parts, degraded(PartKind.FILE), broker=AWAY) == ["none", "broker", "file"]
