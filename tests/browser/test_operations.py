@@ -3,6 +3,7 @@
 import time
 from collections.abc import Iterator
 from datetime import UTC, datetime
+from urllib.parse import parse_qsl, urlencode, urlsplit
 
 import pytest
 from playwright.sync_api import Browser, Page, expect
@@ -94,15 +95,20 @@ def test_a_period_counts_from_the_start_and_a_state_is_found_at_any_age(
 
 def test_a_cut_list_leads_to_the_older_messages(site: Site, page: Page) -> None:
     sender = site.hub.party(A)
-    for name in ("older", "newer"):
-        sender.send(sender.message(f"fr.health.{name}"))
-        page.wait_for_timeout(2100)  # the link names whole seconds
     own = f"{site.url}/exploitation/messages?from={A}&state=refused"
-    search(page, own, 2)
-    page.goto(f"{own}&most=1")
-    expect(page.locator("#search td button")).to_contain_text("newer")
-    page.get_by_role("link", name="Messages plus anciens").click()
-    expect(page.locator("#search td button")).to_contain_text("older")
+    for count, name in enumerate(("oldest", "middle", "newest"), 1):
+        sender.send(sender.message(f"fr.health.{name}"))
+        search(page, own, count)
+    rows = page.locator("#search td button")
+    page.goto(f"{own}&most=2")
+    expect(rows).to_contain_text(["newest", "middle"])
+    link = page.get_by_role("link", name="Messages plus anciens")
+    asked = dict(parse_qsl(urlsplit(link.get_attribute("href")).query))
+    assert (asked["from"], asked["state"]) == (A, "refused")
+    assert datetime.fromisoformat(f"{asked['until']}Z") <= datetime.now(UTC)
+    # Without the test's limit, because all three may be of one second.
+    page.goto(f"{site.url}/exploitation/messages?{urlencode(asked | {'most': 9})}")
+    expect(rows.last).to_contain_text("oldest")
 
 
 def test_a_search_says_that_the_server_is_away(site: Site, page: Page) -> None:
