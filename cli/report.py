@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 from msgspec.structs import replace
 
-from admin.report import text
+from admin.report import tables, text
 from admin.report.asking import KEYS, counts_report, errors_report, keys_of, query_of
 from admin.report.figures import COUNTS, Report, ServiceReport
 from admin.report.period import ReportError, period_of
@@ -15,6 +15,7 @@ from admin.report.service import service_report
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import echo, print_json
+from clientlib.language import locale_language
 from watch.asking import EventsError
 from watch.history.api import HistoryClient
 
@@ -61,6 +62,14 @@ def report(
     vendor: Annotated[
         list[str] | None, typer.Option(metavar="NAME", help="Only the clients of this vendor.")
     ] = None,
+    table_name: Annotated[
+        str | None,
+        typer.Option(
+            "--table",
+            metavar="NAME",
+            help=f"Only this table of the service report: {', '.join(tables.SERVICE_TABLES)}.",
+        ),
+    ] = None,
     json: Annotated[bool, typer.Option("--json", help="Print one JSON object.")] = False,
     csv: Annotated[bool, typer.Option("--csv", help="Print CSV for a French Excel.")] = False,
     config: ConfigFile = None,
@@ -72,6 +81,11 @@ def report(
         fail("give either --json or --csv")
     if by and kind is Kind.ERRORS:
         fail("`errors` takes no --by: its rows are by client, model, code, field and rule")
+    if table_name is not None:
+        if table_name not in tables.SERVICE_TABLES:
+            fail(f"--table {table_name!r}: choose among {', '.join(tables.SERVICE_TABLES)}")
+        if json or by or kind is Kind.ERRORS:
+            fail("--table takes no --json, --by or `errors`")
     if vendor and len(vendor) > 1:
         fail("give one --vendor, or compare them all with --by vendor")
     if "" in (month, since, until):
@@ -85,29 +99,23 @@ def report(
         query = query_of(watch, period, client or (), vendor[0] if vendor else None)
         if kind is Kind.ERRORS:
             made = errors_report(watch, query)
-            table = text.errors_table(made)
+            table = tables.errors_table(made, locale_language())
         elif keys:
             made = counts_report(watch, replace(query, by=keys))
-            table = text.table_of((*keys, *COUNTS), made.rows)
+            table = tables.table_of((*keys, *COUNTS), made.rows)
         else:
             made = service_report(watch, query, now)
-            table = text.table_of(text.DAY_COLUMNS, made.days)
+            table = tables.SERVICE_TABLES[table_name or "days"](made)
     if json:
         print_json(made)
     elif csv:
-        _print_csv(made, table)
+        echo(tables.csv_of(table), nl=False)
+        for line in text.coverage(made):
+            tell(line)
     else:
         body = (
             text.service_text(made)
-            if isinstance(made, ServiceReport)
+            if isinstance(made, ServiceReport) and not table_name
             else text.table_text(made, table)
         )
         echo("\n".join([*text.coverage(made), "", body]))
-
-
-def _print_csv(made: Report, table: text.Table) -> None:
-    from validators.spreadsheets import write_csv  # its package is slow to import
-
-    echo(write_csv([*map(text.cell, row)] for row in table), nl=False)
-    for line in text.coverage(made):
-        tell(line)

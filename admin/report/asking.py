@@ -1,6 +1,7 @@
 """Asks the watch's history for the counts and the errors of a period, of all clients or of some."""
 
 import math
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from datetime import date, datetime
 from difflib import get_close_matches
@@ -105,37 +106,35 @@ def counts_report(watch: HistoryClient, query: HistoryQuery) -> CountsReport:
 
 
 def errors_report(watch: HistoryClient, query: HistoryQuery) -> ErrorsReport:
-    """Return each client's errors, whatever pack it made them in. Raises EventsError."""
+    """Return the errors of the query's period and clients. Raises EventsError."""
     answer = watch.history(replace(query, topics=("errors",)))
-    merged: dict[tuple[object, ...], ErrorCount] = {}
-    for error in answer.errors:
-        key = error.client, error.vendor, error.model, error.code, error.field, error.rule
-        merged[key] = _together(merged[key], error) if key in merged else error
-    rows = sorted(map(_error_row, merged.values()), key=lambda row: -row.count)
-    return ErrorsReport(*heading_of(query, answer), rows, answer.error_count - len(answer.errors))
+    left_out = answer.error_count - len(answer.errors)
+    return ErrorsReport(*heading_of(query, answer), error_rows(answer.errors), left_out)
 
 
-def _error_row(error: ErrorCount) -> ErrorRow:
+def error_rows(errors: Iterable[ErrorCount]) -> list[ErrorRow]:
+    """Return each client's errors, whatever pack it made them in, the most frequent first."""
+    alike = defaultdict[tuple[object, ...], list[ErrorCount]](list)
+    for each in errors:
+        alike[each.client, each.vendor, each.model, each.code, each.field, each.rule].append(each)
+    return sorted(map(_error_row, alike.values()), key=lambda row: -row.count)
+
+
+def _error_row(of_each_pack: list[ErrorCount]) -> ErrorRow:
+    latest_first = sorted(of_each_pack, key=lambda each: -each.last_at)
+    latest = latest_first[0]
     return ErrorRow(
-        error.client,
-        error.model,
-        error.code,
-        error.field,
-        error.rule,
-        error.count,
-        moment(error.first_at),
-        moment(error.last_at),
-        error.vendor,
-        blame=_BLAMES.get(error.rule, "sender"),
-    )
-
-
-def _together(one: ErrorCount, other: ErrorCount) -> ErrorCount:
-    return replace(
-        one,
-        count=one.count + other.count,
-        first_at=min(one.first_at, other.first_at),
-        last_at=max(one.last_at, other.last_at),
+        latest.client,
+        latest.model,
+        latest.code,
+        latest.field,
+        latest.rule,
+        sum(each.count for each in of_each_pack),
+        moment(min(each.first_at for each in of_each_pack)),
+        moment(latest.last_at),
+        latest.vendor,
+        blame=_BLAMES.get(latest.rule, "sender"),
+        versions=tuple(each.version for each in latest_first),
     )
 
 
@@ -154,7 +153,13 @@ def heading_of(
 
 
 def spans_of(periods: Iterable[EpochPeriod]) -> list[Span]:
-    return [Span(moment(each.since), moment(math.ceil(each.until))) for each in periods]
+    return [span_of(each.since, each.until) for each in periods]
+
+
+def span_of(since: float, until: float) -> Span:
+    """Return the whole seconds that cover two epoch times."""
+    first, last = int(since), math.ceil(until)
+    return Span(moment(first), moment(last), last - first)
 
 
 def moment(epoch_seconds: float) -> datetime:

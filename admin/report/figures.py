@@ -30,13 +30,15 @@ def rounded_share(share: float) -> float:
 class Span(Struct, frozen=True):
     since: datetime
     until: datetime
+    seconds: int
 
 
 class OpenSpan(Struct, frozen=True):
-    """An outage's time. It has no `until` while the outage lasts."""
+    """An outage's time. While it lasts, it has no `until`, and `seconds` so far."""
 
     since: datetime
     until: datetime | None
+    seconds: int
 
 
 class Report(Struct, frozen=True):
@@ -62,7 +64,8 @@ class ErrorRow(Struct, frozen=True):
     """One error of one client. `code` is 0 for a warning about a message that was delivered.
 
     `vendor` is the one that the client then had. `blame` is "hub" if the client's message was
-    right, as when the hub could not convert it.
+    right, as when the hub could not convert it. `versions` are the packs in which the client made
+    the error, that of the last time first.
     """
 
     client: str
@@ -75,6 +78,7 @@ class ErrorRow(Struct, frozen=True):
     last_at: datetime
     vendor: str
     blame: Blame
+    versions: tuple[str, ...]
 
 
 class ErrorsReport(Report, frozen=True):
@@ -136,6 +140,16 @@ class VersionRow(Struct, frozen=True):
     last_received_at: datetime | None
 
 
+class VersionTotal(Struct, frozen=True):
+    """How many clients sent, and were delivered, messages in one pack, and who did so last."""
+
+    version: str
+    senders: int
+    readers: int
+    last_used_at: datetime
+    last_client: str
+
+
 class ServiceReport(CountsReport, frozen=True):
     """The service report. `rows` has the totals, and is empty if the whole period is missing.
 
@@ -164,3 +178,4 @@ class ServiceReport(CountsReport, frozen=True):
     hub_outage_seconds: int
     not_observed_seconds: int
     missing_seconds: int
+    version_totals: list[VersionTotal]

@@ -3,12 +3,13 @@
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
+from itertools import groupby
 from math import ceil
 from typing import Final
 
 from msgspec.structs import replace
 
-from admin.report.asking import ask, heading_of, moment, row_of, spans_of
+from admin.report.asking import ask, heading_of, moment, row_of, span_of, spans_of
 from admin.report.figures import (
     CERTIFICATE_DAYS,
     COUNTS,
@@ -21,6 +22,7 @@ from admin.report.figures import (
     Row,
     ServiceReport,
     VersionRow,
+    VersionTotal,
 )
 from admin.report.period import Period
 from watch.history.api import (
@@ -68,6 +70,7 @@ def service_report(watch: HistoryClient, query: HistoryQuery, now: datetime) -> 
     if query.until < today:
         clients = _of_their_time(clients)
     models = sorted(answer.rows, key=lambda each: -each.delivered - each.refused)
+    versions = _versions(answer.versions)
     return ServiceReport(
         *heading_of(query, answer),
         rows=[{**totals}] if is_known else [],
@@ -79,7 +82,7 @@ def service_report(watch: HistoryClient, query: HistoryQuery, now: datetime) -> 
         outages=[*map(_outage, answer.outages)],
         outage_totals=_outage_totals(answer.outages, answer.more_outages),
         silent=[Contact(*_contact(each)) for each in clients if not (each.sent or each.is_test)],
-        versions=_versions(answer.versions),
+        versions=versions,
         certificates=_ending_certificates(present.clients, now),
         lost_fields=answer.lost_fields,
         clients=[*map(_client_row, clients)],
@@ -88,6 +91,7 @@ def service_report(watch: HistoryClient, query: HistoryQuery, now: datetime) -> 
         hub_outage_seconds=_seconds(answer.hub_outages),
         not_observed_seconds=_seconds(answer.not_observed),
         missing_seconds=_seconds(answer.missing),
+        version_totals=_version_totals(versions),
     )
 
 
@@ -105,16 +109,17 @@ def _refused_share(sent: Sequence[Counts], is_selection: bool) -> float | None:
 
 
 def _span(outage: PastOutage | HubOutage) -> OpenSpan:
-    return OpenSpan(moment(outage.since), None if outage.is_lasting else moment(ceil(outage.until)))
+    span = span_of(outage.since, outage.until)
+    return OpenSpan(span.since, None if outage.is_lasting else span.until, span.seconds)
 
 
 def _outage(outage: PastOutage) -> Outage:
     span = _span(outage)
-    return Outage(span.since, span.until, outage.client, outage.kind)
+    return Outage(span.since, span.until, span.seconds, outage.client, outage.kind)
 
 
 def _seconds(periods: Iterable[EpochPeriod]) -> int:
-    return ceil(sum(each.until - each.since for each in periods))
+    return sum(each.seconds for each in spans_of(periods))
 
 
 def _of_their_time(clients: list[ClientHistory]) -> list[ClientHistory]:
@@ -181,6 +186,19 @@ def _versions(uses: list[VersionUse]) -> list[VersionRow]:
         )
         for use in sorted(uses, key=order)
     ]
+
+
+def _version_totals(versions: list[VersionRow]) -> list[VersionTotal]:
+    """Sum the rows of `_versions`, whose order this relies on."""
+    totals = []
+    for version, group in groupby(versions, key=lambda use: use.version):
+        uses = list(group)
+        senders = sum(use.last_sent_at is not None for use in uses)
+        readers = sum(use.last_received_at is not None for use in uses)
+        latest = uses[0]
+        used_at = max(filter(None, (latest.last_sent_at, latest.last_received_at)))
+        totals.append(VersionTotal(version, senders, readers, used_at, latest.client))
+    return totals
 
 
 def _ending_certificates(clients: list[ClientHistory], now: datetime) -> list[Certificate]:

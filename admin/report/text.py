@@ -1,7 +1,8 @@
-"""Writes the reports for people: as text for a terminal, or as the cells of a spreadsheet."""
+"""Writes the reports as text for a terminal."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from datetime import datetime
+from decimal import Decimal
 from typing import Final
 
 from msgspec.structs import astuple
@@ -9,42 +10,20 @@ from msgspec.structs import astuple
 from admin.report.figures import (
     CERTIFICATE_DAYS,
     COUNTS,
-    ErrorRow,
     ErrorsReport,
     OpenSpan,
     Report,
-    Row,
     ServiceReport,
     Span,
     rounded_share,
 )
+from admin.report.tables import SERVICE_TABLES, Table, cell
 from clientlib.display import printable
 from watch.history.api import Times
 
 MOST_MISSING: Final = 10
 MOST_PERIODS: Final = 50
 MOST_LOST_FIELDS: Final = 20
-ERROR_COLUMNS: Final = ErrorRow.__struct_fields__
-DAY_COLUMNS: Final = ("day", *COUNTS[:-1], "missing_minutes", COUNTS[-1])
-"""A new column comes last, because scripts may read the CSV by place."""
-
-Table = list[Sequence[object]]
-"""A heading, and the rows below it."""
-
-
-def table_of(columns: Sequence[str], rows: Iterable[Row]) -> Table:
-    return [columns, *([row[column] for column in columns] for row in rows)]
-
-
-def errors_table(report: ErrorsReport) -> Table:
-    return [ERROR_COLUMNS, *map(astuple, report.rows)]
-
-
-def cell(value: object) -> str:
-    """Return a value as text that a spreadsheet understands. What is not known stays empty."""
-    if isinstance(value, datetime):
-        return f"{value:%Y-%m-%d %H:%M:%S}"
-    return "" if value is None else str(value)
 
 
 def aligned(table: Table) -> str:
@@ -58,7 +37,8 @@ def aligned(table: Table) -> str:
     for values in zip(*table, strict=True):
         texts = [printable(cell(value)) or "-" for value in values]
         width = max(map(len, texts))
-        justify = str.rjust if any(isinstance(value, int) for value in values) else str.ljust
+        has_numbers = any(isinstance(value, int | Decimal) for value in values)
+        justify = str.rjust if has_numbers else str.ljust
         columns.append([justify(text, width) for text in texts])
     return "\n".join("  ".join(row).rstrip() for row in zip(*columns, strict=True))
 
@@ -71,7 +51,8 @@ def coverage(report: Report) -> list[str]:
         for each in report.missing[:MOST_MISSING]
     ]
     if len(report.missing) > MOST_MISSING:
-        lines.append(f"{len(report.missing) - MOST_MISSING} more periods are missing: see --json")
+        more = len(report.missing) - MOST_MISSING
+        lines.append(f"{more} more periods are missing: see `hubex report --table missing`")
     if older := report.older_rules:
         lines.append(
             f"counted by the rules of release 5 from {cell(older[0].since)} to "
@@ -124,19 +105,20 @@ def _percent(share: float) -> str:
 def _period_sections(report: ServiceReport) -> dict[str, Table]:
     lost_title = "Fields that conversions lost"
     if len(report.lost_fields) > MOST_LOST_FIELDS:
-        lost_title += f" (the first {MOST_LOST_FIELDS} of {len(report.lost_fields)}: see --json)"
+        count = len(report.lost_fields)
+        lost_title += f" (the first {MOST_LOST_FIELDS} of {count}: see --table lost_fields)"
     return {
         "Times": [
             ("to the", "messages", "median", "p95", "p99"),
             ("inbox", *_percentiles(report.to_inbox)),
             ("acknowledgement", *_percentiles(report.to_acknowledgement)),
         ],
-        "By day": table_of(DAY_COLUMNS, report.days),
-        "By model": table_of(("model", *COUNTS), report.models),
+        "By day": SERVICE_TABLES["days"](report),
+        "By model": SERVICE_TABLES["models"](report),
         "By client, without acknowledgements and error reports": _clients(report),
         "Outages of the rooms": _outages(report),
-        **_periods("Outages of the hub", report.hub_outages),
-        **_periods("Not observed", report.not_observed),
+        **_periods("Outages of the hub", "hub_outages", report.hub_outages),
+        **_periods("Not observed", "not_observed", report.not_observed),
         "Silent rooms, of which no message was delivered, apart from acknowledgements": [
             ("client", "vendor", "phone", "email"),
             *map(astuple, report.silent),
@@ -170,9 +152,9 @@ def _outages(report: ServiceReport) -> Table:
     return table
 
 
-def _periods(title: str, spans: Sequence[Span | OpenSpan]) -> dict[str, Table]:
+def _periods(title: str, table_name: str, spans: Sequence[Span | OpenSpan]) -> dict[str, Table]:
     if len(spans) > MOST_PERIODS:
-        title += f" (the last {MOST_PERIODS} of {len(spans)}: see --json)"
+        title += f" (the last {MOST_PERIODS} of {len(spans)}: see --table {table_name})"
     return {title: [("from", "to"), *map(_ends, spans[-MOST_PERIODS:])]}
 
 

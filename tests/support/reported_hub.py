@@ -3,16 +3,19 @@
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from datetime import date, timedelta
+from datetime import date, datetime, timedelta
 from pathlib import Path
 from typing import Any, Final
 
+from typer.testing import CliRunner
+
+from cli.app import assemble
 from router.core.directory.clients import Client
 from router.core.directory.version import Content, completed
 from router.core.directory.vhosts import HEALTH, Vhost
 from tests.support.history import acknowledged, delivered, expired, fill, refused, served
 from tests.support.secret_files import secret_file
-from watch.history.calendar import day_of, start_of
+from watch.history.calendar import PARIS, day_of, start_of
 
 A: Final = "fr.health.samu500"
 B: Final = "fr.health.samu760"
@@ -43,6 +46,19 @@ def day(ago: int) -> date:
 
 def noon(ago: int) -> float:
     return start_of(day(ago)) + 12 * 3600
+
+
+def after_noon(ago: int, seconds: int = 0) -> datetime:
+    """Return a moment in Paris. On a day when the clocks change, `noon` is not at 12:00."""
+    return datetime.fromtimestamp(noon(ago) + seconds, PARIS).replace(tzinfo=None)
+
+
+def printed_csv(*arguments: str) -> bytes:
+    """Return what `hubex report --csv` prints. It runs in this process, which is quicker."""
+    words = ["report", "--csv", *arguments]
+    done = CliRunner().invoke(assemble(words), words)
+    assert done.exit_code == 0, done.output
+    return done.stdout_bytes
 
 
 @contextmanager

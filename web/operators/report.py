@@ -1,6 +1,7 @@
 """The API of the operators' page "Report": what `hubex report` prints, for a chosen period."""
 
 from datetime import UTC, datetime
+from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
@@ -8,36 +9,51 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from admin.report.asking import query_of
+from admin.report.asking import errors_report, query_of
 from admin.report.figures import ServiceReport, rounded_share
 from admin.report.period import Period
 from admin.report.service import service_report
+from admin.report.tables import SERVICE_TABLES
 from watch.history.api import HistoryClient
 from web.operators.operations import require_operator
-from web.shared.reports import from_history
+from web.shared.reports import asked_table, download, from_history, rule_words, worded_errors
 from web.shared.requests import answer, hub_of
-
-MOST_ERRORS: Final = 20
 
 
 async def report(request: Request) -> Response:
-    """Return the service report and the most frequent errors, of all clients or the `vendor`'s."""
+    """Return the service report and the errors of all clients, or of those of the `vendor`.
+
+    With the parameter `table`, return that table as CSV. Raises ApiError (400, 401, 404, 502).
+    """
     require_operator(request)
     vendor = request.query_params.get("vendor") or None
+    if name := asked_table(request, {*SERVICE_TABLES, "errors"}):
+        return await from_history(request, partial(_download, request, name, vendor))
 
     def read(watch: HistoryClient, period: Period) -> dict[str, object]:
         query = query_of(watch, period, vendor=vendor)
-        errors = watch.history(replace(query, topics=("errors",)))
+        errors = errors_report(watch, query)
         return {
             "service": _with_rounded_shares(service_report(watch, query, datetime.now(UTC))),
-            "errors": errors.errors[:MOST_ERRORS],
-            "error_count": errors.error_count,
+            "errors": errors,
+            "rules": rule_words(errors),
             "vendor": query.vendor,
         }
 
     found = await from_history(request, read)
     clients = (await hub_of(request).parties.newest_content()).clients
     return answer({**found, "vendors": sorted({each.editor for each in clients if each.editor})})
+
+
+def _download(
+    request: Request, name: str, vendor: str | None, watch: HistoryClient, period: Period
+) -> Response:
+    query = query_of(watch, period, vendor=vendor)
+    if name == "errors":
+        table = worded_errors(request, errors_report(watch, query))
+    else:
+        table = SERVICE_TABLES[name](service_report(watch, query, datetime.now(UTC)))
+    return download(name, period, table)
 
 
 def _with_rounded_shares(service: ServiceReport) -> ServiceReport:

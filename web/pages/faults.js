@@ -1,19 +1,22 @@
 // A vendor's page "Errors": what the hub has refused or warned of, for the guest's own clients.
 
 import { html } from "/vendor/lit-html.js";
+import { day, party } from "./report/cells.js";
 import { errorTable } from "./report/errors.js";
-import { day, party, showReport } from "./report/frame.js";
+import { showReport } from "./report/frame.js";
+import { periods } from "./report/tables.js";
 import { text } from "./texts.js";
 
 export const show = (main) =>
   showReport(main, "/api/errors", {
     title: "ownErrors",
-    coverage: (found) => found,
+    coverage: ({ since, until, missing }) => ({ since, until, missing }),
     clients: ({ rows }) => rows.map((row) => row.client),
-    view: ({ rows, later, other_vendor }) => [
-      Object.entries(later).map(laterNote),
-      other_vendor.map(otherVendorNote),
-      errorTable(rows, text("mistakes what")),
+    view: (found) => [
+      Object.entries(found.later).map(laterNote),
+      found.other_vendor.map(otherVendorNote),
+      errorTable(found, found.rules),
+      found.missing.length ? periods("missing", found.missing) : "",
     ],
   });
 

@@ -1,11 +1,15 @@
-"""Reads the watch's history for a page, in the period that the request names."""
+"""Reads the watch's history for a page, and answers with a report or with one of its tables."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from datetime import UTC, datetime
 
 from starlette.requests import Request
+from starlette.responses import Response
 
+from admin.report.figures import ErrorsReport
 from admin.report.period import Period, ReportError, period_of
+from admin.report.rule_words import words_of
+from admin.report.tables import Table, csv_of, errors_table
 from watch.api import EventsError
 from watch.history.api import HistoryClient
 from web.shared.requests import ApiError, hub_of, off_loop
@@ -30,3 +34,28 @@ async def from_history[T](request: Request, read: Callable[[HistoryClient, Perio
             "La veille, qui tient l'historique, ne répond pas.",
             "The watch, which keeps the history, does not answer.",
         ) from None
+
+
+def asked_table(request: Request, names: Collection[str]) -> str | None:
+    """Return the parameter `table`, by which a request asks for CSV. Raises ApiError (404)."""
+    name = request.query_params.get("table")
+    if name is not None and name not in names:
+        raise ApiError(404, "Ce tableau n'existe pas.", "There is no such table.")
+    return name
+
+
+def download(name: str, period: Period, table: Table) -> Response:
+    """Answer with a table as `hubex report --csv` prints it."""
+    disposition = f'attachment; filename="hubex-{name}-{period.since}-{period.until}.csv"'
+    headers = {"Content-Disposition": disposition}
+    return Response(csv_of(table), media_type="text/csv", headers=headers)
+
+
+def worded_errors(request: Request, errors: ErrorsReport) -> Table:
+    """Return the table of errors, with its rules in the language of the parameter `lang`."""
+    return errors_table(errors, "en" if request.query_params.get("lang") == "en" else "fr")
+
+
+def rule_words(errors: ErrorsReport) -> dict[str, dict[str, str]]:
+    """Return the words of each rule that these errors have, in both languages."""
+    return {rule: words_of(rule)._asdict() for rule in {row.rule for row in errors.rows}}

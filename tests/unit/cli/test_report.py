@@ -22,8 +22,10 @@ from tests.support.reported_hub import (
     SILENT,
     A,
     B,
+    after_noon,
     day,
     noon,
+    printed_csv,
     watch_with_history,
 )
 from tests.support.secret_files import secret_file
@@ -181,6 +183,7 @@ def test_a_vendors_errors_come_most_frequent_first_whatever_their_pack(config: s
         "count": 3,
         "vendor": "Acme",
         "blame": "sender",
+        "versions": ["v2", "v3"],
     }
     assert {(row["client"], row["field"]) for row in others} == {(A, "other"), (A, "header.sentAt")}
     assert report("errors", config, *WEEK, "--client", SILENT)["rows"] == []
@@ -198,6 +201,51 @@ def test_the_csv_is_for_a_french_excel_and_has_no_formula(config: str) -> None:
     assert b"missing, because" in done.stderr
 
 
+def csv_lines(*arguments: str) -> list[str]:
+    return printed_csv(*arguments).decode("utf-8-sig").splitlines()
+
+
+def test_the_csv_of_release_5_has_each_column_in_its_place(config: str) -> None:
+    counts = "delivered;refused;expired;rejected;parked;duplicates"
+    days = csv_lines(config, *WEEK)
+    assert days[0].startswith(f"day;{counts};missing_minutes;")
+    assert days[1].startswith(f"{day(6)};6;0;0;0;0;0;0;")
+    errors = csv_lines("errors", config, *WEEK)
+    assert errors[0].startswith("client;model;code;field;rule;count;first_at;last_at;")
+    assert errors[1].startswith(f"{A};RS-EDA;300;{FIELD_OF_A};required;3;{after_noon(5)};")
+
+
+def test_a_table_has_plain_numbers_with_a_decimal_comma_and_no_formula(config: str) -> None:
+    def table(name: str) -> list[str]:
+        return csv_lines(config, "--since", str(day(2)), "--until", str(day(1)), "--table", name)
+
+    assert table("totals")[1] == "5;2;1;0;0;0;0;28,57;150;240;0"
+    assert f"{B};'{FORMULA};0;5;18,37;0,005" in "\n".join(table("clients"))
+    assert table("outages") == [
+        "client;kind;since;until;seconds",
+        f"{B};unread;{after_noon(1)};{after_noon(1, 600)};600",
+    ]
+    assert table("hub_outages")[1:] == [f"{after_noon(2)};{after_noon(2, 150)};150"]
+    assert table("silent")[1:] == [f"{SILENT};Acme;'+33 2 31 00 00 14;", f"{B};'{FORMULA};;"]
+    assert table("version_totals")[1:] == [
+        f"v2;1;0;{after_noon(1)};{A}",
+        f"v3;1;1;{after_noon(1, 4)};{A}",
+    ]
+
+
+def test_a_table_is_also_printed_alone_for_a_terminal(config: str) -> None:
+    lines = in_process("report", config, *WEEK, "--table", "outages").stdout.splitlines()
+    assert [line.split()[-1] for line in lines[-4:] if line] == ["seconds", "3600", "600"]
+
+
+@pytest.mark.parametrize(("locale", "words"), [("C", "missing field"), ("fr_FR", "champ manquant")])
+def test_an_errors_rule_has_words_in_the_locales_language(
+    config: str, monkeypatch: pytest.MonkeyPatch, locale: str, words: str
+) -> None:
+    monkeypatch.setenv("LC_ALL", locale)
+    assert csv_lines("errors", config, *WEEK)[1].endswith(f";{words}")
+
+
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
@@ -212,6 +260,10 @@ def test_the_csv_is_for_a_french_excel_and_has_no_formula(config: str) -> None:
         (["--month", ""], "is empty"),
         (["--month", "12/2026"], "such as 2026-12"),
         (["--json", "--csv"], "either --json or --csv"),
+        (["--table", "client"], "choose among totals, days"),
+        (["--table", "days", "--json"], "--table takes no"),
+        (["--table", "days", "--by", "day"], "--table takes no"),
+        (["errors", "--table", "days"], "--table takes no"),
     ],
 )
 def test_a_mistake_is_an_error_and_no_report(config: str, arguments: list[str], words: str) -> None:

@@ -2,8 +2,9 @@
 
 import { html } from "/vendor/lit-html.js";
 import { number } from "../names.js";
-import { text } from "../texts.js";
-import { day, moment, party, section } from "./frame.js";
+import { text, told } from "../texts.js";
+import { count, day, moment, party } from "./cells.js";
+import { section } from "./tables.js";
 
 /** What the history has in place of a name that the sender invented. */
 const OTHER = "other";
@@ -18,22 +19,27 @@ export const modelName = (model) => (model === OTHER ? text("unknownName") : mod
 /** Lets a line break after each dot of a path. */
 export const dotted = (path) => path.split(/(?<=\.)/).map((step) => html`${step}<wbr />`);
 
-export const errorTable = (rows, remark) =>
+/** Draws a report of errors. `rules` has the words of its rules, and `more` further columns. */
+export const errorTable = ({ rows, left_out }, rules, more = {}) =>
   section(
-    "mistakes",
+    "errors",
     {
       "client": (row) => party(row.client),
-      "model": (row) => [modelName(row.model), html` <span class="quiet">${row.version}</span>`],
+      ...more,
+      "model": model,
       "errorCode": code,
       "errorField": field,
-      "errorRule": ({ rule }) => rule && text(`rule ${rule}`).replace(/^rule /, ""),
-      "#howOften": (row) => number(row.count),
-      "firstSeen": (row) => day(1000 * row.first_at),
-      "lastSeen": (row) => moment(1000 * row.last_at),
+      "errorRule": ({ rule }) => rule && html`<span title=${rule}>${told(rules[rule])}</span>`,
+      "#howOften": (row) => count(row.count),
+      "firstSeen": (row) => day(row.first_at),
+      "lastSeen": (row) => moment(row.last_at),
     },
     rows,
-    remark,
+    [text("errors what"), left_out ? ` ${text("rarerErrors")} ${number(left_out)}.` : ""],
   );
+
+const model = (row) =>
+  html`${modelName(row.model)} <span class="quiet">${row.versions.map(modelName).join(" ")}</span>`;
 
 const code = (row) =>
   row.code
@@ -49,11 +55,13 @@ function field(row) {
     return html`${text("unknownName")} ${text("withinField")} ${field({ ...row, field: parent })}`;
   }
   const [first, ...rest] = row.field.split(".");
-  const isAround = AROUND.has(first) && rest.length;
-  const [model, path] = isAround ? [AROUND.get(first), rest.join(".")] : [row.model, row.field];
-  if (!path || !model || model === OTHER) {
+  const [name, path] = AROUND.has(first)
+    ? [AROUND.get(first), rest.join(".")]
+    : [row.model, row.field];
+  if (!row.field || !name || name === OTHER) {
     return row.field;
   }
-  const [page, place, pack] = [model, path, row.version].map(encodeURIComponent);
-  return html`<a class="code" href="/specs/#/${page}/${place}?${pack}">${dotted(row.field)}</a>`;
+  const place = [name, path].filter(Boolean).map(encodeURIComponent).join("/");
+  const pack = encodeURIComponent(row.versions[0]);
+  return html`<a class="code" href="/specs/#/${place}?${pack}">${dotted(row.field)}</a>`;
 }

@@ -1,18 +1,29 @@
 // The operators' service report for a chosen period, on the screen and on A4.
 
 import { html } from "/vendor/lit-html.js";
-import { duration, number, span } from "../names.js";
 import { text } from "../texts.js";
+import { count, day, lasted, moment, party, percent, waited } from "./cells.js";
 import { dotted, errorTable, modelName } from "./errors.js";
-import { day, moment, party, percent, section, showReport } from "./frame.js";
+import { showReport } from "./frame.js";
 import { plots } from "./plots.js";
+import { downloadLink, PERIOD, periods, section } from "./tables.js";
 
-const LOST_FIELDS_SHOWN = 20;
+const client = (row) => party(row.client);
+const vendorName = (row) => row.vendor;
+const outageKind = (row) => text(`outage ${row.kind}`).replace(/^outage /, "");
 const CONTACT = {
-  client: (row) => party(row.client),
-  vendorName: (row) => row.vendor,
+  client,
+  vendorName,
   phoneNumber: (row) => row.phone,
   emailAddress: (row) => row.email,
+};
+const COUNTS = {
+  "#deliveredCount": (row) => count(row.delivered),
+  "#refusedCount": (row) => count(row.refused),
+  "#expiredCount": (row) => count(row.expired),
+  "#rejectedCount": (row) => count(row.rejected),
+  "#parkedCount": (row) => count(row.parked),
+  "#replayedCount": (row) => count(row.replayed),
 };
 
 export const show = (main) =>
@@ -20,83 +31,81 @@ export const show = (main) =>
     title: "serviceReport",
     coverage: ({ service }) => service,
     clients: ({ service: { clients, certificates, outage_totals, versions }, errors }) =>
-      [clients, certificates, outage_totals, versions, errors].flat().map((row) => row.client),
+      [clients, certificates, outage_totals, versions, errors.rows].flat().map((row) => row.client),
     fields: vendorChoice,
     view: report,
   });
 
-const vendorChoice = ({ vendors, vendor }) =>
-  html`<label
+/** The chosen vendor stays on offer if the directory has it no more, or could not be asked. */
+function vendorChoice({ vendors, vendor }) {
+  const names = new Set([vendors, vendor].flat().filter(Boolean));
+  const option = (name) =>
+    html`<option value=${name} ?selected=${name === vendor}>${name}</option>`;
+  return html`<label
     >${text("vendorName")}
     <select name="vendor">
       <option value="">${text("allVendors")}</option>
-      ${vendors.map((name) => html`<option value=${name} ?selected=${name === vendor}>${name}</option>`)}
+      ${[...names].map(option)}
     </select>
   </label>`;
+}
 
-function report({ service, errors, error_count, vendor }) {
+/** The lists that can be long come last, so that the first sheets can be read alone. */
+function report({ service, errors, rules, vendor }) {
+  const missing = periods("missing", service.missing);
   if (!service.rows.length) {
-    return [html`<p class="box">${text("nothingKnown")}</p>`, certificates(service)];
+    return [html`<p class="box">${text("nothingKnown")}</p>`, certificates(service), missing];
   }
   return [
     totals(service),
-    vendor ? html`<p class="quiet">${text("vendorsCounts")}</p>` : "",
     timeTotals(service),
+    html`<div class="row heading">
+      ${vendor ? html`<p class="quiet">${text("vendorsCounts")}</p>` : ""} ${downloadLink("totals")}
+    </div>`,
     plots(service.days),
     times(service),
-    models(service),
-    periods("hubOutages", service.hub_outages),
-    periods("notObserved", service.not_observed),
-    outages(service),
-    section("silentRooms", CONTACT, service.silent, text("silentRooms what")),
+    section("models", { model: (row) => modelName(row.model), ...COUNTS }, service.models),
+    periods("hub_outages", service.hub_outages),
+    periods("not_observed", service.not_observed),
+    missing,
+    outageTotals(service),
+    section("silent", CONTACT, service.silent, text("silent what")),
     certificates(service),
-    versions(service),
-    errorTable(errors, firstOf(errors.length, error_count)),
-    lostFields(service),
+    versionTotals(service),
+    days(service),
     clients(service),
+    outages(service),
+    lostFields(service),
+    versions(service),
+    errorTable(errors, rules, vendor ? {} : { vendorName }),
   ];
 }
 
-const firstOf = (shown, all) =>
-  shown < all ? `${text("mostFrequent")} ${number(shown)} / ${number(all)}` : "";
-
-const total = (name, value) => html`<p class="box"><b>${value}</b> ${text(name)}</p>`;
+const total = (name, value) => html`<p class="box"><b>${value || "–"}</b> ${text(name)}</p>`;
 
 const totals = ({ rows: [counts], refused_share }) =>
   html`<section class="numbers" id="totals">
-    ${total("deliveredCount", number(counts.delivered))}
-    ${total("refusedCount", number(counts.refused))}
-    ${total("refusedShare", refused_share === null ? "–" : percent(refused_share))}
-    ${total("expiredCount", number(counts.expired))}
+    ${total("deliveredCount", count(counts.delivered))}
+    ${total("refusedCount", count(counts.refused))} ${total("refusedShare", percent(refused_share))}
+    ${total("expiredCount", count(counts.expired))}
   </section>`;
 
 const timeTotals = (service) =>
   html`<section class="numbers" id="timeTotals">
-    ${total("hubOutageTotal", lasted(service.hub_outage_seconds))}
+    ${total("hub_outages title", lasted(service.hub_outage_seconds))}
     ${total("notObservedTotal", lasted(service.not_observed_seconds))}
-    ${total("missingTotal", lasted(service.missing_seconds))}
+    ${total("missing title", lasted(service.missing_seconds))}
   </section>`;
-
-/** Rounds whole seconds as `hubex report` does: from two minutes on, to the nearest minute. */
-const lasted = (seconds) =>
-  seconds < 120 ? `${number(seconds)}\u00a0s` : span(60 * Math.round(seconds / 60));
-
-function waited(seconds) {
-  if (seconds === null) {
-    return "";
-  }
-  return seconds < 120 ? duration(1000 * seconds) : lasted(seconds);
-}
 
 const times = ({ to_inbox, to_acknowledgement }) =>
   section(
-    "delays",
+    "times",
     {
       "delayTo": (row) => text(row.name),
-      "#messageCount": (row) => number(row.count),
-      "#median": (row) => waited(row.p50),
-      "#p95": (row) => waited(row.p95),
-      "#p99": (row) => waited(row.p99),
+      "#messageCount": (row) => count(row.count),
+      "#median/s": (row) => waited(row.p50),
+      "#p95/s": (row) => waited(row.p95),
+      "#p99/s": (row) => waited(row.p99),
     },
     [
       { name: "toInbox", ...to_inbox },
@@ -104,43 +113,36 @@ const times = ({ to_inbox, to_acknowledgement }) =>
     ],
   );
 
-const models = (service) =>
+const days = (service) =>
   section(
-    "volumes",
+    "days",
     {
-      "model": (row) => modelName(row.model),
-      "#deliveredCount": (row) => number(row.delivered),
-      "#refusedCount": (row) => number(row.refused),
-      "#expiredCount": (row) => number(row.expired),
-      "#rejectedCount": (row) => number(row.rejected),
-      "#parkedCount": (row) => number(row.parked),
-      "#replayedCount": (row) => number(row.replayed),
+      "dayName": (row) => day(row.day),
+      ...COUNTS,
+      "#minutesMissing": (row) => count(row.missing_minutes),
     },
-    service.models,
+    service.days,
   );
 
-const end = ({ until }) => (until ? moment(until) : text("stillLasts"));
-
-const periods = (name, rows) =>
+const outageTotals = ({ outage_totals }) =>
   section(
-    name,
-    { periodStart: (row) => moment(row.since), periodEnd: end },
-    rows,
-    text(`${name} what`),
-  );
-
-const outages = ({ outage_totals }) =>
-  section(
-    "outages",
+    "outage_totals",
     {
-      "client": (row) => party(row.client),
-      "outageKind": (row) => text(`outage ${row.kind}`).replace(/^outage /, ""),
-      "#howOften": (row) => number(row.count),
-      "#inAll": (row) => lasted(row.seconds),
-      "longestOutage": ({ longest }) => html`${moment(longest.since)} – ${end(longest)}`,
+      client,
+      outageKind,
+      "#howOften": (row) => count(row.count),
+      "#inAll/s": (row) => lasted(row.seconds),
+      "longestOutage": ({ longest }) => PERIOD.periodStart(longest),
+      "longestEnd": ({ longest }) => PERIOD.periodEnd(longest),
     },
     outage_totals,
   );
+
+function outages({ outages: listed, outage_totals }) {
+  const isWhole = listed.length === outage_totals.reduce((sum, each) => sum + each.count, 0);
+  const remark = isWhole ? "" : text("longestOnly");
+  return section("outages", { client, outageKind, ...PERIOD }, listed, remark);
+}
 
 const certificates = (service) =>
   section(
@@ -149,54 +151,55 @@ const certificates = (service) =>
     service.certificates,
   );
 
-/** Draws a row for each version. The server has put each version's latest use first. */
-function versions(service) {
-  const names = [...new Set(service.versions.map((use) => use.version))];
-  const users = (moments) => (uses) => {
-    const own = uses.filter((use) => use[moments]);
-    return own.length && own.map((use, index) => [index ? ", " : "", party(use.client)]);
-  };
-  function lastUse([{ client, last_sent_at, last_received_at }]) {
-    const at = Math.max(new Date(last_sent_at), new Date(last_received_at));
-    return html`${moment(at)}<br />${party(client)}`;
-  }
-  return section(
+const versionTotals = (service) =>
+  section(
+    "version_totals",
+    {
+      "packName": (row) => modelName(row.version),
+      "#versionSenders": (row) => count(row.senders),
+      "#versionReaders": (row) => count(row.readers),
+      "lastUse": (row) => moment(row.last_used_at),
+      "lastUser": (row) => party(row.last_client),
+    },
+    service.version_totals,
+  );
+
+const versions = (service) =>
+  section(
     "versions",
     {
-      packName: ([{ version }]) => version,
-      lastUse,
-      versionSenders: users("last_sent_at"),
-      versionReaders: users("last_received_at"),
+      packName: (row) => modelName(row.version),
+      client,
+      lastSent: (row) => moment(row.last_sent_at),
+      lastReceived: (row) => moment(row.last_received_at),
     },
-    names.map((name) => service.versions.filter((use) => use.version === name)),
+    service.versions,
   );
-}
 
 const lostFields = ({ lost_fields }) =>
   section(
-    "losses",
+    "lost_fields",
     {
       "model": (row) => modelName(row.model),
       "conversionWay": (row) => `${row.version} → ${row.recipient_version}`,
       "errorField": (row) => html`<code>${dotted(row.field)}</code>`,
-      "#messageCount": (row) => number(row.count),
+      "#messageCount": (row) => count(row.count),
     },
-    lost_fields.slice(0, LOST_FIELDS_SHOWN),
-    firstOf(LOST_FIELDS_SHOWN, lost_fields.length),
+    lost_fields,
   );
 
 const clients = (service) =>
   section(
-    "byClient",
+    "clients",
     {
-      "client": (row) => party(row.client),
-      "vendorName": (row) => row.vendor,
-      "#sentCount": (row) => number(row.sent),
-      "#receivedCount": (row) => number(row.received),
-      "#connectedShare": ({ connected_share: share }) => (share === null ? "?" : percent(share)),
-      "#inboxP95": (row) => waited(row.to_inbox.p95),
-      "#acknowledgementP95": (row) => waited(row.to_acknowledgement.p95),
+      client,
+      vendorName,
+      "#sentCount": (row) => count(row.sent),
+      "#receivedCount": (row) => count(row.received),
+      "#connectedShare/%": (row) => percent(row.connected_share) || "?",
+      "#inboxP95/s": (row) => waited(row.to_inbox.p95),
+      "#acknowledgementP95/s": (row) => waited(row.to_acknowledgement.p95),
     },
     service.clients,
-    text("byClient what"),
+    text("clients what"),
   );

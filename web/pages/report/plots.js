@@ -5,12 +5,11 @@ import { number } from "../names.js";
 import { axisEnd, BOTTOM, gridLine, LEFT, RIGHT, TOP } from "../overview/charts.js";
 import { locale, text } from "../texts.js";
 
-const LABELS = 5;
-const LABEL = new Intl.DateTimeFormat(locale(), {
-  day: "numeric",
-  month: "short",
-  timeZone: "UTC",
-});
+const LABELS = 4;
+const LABEL_WIDTH = 70;
+const LABEL = new Intl.DateTimeFormat(locale(), { dateStyle: "short", timeZone: "UTC" });
+/** The axis of the overview ends at 2 at least. That of shares counts thousandths of a per cent. */
+const SHARE_STEPS = 1000;
 
 const refusedPercent = ({ refused, refused_share }) =>
   refused === null ? null : 100 * refused_share;
@@ -18,11 +17,12 @@ const refusedPercent = ({ refused, refused_share }) =>
 export const plots = (days) =>
   html`<div class="charts">
     ${plot("deliveredByDay", "forwarded", days, (day) => day.delivered)}
-    ${plot("refusedByDay", "refused", days, refusedPercent)}
+    ${plot("refusedByDay", "refused", days, refusedPercent, SHARE_STEPS)}
   </div>`;
 
-function plot(name, look, days, valueOf) {
-  const end = axisEnd(days.map(valueOf));
+function plot(name, look, days, valueOf, stepsInOne = 1) {
+  const scale = days.some(valueOf) ? stepsInOne : 1;
+  const end = axisEnd(days.map((day) => scale * valueOf(day))) / scale;
   const heightOf = (value) => (value / end) * (BOTTOM - TOP);
   const step = (RIGHT - LEFT) / days.length;
   const width = days.length > 100 ? step : 0.85 * step;
@@ -33,7 +33,7 @@ function plot(name, look, days, valueOf) {
     const value = valueOf(day);
     const height = value ? Math.max(1, heightOf(value)) : 0;
     const label = LABEL.format(new Date(day.day));
-    const hasLabel = index % labelEvery === 0 && x < RIGHT - 40;
+    const hasLabel = index % labelEvery === 0 && x < RIGHT - LABEL_WIDTH;
     return svg`<g>
       <title>${label} · ${figure(value, day)}</title>
       ${day.missing_minutes ? svg`<rect class="unseen" x=${x} width=${step} y=${TOP} height=${BOTTOM - TOP} />` : ""}
