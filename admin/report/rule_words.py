@@ -79,8 +79,8 @@ _OF_CHECKS: Final = {
     ),
     "not_persistent": ("message non persistant", "message is not persistent"),
     "id_prefix": (
-        "distributionID ne commence pas par senderID et « _ »",
-        "distributionID does not begin with senderID and '_'",
+        "distributionID sans le préfixe de l'émetteur",
+        "distributionID lacks the sender's prefix",
     ),
     "id_empty": ("distributionID vide", "empty distributionID"),
     "id_too_long": ("identifiant trop long", "id too long"),

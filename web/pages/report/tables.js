@@ -36,8 +36,10 @@ export function showTables(main, view, source) {
 }
 
 function unfold(name) {
-  state.unfolded.add(name);
-  state.draw();
+  if (!state.unfolded.has(name)) {
+    state.unfolded.add(name);
+    state.draw();
+  }
 }
 
 function fold(name) {
