@@ -15,7 +15,6 @@ from admin.report.service import service_report
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import echo, print_json
-from clientlib.language import locale_language
 from watch.asking import EventsError
 from watch.history.api import HistoryClient
 
@@ -98,6 +97,8 @@ def report(
         watch = HistoryClient(settings_of(config).watch)
         query = query_of(watch, period, client or (), vendor[0] if vendor else None)
         if kind is Kind.ERRORS:
+            from clientlib.language import locale_language  # it imports all validators
+
             made = errors_report(watch, query)
             table = tables.errors_table(made, locale_language())
         elif keys:
