@@ -199,6 +199,9 @@ def run(
         f"nobody has looked at {summary['values_unseen']} shown values"
     )
     say(f"the hub confirms this report at {summary['confirmation']}")
+    if summary.get("fixed_at"):  # a hub of release 5.0.0 does not say
+        moment = time.strftime("%H:%M:%S", time.localtime(summary["fixed_at"]))
+        say(f"from {moment}, when the verdict is fixed: until then a late message can change it")
     if report is not None:
         say(f"report: {report / 'report.html'}")
     raise typer.Exit(0 if SIGNS[summary["verdict"]].startswith("ok") else 1)

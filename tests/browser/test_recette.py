@@ -6,7 +6,7 @@ import re
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
@@ -18,15 +18,18 @@ from playwright.sync_api import Browser, Page, expect
 
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
+from router.settings.config import load_config
 from tests.support.browser import ARTEFACTS, look, window
 from tests.support.hub import FENCE, started
 from tests.support.ihm import FIRE_ROBOT, HEALTH_ROBOT, Site, enter, follow, running_site
 from tests.support.needs import PDF_READER, need
 from tests.support.pages import Guest
-from tests.support.recette import PACK, write_public_book
+from tests.support.recette import PACK, let_time_pass, write_public_book
 from web.sandbox import stories
 from web.sandbox.recette.book import own_book
 from web.sandbox.recette.report import name_verdict
+from web.sandbox.recette.store import RunStore
+from web.sandbox.recette.verdicts import LATE_SECONDS
 
 HEALTH, FIRE, SMUR = "recette", "recette-fire", "recette-smur"
 OWN, IN_JSON, IN_XML, BY_HAND, BY_PAGE = (
@@ -503,6 +506,8 @@ def test_contradictory_messages_fail_an_acceptance_run_and_a_public_page_confirm
 
     with window(browser, bypass_csp=True) as context:  # without an invitation
         page = context.new_page()
+        with closing(RunStore(load_config(site.hub.config, {}).ihm.file)) as store:
+            let_time_pass(store, run["id"], LATE_SECONDS)
         page.goto(f"{site.url}/rapport/{report_id}")
         expect(page.locator(".verdict")).to_have_text("Verdict : non conforme")
         expect(page.locator("dl")).to_contain_text(BY_HAND)

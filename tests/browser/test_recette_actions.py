@@ -1,18 +1,22 @@
 """The acceptance book's page off its usual path: looking around, two runs, a step played again."""
 
 import json
+from contextlib import closing
 
 import pytest
 from playwright.sync_api import expect
 
 from router.core.directory.clients import Client
+from router.settings.config import load_config
 from tests.support.browser import look, window
 from tests.support.hub import FENCE
 from tests.support.ihm import HEALTH_ROBOT, enter, running_site
 from tests.support.pages import Guest
-from tests.support.recette import PACK, upload_book
+from tests.support.recette import PACK, let_time_pass, upload_book
 from tests.support.waiting import wait_until
 from web.sandbox import stories
+from web.sandbox.recette.store import RunStore
+from web.sandbox.recette.verdicts import LATE_SECONDS
 
 VENDOR = "fr.health.samu940"
 API = f"/api/c/{VENDOR}/recette"
@@ -26,6 +30,10 @@ CASES = {
     "Commenté": [("receive", "chest-case")],
     "Premier": [("send", "chest-case")],
     "Second": [("send", "chest-case")],
+    "En pause": [("send", "chest-case")],
+    "Joué": [("send", "chest-case"), ("receive", "chest-request")],
+    "Fini": [("send", "chest-case")],
+    "Réussi": [("send", "chest-case")],
     "Abandonné": [("send", "chest-case"), ("send", "chest-update")],
 }
 
@@ -126,6 +134,70 @@ def test_of_two_waiting_runs_the_resumed_one_gets_the_message_and_the_other_says
     assert stored(guest, second)["verdict"] == "incomplet"
 
 
+def send_in_case(software, story, case_id):
+    content = stories.content(story, VENDOR, case_id)
+    software.send(stories.wrap(content, PACK, VENDOR, HEALTH_ROBOT, "Update"))
+
+
+def test_a_paused_run_does_not_take_a_message_of_the_played_runs_case(site, guest, software, page):
+    paused = open_case(page, site, "Jouer En pause")
+    played = open_case(page, site, "Jouer Joué")
+    send_awaited(software, guest, played)
+    expect(page.locator(".events")).to_contain_text("✓ reçu")
+    send_in_case(software, "chest-case", stored(guest, played)["case_id"])
+    expect(page.locator(".work")).to_contain_text("aucune étape ne demande")
+    page.goto(f"{site.url}/recette/{VENDOR}/{paused}")
+    expect(page.locator(".step")).to_contain_text("en pause")
+    expect(page.locator(".verdict-now")).to_have_text("○ incomplet")
+
+
+def test_a_finished_run_keeps_its_verdict_which_the_hub_confirms_once_it_is_fixed(
+    site, guest, software, page
+):
+    run_id = open_case(page, site, "Jouer Fini")
+    send_awaited(software, guest, run_id)
+    expect(page.locator(".ending")).to_contain_text("Le verdict sera fixé à")
+    report_id = json.loads(guest.ask(f"{API}/report.json?run={run_id}"))["id"]
+    send_in_case(software, "chest-arrived", stored(guest, run_id)["case_id"])
+    expect(page.locator(".events")).to_contain_text("n'était pas attendu")
+    expect(page.locator(".verdict-now")).to_have_text("✓ conforme")
+    look(page, "recette-ended", "light")
+
+    page.goto(f"{site.url}/rapport/")
+    look(page, "recette-id-form", "light")
+    page.get_by_label("Identifiant du rapport").fill(report_id.replace("-", "").lower())
+    press(page, "Confirmer")
+    expect(page.locator(".verdict")).to_contain_text("Pas encore confirmé")
+    look(page, "recette-not-yet-confirmed", "light")
+    with closing(RunStore(load_config(site.hub.config, {}).ihm.file)) as store:
+        let_time_pass(store, run_id, LATE_SECONDS)
+    page.reload()
+    expect(page.locator(".verdict")).to_have_text("Verdict : conforme")
+
+
+def test_a_passed_case_keeps_its_result_while_it_is_played_again_and_after_that_is_given_up(
+    site, guest, software, page
+):
+    passed = open_case(page, site, "Jouer Réussi")
+    send_awaited(software, guest, passed)
+    expect(page.locator(".verdict-now")).to_have_text("✓ conforme")
+    assert open_case(page, site, "Jouer Réussi") != passed
+    look(page, "recette-give-up", "light")
+    other_tab = page.context.new_page()
+    other_tab.goto(f"{site.url}/recette/{VENDOR}/")
+    row = other_tab.locator(".cases li", has_text="Réussi")
+    expect(row).to_contain_text("✓ conforme")
+    expect(row).to_contain_text("Reprendre")
+    assert passed in other_tab.get_by_text("Rapport du cahier").get_attribute("href")
+
+    page.once("dialog", lambda question: question.accept())
+    press(page, "Abandonner")
+    expect(page.locator(".ending")).to_contain_text("son verdict est fixé")
+    other_tab.reload()
+    expect(row).to_contain_text("✓ conforme")
+    expect(row).not_to_contain_text("Reprendre")
+
+
 def test_a_step_that_is_played_again_with_another_case_makes_the_run_incomplete(
     site, guest, software, page
 ):
@@ -177,3 +249,9 @@ def test_a_typed_text_outlives_a_reload_and_is_stored_once_the_server_is_back(si
     page.unroute("**/runs/*")
     wait_until("the texts are stored", lambda: stored(guest, run_id)["software"] == "Régul 3")
     assert stored(guest, run_id)["steps"][0]["values"][0]["comment"] == "Affiche SNP"
+
+    page.once("dialog", lambda question: question.dismiss())
+    with page.expect_event("dialog") as asked:
+        press(page, "Recommencer")
+    assert "seront effacés" in asked.value.message
+    expect(comment).to_have_value("Affiche SNP")

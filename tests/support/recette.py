@@ -20,6 +20,7 @@ from web.sandbox.recette import arrivals, transitions, view
 from web.sandbox.recette.book import Case, Edition, Step
 from web.sandbox.recette.confirmation import confirmation_of
 from web.sandbox.recette.run import Attempt, Run
+from web.sandbox.recette.store import RunStore
 from web.sandbox.recette.view import models_in
 
 EDITOR, ROBOT = "fr.health.samu940", "fr.health.robot"
@@ -195,6 +196,14 @@ def report_of(*runs: Run, lang: Lang = "fr") -> view.View:
 def acknowledge(run: Run, about: str, kind: str = "Ack", **more: Any) -> None:
     reference = {"distributionID": about, "step": "RECU"} | more
     take(run, f"ack_{about}_{reference['step']}", {"reference": reference}, NOW + 1, kind)
+
+
+def let_time_pass(store: RunStore, run_id: str, seconds: float) -> None:
+    """Move the end of a finished run into the past."""
+    run = store.run(EDITOR, run_id)
+    assert run is not None and run.ended_at
+    run.ended_at -= seconds
+    store.save(run)
 
 
 def upload_book(guest: Guest, client: str, cases: dict[str, list[tuple[str, str]]]) -> None:

@@ -4,7 +4,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from tests.stored.databases import NOW, Database
 from tests.stored.values import with_known_fields
@@ -109,6 +109,8 @@ def fill(file: Path) -> None:
         at=0,
         changed_at=NOW - 190,
     )
+    paused = with_known_fields(Run, **asdict(paused) | {"is_set_aside": True})
+    closed = with_known_fields(Run, **asdict(closed) | {"ended_at": NOW - 190})
     report = confirmation_of([closed, paused], 2, "hub.example", NOW - 10)
     with open_store(file) as runs:
         runs.add_book(_OPERATORS_BOOK)

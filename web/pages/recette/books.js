@@ -23,6 +23,7 @@ export function bookList({ books, problem }) {
     <h1>${say("Recette", "Acceptance book")}</h1>
     <p>${INTRODUCTION}</p>
     ${absence([...vhosts].filter(Boolean))} ${alertLine(problem)} ${books.map(oneBook)}
+    <p><a href="/rapport/">${say("Faire confirmer un rapport", "Have a report confirmed")}</a></p>
   </div>`;
 }
 

@@ -11,6 +11,14 @@ const AGAIN_MS = 3000;
 const CONFLICT = 409;
 const QUESTIONS = {
   giveUp: say(
+    "Abandonner ce cas ? Vous ne pourrez plus le reprendre, seulement le rejouer.",
+    "Give this run up? You cannot resume it afterwards, only play the case again.",
+  ),
+  erase: say(
+    "Vos notes et commentaires de cette étape seront effacés.",
+    "Your ratings and comments of this step will be erased.",
+  ),
+  replace: say(
     "Ce cas est déjà commencé. L'abandonner, et le jouer depuis le début ?",
     "This case is already under way. Give that run up, and play it from the start?",
   ),
@@ -19,9 +27,10 @@ const QUESTIONS = {
     "This step is not finished. Go on to the next one anyway?",
   ),
   discard: say(
-    "Les étapes suivantes dépendent de celle-ci : il faudra les rejouer. Continuer ?",
-    "The later steps depend on this one, so you must play them again. Go on?",
+    "Les étapes suivantes dépendent de celle-ci : il faudra les rejouer.",
+    "The later steps depend on this one, so you must play them again.",
   ),
+  goOn: say("Continuer ?", "Go on?"),
 };
 
 let lastAction = Promise.resolve();
@@ -54,7 +63,7 @@ export const startRun = (book, number) =>
     const [guest] = await Promise.all([get("/api/me"), loadBooks()]);
     const client = guest?.clients.find((each) => each.name === state.client.name);
     const replaces = state.books.find(({ key }) => key === book)?.cases[number].resumable ?? "";
-    if (replaces && !confirm(QUESTIONS.giveUp)) {
+    if (replaces && !confirm(QUESTIONS.replace)) {
       return null;
     }
     if (client?.player === "page" && !confirm(text("handOver"))) {
@@ -170,15 +179,21 @@ export async function goToNext() {
 /** Plays the shown step again ("redo"), or has the robot send its message again ("resend"). */
 export async function repeatStep(action) {
   const index = shownIndex();
-  const next = state.run.steps[index + 1];
+  await lastAction; // a rating may be on its way
+  const [step, next] = state.run.steps.slice(index);
+  const erasesRatings = action === "redo" && step.values.some((value) => value.mark);
   const discardsLaterSteps = next?.began_at && (action === "redo" || next.is_answer);
-  if (discardsLaterSteps && !confirm(QUESTIONS.discard)) {
+  const losses = [erasesRatings && QUESTIONS.erase, discardsLaterSteps && QUESTIONS.discard];
+  const question = losses.filter(Boolean).join(" ");
+  if (question && !confirm(`${question} ${QUESTIONS.goOn}`)) {
     return;
   }
-  if (await act({ action })) {
+  if (await act({ action, step: index, attempt: step.number })) {
     lookAt(index);
   }
 }
+
+export const giveUp = () => confirm(QUESTIONS.giveUp) && act({ action: "close" });
 
 export async function markValue(value, mark) {
   const { path } = value;

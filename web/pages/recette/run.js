@@ -5,7 +5,16 @@ import { clock, duration } from "../names.js";
 import { alertLine } from "../parts.js";
 import { say } from "../texts.js";
 import { absence, firstClick, verdict, VERDICTS, warning } from "./parts.js";
-import { act, goToNext, lookAt, markRest, repeatStep, saveTyped, startRun } from "./requests.js";
+import {
+  act,
+  giveUp,
+  goToNext,
+  lookAt,
+  markRest,
+  repeatStep,
+  saveTyped,
+  startRun,
+} from "./requests.js";
 import { isLive, pageAddress, reportAddress, shownIndex, state } from "./state.js";
 import { noteTyped, unsavedText } from "./typed.js";
 import { objections, work } from "./values.js";
@@ -13,7 +22,10 @@ import { objections, work } from "./values.js";
 const WORDS = {
   send: say("Votre logiciel envoie", "Your software sends"),
   receive: say("Votre logiciel reçoit", "Your software receives"),
-  closed: say("Cette exécution est terminée.", "This run is closed."),
+  fixed: say(
+    "Cette exécution est terminée, et son verdict est fixé.",
+    "This run is over, and its verdict is fixed.",
+  ),
   unattended: say(
     "Cette exécution se déroule sans navigateur.",
     "This run is played without a browser.",
@@ -89,11 +101,27 @@ const stepBox = (run, step) =>
 const caseLine = (id) => html`<p class="hint">${say("Dossier", "Case")} <code>${id}</code></p>`;
 
 function presence(run, step) {
-  if (!isLive()) {
-    return html`<p class="quiet">${run.is_closed ? WORDS.closed : WORDS.unattended}</p>`;
+  if (run.fixed_at !== null) {
+    return html`<p class="quiet ending" role="status">${ending(run)}</p>`;
+  }
+  if (!run.is_attended) {
+    return html`<p class="quiet">${WORDS.unattended}</p>`;
   }
   const hasSoftwareActed = step.answer_id || (step.type === "send" && step.sent_at);
   return hasSoftwareActed ? "" : absence([run.vhost]);
+}
+
+function ending({ fixed_at, is_closed }) {
+  if (is_closed && 1000 * fixed_at <= Date.now()) {
+    return WORDS.fixed;
+  }
+  const time = clock(fixed_at, "medium");
+  return say(
+    `La dernière étape est faite. Le verdict sera fixé à ${time} : d'ici là, il peut encore ` +
+      "changer, par exemple si votre logiciel refuse un message. Le hub le confirme ensuite.",
+    `The last step is done. The verdict will be fixed at ${time}. Until then it can still ` +
+      "change, for example if your software refuses a message. The hub confirms it afterwards.",
+  );
 }
 
 const button = (words, click, look = "") =>
@@ -116,6 +144,7 @@ function stepButtons(run, step) {
     shownIndex() === run.at ? "" : toPlayed,
     step.began_at && step.type === "receive" ? resend : "",
     step.began_at ? redo : "",
+    run.fixed_at === null ? button(say("Abandonner", "Give up"), giveUp, "plain push") : "",
   ];
 }
 
@@ -124,6 +153,7 @@ function events(run, step) {
   const isSkipped = step.type === "send" && !step.awaited;
   const isWaiting =
     step.began_at && !step.ended_at && !isSkipped && !run.is_closed && !run.is_paused;
+  const remarks = step.remarks.filter((remark) => !remark.is_of_earlier_attempt);
   const line = (colour, words) => html`<li class=${colour}>${words}</li>`;
   return html`<ul class="events" aria-live="polite">
     ${step.sent_at ? line("good", sending(step)) : ""}
@@ -131,7 +161,7 @@ function events(run, step) {
     ${step.supplier === "page" ? line("warn", WORDS.byPage) : ""}
     ${isWaiting ? line("quiet", `◐ ${awaited(step)}`) : ""}
     ${fault ? line("bad", failure(fault)) : ""}
-    ${step.remarks.map(({ at, text }) => line("warn", `${clock(at, "medium")} ${text}`))}
+    ${remarks.map(({ at, text }) => line("warn", `${clock(at, "medium")} ${text}`))}
   </ul>`;
 }
 

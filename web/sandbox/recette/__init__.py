@@ -8,6 +8,7 @@ and ends with a verdict (docs/reference/acceptance-book.md).
 
 - `book` reads books. The book that hubex ships is in `examples/messages/book/`.
 - `run` is a run's state. `transitions` and `arrivals` change it, and `verdicts` sums it up.
+- `ownership` chooses the run to which a vendor's message belongs.
 - `step_content` says what a step's message must contain. `judging` checks the vendor's message,
   through `comparison`, `times` and `story`.
 - The modules above, except `book`, do no I/O. Neither do `values`, `texts` and `confirmation`.

@@ -28,6 +28,7 @@ from web.sandbox.connection.automatic_ack import (
 from web.sandbox.recette.book import Step
 from web.sandbox.recette.run import Run
 from web.sandbox.recette.runner import TICK_SECONDS, Runner
+from web.sandbox.recette.verdicts import is_fixed
 from web.sandbox.robot.partner import surviving
 from web.shared.parties import Parties
 
@@ -119,7 +120,9 @@ class AckCheck:
                 del self._watched_until[key]
                 if run.is_closed:
                     self._baselines.pop(key, None)
-            if client is not None and fail_steps(run, client, baseline, readings, asked_at):
+            if client is None or is_fixed(run, asked_at):
+                continue
+            if fail_steps(run, client, baseline, readings, asked_at):
                 self._runner.save(run)
 
 

@@ -4,6 +4,7 @@ Invariant: a run moves only by these actions, and only one step forward or back 
 begun. An action that is sent twice, as by a double click or a second tab, has its effect once.
 """
 
+import time
 from typing import Annotated, Final, Literal
 
 from msgspec import Meta, Struct
@@ -12,6 +13,7 @@ from web.sandbox.recette import transitions
 from web.sandbox.recette.run import Attempt, Run
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.values import Kind, Mark
+from web.sandbox.recette.verdicts import is_fixed
 from web.shared.requests import ApiError
 
 _ACCEPTABLE: Final = (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.SURPLUS)
@@ -34,7 +36,10 @@ class Action(Struct, forbid_unknown_fields=True):
 
 def apply(runner: Runner, run: Run, asked: Action, name: str) -> None:
     """Apply the action of the tester `name` to a run, and store it. Raises ApiError (404, 409)."""
-    if asked.action != "close" and (run.is_closed or not run.is_attended):
+    is_over = run.is_closed or is_fixed(run, time.time())
+    if asked.action == "close" and is_over:
+        return
+    if asked.action != "close" and (is_over or not run.is_attended):
         raise ApiError(
             409, "Ce passage ne peut plus être modifié.", "This run can no longer be changed."
         )
@@ -44,6 +49,7 @@ def apply(runner: Runner, run: Run, asked: Action, name: str) -> None:
     match asked.action:
         case "mark" | "rest":
             _mark(run.attempts[asked.step], asked, name)
+            run.ended_at = 0.0  # the last step lasts as long as the tester rates values
         case "software":
             run.software = asked.text[:200]
         case "close":

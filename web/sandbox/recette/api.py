@@ -34,7 +34,7 @@ from web.sandbox.connection.software import software_connections
 from web.sandbox.recette import actions, report, view
 from web.sandbox.recette.ack_check import AckCheck
 from web.sandbox.recette.book import Shelved, own_book, read_book, shelved
-from web.sandbox.recette.confirmation import Confirmation, confirmation_of
+from web.sandbox.recette.confirmation import Confirmation, confirmation_of, report_id_in
 from web.sandbox.recette.offer import OfferedVhost, offer, stages_of
 from web.sandbox.recette.run import Attempt, Run
 from web.sandbox.recette.runner import Runner
@@ -359,28 +359,33 @@ def _report(request: Request, sandbox: Sandbox, runs: list[Run], issued: Confirm
         case "xml":
             return Response(report.as_junit(summary), media_type="application/xml")
         case "html":
-            page = report.as_html(summary, _lang(request))
-            return HTMLResponse(page, headers={"content-security-policy": report.POLICY})
+            return _sheet(report.as_html(summary, _lang(request)))
     raise ApiError(404, "Un rapport est html, json ou xml.", "A report is html, json or xml.")
 
 
 async def confirm_report(request: Request) -> Response:
-    """Show whether this hub issued the report with a given id, and what that report said.
+    """Show whether this hub confirms the report with a given id, and what that report said.
 
-    No invitation is needed.
+    No invitation is needed. Without an id, ask for one. The status is 202 while a verdict is not
+    fixed, 409 if one has changed before it was, and 404 for an unknown id.
     """
     store = _runner(request).store
+    typed = request.path_params.get("id") or request.query_params.get("id", "")
+    lang = _lang(request)
     try:
-        issued = store.confirmation(request.path_params["id"].strip().upper())
-        verdicts_now = {} if issued is None else store.verdicts_now(issued)
+        if (issued := store.confirmation(report_id_in(typed))) is None:
+            return _sheet(report.as_id_form(typed[:200], lang), 404 if typed else 200)
+        standing = store.standing(issued, time.time())
     except sqlite3.Error:
         raise ApiError(503, "Le hub est indisponible.", "The hub is not available.") from None
-    page = await off_loop(
-        request, lambda: report.as_confirmation(issued, verdicts_now, _lang(request))
-    )
-    return HTMLResponse(
-        page, 404 if issued is None else 200, {"content-security-policy": report.POLICY}
-    )
+    page = await off_loop(request, lambda: report.as_confirmation(issued, standing, lang))
+    if standing.waits_until:
+        return _sheet(page, 202)
+    return _sheet(page, 409 if standing.is_overturned else 200)
+
+
+def _sheet(page: str, status: int = 200) -> Response:
+    return HTMLResponse(page, status, {"content-security-policy": report.POLICY})
 
 
 def _route(path: str, handler: _Handler, method: str = "GET") -> Route:
@@ -405,5 +410,6 @@ ROUTES: Final = [
     _route("/runs/{run}", follow),
     _route("/runs/{run}", act, "POST"),
     _route("/report.{form}", write_report),
+    Route("/rapport/", confirm_report),
     Route("/rapport/{id}", confirm_report),
 ]

@@ -76,6 +76,22 @@ def take(
     return at
 
 
+def note_sample(run: Run, distribution_id: str, now: float) -> None:
+    """Tell the tester that a sample of the starter kit has come, and that it counts for nothing."""
+    french = "Un exemple du kit est arrivé. Il ne compte pas comme une étape."
+    english = "A sample of the kit came. It does not count as a step."
+    run.waiting_attempt.remark(now, french, english, distribution_id)
+
+
+def note_other_owner(run: Run, owner: Run, distribution_id: str, now: float) -> None:
+    """Tell the tester why a message with the awaited model has gone to the run `owner`."""
+    case_id = f"{owner.ids[CASE]:.300}"
+    label = f"{owner.case.label:.120}"
+    french = f"Le dossier {case_id} est celui du cas « {label} » : créez-en un autre."
+    english = f"The case {case_id} belongs to the test case “{label}”: create another one."
+    run.waiting_attempt.remark(now, french, english, distribution_id)
+
+
 def _is_receipt(content: dict[str, Any]) -> bool:
     """Return whether a content is the plain acknowledgement that every message gets."""
     reference = content.get("reference")
@@ -182,12 +198,15 @@ def _take_stray(
 ) -> None:
     """Handle a message that no step expects.
 
-    The message fails a step if the software sent it in the run's case. Otherwise it gets a remark.
+    The message fails a step if the software sent it in the run's case. Otherwise it gets a remark,
+    as it does after the last step of an attended run: a tester may then go on using the case, for
+    example to free its vehicle.
     """
     model = USE_CASES.get(next(iter(content), ""), "?")
     at = run.awaited
     case_id = case_of(content)[:300] if supplier == "software" else ""
-    if case_id and case_id == run.ids.get(CASE):
+    is_released = run.is_attended and run.attempts[-1].ended_at
+    if case_id and case_id == run.ids.get(CASE) and not is_released:
         # Blame the last step with this model, because the new message replaces that step's.
         replaced = [
             attempt
@@ -214,9 +233,7 @@ def _take_stray(
             f"Un {model} du dossier {other} est arrivé, pas de {own}.",
             f"{model} came for {other}, not for {own}.",
         )
-    run.attempts[run.at if at is None else at].remark(
-        now, *texts, distribution_id, "" if CASE in run.ids else case_id
-    )
+    run.waiting_attempt.remark(now, *texts, distribution_id, "" if CASE in run.ids else case_id)
 
 
 def _count_early_strays(run: Run, attempt: Attempt) -> None:

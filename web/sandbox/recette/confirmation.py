@@ -4,9 +4,10 @@ A report's id is a digest of its runs, whose own ids are random. Nobody can gues
 change to a run gives a different id (docs/reference/acceptance-book.md#confirming-a-report).
 """
 
+import re
 from collections.abc import Sequence
 from hashlib import sha256
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 from msgspec import Struct
@@ -14,7 +15,7 @@ from msgspec.structs import replace
 
 from web.sandbox.recette.book import Edition
 from web.sandbox.recette.run import Run
-from web.sandbox.recette.verdicts import Verdict, verdict_of, worst
+from web.sandbox.recette.verdicts import Verdict, is_fixed, verdict_of, worst
 
 _ID_DIGITS: Final = 20
 _LABEL_CHARACTERS: Final = 120
@@ -26,6 +27,8 @@ class ReportedCase(Struct, frozen=True):
     run_id: str
     label: str
     verdict: Verdict
+    is_provisional: bool = False
+    """Whether the verdict could still change when the report was issued."""
 
 
 class Confirmation(Struct, frozen=True):
@@ -48,6 +51,34 @@ class Confirmation(Struct, frozen=True):
         return worst(case.verdict for case in self.cases)
 
 
+class Standing(Struct, frozen=True):
+    """What has become of a report's verdicts. Only fixed verdicts are confirmed."""
+
+    waits_until: float
+    """When the last provisional verdict is fixed: 0 if all are, infinity while a run is played."""
+    changed: list[tuple[ReportedCase, Verdict]]
+    """The cases that have another verdict now, with that verdict."""
+
+    @property
+    def is_overturned(self) -> bool:
+        return not self.waits_until and any(case.is_provisional for case, _ in self.changed)
+
+
+def report_id_in(typed: str) -> str:
+    """Return a report's id as it is stored, however it was typed. Its whole address will do."""
+    last_part = typed.partition("?")[0].rstrip("/ ").rpartition("/")[2]
+    digits = re.sub("[^0-9A-Z]", "", last_part.upper())
+    return "-".join(digits[at : at + 4] for at in range(0, len(digits), 4))
+
+
+def _reported_facts(run: Run) -> dict[str, Any]:
+    """Return a run without what resuming, pausing or ending it changes, which no report shows."""
+    facts: dict[str, Any] = msgspec.to_builtins(replace(run, changed_at=0.0, at=0, is_closed=False))
+    # Left out, not zeroed, so that a run which was stored without them keeps its report's id.
+    del facts["ended_at"], facts["is_set_aside"]
+    return facts
+
+
 def confirmation_of(
     runs: Sequence[Run], cases_in_book: int | None, hub: str, now: float
 ) -> Confirmation:
@@ -55,11 +86,10 @@ def confirmation_of(
 
     The id does not depend on the report's format or language.
     """
-    # Resuming a run, or closing it, changes nothing that the report says.
-    judged = [replace(run, changed_at=0.0, at=0, is_closed=False) for run in runs]
-    digits = sha256(msgspec.json.encode([hub, judged])).hexdigest()[:_ID_DIGITS].upper()
+    judged = [_reported_facts(run) for run in runs]
+    digits = sha256(msgspec.json.encode([hub, judged])).hexdigest()[:_ID_DIGITS]
     return Confirmation(
-        id="-".join(digits[at : at + 4] for at in range(0, _ID_DIGITS, 4)),
+        id=report_id_in(digits),
         issued_at=now,
         hub=hub,
         client=runs[0].client,
@@ -71,6 +101,7 @@ def confirmation_of(
                 run.id,
                 f"{run.case.category} · {run.case.label}"[:_LABEL_CHARACTERS],
                 verdict_of(run),
+                is_provisional=not is_fixed(run, now),
             )
             for run in runs
         ],

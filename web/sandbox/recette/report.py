@@ -5,6 +5,7 @@ from datetime import datetime
 from hashlib import sha256
 from importlib.metadata import version
 from io import BytesIO
+from math import inf
 from pathlib import Path
 from typing import Any, Final
 
@@ -13,7 +14,7 @@ from junitparser import Error, Failure, JUnitXml, TestCase, TestSuite
 
 from clientlib.display import printable, short_name
 from validators import Lang
-from web.sandbox.recette.confirmation import Confirmation
+from web.sandbox.recette.confirmation import Confirmation, Standing
 from web.sandbox.recette.verdicts import Verdict
 from web.sandbox.recette.view import View, describe_book
 
@@ -31,6 +32,7 @@ _ENGLISH_VERDICTS: Final = {
     "non conforme": "failed",
     "incomplet": "not finished",
 }
+_CONFIRMATION: Final = ("Confirmation d'un rapport", "Confirmation of a report")
 _SANDBOX_FOLDER: Final = Path(__file__).parents[1]
 _TEMPLATES: Final = Environment(
     loader=FileSystemLoader([_SANDBOX_FOLDER, _SANDBOX_FOLDER.parent]),
@@ -72,15 +74,22 @@ def as_html(report: View, lang: Lang) -> str:
     )
 
 
-def as_confirmation(
-    issued: Confirmation | None, verdicts_now: dict[str, Verdict], lang: Lang
-) -> str:
-    """Render the page that confirms a report. `issued` is None if the report's id is unknown."""
-    book = None if issued is None else describe_book(issued.edition, lang)
-    title = "Confirmation of a report" if lang == "en" else "Confirmation d'un rapport"
+def as_confirmation(issued: Confirmation, standing: Standing, lang: Lang) -> str:
+    """Render the page that confirms a report, or says why the hub does not."""
     return _render(
-        "confirmation", lang, title=title, issued=issued, book=book, verdicts_now=verdicts_now
+        "confirmation",
+        lang,
+        title=_CONFIRMATION[lang == "en"],
+        issued=issued,
+        book=describe_book(issued.edition, lang),
+        standing=standing,
+        is_played=standing.waits_until == inf,
     )
+
+
+def as_id_form(unknown_id: str, lang: Lang) -> str:
+    """Render the page that asks for a report's id, after an unknown one or after ""."""
+    return _render("id_form", lang, title=_CONFIRMATION[lang == "en"], unknown_id=unknown_id)
 
 
 def _render(name: str, lang: Lang, **values: Any) -> str:
@@ -150,11 +159,20 @@ def _test(case_name: str, step: View) -> TestCase:
         failure.text = "\n".join(wrong)
         test.result = [failure]
     elif step["verdict"] == Verdict.INCOMPLETE:
-        test.result = [Error("the software has not done this step", Verdict.INCOMPLETE.value)]
+        test.result = [Error(_what_is_missing(step), Verdict.INCOMPLETE.value)]
     close = _lines_with(Verdict.CLOSE, step)
     if notes := [*origin_of(step), *close, *(_plain(remark["text"]) for remark in step["remarks"])]:
         test.system_out = "\n".join(notes)
     return test
+
+
+def _what_is_missing(step: View) -> str:
+    """Say why a step is incomplete."""
+    if not step["ended_at"]:
+        return "the software has not done this step"
+    if step["supplier"] == "page":
+        return "the page has done this step, not the software"
+    return "the software has done this step, but the tester's ratings or comments are missing"
 
 
 def origin_of(step: View) -> list[str]:

@@ -94,8 +94,8 @@ class Run(Struct):
 
     `at` is the index of the step that is being played, whichever step a page shows. If the run
     `is_attended`, a tester marks values and moves to the next step; otherwise the run advances by
-    itself. Once it `is_closed`, the run starts no more steps, but a late message can still change
-    the verdict of an unattended run.
+    itself. Once it `is_closed`, the run starts no more steps and no tester can change it.
+    `verdicts.fixed_at` says until when a late message can.
     """
 
     id: str
@@ -121,6 +121,10 @@ class Run(Struct):
     changed_at: float = 0.0
     health_side: tuple[str, ...] = ()
     """The ids, among `client` and `partner`, that belong to a health service."""
+    ended_at: float = 0.0
+    """When the last step was done and rated, or 0 while work is left."""
+    is_set_aside: bool = False
+    """Whether a tester has played another run with the same robot since this one."""
 
     @property
     def ids(self) -> Ids:
@@ -141,6 +145,15 @@ class Run(Struct):
             if self.case.steps[at].type == "receive" and at > self.at:
                 break
         return None
+
+    @property
+    def waiting_attempt(self) -> Attempt:
+        """The attempt of the awaited step, or else of the current one."""
+        return self.attempts[self.at if self.awaited is None else self.awaited]
+
+    def plays_same_case_as(self, other: Run) -> bool:
+        """Return whether both runs play the same test case of the same book."""
+        return (self.edition.key, self.number) == (other.edition.key, other.number)
 
     def is_answered_by_next_step(self, at: int) -> bool:
         """Return whether the message of the step after `at` refers to the message of step `at`."""

@@ -12,10 +12,12 @@ from contextlib import AbstractContextManager, suppress
 from typing import Any, Final
 
 from admin.health import fetch_health
+from admin.models.fields import Models
 from admin.trace.story import describe
 from clientlib.connect import ClientError
 from clientlib.inboxes import Received
 from clientlib.messages import Summary, summary, use_case_of
+from router.settings.pack_folders import pack_folder
 from router.settings.strict import SettingsError
 from router.status.health import Health
 from router.tasks import until_one_ends
@@ -23,23 +25,19 @@ from watch.state import State
 from web.sandbox import stories
 from web.sandbox.messages.history import History
 from web.sandbox.recette import arrivals, step_content, transitions
+from web.sandbox.recette.ownership import IDLE_SECONDS, choose, in_play, is_idle
 from web.sandbox.recette.run import MOST_REMARKS, Remark, Run, Supplier, step_that_sent
 from web.sandbox.recette.store import RunStore
 from web.sandbox.recette.story import MESSAGE_PATH
 from web.sandbox.recette.values import CASE, case_of
-from web.sandbox.recette.verdicts import is_resumable
+from web.sandbox.recette.verdicts import LATE_SECONDS, fixed_at, is_finished, is_fixed, is_resumable
+from web.sandbox.recette.view import models_in
 from web.sandbox.robot.partner import Claim, Robots, surviving
+from web.sandbox.specs.samples import is_sample
 from web.shared.fairness import resting
 from web.shared.parties import Parties, Party
 
 TICK_SECONDS: Final = 1.0
-IDLE_SECONDS: Final = 3600.0
-"""The time without a change after which an attended run is idle.
-
-An idle run accepts only messages of its own case, until a tester resumes it.
-"""
-LATE_SECONDS: Final = 600.0
-"""How long an ended run still accepts late answers, duplicates and further messages of its case."""
 
 
 class Runner:
@@ -66,6 +64,8 @@ class Runner:
         self._maybe_busy = store.open_ids()
         """The (client, run id) of each run that may have a message to publish or a running timeout.
         """
+        self._closes_at: dict[tuple[str, str], float] = {}
+        """When each open run that has ended gets its fixed verdict, by (client, run id)."""
         robots.script = self._take
 
     async def run(self) -> None:
@@ -82,7 +82,7 @@ class Runner:
         run closes the other unattended runs. The oldest runs beyond the store's limits are deleted.
         """
         for other in self.store.open_runs(run.client):
-            is_same = (other.edition.key, other.number) == (run.edition.key, run.number)
+            is_same = other.plays_same_case_as(run)
             if other.is_attended != run.is_attended or run.is_attended and not is_same:
                 continue
             if is_resumable(other) and other.id != replaces:
@@ -90,14 +90,25 @@ class Runner:
                 return other
             other.is_closed = True
             self.save(other)
-        if not run.is_closed:
+        if run.is_closed:
+            self.save(run)
+        else:
             self.go_to(run, 0)
-        self.save(run)
+            self.play(run)
         self.store.trim(run.client)
         return run
 
     def play(self, run: Run) -> None:
-        """Store a run as the one that gets a message for which several runs are waiting."""
+        """Store a run as the one that gets the messages of nobody's case.
+
+        An attended run pauses the client's other attended runs with the same robot.
+        """
+        for other in self.store.open_runs(run.client) if run.is_attended else ():
+            is_rival = other.is_attended and other.partner == run.partner and other.id != run.id
+            if is_rival and not other.is_set_aside:
+                other.is_set_aside = True
+                self.store.save(other)
+        run.is_set_aside = False
         self.store.make_current(run)
         self.save(run)
 
@@ -120,7 +131,9 @@ class Runner:
                 run.is_closed = True
             else:
                 self.go_to(run, run.at + 1)
-        run.changed_at = max(time.time(), run.changed_at + 0.001)
+        now = time.time()
+        run.ended_at = (run.ended_at or now) if is_finished(run) else 0.0
+        run.changed_at = max(now, run.changed_at + 0.001)
         self.store.save(run)
         self._maybe_busy.add((run.client, run.id))
         self.on_save(run)
@@ -134,12 +147,12 @@ class Runner:
         if run.is_closed or not run.is_attended:
             return False
         now = time.time()
-        if run.timed and not _is_live(run, now):
+        if run.timed and is_idle(run, now):
             return True
         if (at := run.awaited) is None:
             return False
         runs = [each for each in self.store.open_runs(run.client) if each.partner == run.partner]
-        chosen = _choose(runs, [], "", step_content.write(run, at)[0], now)
+        chosen = choose(runs, "", "", step_content.write(run, at)[0], now)
         return chosen is None or chosen.id != run.id
 
     def why_waiting(self, run: Run) -> str:
@@ -166,15 +179,14 @@ class Runner:
     def _busy_runs(self) -> list[Run]:
         """Return the runs that have a message to publish or a running timeout.
 
-        Any other run is not read from the database again until it is next saved.
+        Any other run is not read from the database again until it is next saved, or due to close.
         """
-        runs = [
-            run
-            for key in self._maybe_busy
-            if (run := self.store.run(*key)) is not None and _is_busy(run)
-        ]
-        self._maybe_busy = {(run.client, run.id) for run in runs}
-        return runs
+        runs = {key: run for key in self._maybe_busy if (run := self.store.run(*key)) is not None}
+        self._closes_at |= {
+            key: fixed_at(run) for key, run in runs.items() if run.ended_at and not run.is_closed
+        }
+        self._maybe_busy = {key for key, run in runs.items() if _is_busy(run)}
+        return [runs[key] for key in self._maybe_busy]
 
     def _wake(self) -> None:
         self.more.set()
@@ -199,39 +211,29 @@ class Runner:
         content = use_case_of(envelope)
         pack = self._parties.packs[robot.vhost]
         now = time.time()
-        about = step_content.reference_in(content)
-        if not received.publisher:  # the hub's own report
-            for run in self.store.open_since(now - IDLE_SECONDS) if "error" in content else ():
-                if run.partner == robot.client.id and step_that_sent(run, about) is not None:
-                    with self._closing_on_error(run):
-                        transitions.take_report(run, content["error"], now)
-                        self.save(run)
+        if not received.publisher:
+            if "error" in content:
+                self._take_hub_report(robot, content["error"], now)
             return Claim.NONE
+        runs = self._runs_about(received.publisher, robot, read, content, now)
+        chosen = choose(runs, read.distribution_id, read.distribution_kind, content, now)
+        if chosen is None or not content:
+            return Claim.NONE
+        if is_fixed(chosen, now):  # a second copy, or a late answer
+            return Claim.ACKNOWLEDGE
         is_the_pages = self._history.lists.is_sent_by_page(received.publisher, read.distribution_id)
         supplier: Supplier = "page" if is_the_pages else "software"
-        # A second copy, or a late answer, of a case that has just ended must not count for the next
-        # one.
-        for run in self.store.closed_with(
-            received.publisher, now - LATE_SECONDS, about or read.distribution_id
-        ):
-            if step_that_sent(run, about or read.distribution_id) is not None:
-                # The message may be a refusal that follows the acknowledgement.
-                if about and not run.is_attended and run.awaited is None:
-                    arrivals.take(run, read, envelope, pack, now, supplier)
-                    self.save(run)
-                return Claim.ACKNOWLEDGE
-        runs = [
-            run
-            for run in self.store.open_runs(received.publisher)
-            if run.partner == robot.client.id
-        ]
-        ended = self.store.ended_in_case(received.publisher, now - LATE_SECONDS, case_of(content))
-        ended = [run for run in ended if run.partner == robot.client.id]
-        chosen = _choose(runs, ended, read.distribution_id, content, now) if content else None
-        if chosen is None:
-            return Claim.NONE
         at = None
         with self._closing_on_error(chosen):
+            if is_sample(content, received.publisher, self._models_of(robot)):
+                arrivals.note_sample(chosen, read.distribution_id, now)
+                self.save(chosen)
+                # The robot's usual answers would look like the next step to the tester.
+                return Claim.ACKNOWLEDGE if arrivals.wants(chosen, content) else Claim.NONE
+            for other in in_play(runs, now) if case_of(content) == chosen.ids.get(CASE) else ():
+                if CASE not in other.ids and arrivals.wants(other, content):
+                    arrivals.note_other_owner(other, chosen, read.distribution_id, now)
+                    self.save(other)
             at = arrivals.take(chosen, read, envelope, pack, now, supplier)
             self.save(chosen)
         if at is None and case_of(content) != chosen.ids.get(CASE):
@@ -243,6 +245,34 @@ class Runner:
             (step.type, step.model) == ("receive", "RS-ERROR") for step in following
         )
         return Claim.SILENCE if is_refused_next else Claim.ACKNOWLEDGE
+
+    def _take_hub_report(self, robot: Party, error: dict[str, Any], now: float) -> None:
+        about = step_content.reference_in({"error": error})
+        for run in self._changeable_runs(now):
+            if run.partner == robot.client.id and step_that_sent(run, about) is not None:
+                with self._closing_on_error(run):
+                    transitions.take_report(run, error, now)
+                    self.save(run)
+
+    def _changeable_runs(self, now: float) -> list[Run]:
+        """Return all clients' open runs that are not idle and whose verdict is not fixed."""
+        return [run for run in self.store.open_since(now - IDLE_SECONDS) if not is_fixed(run, now)]
+
+    def _runs_about(
+        self, client: str, robot: Party, read: Summary, content: dict[str, Any], now: float
+    ) -> list[Run]:
+        """Return a client's open runs with a robot, then the closed ones that a message may be of.
+
+        A late message of a run that has just ended must not count for the next run.
+        """
+        runs = self.store.open_runs(client)
+        about = step_content.reference_in(content) or read.distribution_id
+        for identifier in filter(None, (about, case_of(content))):
+            runs += self.store.closed_with(client, now - LATE_SECONDS, identifier)
+        return [run for run in runs if run.partner == robot.client.id]
+
+    def _models_of(self, robot: Party) -> Models:
+        return models_in(pack_folder(robot.pack, self._parties.config.packs.folder))
 
     # ---- what the robot sends --------------------------------------------------------------------
 
@@ -268,7 +298,9 @@ class Runner:
             return
         await self._robots.send(robot, body.encode(), run.case.steps[at].copies)
         stored = self.store.run(run.client, run.id)
-        if stored is not None and stored.attempts[at].unconfirmed == body:
+        if stored is None or is_fixed(stored, time.time()):
+            return
+        if stored.attempts[at].unconfirmed == body:
             transitions.confirm(stored, at, began_at)
             async with resting():  # saving may write the next message, and so on for the whole case
                 self.save(stored)
@@ -280,8 +312,18 @@ class Runner:
             await asyncio.sleep(TICK_SECONDS)
             with suppress(sqlite3.Error, ClientError, SettingsError), surviving():
                 self._note_refusals()
+                self._close_fixed_runs()
                 if waiting := [run for run in self._busy_runs() if _has_waited(run)]:
                     await self._expire(waiting)
+
+    def _close_fixed_runs(self) -> None:
+        now = time.time()
+        for key in [key for key, moment in self._closes_at.items() if moment <= now]:
+            run = self.store.run(*key)
+            if run is not None and not run.is_closed and is_fixed(run, now):
+                run.is_closed = True
+                self.save(run)
+            del self._closes_at[key]
 
     async def _expire(self, runs: list[Run]) -> None:
         """Fail the overdue steps of these runs, unless the hub or their robot is down."""
@@ -309,7 +351,7 @@ class Runner:
         """
         if self._heard == self._history.last_change:
             return
-        runs = self.store.open_since(time.time() - IDLE_SECONDS)
+        runs = [run for run in self._changeable_runs(time.time()) if not run.ended_at]
         heard = self._heard
         self._heard = self._history.last_change
         refusals = {
@@ -317,7 +359,7 @@ class Runner:
             for party in {(run.vhost, run.client) for run in runs}
         }
         for run in runs:
-            attempt = run.attempts[run.at if run.awaited is None else run.awaited]
+            attempt = run.waiting_attempt
             before = attempt.remarks
             for each in refusals[run.vhost, run.client]:
                 if each.at >= run.started_at:
@@ -343,38 +385,12 @@ class Runner:
                 yield Remark(message.at, texts, message.id)
 
 
-def _is_live(run: Run, now: float) -> bool:
-    return not run.is_closed and (not run.is_attended or now - run.changed_at < IDLE_SECONDS)
-
-
 def _is_busy(run: Run) -> bool:
-    return _is_live(run, time.time()) and (
-        bool(run.timed) or any(attempt.unconfirmed for attempt in run.attempts)
-    )
+    if run.is_closed or is_idle(run, time.time()):
+        return False
+    return bool(run.timed) or any(attempt.unconfirmed for attempt in run.attempts)
 
 
 def _has_waited(run: Run) -> bool:
     """Return whether a step with a timeout has been waiting for longer than one tick."""
     return any(time.time() - attempt.began_at > TICK_SECONDS for _, attempt in run.timed)
-
-
-def _choose(
-    runs: list[Run], ended: list[Run], distribution_id: str, content: dict[str, Any], now: float
-) -> Run | None:
-    """Return the run that a vendor's message belongs to, or else a run that waits, or None.
-
-    `runs` are the open runs, the most recently played first. `ended` are the runs of the message's
-    case that have just ended.
-    """
-    ids = {distribution_id, step_content.reference_in(content)} - {""}
-    case_id = case_of(content)
-    live = [run for run in runs if _is_live(run, now)]
-    of_case = [run for run in runs if case_id and run.ids.get(CASE) == case_id]
-    choices = (
-        *(run for run in runs if any(step_that_sent(run, each) is not None for each in ids)),
-        *(run for run in (*of_case, *live) if arrivals.wants(run, content)),
-        *of_case,
-        *ended,
-        *(run for run in live if not run.attempts[run.at].ended_at),
-    )
-    return next(iter(choices), None)

@@ -12,10 +12,9 @@ from msgspec import Struct
 
 from storage.database import transaction
 from web.sandbox.recette.book import Book, Shelved, shelved
-from web.sandbox.recette.confirmation import Confirmation
+from web.sandbox.recette.confirmation import Confirmation, Standing
 from web.sandbox.recette.run import Run
-from web.sandbox.recette.values import CASE
-from web.sandbox.recette.verdicts import Verdict, verdict_of
+from web.sandbox.recette.verdicts import Verdict, fixed_at, is_finished, is_fixed, verdict_of
 from web.shared.database import RECETTE_STEPS, open_database
 
 EVERYBODY: Final = ""
@@ -41,7 +40,7 @@ _SURPLUS: Final = """id IN (
 
 
 class LastRun(Struct, frozen=True):
-    """A summary of a client's newest run of one test case."""
+    """A summary of the run that is a client's result of one test case."""
 
     id: str
     verdict: Verdict
@@ -135,9 +134,28 @@ class RunStore:
         return (highest or 0.0) + 1
 
     def trim(self, client: str) -> None:
-        """Delete a client's oldest runs beyond the limits of count and size."""
-        query = f"DELETE FROM recette_run WHERE {_SURPLUS.format('TRUE')}"  # noqa: S608
-        self._database.execute(query, (client, CLIENT_MAX_BYTES, CLIENT_MAX_RUNS))
+        """Delete a client's oldest runs beyond the limits of count and size.
+
+        Only its run can tell that a provisional verdict did not hold, so such a report goes too.
+        """
+        now = time.time()
+        with transaction(self._database) as database:
+            for run in self._runs(
+                _SURPLUS.format("TRUE"), client, CLIENT_MAX_BYTES, CLIENT_MAX_RUNS
+            ):
+                final = verdict_of(run) if is_fixed(run, now) else None
+                for report in self._reports_with(run):
+                    (case,) = (case for case in report.cases if case.run_id == run.id)
+                    if case.is_provisional and case.verdict != final:
+                        database.execute("DELETE FROM recette_report WHERE id = ?", (report.id,))
+                database.execute("DELETE FROM recette_run WHERE id = ?", (run.id,))
+
+    def _reports_with(self, run: Run) -> list[Confirmation]:
+        rows = self._database.execute(
+            "SELECT report FROM recette_report WHERE client = ? AND instr(report, ?)",
+            (run.client, b'"run_id":' + msgspec.json.encode(run.id)),
+        )
+        return [msgspec.json.decode(report, type=Confirmation) for (report,) in rows]
 
     def forget(self, before: dict[str, float]) -> None:
         """Delete each client's runs, books and reports from before the time `before[client]`."""
@@ -185,6 +203,18 @@ class RunStore:
             for (verdict,) in self._database.execute(query, (case.run_id,))
         }
 
+    def standing(self, report: Confirmation, now: float) -> Standing:
+        """Return whether the verdicts of a report are fixed at `now`, and which have changed."""
+        runs = (self.run(report.client, c.run_id) for c in report.cases if c.is_provisional)
+        last_fixed_at = max((fixed_at(run) for run in runs if run is not None), default=0.0)
+        verdicts = self.verdicts_now(report)
+        changed = [
+            (case, verdicts[case.run_id])
+            for case in report.cases
+            if verdicts.get(case.run_id, case.verdict) != case.verdict
+        ]
+        return Standing(last_fixed_at if last_fixed_at > now else 0.0, changed)
+
     def run(self, client: str, identifier: str) -> Run | None:
         return next(iter(self._runs("client = ? AND id = ?", client, identifier)), None)
 
@@ -213,33 +243,13 @@ class RunStore:
         """Return the client and the id of each open run."""
         return set(self._database.execute("SELECT client, id FROM recette_run WHERE NOT is_closed"))
 
-    def closed_with(self, client: str, since: float, distribution_id: str) -> list[Run]:
-        """Return up to three of a client's runs, closed after `since`, that contain this id."""
+    def closed_with(self, client: str, since: float, identifier: str) -> list[Run]:
+        """Return a client's three newest closed runs that changed after `since` and hold an id."""
         where = (
-            "client = ? AND is_closed AND changed_at > ? AND instr(run, "
-            "?) ORDER BY started_at LIMIT 3"
+            "client = ? AND is_closed AND changed_at > ? AND instr(run, ?)"
+            " ORDER BY started_at DESC LIMIT 3"
         )
-        return self._runs(where, client, since, msgspec.json.encode(distribution_id))
-
-    def ended_in_case(self, client: str, since: float, case_id: str) -> list[Run]:
-        """Return the client's newest run of an emergency case, in a list of at most one.
-
-        The list is empty unless the run is closed and unattended, has ended all its steps, and has
-        changed after `since`.
-        """
-        if not case_id:
-            return []
-        where = (
-            "client = ? AND is_closed AND changed_at > ? AND instr(run, "
-            "?) ORDER BY started_at DESC LIMIT 1"
-        )
-        return [
-            run
-            for run in self._runs(where, client, since, msgspec.json.encode(case_id))
-            if run.ids.get(CASE) == case_id
-            and not run.is_attended
-            and all(each.ended_at for each in run.attempts)
-        ]
+        return self._runs(where, client, since, msgspec.json.encode(identifier))
 
     def latest(self, client: str, most: int) -> list[Run]:
         """Return a client's `most` newest runs, newest first."""
@@ -247,13 +257,31 @@ class RunStore:
 
     def _runs(self, where: str, *values: object) -> list[Run]:
         rows = self._database.execute(f"SELECT run FROM recette_run WHERE {where}", values)  # noqa: S608
-        return [msgspec.json.decode(run, type=Run) for (run,) in rows]
+        runs = [msgspec.json.decode(run, type=Run) for (run,) in rows]
+        for run in runs:
+            if not run.ended_at and is_finished(run):  # it was stored without this field
+                run.ended_at = run.changed_at
+        return runs
 
     def last_runs(self, client: str) -> dict[tuple[str, int], LastRun]:
-        """Return the client's newest run of each case, by the book's key and the case's index."""
+        """Return the client's result of each case, by the book's key and the case's index.
+
+        That is the newest run that was played to its end, or else the newest run.
+        """
         query = (
-            "SELECT book, number, id, verdict, started_at, pack, "
-            "is_attended FROM recette_run WHERE client = ?"
+            "SELECT book, number, id, verdict, started_at, pack, is_attended"
+            " FROM recette_run WHERE client = ? ORDER BY started_at"
         )
-        rows = self._database.execute(f"{query} ORDER BY started_at", (client,))
-        return {(book, number): LastRun(*rest) for book, number, *rest in rows}
+        by_case: dict[tuple[str, int], list[LastRun]] = {}
+        for book, number, *rest in self._database.execute(query, (client,)):
+            by_case.setdefault((book, number), []).append(LastRun(*rest))
+        return {
+            case: next((run for run in reversed(runs) if self._has_ended(client, run)), runs[-1])
+            for case, runs in by_case.items()
+        }
+
+    def _has_ended(self, client: str, summary: LastRun) -> bool:
+        if summary.verdict != Verdict.WRONG:  # the verdict tells, so the run need not be decoded
+            return summary.verdict != Verdict.INCOMPLETE
+        run = self.run(client, summary.id)
+        return run is not None and bool(run.ended_at)

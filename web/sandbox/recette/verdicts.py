@@ -2,6 +2,8 @@
 
 from collections.abc import Iterable
 from enum import StrEnum
+from math import inf
+from typing import Final
 
 from web.sandbox.recette.run import Attempt, Run
 from web.sandbox.recette.values import (
@@ -9,6 +11,9 @@ from web.sandbox.recette.values import (
     Mark,
     Value,
 )
+
+LATE_SECONDS: Final = 600.0
+"""How long after a run's end its verdict can still change."""
 
 
 class Verdict(StrEnum):
@@ -60,10 +65,30 @@ def verdict_of(run: Run) -> Verdict:
     return steps if run.is_attended else worst((steps, Verdict.UNSEEN))
 
 
-def is_resumable(run: Run) -> bool:
-    """Return whether a tester can go on with a run that has steps left to play or to rate."""
-    has_work_left = any(
-        not attempt.ended_at or verdict_of_step(attempt, run.is_attended) is Verdict.INCOMPLETE
+def is_finished(run: Run) -> bool:
+    """Return whether a run has no step left to play, and none for a tester to rate."""
+    if not all(attempt.ended_at for attempt in run.attempts):
+        return False
+    return not run.is_attended or all(
+        verdict_of_step(attempt, is_attended=True) is not Verdict.INCOMPLETE
         for attempt in run.attempts
     )
-    return run.is_attended and not run.is_closed and has_work_left
+
+
+def is_resumable(run: Run) -> bool:
+    """Return whether a tester can go on with a run that has steps left to play or to rate."""
+    return run.is_attended and not run.is_closed and not is_finished(run)
+
+
+def fixed_at(run: Run) -> float:
+    """Return the time from which nothing changes a run's verdict, or infinity while it is played.
+
+    A run that was given up has its fixed verdict at once.
+    """
+    if run.ended_at:
+        return run.ended_at + LATE_SECONDS
+    return 0.0 if run.is_closed else inf
+
+
+def is_fixed(run: Run, now: float) -> bool:
+    return fixed_at(run) <= now

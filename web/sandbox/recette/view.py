@@ -4,6 +4,7 @@ import re
 from collections import Counter
 from collections.abc import Sequence
 from functools import cache
+from math import inf
 from pathlib import Path
 from typing import Any, Final
 
@@ -14,11 +15,12 @@ from validators import Lang
 from web.sandbox.recette import step_content
 from web.sandbox.recette.book import Edition
 from web.sandbox.recette.confirmation import Confirmation
-from web.sandbox.recette.run import Run
+from web.sandbox.recette.run import Remark, Run
 from web.sandbox.recette.texts import difference
 from web.sandbox.recette.values import CASE, Kind, Mark, Value, leaves
 from web.sandbox.recette.verdicts import (
     Verdict,
+    fixed_at,
     verdict_of,
     verdict_of_step,
     verdict_of_value,
@@ -42,6 +44,7 @@ _SUPPLIERS: Final = {
     "page": ("par la page, pas par le logiciel", "by the page, not by the software"),
     "": ("d'origine non enregistrée", "of unrecorded origin"),
 }
+_EARLIER: Final = ("Lors d'une tentative précédente : ", "In an earlier attempt: ")
 _STRICT: Final = (
     "Comparaison stricte : espaces, apostrophes et forme des accents comptent.",
     "Strict comparison: blanks, apostrophes and the form of accents count.",
@@ -78,6 +81,7 @@ def describe(run: Run, models: Models, lang: Lang) -> View:
         "description": run.case.description,
         "case_id": run.ids.get(CASE, ""),
         "verdict": verdict_of(run),
+        "fixed_at": None if fixed_at(run) == inf else fixed_at(run),
         "steps": steps,
     }
 
@@ -86,6 +90,8 @@ def summarise(runs: Sequence[View], issued: Confirmation, address: str) -> View:
     """Return the JSON report about some runs of one book. `address` is the pages' base URL."""
     steps = [step for run in runs for step in run["steps"]]
     values = [value for step in steps for value in step["values"]]
+
+    fixed = [run["fixed_at"] for run in runs]
 
     def count(views: Sequence[View]) -> dict[str, int]:
         found = Counter(view["verdict"] for view in views)
@@ -99,6 +105,7 @@ def summarise(runs: Sequence[View], issued: Confirmation, address: str) -> View:
         "issued_at": issued.issued_at,
         "hub": issued.hub,
         "confirmation": f"{address}/rapport/{issued.id}",
+        "fixed_at": None if None in fixed else max(fixed),
         "verdict": worst(run["verdict"] for run in runs),
         "client": runs[0]["client"],
         "people": list(dict.fromkeys(person for run in runs for person in run["people"])),
@@ -136,10 +143,7 @@ def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
         "answered_by": _SUPPLIERS[attempt.supplier][side] if attempt.answer_id else "",
         "strict": _STRICT[side] if run.case.is_strict and step.type == "send" else "",
         "values": [_value(value, run, at, models, lang) for value in attempt.values],
-        "remarks": [
-            {"at": each.at, "text": each.text[side], "distribution_id": each.distribution_id}
-            for each in attempt.remarks
-        ],
+        "remarks": [_remark(each, run, at, lang) for each in attempt.remarks],
     }
     if at == run.at and step.type == "send" and not attempt.ended_at and not run.is_closed:
         example, _ = step_content.write(run, at)
@@ -154,6 +158,20 @@ def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
             "values": to_enter,
         }
     return view
+
+
+def _remark(remark: Remark, run: Run, at: int, lang: Lang) -> View:
+    attempt = run.attempts[at]
+    # Only a resend keeps a step's remarks, and it begins the step anew.
+    was_resent = run.case.steps[at].type == "receive" and attempt.number > 1
+    is_earlier = was_resent and remark.at < attempt.began_at
+    prefix = _EARLIER[lang == "en"] if is_earlier else ""
+    return {
+        "at": remark.at,
+        "text": prefix + remark.text[lang == "en"],
+        "distribution_id": remark.distribution_id,
+        "is_of_earlier_attempt": is_earlier,
+    }
 
 
 def _value(value: Value, run: Run, at: int, models: Models, lang: Lang) -> View:

@@ -10,7 +10,6 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime
 from pathlib import Path
 from typing import Final
-from uuid import uuid4
 
 import orjson
 
@@ -28,7 +27,7 @@ from validators import Pack
 from web.sandbox.specs import clients
 from web.sandbox.specs.asyncapi import ACK_MODEL, sendable
 from web.sandbox.specs.documents import french_pages
-from web.sandbox.specs.samples import sample_message
+from web.sandbox.specs.samples import new_case_number, sample_message
 
 SECRET: Final = ("cle.pem", "certificat.p12")
 """The files of a kit that contain the private key, and that only their owner may read."""
@@ -202,7 +201,7 @@ def _samples(
         if client.is_health
         else [other.id for other in directory.clients if other.is_health]
     )
-    case_number = uuid4().hex[:8]
+    case_number = new_case_number()
     for case in (each for each in sendable(models, client) if directory.carries(each.model)):
         for recipient in filter(None, (robot, *others)):
             body = sample_message(models, rules.pack, case, client.id, recipient, case_number)

@@ -4,16 +4,19 @@ The templates ("stories") are those of `web/sandbox/stories.py`, so a sample rea
 exercise. For a message with every field of a model, see `admin/models/examples.py`.
 """
 
+import re
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Any, Final
 from uuid import uuid4
 
+import msgspec
 import orjson
 
 from admin.models.examples import value_for
 from admin.models.fields import Field, Models
 from clientlib.compose import KIND_OF_ROOT, date_time, new_id
+from clientlib.messages import USE_CASES
 from validators import Pack
 from validators.limits import admit
 from validators.manifest import UseCase
@@ -42,6 +45,34 @@ _TYPES: Final = {
     "number": (int, float),
     "group": (dict,),
 }
+_CASE_NUMBER: Final = re.compile(rb"\.EX([0-9a-f]{8})\d")
+_VARYING: Final = re.compile(
+    rb"\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
+)
+"""What differs between two samples of one case: their date-times and unique ids."""
+
+
+def new_case_number() -> str:
+    """Return the number that the case ids in the samples of one kit share."""
+    return uuid4().hex[:8]
+
+
+def is_sample(content: Mapping[str, Any], sender: str, models: Models) -> bool:
+    """Return whether a message's content is an unchanged template from one of the sender's kits.
+
+    The kit's programs send such a sample at each start.
+    """
+    case = next((case for case in models.manifest.use_cases if case.root in content), None)
+    if case is None:
+        return False
+    number = _CASE_NUMBER.search(msgspec.json.encode(content))
+    name, body = _story(case, sender, sender, number[1].decode() if number else "")
+    sample = _fit_group(body, (), models, case) if name else None
+    return sample is not None and _lasting(content[case.root]) == _lasting(sample)
+
+
+def _lasting(body: Any) -> object:
+    return msgspec.json.decode(_VARYING.sub(b"", msgspec.json.encode(body)))
 
 
 def sample_message(
@@ -78,8 +109,8 @@ def _story(
     """
     for index, group in enumerate(stories.groups(), 1):
         for card in group["stories"]:
-            content = stories.content(card["name"], sender, f"{sender}.EX{case_number}{index}")
-            if case.root in content:
+            if card["model"] == USE_CASES.get(case.root):
+                content = stories.content(card["name"], sender, f"{sender}.EX{case_number}{index}")
                 return card["name"], content[case.root]
     received_id = new_id(recipient, str(uuid4()))
     bodies: dict[str, Mapping[str, Any]] = {

@@ -16,9 +16,19 @@ from msgspec.structs import replace
 from clientlib.inboxes import Received
 from clientlib.messages import Summary, summary
 from router.core.directory.clients import Client
+from router.settings.pack_folders import shipped_packs
 from router.status.health import Health
 from router.tasks import cancel_all
-from tests.support.recette import EDITOR, PACK, ROBOT, case_of, envelope_of, new_run, send
+from tests.support.recette import (
+    EDITOR,
+    PACK,
+    ROBOT,
+    case_of,
+    envelope_of,
+    let_time_pass,
+    new_run,
+    send,
+)
 from web.sandbox import stories
 from web.sandbox.recette import arrivals
 from web.sandbox.recette import runner as running
@@ -26,7 +36,7 @@ from web.sandbox.recette.run import Run
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import OPEN_MAX_BYTES, OPEN_MAX_RUNS, RunStore
 from web.sandbox.recette.values import Kind
-from web.sandbox.recette.verdicts import Verdict, verdict_of
+from web.sandbox.recette.verdicts import LATE_SECONDS, Verdict, verdict_of
 from web.sandbox.robot.partner import Claim
 from web.shared.parties import Party
 
@@ -37,6 +47,7 @@ class Played:
     def __init__(self, store: RunStore, side: str, *, is_attended: bool = False) -> None:
         self._around: Any = SimpleNamespace(
             packs={"v": PACK},
+            config=SimpleNamespace(packs=SimpleNamespace(folder=shipped_packs())),
             last_change=0,
             lists=SimpleNamespace(is_sent_by_page=lambda *_: False),
         )
@@ -140,6 +151,17 @@ def test_a_surplus_message_about_the_same_emergency_case_fails_a_finished_accept
     assert verdict_of(played.run) is Verdict.WRONG
 
 
+def test_no_message_changes_an_unattended_run_ten_minutes_after_its_end(
+    played: Played, store: RunStore
+) -> None:
+    played.answer("RECU")
+    let_time_pass(store, played.run.id, LATE_SECONDS)
+    fixed = played.run
+    played.send_status("surplus", fixed.ids["case"])
+    played.answer("ERREUR")
+    assert played.run == fixed
+
+
 def test_an_internal_error_ends_the_acceptance_run_as_incomplete_without_leaking_payload(
     played: Played, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -185,6 +207,19 @@ def test_a_restarted_acceptance_runner_expires_overdue_steps_and_loads_idle_runs
         not watched.open_since.called
         and [call.args for call in watched.run.call_args_list].count((EDITOR, "b")) == 1
     )
+
+
+def test_the_runner_closes_a_finished_run_that_was_stored_without_its_end(
+    store: RunStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(running, "TICK_SECONDS", 0.001)
+    run = new_run(case_of(("send", "chest-case")), is_attended=True)
+    run.attempts[0].ended_at = run.changed_at = time.time() - LATE_SECONDS
+    store.save(run)
+    around = Mock(last_change=0)
+    asyncio.run(until_a_change(Runner(store, around, around, around)))
+    (closed,) = store.latest(EDITOR, 1)
+    assert closed.is_closed and closed.ended_at == run.changed_at
 
 
 def test_the_oldest_acceptance_runs_of_a_client_are_closed_above_the_count_or_size_limit(

@@ -123,6 +123,7 @@ def test_refusing_a_request_after_accepting_it_fails_the_acceptance_step() -> No
 
 def test_a_tester_can_accept_a_surplus_message_with_a_reason() -> None:
     run, request = answered(is_attended=True)
+    run.attempts[-1].ended_at = 0.0  # after the last step, the message would not count
     take(run, "again", response(request, "ACCEPTEE"))
     (surplus,) = (value for value in run.attempts[1].values if value.kind is Kind.SURPLUS)
     surplus.mark, surplus.comment = Mark.CLOSE, "double clic"

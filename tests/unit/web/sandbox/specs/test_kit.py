@@ -12,6 +12,7 @@ import pytest
 
 from admin.models.fields import Models
 from admin.route import decision_about
+from clientlib.messages import use_case_of
 from router.core.directory.clients import Client, Format
 from router.core.directory.version import Content, next_version
 from router.core.directory.vhosts import HEALTH, IN_ALL_PERIMETERS, SHIPPED_PERIMETERS, Vhost
@@ -19,8 +20,10 @@ from router.core.routing.decisions import Forward, Relay, Rules
 from router.directory.rules import rules_of
 from router.settings.config import Config, load_config
 from tests.unit.validators.support import PACK_FOLDER, PACKS, pack
+from validators.documents import judge
 from web.sandbox.specs.asyncapi import sendable
 from web.sandbox.specs.kit import kit
+from web.sandbox.specs.samples import is_sample
 
 ROBOT = Client("fr.health.robot", vhosts=("there",), test=True, declines=("EMSI",))
 SAMU = Client("fr.health.samu", vhosts=("here",), test=True)
@@ -60,6 +63,9 @@ def test_the_starter_kit_has_a_routable_sample_for_each_message_type_of_its_vhos
             )
         first = re.findall('SAMPLE = "(.*)"', files["client.py"].decode())[0]
         assert Path(first).stem in (samples.keys() - IN_ALL_PERIMETERS or {"mon-message"})
+        if first in files:
+            greeting = use_case_of(json.loads(judge(pack(name), files[first]).json or b""))
+            assert is_sample(greeting, client.id, models), first
 
 
 def test_the_starter_kit_of_a_client_without_possible_recipients_has_no_sample_messages(
