@@ -62,6 +62,8 @@ def _texts(field: Field) -> Iterator[str]:
         yield from (
             moment.replace(year).date().isoformat() for year in range(moment.year, 1900, -1)
         )
+    if field.path[-1:] == ("age",):
+        yield _age()
     yield from (text for text in _story_values_of(field) if isinstance(text, str))
     yield (plain := example_of(field.pattern) if field.pattern else field.french)
     for limit in field.limits:
@@ -74,6 +76,14 @@ def _texts(field: Field) -> Iterator[str]:
             )
         else:
             yield plain[:length]
+
+
+def _age() -> str:
+    """Return the age of the example's patient, which must agree with the date of birth."""
+    born = datetime.fromisoformat(_story_values()["birthDate",][0])
+    now = datetime.fromisoformat(DATE_TIME)
+    is_before_birthday = (now.month, now.day) < (born.month, born.day)
+    return f"P{now.year - born.year - is_before_birthday}Y"
 
 
 def _group(path: str, inside: dict[str, list[Field]], models: Models) -> dict[str, Any]:
@@ -125,7 +135,8 @@ def _within(wanted: float, field: Field) -> float:
 
 
 def _story_values_of(field: Field) -> tuple[Any, ...]:
-    return _story_values().get(field.path[-2:], ())
+    is_patient_id_of_v1 = field.path[-1:] == ("idPat",)
+    return _story_values().get(("patientId",) if is_patient_id_of_v1 else field.path[-2:], ())
 
 
 @cache

@@ -1,11 +1,15 @@
 """The examples: every field of every model, valid in both formats."""
 
+import time
+
 import orjson
 import pytest
 
-from admin.models.examples import example
+from admin.models.examples import example, whole
 from admin.models.fields import Models
 from tests.unit.validators.support import PACK_FOLDER, pack
+from validators.case.warnings import contradictions_in
+from validators.documents import judge
 
 pytestmark = pytest.mark.ci
 
@@ -17,6 +21,8 @@ def test_each_generated_example_message_is_valid_and_has_every_field(name: str) 
         body = example(models, case.root)
         assert pack(name).check_case(case.root, body, "$") == ()
         assert pack(name).warnings_of_case(case.root, body, "$") == ()
+        message = judge(pack(name), whole(models, case, "fr.health.samu1", "fr.health.samu2"))
+        assert contradictions_in(message, pack(name), time.time(), "en") == []
         reading = pack(name).xml.read_case(
             pack(name).xml.write_case(orjson.dumps({case.root: body}))
         )
