@@ -1,5 +1,6 @@
 """The page "Vérifier" judges a file's bytes, and keeps its text. No broker is needed."""
 
+import json
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
@@ -8,6 +9,7 @@ import pytest
 from playwright.sync_api import Browser, Page, expect
 
 from tests.support.browser import ROOT, look, window
+from tests.support.recette import story_content
 from tests.support.web_server import config_without_hub, pages_served
 
 JSON: Final = (ROOT / "examples/messages/case.json").read_text()
@@ -80,6 +82,39 @@ def test_lost_accents_stay_an_error_until_they_are_typed_again(page: Page) -> No
     page.locator(".cm-content").press("Control+a")
     page.keyboard.insert_text(JSON)
     expect_verdict(page, "Valide")
+
+
+def test_the_bom_of_a_file_stays_until_its_whole_text_is_replaced(page: Page) -> None:
+    for keys in (["Control+a", "Delete"], ["Space", "Control+a"]):
+        open_file(page, JSON.encode("utf-8-sig"))
+        expect_verdict(page, "BOM")
+        for key in keys:
+            page.locator(".cm-content").press(key)
+        expect_verdict(page, "BOM" if "Space" in keys else "Rien à vérifier")
+        page.keyboard.insert_text(JSON)
+        expect_verdict(page, "Valide")
+    page.reload()
+    expect_verdict(page, "Valide")
+
+
+def test_a_visitor_gets_a_missing_root_key_added_and_the_other_format_to_copy(page: Page) -> None:
+    open_file(page, b"")
+    expect_verdict(page, "1 erreur")
+    open_file(page, json.dumps(story_content("chest-case")["createCaseHealth"], indent=2).encode())
+    expect_verdict(page, "sans sa clé racine : createCaseHealth")
+    look(page, "check-no-root", "light")
+    page.get_by_role("button", name="Ajouter la clé").click()
+    page.get_by_role("button", name="Dans l'autre format").click()
+    expect(page.get_by_role("button", name="Copier")).to_be_visible()
+    assert "\n  <caseId>" in page.locator(".form pre").inner_text()
+    expect(page.locator(".form")).not_to_contain_text("Écrire")
+    look(page, "check-converted", "light")
+
+
+def test_the_pack_is_that_of_the_reference_from_which_one_comes(page: Page, url: str) -> None:
+    page.goto(f"{url}/specs/#/RS-EDA?v2")
+    page.get_by_role("link", name="Vérifier").first.click()
+    expect(page.locator(".tools select")).to_have_value("v2")
 
 
 def test_a_file_that_is_opened_again_is_read_again(page: Page, tmp_path: Path) -> None:

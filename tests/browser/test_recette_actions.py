@@ -1,6 +1,7 @@
 """The acceptance book's page off its usual path: looking around, two runs, a step played again."""
 
 import json
+import subprocess
 from contextlib import closing
 
 import pytest
@@ -11,6 +12,7 @@ from router.settings.config import load_config
 from tests.support.browser import look, window
 from tests.support.hub import FENCE
 from tests.support.ihm import HEALTH_ROBOT, enter, running_site
+from tests.support.needs import PDF_READER, need
 from tests.support.pages import Guest
 from tests.support.recette import PACK, let_time_pass, upload_book
 from tests.support.waiting import wait_until
@@ -154,6 +156,7 @@ def test_a_paused_run_does_not_take_a_message_of_the_played_runs_case(site, gues
 def test_a_finished_run_keeps_its_verdict_which_the_hub_confirms_once_it_is_fixed(
     site, guest, software, page
 ):
+    need(PDF_READER)
     run_id = open_case(page, site, "Jouer Fini")
     send_awaited(software, guest, run_id)
     expect(page.locator(".ending")).to_contain_text("Le verdict sera fixé à")
@@ -162,6 +165,9 @@ def test_a_finished_run_keeps_its_verdict_which_the_hub_confirms_once_it_is_fixe
     expect(page.locator(".events")).to_contain_text("n'était pas attendu")
     expect(page.locator(".verdict-now")).to_have_text("✓ conforme")
     look(page, "recette-ended", "light")
+    last_folded_value = page.locator(".work details .values b").last.text_content()
+    pdf = subprocess.run(["pdftotext", "-", "-"], input=page.pdf(), capture_output=True)
+    assert "".join(last_folded_value.split()) in "".join(pdf.stdout.decode().split())
 
     page.goto(f"{site.url}/rapport/")
     look(page, "recette-id-form", "light")

@@ -4,20 +4,30 @@ import { html, render } from "/vendor/lit-html.js";
 import { get, post, postText } from "./api.js";
 import "./editor.js";
 import { fileButton, takeDroppedFiles } from "./open_file.js";
-import { empty, options } from "./parts.js";
+import { copyButton, empty, options } from "./parts.js";
 import { placeOfFault } from "./places.js";
+import "./printing.js";
 import { main, referenceLinks, side } from "./shell.js";
 import { addTexts, language, text } from "./texts.js";
 import { marks, summary } from "./verdict.js";
 
 addTexts({
-  byModels: [
-    "Valide selon les modèles. La page « Écrire » dit si le hub le remettrait.",
-    'Valid by the models. The page "Write" tells whether the hub would deliver it.',
+  addRoot: ["Ajouter la clé", "Add the key"],
+  byModels: ["Valide selon les modèles.", "Valid by the models."],
+  byWrite: [
+    "La page « Écrire » dit si le hub le remettrait.",
+    'The page "Write" tells whether the hub would deliver it.',
   ],
+  lacksRoot: [
+    "Ce texte ressemble à un contenu sans sa clé racine :",
+    "This text looks like a content without its root key:",
+  ],
+  asWhole: ["Erreurs, si c'est un message entier", "Errors, if it is a whole message"],
   checkWhat: [
-    "Collez ou déposez un message JSON ou XML, entier ou son seul contenu. Le serveur ne garde rien.",
-    "Paste or drop a JSON or XML message, whole or its content alone. The server keeps nothing.",
+    "Collez ou déposez un message JSON ou XML : entier, ou son seul contenu sous sa clé racine. " +
+      "Le serveur ne garde rien.",
+    "Paste or drop a JSON or XML message: whole, or its content alone under its root key. " +
+      "The server keeps nothing.",
   ],
   checkAgain: ["Vérifier à nouveau", "Check again"],
   checking: ["Vérification…", "Checking…"],
@@ -27,12 +37,14 @@ addTexts({
 
 const PAUSE_MS = 250;
 const KEPT_TEXT = "check text";
-const KEPT_PACK = "check pack";
+const KEPT_PACK = "reference pack"; // shared with web/sandbox/specs/pages/app.js
 
 const editor = document.createElement("hub-editor");
 const state = {
   packs: [],
   pack: "",
+  canWrite: false,
+  isFile: false, // an empty file is judged, an empty editor is not
   verdict: null,
   isChecking: false,
   converted: "", // the text in the other format
@@ -41,17 +53,17 @@ const state = {
   lastRequest: 0,
 };
 
-export async function show() {
+export async function show(_main, { client }) {
   main.className = "";
-  render(
-    referenceLinks("check", (name) => `/specs/#/${name}`),
-    side,
-  );
+  state.canWrite = Boolean(client?.playable);
   state.packs = await get("/packs");
   const keptPack = sessionStorage.getItem(KEPT_PACK);
   state.pack = state.packs.includes(keptPack) ? keptPack : state.packs.at(-1);
   draw();
-  editor.addEventListener("input", () => checkIn(PAUSE_MS));
+  editor.addEventListener("input", () => {
+    state.isFile = false;
+    checkIn(PAUSE_MS);
+  });
   takeDroppedFiles(openFile);
   editor.stored = sessionStorage.getItem(KEPT_TEXT) ?? "";
   checkIn(0);
@@ -62,7 +74,7 @@ export async function show() {
 /** Drops what was said of the former text, and checks the present one after a pause. */
 function checkIn(milliseconds) {
   const request = ++state.lastRequest;
-  const isChecking = editor.bytes.length > 0;
+  const isChecking = state.isFile || editor.bytes.length > 0;
   Object.assign(state, { verdict: null, converted: "", problem: "", isChecking });
   keepForReturn();
   clearTimeout(state.timer);
@@ -95,7 +107,7 @@ async function convert() {
   const request = state.lastRequest;
   const found = { problem: "" };
   try {
-    found.converted = await postText(`/convert?pack=${state.pack}`, editor.bytes);
+    found.converted = await postText(`/convert?pack=${state.pack}&indent`, editor.bytes);
   } catch (error) {
     found.problem = error.message;
   }
@@ -118,12 +130,25 @@ function choosePack(event) {
 
 function openFile(bytes) {
   editor.bytes = bytes;
+  state.isFile = true;
+  checkIn(0);
+}
+
+function addRoot(root) {
+  const content = editor.value.trim().replaceAll("\n", "\n  ");
+  editor.value = `{\n  ${JSON.stringify(root)}: ${content}\n}`;
   checkIn(0);
 }
 
 // ---- views ----
 
-const draw = () => render(page(), main);
+function draw() {
+  render(
+    referenceLinks("check", (name) => `/specs/#/${name}?${state.pack}`),
+    side,
+  );
+  render(page(), main);
+}
 
 const page = () =>
   html`<div class="writing">
@@ -147,7 +172,7 @@ const findings = ({ problem, verdict, converted }) =>
   html`<div class="stack">
     ${problem ? html`<p class="bad">${problem}</p>` : ""}
     ${verdict ? report(verdict) : noVerdict(state)} ${verdict?.valid ? offerToConvert() : ""}
-    ${converted ? html`<pre>${converted}</pre>` : ""}
+    ${converted ? otherFormat(converted) : ""}
   </div>`;
 
 function noVerdict({ problem, isChecking }) {
@@ -161,18 +186,35 @@ function noVerdict({ problem, isChecking }) {
 }
 
 const offerToConvert = () => html`
-  <p class="quiet">${text("byModels")}</p>
+  <p class="quiet">${text("byModels")} ${state.canWrite ? text("byWrite") : ""}</p>
   <button @click=${convert}>${text("otherForm")}</button>
+`;
+
+const otherFormat = (converted) => html`
+  <p>${copyButton(converted)}</p>
+  <pre>${converted}</pre>
 `;
 
 const report = (verdict) => html`
   <h1 class=${verdict.valid ? "good" : "bad"}>${summary(verdict)}</h1>
   <p>${verdict.model}</p>
-  <ul class="stack">
-    ${verdict.errors.map((fault) => faultLine(fault, "bad"))}
-    ${verdict.warnings.map((fault) => faultLine(fault, "warn"))}
-  </ul>
+  ${verdict.missing_root ? offerToAddRoot(verdict) : faultList(verdict)}
 `;
+
+const offerToAddRoot = (verdict) => html`
+  <p>${text("lacksRoot")} <code>${verdict.missing_root}</code></p>
+  <button class="main" @click=${() => addRoot(verdict.missing_root)}>${text("addRoot")}</button>
+  <details>
+    <summary>${text("asWhole")}</summary>
+    ${faultList(verdict)}
+  </details>
+`;
+
+const faultList = ({ errors, warnings }) =>
+  html`<ul class="stack">
+    ${errors.map((fault) => faultLine(fault, "bad"))}
+    ${warnings.map((fault) => faultLine(fault, "warn"))}
+  </ul>`;
 
 /** Draws a fault with its line. A click leads there. */
 function faultLine(fault, colour) {

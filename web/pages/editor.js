@@ -63,6 +63,17 @@ export const isXml = (written) => written.trimStart().startsWith("<");
 
 const UNREADABLE = "\ufffd";
 const NEVER_IN_UTF8 = 0xff;
+const BOM = "\ufeff";
+
+const hasBom = (bytes) => new TextEncoder().encode(BOM).every((byte, at) => bytes[at] === byte);
+
+function replacesAll({ changes, startState }) {
+  let removed = 0;
+  changes.iterChangedRanges((from, to) => {
+    removed += to - from;
+  });
+  return removed === startState.doc.length;
+}
 
 function isUtf8(bytes) {
   try {
@@ -74,7 +85,8 @@ function isUtf8(bytes) {
 }
 
 class Editor extends HTMLElement {
-  #file = null; // the last one opened: {bytes, shown, isUtf8}
+  #file = null; // the one that the text comes from: {bytes, shown}
+  #hasLostAccents = false; // whether the last file was not UTF-8; its text may be pasted back
 
   connectedCallback() {
     if (this.view) {
@@ -106,6 +118,9 @@ class Editor extends HTMLElement {
         EditorView.domEventHandlers({ drop: (event) => event.dataTransfer.files.length > 0 }),
         EditorView.updateListener.of((update) => {
           if (update.docChanged && !this.quiet) {
+            if (replacesAll(update)) {
+              this.#file = null;
+            }
             this.dispatchEvent(new Event("input"));
           }
         }),
@@ -123,10 +138,12 @@ class Editor extends HTMLElement {
     const before = this.value;
     if (!written) {
       this.#file = null;
+      this.#hasLostAccents = false;
     }
     if (written === before) {
       return;
     }
+    this.#file = null;
     if (!before || isXml(before) !== isXml(written)) {
       this.view.setState(this.#state(written));
       return;
@@ -153,6 +170,7 @@ class Editor extends HTMLElement {
   /**
    * The message, to check or to send: a file's own bytes until its text is changed. What was not
    * UTF-8 in the file stays so until it is typed again, so that no lost accent passes as valid.
+   * The file's BOM, which nobody sees, stays until the whole text is deleted or replaced.
    */
   get bytes() {
     const written = this.value;
@@ -160,17 +178,19 @@ class Editor extends HTMLElement {
       return this.#file.bytes;
     }
     const encoder = new TextEncoder();
-    if (!this.#file || this.#file.isUtf8) {
-      return encoder.encode(written);
+    const whole = this.#file && hasBom(this.#file.bytes) ? BOM + written : written;
+    if (!this.#hasLostAccents) {
+      return encoder.encode(whole);
     }
-    const pieces = written.split(UNREADABLE).map((piece) => [...encoder.encode(piece)]);
+    const pieces = whole.split(UNREADABLE).map((piece) => [...encoder.encode(piece)]);
     return Uint8Array.from(pieces.flatMap((piece) => [NEVER_IN_UTF8, ...piece]).slice(1));
   }
 
   /** Shows a file; no `input` event follows. */
   set bytes(bytes) {
     this.value = new TextDecoder().decode(bytes);
-    this.#file = { bytes, shown: this.value, isUtf8: isUtf8(bytes) };
+    this.#file = { bytes, shown: this.value };
+    this.#hasLostAccents = !isUtf8(bytes);
   }
 
   /** `bytes` as a string for the browser's storage, with one character for each byte. */

@@ -3,6 +3,7 @@
 import { html, render } from "/vendor/lit-html.js";
 import { drawWith } from "../drawing.js";
 import { alertLine } from "../parts.js";
+import "../printing.js";
 import { say } from "../texts.js";
 import { bookList } from "./books.js";
 import { followRun, followSoftware, loadBooks, loadRun } from "./requests.js";

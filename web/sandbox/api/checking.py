@@ -5,17 +5,24 @@ import time
 from contextlib import suppress
 from typing import Any, Final
 
+import msgspec
+import orjson
+from lxml import etree
 from starlette.requests import Request
 from starlette.responses import Response
 
+from admin.models.fields import Models
 from clientlib.connect import ClientError
 from clientlib.messages import summary
+from router.settings.pack_folders import pack_folder
 from router.settings.strict import SettingsError
 from validators import Fault, Pack
 from validators.case.warnings import contradictions_in
-from validators.documents import Document, convert_document, judge, validation_result
+from validators.documents import Document, convert_document, format_of, judge, validation_result
 from validators.xml.writing import Unwritable
 from web.sandbox.api.preview import preview_of
+from web.sandbox.recette.view import models_in
+from web.sandbox.specs import xsd
 from web.sandbox.state import sandbox_of
 from web.shared.requests import ApiError, answer, find_guest, off_loop
 
@@ -28,7 +35,8 @@ async def check(request: Request) -> Response:
 
     The warnings include the contradictions within the message. A guest is also warned if the hub
     would refuse a valid whole message, unless `only=models` is asked. The error of a body that
-    cannot be read also has its `line`, if that is known.
+    cannot be read also has its `line`, if that is known. A body that looks like a content without
+    its root key gets that key as `missing_root`.
     """
     judged, lang = await _judged(request)
     result = validation_result(judged, lang)
@@ -38,10 +46,35 @@ async def check(request: Request) -> Response:
     result["warnings"] += await off_loop(
         request, lambda: contradictions_in(judged, pack, time.time(), lang)
     )
+    if judged.whole and judged.faults and judged.format == "json":
+        folder = pack_folder(pack.name, sandbox_of(request).parties.config.packs.folder)
+        if root := await off_loop(request, lambda: _missing_root(judged, pack, models_in(folder))):
+            result["missing_root"] = root
     if judged.whole and not judged.faults and request.query_params.get("only") != "models":
         with suppress(ClientError, SettingsError):  # checking needs no broker
             result["warnings"] += await _refusals(request, lang)
     return answer(result)
+
+
+def _missing_root(judged: Document, pack: Pack, models: Models) -> str:
+    """Return the root of the use case whose fields a body has, or "" if it is more like a message.
+
+    Of use cases that share as many fields, the one with the fewest faults is taken.
+    """
+    body = orjson.loads(judged.json or b"null")
+    if not isinstance(body, dict):
+        return ""
+
+    def shared_fields(model: str) -> int:
+        return sum(name in body for name in models.by_name[model])
+
+    manifest = pack.manifest
+    around = max(shared_fields(manifest.envelope.model), shared_fields(manifest.header.model))
+    counts = {case.root: shared_fields(case.model) for case in manifest.use_cases}
+    if (most := max(counts.values())) <= around:
+        return ""
+    likeliest = (root for root, count in counts.items() if count == most)
+    return min(likeliest, key=lambda root: len(pack.check_case(root, body, "$")))
 
 
 def _line_of(fault: Fault) -> dict[str, int]:
@@ -80,6 +113,8 @@ async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
 async def convert(request: Request) -> Response:
     """Convert a valid body from JSON to XML, or from XML to JSON.
 
+    With the parameter `indent`, the answer is laid out for a person.
+
     The answer is 422 if the body is invalid, or if XML cannot carry it.
     """
     judged, lang = await _judged(request)
@@ -95,7 +130,18 @@ async def convert(request: Request) -> Response:
         raise ApiError(
             422, f"XML ne peut pas le porter : {error}", f"XML cannot carry it: {error}"
         ) from None
+    if "indent" in request.query_params:
+        text = await off_loop(request, lambda: _indented(text))
     return Response(text, media_type="text/plain; charset=utf-8")
+
+
+def _indented(text: bytes) -> bytes:
+    if format_of(text) == "json":
+        return msgspec.json.format(text)
+    try:
+        return xsd.indented(text.decode()).encode()
+    except etree.XMLSyntaxError:  # free content may be deeper than lxml reads
+        return text
 
 
 async def packs(request: Request) -> Response:
