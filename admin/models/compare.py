@@ -73,6 +73,8 @@ class FieldChange(Struct, frozen=True):
     breaks_recipients: bool
     old: str = ""
     new: str = ""
+    codes: tuple[str, ...] = ()
+    """All the codes that are added or removed, if `old` or `new` names only the first ones."""
 
     def sentence(self, lang: Lang) -> str:
         """Describe the change in words, without the field's name."""
@@ -235,9 +237,13 @@ def _texts(before: Field, after: Field, old: Models, new: Models) -> Iterator[Fi
     elif after.codes is None:
         yield FieldChange("", "", "list_opened", False, True, new=after.pattern)
     if gone := [code for code in before.codes or () if not _takes(after, code)]:
-        yield FieldChange("", "", "codes_removed", True, False, old=_listed(gone))
+        yield FieldChange(
+            "", "", "codes_removed", True, False, old=_listed(gone), codes=_if_cut(gone)
+        )
     if come := [code for code in after.codes or () if not _takes(before, code)]:
-        yield FieldChange("", "", "codes_added", False, True, new=_listed(come))
+        yield FieldChange(
+            "", "", "codes_added", False, True, new=_listed(come), codes=_if_cut(come)
+        )
 
 
 def _takes(field: Field, code: str) -> bool:
@@ -249,10 +255,18 @@ def _takes(field: Field, code: str) -> bool:
 
 
 def _listed(codes: list[str]) -> str:
-    """Format the first codes, quoting those with leading or trailing spaces."""
-    shown = [code if code == code.strip() else f'"{code}"' for code in codes[:_MOST_CODES]]
+    """Format the first codes."""
     more = f" … ({len(codes)})" if len(codes) > _MOST_CODES else ""
-    return ", ".join(shown) + more
+    return ", ".join(map(_quoted, codes[:_MOST_CODES])) + more
+
+
+def _if_cut(codes: list[str]) -> tuple[str, ...]:
+    return tuple(map(_quoted, codes)) if len(codes) > _MOST_CODES else ()
+
+
+def _quoted(code: str) -> str:
+    """Quote a code that has leading or trailing spaces."""
+    return code if code == code.strip() else f'"{code}"'
 
 
 @lru_cache(maxsize=1024)

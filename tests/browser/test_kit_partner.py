@@ -32,7 +32,9 @@ def start_kit(site):
     folder = written(site.hub, KIT, "--test")
     command = python(folder, False)
 
-    def start(content, recipient, kind="Report"):
+    def start(content=None, recipient="", kind="Report"):
+        if content is None:
+            return running(folder, *command)
         (folder / "message.json").write_bytes(stories.wrap(content, PACK, KIT, recipient, kind))
         return running(folder, *command, "message.json")
 
@@ -70,6 +72,9 @@ def test_the_kit_passes_an_acceptance_case_in_which_it_sends_and_receives(site, 
         page.goto(f"{site.url}/recette/{KIT}/")
         page.get_by_role("button", name="Jouer Avec le kit").click()
         example = json.loads(page.locator(".work pre").text_content())
+        with start_kit() as program:
+            program.wait("acquitté")
+            expect(page.locator(".events")).to_contain_text("Un exemple du kit est arrivé")
         with start_kit(example, HEALTH_ROBOT) as program:
             program.wait("acquitté")
             expect(page.locator(".events")).to_contain_text("par le logiciel de l'éditeur")

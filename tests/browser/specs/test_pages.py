@@ -410,3 +410,25 @@ def test_a_model_that_a_version_lacks_leads_to_the_versions_that_have_it(tab: Ta
     page.goto(page.url.partition("#")[0] + "#/RS-SAS-RDV?v1")
     page.locator("main [role=alert]", has_text="n'existe que dans").get_by_text("v3").click()
     expect(page.locator("main h1").first).to_contain_text("RS-SAS-RDV")
+
+
+def test_a_comparison_is_filtered_by_model_and_its_codes_unfold_and_print_whole(tab: Tab) -> None:
+    need(PDF_READER)
+    page = tab.open("#/comparer/v1/v3")
+    page.locator("main").get_by_label("Modèle").select_option("RS-EDA")
+    expect(page.locator(".changes b").filter(has_not_text=re.compile("^RS-EDA$"))).to_have_count(0)
+    line = page.locator(".changes li", has_text="… (33)")
+    codes = line.locator("details code").text_content().split(", ")
+    last_field = page.locator(".changes a code").last.inner_text()
+    pdf = subprocess.run(["pdftotext", "-", "-"], input=page.pdf(), capture_output=True)
+    printed = "".join(pdf.stdout.decode().split())
+    assert len(codes) == 33 and ",".join(codes) in printed and last_field in printed
+    line.get_by_text("Tous ces codes").click()
+    expect(line.locator("details code")).to_be_visible()
+
+
+def test_an_error_name_stays_on_one_line_on_a_phone(tab: Tab) -> None:
+    tab.page.set_viewport_size({"width": 390, "height": 800})
+    name = tab.open("#/protocole").locator("td code", has_text="INVALID_MESSAGE").first
+    lines = "(code) => new Set([...code.getClientRects()].map((each) => each.top)).size"
+    assert name.evaluate(lines) == 1

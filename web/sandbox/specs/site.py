@@ -45,6 +45,8 @@ SHARED: Final = (
         "pages/parts.js",
         "pages/api.js",
         "pages/names.js",
+        "pages/printing.js",
+        "pages/printing.css",
     ),
     *("pages/style.css", "pages/texts.js", "pages/places.js", "vendor/lit-html.js"),
 )
@@ -161,7 +163,11 @@ class Site:
         }
 
     def _changes(self, old: str, new: str) -> list[dict[str, Any]]:
-        return as_json(compare(self._models[old], self._models[new]))
+        changes = compare(self._models[old], self._models[new])
+        return [
+            described | {"codes": change.codes} if change.codes else described
+            for change, described in zip(changes, as_json(changes), strict=True)
+        ]
 
 
 def _render_protocol(language: str) -> list[list[str]]:

@@ -3,12 +3,14 @@
 
 import { html, render } from "./vendor/lit-html.js";
 import { failed, loading, options } from "./pages/parts.js";
+import "./pages/printing.js";
 import { main, openShell, referenceLinks, side, SPECIFICATIONS as PAGES } from "./pages/shell.js";
 import { inPack, packNames, place, to } from "./data.js";
 import { missing } from "./missing.js";
 import { search } from "./search.js";
 import { say } from "./words.js";
 
+const hasHub = !("exported" in document.body.dataset);
 const addressIn = (here, pack) => to(inPack(here, pack), here.page, ...here.rest);
 
 function tools(here) {
@@ -57,6 +59,9 @@ async function showPage(here) {
 async function draw() {
   try {
     const here = await place();
+    if (hasHub) {
+      sessionStorage.setItem("reference pack", here.pack.name); // for web/pages/check.js
+    }
     render(tools(here), side);
     search(side.querySelector("search"), here);
     if (here.wanted && here.wanted !== here.pack.name) {
@@ -72,6 +77,6 @@ async function draw() {
 }
 
 // they need no guest
-await openShell("reference", "", "exported" in document.body.dataset).catch(console.warn);
+await openShell("reference", "", !hasHub).catch(console.warn);
 addEventListener("hashchange", draw);
 draw();

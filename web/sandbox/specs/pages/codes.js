@@ -2,6 +2,7 @@
 
 import { html, render } from "./vendor/lit-html.js";
 import { load, to } from "./data.js";
+import { withRest } from "./lists.js";
 import { missing } from "./missing.js";
 import { ranked } from "./pages/ranking.js";
 import { broken, lineage, say } from "./words.js";
@@ -100,8 +101,8 @@ function difference(sign, rows, otherRows) {
   if (!codes.size) {
     return "";
   }
-  const rest = codes.size > MOST_DIFFERENT ? ` … (${codes.size})` : "";
-  return html`<br />${sign} <code>${[...codes].slice(0, MOST_DIFFERENT).join(", ")}${rest}</code>`;
+  const line = (some) => html`<p>${sign} <code>${some.join(", ")}</code></p>`;
+  return withRest([...codes], MOST_DIFFERENT, line);
 }
 
 /** Returns a list with a search where it is long. The search is remembered by `key`. */
@@ -126,13 +127,13 @@ const searchedCodes = (codes, words, look) => html`
   ${codeRows(ranked(codes, words).map(({ row }) => row))}
 `;
 
-const codeRows = (rows) => html`
-  <ul class="code-list">
-    ${rows.slice(0, MOST).map(codeRow)}
-  </ul>
-  ${rows.length ? "" : html`<p>${say("nothing")}</p>`}
-  ${rows.length > MOST ? html`<p class="quiet">${rows.length - MOST} ${say("more")}</p>` : ""}
-`;
+function codeRows(rows) {
+  const list = (some) =>
+    html`<ul class="code-list">
+      ${some.map(codeRow)}
+    </ul>`;
+  return rows.length ? withRest(rows, MOST, list) : html`<p>${say("nothing")}</p>`;
+}
 
 function codeRow(row) {
   const [code, words] = row;

@@ -4,6 +4,7 @@
 import { html } from "./vendor/lit-html.js";
 import { place as textPlace } from "./pages/places.js";
 import { load, pathsDownTo, to } from "./data.js";
+import { changeWords } from "./lists.js";
 import { codeList } from "./codes.js";
 import { broken, label, occurrence, say } from "./words.js";
 
@@ -66,7 +67,7 @@ const changeList = (changes, earlier) =>
   html`<div>
     <h3>${say("changes")} ${earlier}</h3>
     <ul>
-      ${changes.map((each) => html`<li>${label(each)}</li>`)}
+      ${changes.map((each) => html`<li>${changeWords(each)}</li>`)}
     </ul>
   </div>`;
 

@@ -151,7 +151,7 @@ const foldedRule = ([title, text]) =>
   </details>`;
 
 const errorCodes = (codes) =>
-  html`<section class="stack">
+  html`<section class="stack error-codes">
     <h2>${say("errorCodes")}</h2>
     ${table(["code", "cause", "remedy"], codes.map(errorRow))}
   </section>`;

@@ -4,12 +4,13 @@
 import { html, render } from "./vendor/lit-html.js";
 import { load, to } from "./data.js";
 import { counted } from "./pages/names.js";
+import { plainButton } from "./pages/parts.js";
 import { ranked } from "./pages/ranking.js";
 import { label, lineage, say } from "./words.js";
 
 const MOST = 200;
 const indexes = new Map();
-const state = { place: null, here: null, words: "", found: [] };
+const state = { place: null, here: null, words: "", found: [], most: MOST };
 
 /**
  * Returns the address and the words of every field and code of a pack, by the row that is searched.
@@ -64,7 +65,7 @@ export function search(place, here) {
 }
 
 async function look(words) {
-  state.words = words;
+  Object.assign(state, { words, most: MOST });
   const all = await index(state.here);
   if (state.words !== words) {
     return;
@@ -80,8 +81,15 @@ function close() {
   draw();
 }
 
+function showAll(event) {
+  event.stopPropagation(); // any other click closes the results
+  state.most = Infinity;
+  draw();
+  state.place.querySelectorAll("a")[MOST].focus();
+}
+
 function onKey(event) {
-  const stops = [...state.place.querySelectorAll("input, a")];
+  const stops = [...state.place.querySelectorAll("input, a, button")];
   const at = stops.indexOf(document.activeElement);
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
   if (event.key === "Escape") {
@@ -118,9 +126,9 @@ const results = (found) =>
       ${found.length ? counted(found.length, "results") : say("nothing")}
     </p>
     <ul>
-      ${found.slice(0, MOST).map(result)}
+      ${found.slice(0, state.most).map(result)}
     </ul>
-    ${found.length > MOST ? html`<p class="quiet">${found.length - MOST} ${say("more")}</p>` : ""}
+    ${found.length > state.most ? plainButton(`${found.length - MOST} ${say("more")}`, showAll) : ""}
   </div>`;
 
 function result({ field, parts, text, code, list }) {
