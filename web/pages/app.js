@@ -141,14 +141,6 @@ function leaveWhenAccessEnds() {
   document.addEventListener("visibilitychange", check);
 }
 
-// Paper cannot be unfolded.
-addEventListener("beforeprint", () => {
-  for (const folded of main.querySelectorAll("details:not([open])")) {
-    folded.open = true;
-    addEventListener("afterprint", () => folded.removeAttribute("open"), { once: true });
-  }
-});
-
 async function showPage(page, client, rest) {
   if (!page || (rest && !client)) {
     const home = html`<a class="button" href="/">${text("home")}</a>`;

@@ -1,5 +1,6 @@
 // The operators' search: whose message, and where is it. Rows of all clients, never a body.
 
+import "./printing.js";
 import { html, render } from "/vendor/lit-html.js";
 import { get } from "./api.js";
 import { causeOf } from "./cause.js";
