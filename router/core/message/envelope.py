@@ -426,7 +426,8 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMess
             return ValidMessage(*quick, *pack.judge(quick[0].content), text)
         except ContentFaults as refused:
             faults = refused.faults
-    faults = faults or pack.check_message(text)
+    if not faults or faults[0].rule in _NO_JSON:  # its line would count from the content's start
+        faults = pack.check_message(text) or faults
     if faults:
         return _refused(text, quick, faults, pack, explain)
     slow = slow_read(text)

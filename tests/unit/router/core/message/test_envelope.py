@@ -397,3 +397,14 @@ def test_a_kind_that_the_protocol_does_not_define_is_not_taken_from_the_raw_byte
 def test_the_envelope_parsing_shortcut_declines_a_duplicate_sender_key_or_wrong_last_byte() -> None:
     assert plain_read(b'{"senderID":"fr.health.other",' + body()[1:]) is None
     assert plain_read(body()[:-1] + b"]") is None
+
+
+@pytest.mark.parametrize("character", ["é".encode("cp1252"), rb"\ud83d"], ids=["cp1252", "half"])
+def test_a_wrong_character_in_the_content_is_placed_by_the_lines_of_the_whole_body(
+    character: bytes,
+) -> None:
+    spaced = orjson.dumps(envelope(), option=orjson.OPT_INDENT_2)
+    before, _, after = spaced.partition(b'"caseId": "')
+    refused = read_json(before + b'"caseId": "' + character + after, pack())
+    assert not isinstance(refused, ValidMessage)
+    assert f"line {len(before.splitlines())}," in refused.cause
