@@ -74,6 +74,7 @@ def _field(name: str) -> IdField:
 
 MESSAGE_ID: Final = _field("messageId")
 CASE_ID: Final = _field("caseId")
+_MAIN_EVENT_ID: Final = _field("MAIN_EVENT_ID")
 
 
 def first_id(content: bytes, field: IdField) -> str:
@@ -87,6 +88,11 @@ def first_id(content: bytes, field: IdField) -> str:
     # The name was searched first because, if it is missing, the pattern takes four times as long.
     found = field.pattern.match(content, at) or field.pattern.search(content, at)
     return found[1].decode("ascii") if found is not None else ""
+
+
+def case_id_in(content: bytes, use_case: str) -> str:
+    """Return the id of the case that a content is about, or "". EMSI calls it the main event."""
+    return first_id(content, _MAIN_EVENT_ID if use_case == "EMSI" else CASE_ID)
 
 
 # ---- which message an acknowledgement (RC-REF) or an error report (RS-ERROR) is about ------------

@@ -20,8 +20,8 @@ from router.core.message.envelope import Envelope, ValidMessage
 from router.core.protocol.error_codes import Code, conversion_code
 from router.core.protocol.message_ids import (
     ABOUT_NONE,
-    CASE_ID,
     MESSAGE_ID,
+    case_id_in,
     first_id,
     look_like_ids,
     redact,
@@ -141,7 +141,7 @@ def read_facts(
         use_case,
         first.about,
         message_id,
-        first_id(content, CASE_ID),
+        case_id_in(content, use_case),
         reference,
         first.refused,
         first.step,

@@ -10,11 +10,11 @@ import orjson
 from lxml import etree
 from msgspec.structs import replace
 
-from clientlib.messages import summary
+from clientlib.messages import summary, use_case_of
 from router.core.directory.clients import Client
 from router.core.directory.clients import Format as ClientFormat
 from router.core.message.envelope import reference_id
-from router.core.protocol.message_ids import CASE_ID, first_id
+from router.core.protocol.message_ids import case_id_in
 from router.names import NO_REFERENCE
 from validators import Pack
 from validators.case import Case, fold_case
@@ -39,7 +39,7 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> MessageRo
         publisher or read.sender,
         kind=read.distribution_kind,
         use_case=read.use_case,
-        case_id=first_id(text, CASE_ID),
+        case_id=case_id_in(text, read.use_case),
         about=about,
         is_exercise=read.status == "Exercise",
         title=title(text, pack) or error_text[:TITLE_CHARACTERS],
@@ -95,6 +95,15 @@ def cause_in(body: bytes, pack: Pack) -> str:
         content = orjson.loads(judge(pack, body).json or b"")["content"][0]
         message = content["jsonContent"]["embeddedJsonContent"]["message"]
         return _text(message["error"]["errorCause"])
+    except ValueError, LookupError, TypeError:
+        return ""
+
+
+def request_in(body: bytes, pack: Pack) -> str:
+    """Return the id of the request for resources that a body makes; "" for any other body."""
+    try:
+        content = use_case_of(orjson.loads(judge(pack, body).json or b""))
+        return _text(content["resourcesRequest"]["request"]["requestId"])
     except ValueError, LookupError, TypeError:
         return ""
 

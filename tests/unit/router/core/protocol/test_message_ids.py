@@ -8,7 +8,14 @@ from msgspec import Raw
 
 from router.conversions.context import own_id
 from router.core.protocol.field_names import mask_unknown_names
-from router.core.protocol.message_ids import CASE_ID, MESSAGE_ID, first_id, read_references, redact
+from router.core.protocol.message_ids import (
+    CASE_ID,
+    MESSAGE_ID,
+    case_id_in,
+    first_id,
+    read_references,
+    redact,
+)
 from router.core.protocol.reference import Reference
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Forward
@@ -140,3 +147,8 @@ def test_the_status_code_of_an_error_report_is_logged_only_if_it_has_three_digit
 def test_a_field_name_that_no_model_defines_is_replaced_by_a_question_mark() -> None:
     paths = ("reference.Dupont", "reference.Martin", "reference.refused")
     assert mask_unknown_names(paths, pack()) == ("reference.?", "reference.refused")
+
+
+def test_the_case_of_an_emsi_is_its_main_event() -> None:
+    content = b'{"MAIN_EVENT_ID": "event", "caseId": "case"}'
+    assert (case_id_in(content, "EMSI"), case_id_in(content, "RS-DR")) == ("event", "case")
