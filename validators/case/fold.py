@@ -264,7 +264,7 @@ class _Fold:
                     self._read_place(body)
                 self._read_patients(root, body)
                 if self._reads_description:
-                    self._read_free_texts(root, body)
+                    self._read_free_texts(body)
             case "resourcesInfo" | "resourcesInfoCisu" if self._is_cancel:
                 for resource in body.each("resource", "mobilizedResource"):
                     self._cancel_vehicle(resource)
@@ -318,11 +318,8 @@ class _Fold:
                 note = Note(each.text("freetext"), at=each.text("creation"))
                 self._notes["", note.at, note.text] = note
 
-    def _read_free_texts(self, root: str, body: JsonField) -> None:
-        """Keep an update's free texts as notes. In v3, nothing else can correct an address."""
-        is_update = root not in _OPENINGS or self._envelope.text("distributionKind") == "Update"
-        if not is_update:
-            return
+    def _read_free_texts(self, body: JsonField) -> None:
+        """Keep a case's free texts as notes. In v3, nothing else can correct an address."""
         # The fire service's model has a list of texts.
         fields = body.get("location.freetext"), body.get("freetext"), *body.each("freetext")
         for text in filter(None, (field.text() for field in fields)):

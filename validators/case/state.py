@@ -42,7 +42,7 @@ class Place(msgspec.Struct):
 
 
 class Note(msgspec.Struct, frozen=True):
-    """A medical note, a note of the alert, or an update's text. `author` is a name or a role."""
+    """A medical note, a note of the alert, or a free text. `author` is a name or a role."""
 
     text: str
     author: str = ""

@@ -18,10 +18,10 @@ _ARRIVES: Final = "arrive sur les lieux", "arrives at the scene"
 _VERBS: Final = {"DEPART": ("part", "leaves"), "ARRIVE": _ARRIVES, "ARRIVEE": _ARRIVES}
 """The words for the commonest statuses. Any other status is told by its national label."""
 _ANSWERS: Final = {
-    "ACCEPTEE": ("Demande acceptée", "Request accepted"),
-    "PARTIELLE": ("Demande acceptée en partie", "Request partly accepted"),
-    "REFUSEE": ("Demande refusée", "Request refused"),
-    "DIFFEREE": ("Demande différée", "Request deferred"),
+    "ACCEPTEE": ("acceptée", "accepted"),
+    "PARTIELLE": ("acceptée en partie", "partly accepted"),
+    "REFUSEE": ("refusée", "refused"),
+    "DIFFEREE": ("différée", "deferred"),
 }
 
 
@@ -30,17 +30,22 @@ def sentence_of(
     vehicle_names: Mapping[str, str],
     labels: Labels,
     packs: Sequence[Pack],
+    request_ids: Sequence[str] = (),
 ) -> dict[str, str] | None:
     """Return a message's sentence as {"fr": …, "en": …}, or None if there is nothing to tell.
 
     `envelopes` are the bodies of the message. `vehicle_names` gives names by id, because a status
-    has only its vehicle's id. The sentence of a cancellation tells what is cancelled.
+    has only its vehicle's id. The sentence of a cancellation tells what is cancelled. If the case
+    has several `request_ids`, a request is numbered by its place among them.
     """
     reports = [each | {"distributionKind": "Report"} for each in envelopes]
     told = fold_case(reports, float("inf"), packs)
+    if any(each.get("distributionKind") == "Cancel" for each in envelopes):
+        for request in told.requests:
+            request.is_cancelled = False  # its status says again what the kind says
     phrases = [
         *_situation(told),
-        *(words for each in told.requests for words in _request(each, labels)),
+        *(words for each in told.requests for words in _request(each, request_ids, labels)),
         *(_vehicle(each, vehicle_names, labels) for each in told.vehicles),
     ]
     if not phrases:
@@ -72,18 +77,22 @@ def _situation(told: Case) -> Iterator[_Words]:
         yield "informations sur un patient", "details of a patient"
 
 
-def _request(request: Request, labels: Labels) -> Iterator[_Words]:
+def _request(request: Request, request_ids: Sequence[str], labels: Labels) -> Iterator[_Words]:
+    is_numbered = len(request_ids) > 1 and request.id in request_ids
+    number = f" {request_ids.index(request.id) + 1}" if is_numbered else ""
     if request.answers:
         if request.answers[-1].answer in _ANSWERS:
-            yield _ANSWERS[request.answers[-1].answer]
+            french, english = _ANSWERS[request.answers[-1].answer]
+            yield f"Demande{number} {french}", f"Request{number} {english}"
     elif request.is_cancelled:
-        yield "Demande annulée", "Request cancelled"
+        yield f"Demande{number} annulée", f"Request{number} cancelled"
     else:
         purpose = labels.get("purpose", {}).get(request.purpose, request.purpose)
         # Most national labels are sentences such as "Demander une régulation médicale".
         wanted = purpose.removeprefix("Demander de ").removeprefix("Demander ")
-        french = wanted if "demande" in wanted.lower() else f"Demande : {wanted}"
-        yield french, f"Request: {wanted}"
+        says_request = "demande" in wanted.lower() and not is_numbered
+        french = wanted if says_request else f"Demande{number} : {wanted}"
+        yield french, f"Request{number}: {wanted}"
 
 
 def _vehicle(vehicle: Vehicle, names: Mapping[str, str], labels: Labels) -> _Words:

@@ -269,3 +269,19 @@ def test_the_timeline_summarises_the_content_of_a_message_in_a_french_sentence(
     labels = {"purpose": {"SMUR": "Demander une équipe"}}
     sentence = sentence_of([envelope_of("m", content, kind=kind)], {"v1": "VSAV 1"}, labels, [PACK])
     assert sentence is not None and sentence["fr"] == french
+
+
+@pytest.mark.parametrize(
+    ("kind", "english"), [("Cancel", "Request 2: SMUR"), ("Update", "Request 2 cancelled")]
+)
+def test_the_sentence_of_a_cancelled_request_says_which_one_it_is(kind: str, english: str) -> None:
+    request = REQUEST["resourcesRequest"]
+    cancelled = envelope_of("m", {"resourcesRequest": request | {"status": "ANNULEE"}}, kind=kind)
+    sentence = sentence_of([cancelled], {}, {}, [PACK], ["other", request["request"]["requestId"]])
+    assert sentence is not None and sentence["en"] == english
+
+
+def test_the_free_text_of_a_new_case_is_a_note_of_its_state() -> None:
+    opening = {"createCase": {"caseId": "c", "freetext": ["Porte fermée"]}}
+    case = state_between(PARTIES, [delivered(opening, 0)], NOW, [PACK])
+    assert [note.text for note in case.notes] == ["Porte fermée"]
