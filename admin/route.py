@@ -126,6 +126,14 @@ def decision_about(
     rules: Rules, client: Client, message: bytes, now: datetime
 ) -> Forward | Relay | Refuse | Retry | Discard:
     """Return what the router would decide if the client published `message` now."""
+    decision = decision_before_conversion(rules, client, message, now)
+    return convert_for_reader(decision, None, rules) if isinstance(decision, Convert) else decision
+
+
+def decision_before_conversion(
+    rules: Rules, client: Client, message: bytes, now: datetime
+) -> Forward | Convert | Refuse | Retry | Discard:
+    """Return the router's decision, or the conversion that it would make to reach one."""
     read = summary(message)
     first, last = encode_halves(own(read.content_type), b"", None)
     key = publish_key(client, read.kind or names.MESSAGE)
@@ -142,10 +150,8 @@ def decision_about(
         received_at=0.0,
     )
     decision = decide(delivery, rules, now.timestamp())
-    if isinstance(decision, Convert):
-        return convert_for_reader(decision, None, rules)
     # No other decision is possible for the first delivery of a known client's message.
-    assert isinstance(decision, Forward | Refuse | Retry | Discard)
+    assert isinstance(decision, Forward | Convert | Refuse | Retry | Discard)
     return decision
 
 

@@ -57,6 +57,7 @@ class KnownCase(Struct, frozen=True):
     """What `client` and `partner` have told each other of a case.
 
     `messages` are valid and oldest first. `state` may also reflect messages in other models.
+    `answered_request` is the id of the request that the client replies to, if it has chosen one.
     """
 
     id: str
@@ -64,6 +65,7 @@ class KnownCase(Struct, frozen=True):
     partner: str
     messages: Sequence[Earlier]
     state: Case
+    answered_request: str = ""
 
     def latest(self, *roots: str, sender: str = "") -> Iterator[Earlier]:
         """Yield the messages with one of these root elements, newest first."""
@@ -129,6 +131,8 @@ def _new_request(case: KnownCase) -> Draft:
 def blank(root: str, pack: Pack, case: KnownCase) -> Draft:
     """Return a message of the type `root` that has only what the case already says."""
     model = pack.classes()[2].get(root)
+    if case.id and root == "emsi":
+        return Draft("Report", {root: {"EVENT": {"MAIN_EVENT_ID": case.id}}})
     if not case.id or find_node(model, "caseId") is None:
         return Draft(stories.kind_of_root(root), {root: {}})
     own_list = next(case.latest(root, sender=case.client), None) if root in _VEHICLE_LISTS else None
@@ -161,8 +165,13 @@ def _patient(victim: Victim, id_name: str) -> dict[str, Any]:
 
 
 def _request_to_answer(case: KnownCase) -> str:
-    request = next(case.latest(_REQUEST, sender=case.partner), None)
-    return str(request.body["request"]["requestId"]) if request else ""
+    """Return the request that was chosen, or else the partner's newest. One that waits is first."""
+    if case.answered_request:
+        return case.answered_request
+    waiting = {each.id for each in case.state.requests if not (each.answers or each.is_cancelled)}
+    requests = case.latest(_REQUEST, sender=case.partner)
+    ids = [str(each.body["request"]["requestId"]) for each in requests]
+    return min(ids, key=lambda each: each not in waiting, default="")
 
 
 def story(name: str, case: KnownCase) -> Draft:

@@ -114,6 +114,39 @@ UPDATE arrival SET is_exercise = 1
 CREATE INDEX message_publisher ON message (publisher, case_id);
 CREATE INDEX arrival_client ON arrival (client, case_id);
 """,
+    """
+ALTER TABLE body RENAME TO last_body;
+CREATE TABLE body (
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    at REAL NOT NULL, content BLOB NOT NULL, recipient TEXT NOT NULL,
+    PRIMARY KEY (vhost, id, publisher, client, recipient)
+);
+INSERT INTO body SELECT *, iif(client != publisher, client, coalesce((
+    SELECT recipient FROM message
+    WHERE (vhost, id, publisher) = (old.vhost, old.id, old.publisher)
+), '')) FROM last_body AS old ORDER BY rowid;
+DROP TABLE last_body;
+CREATE INDEX body_at ON body (at);
+
+ALTER TABLE robot_copy RENAME TO last_robot_copy;
+CREATE TABLE robot_copy (
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    at REAL NOT NULL, title TEXT NOT NULL, content BLOB NOT NULL, recipient TEXT NOT NULL,
+    PRIMARY KEY (id, publisher, client, recipient)
+);
+-- A robot's copy may have replaced that of another robot, so only its content tells its recipient.
+WITH texts AS (SELECT rowid AS number, *, CAST(content AS TEXT) AS text FROM last_robot_copy),
+    tags AS (SELECT *, substr(text, instr(text, 'explicitAddressValue'), 2000) AS tag FROM texts),
+    addresses AS (SELECT *, substr(tag, instr(tag, '>') + 1) AS address FROM tags)
+INSERT INTO robot_copy SELECT vhost, id, publisher, client, at, title, content, CASE
+    WHEN client != publisher THEN client
+    WHEN json_valid(text)
+        THEN coalesce(json_extract(text, '$.descriptor.explicitAddress.explicitAddressValue'), '')
+    ELSE trim(substr(address, 1, instr(address, '<') - 1), char(32, 9, 10, 13))
+END FROM addresses ORDER BY number;
+DROP TABLE last_robot_copy;
+CREATE INDEX robot_copy_at ON robot_copy (at);
+""",
 )
 """The migration steps of the main database, which the setting `ihm.file` names.
 
@@ -124,10 +157,12 @@ CREATE INDEX arrival_client ON arrival (client, case_id);
 - `recent` has the hub's events. `recent.id` is the message that an event is about: the event's own
   id, or the id that it answers.
 - `robot_copy` has a body as a robot, in its own vhost, read it from a client or wrote it to one.
+- `recipient`, in `body` and `robot_copy`, tells apart the messages that a client has sent under one
+  id. It is "" if the body names no recipient that can be read.
 - `sent_copy` has a body as the router received it from a client. A client may send several bodies
   under one id. `sha256` tells them apart, and is "" in rows that are older than that column.
 - `is_exercise` is NULL until a body or an event has told it.
-- `revocation` and `revocations_known` are no longer used. Release 5.0 reads them, after a way back.
+- `revocation` and `revocations_known` are no longer used.
 """
 
 RECETTE_STEPS: Final = (

@@ -1,15 +1,21 @@
 """The pages go on with the file that an earlier commit wrote."""
 
+import sqlite3
 from contextlib import closing
 
 import pytest
 
-from tests.stored import fixtures, sql
+from tests.stored import STORED, fixtures, sql
 from tests.stored.databases import stopped_clock
 from tests.stored.events import HUB, SAMU, VHOST
 from tests.stored.pages.writer import DATABASE, KEY, SIGNED
+from tests.unit.validators.support import pack
+from web.sandbox import stories
 from web.sandbox.messages.history import History
 from web.shared.access import Access
+from web.shared.database import IHM_STEPS, open_database
+
+STEPS_OF_5_0 = IHM_STEPS[:8]
 
 
 @pytest.fixture(params=fixtures("pages"), ids=lambda fixture: fixture.name)
@@ -36,3 +42,30 @@ def test_an_exercise_is_shown_as_one_and_a_real_case_is_not(file, client):
     with closing(History(file)) as history:
         assert history.lists.message(VHOST, client, "exercise").is_exercise
         assert not history.lists.message(VHOST, client, "by-software").is_exercise
+
+
+@pytest.mark.parametrize("is_xml", [False, True])
+def test_a_robots_copy_from_before_its_column_of_recipients_gets_the_one_that_it_names(
+    tmp_path, is_xml
+):
+    file, robot = tmp_path / "ihm.sqlite", "fr.health.robot-v2"
+    body = stories.message("fall", pack(), SAMU, robot)
+    body = pack().xml.write_message(body) if is_xml else body
+    open_database(file, STEPS_OF_5_0).close()
+    with closing(sqlite3.connect(file)) as database, database:
+        row = VHOST, "id", SAMU, SAMU, 1.0, "", body
+        database.execute("INSERT INTO robot_copy VALUES (?, ?, ?, ?, ?, ?, ?)", row)
+    with closing(open_database(file, IHM_STEPS)) as database:
+        found = database.execute("SELECT recipient, content FROM robot_copy").fetchall()
+    assert found == [(robot, body)]
+
+
+def test_the_way_back_gives_the_file_that_5_0_opens_and_loses_nothing(file, tmp_path):
+    script = (STORED.parents[1] / "deploy/pages-back-to-5.0.sql").read_text()
+    readings = DATABASE.read(file)
+    with closing(sqlite3.connect(file)) as database:
+        database.executescript(script)
+    for each in (file, tmp_path / "new.sqlite"):
+        open_database(each, STEPS_OF_5_0).close()
+    assert sql.schema_of(file) == sql.schema_of(tmp_path / "new.sqlite")
+    assert DATABASE.read(file) == readings

@@ -5,10 +5,12 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import orjson
+from msgspec.structs import replace
 from starlette.requests import Request
 from starlette.responses import Response
 
 from validators import Pack
+from validators.case import Case
 from validators.case.exchange import CaseMessage, Pair, state_between
 from validators.case.timeline import sentence_of
 from validators.documents import judge
@@ -43,34 +45,32 @@ async def case(request: Request) -> Response:
     The exchange is that of the message which the parameter `message` names, or else of the first
     message. `parties` names its two parties, and `labels` has the labels of the state's codes.
     `title` is the state's heading. An exercise and a real case are different exchanges.
+    `ending` is "cancelled" or "closed" once the case has ended with each partner, and else "".
 
-    `sentences` has a one-line summary of each readable message, by id, and `contradictions` covers
-    all exchanges. `unread` counts the exchange's delivered messages that the page cannot read.
-    `is_cut` says that older messages may be left out. `follow_ups` are the messages that the client
-    can send next in the exchange, each as the parameters of its draft.
+    `sentences` has a one-line summary of each readable message, and `contradictions` covers all
+    exchanges. Both give a message's `MessageRow.name`.
+
+    `unread` counts the exchange's delivered messages that the page cannot read. `is_cut` says that
+    older messages may be left out. `follow_ups` are the messages that the client can send next in
+    the exchange, each as the parameters of its draft.
     """
     party = await party_of(request)
     sandbox = sandbox_of(request)
+    case_id = request.path_params["id"]
     async with turn(guest_of(request)):
-        rows = sandbox.history.lists.case_messages(
-            party.vhost, party.client.id, request.path_params["id"]
-        )
+        rows = sandbox.history.case_messages(party.vhost, party.client.id, case_id)
+        name = request.query_params.get("message", "")
+        chosen = sandbox.history.message(party.vhost, party.client.id, name)
+        if chosen is None or chosen.case_id != case_id:
+            chosen = rows[0] if rows else None
+        elif chosen.is_namesake and all(row.name != chosen.name for row in rows):
+            rows.append(chosen)  # its id is listed in another case
         copies = _delivered_copies(sandbox, party, rows)
-        hidden = []
-        for row in rows:
-            for event in sandbox.history.copies.recipients_hidden_by(row, party.client.id):
-                if event.case_id == row.case_id:
-                    pair = Pair((event.sender, event.recipient))
-                    hidden.append(CaseMessage(pair, event.use_case, [], event.exercise))
-    chosen_id = request.query_params.get("message")
-    chosen = next((row for row in rows if row.id == chosen_id), rows[0] if rows else None)
     exchange = (_parties_of(chosen), chosen.is_exercise) if chosen else (Pair(), False)
     packs = dict(sandbox.parties.packs)
-    told = await off_loop(
-        request, lambda: _tell(rows, copies, hidden, exchange, packs, party.vhost)
-    )
+    told = await off_loop(request, lambda: _tell(rows, copies, exchange, packs, party.vhost))
     told["follow_ups"] = await _follow_ups(request, party, chosen) if chosen else []
-    return answer({"messages": rows, "is_cut": len(rows) == CASE_ROWS, **told})
+    return answer({"messages": rows, "is_cut": len(rows) >= CASE_ROWS, **told})
 
 
 async def _follow_ups(request: Request, party: Party, chosen: MessageRow) -> list[dict[str, str]]:
@@ -92,7 +92,7 @@ async def case_between(
     history = sandbox.history
     client = party.client.id
     async with turn(guest_of(request)):
-        rows = history.lists.case_messages(party.vhost, client, case_id) if case_id else []
+        rows = history.case_messages(party.vhost, client, case_id) if case_id else []
         rows = [row for row in rows if may_read(sandbox, party, row)]
         stored = stored_exchange(history.copies, rows, client, partner, is_exercise=is_exercise)
     packs = dict(sandbox.parties.packs)
@@ -125,15 +125,11 @@ def _delivered_copies(
 def _tell(
     rows: Sequence[MessageRow],
     copies: Sequence[list[Copy] | None],
-    hidden: Sequence[CaseMessage],
     exchange: tuple[Pair, bool],
     packs_by_vhost: Mapping[str, Pack],
     vhost: str,
 ) -> dict[str, Any]:
-    """Return the fields of the answer that come from the bodies.
-
-    `hidden` are delivered messages that have no row, because they reuse the id of another.
-    """
+    """Return the fields of the answer that come from the bodies."""
     packs = list(packs_by_vhost.values())
     messages = [
         CaseMessage(
@@ -141,28 +137,46 @@ def _tell(
         )
         for row, own in zip(rows, copies, strict=True)
     ]
-    everything = [*messages, *hidden]
     exchanges = dict.fromkeys((*(each.exchange for each in messages), exchange))
     states = {}
     vehicle_names: dict[bool, dict[str, str]] = {False: {}, True: {}}
     for parties, is_exercise in exchanges:
-        state = state_between(parties, everything, time.time(), packs, is_exercise=is_exercise)
+        state = state_between(parties, messages, time.time(), packs, is_exercise=is_exercise)
         states[parties, is_exercise] = state
         vehicle_names[is_exercise] |= {each.id: each.name for each in state.vehicles}
     labels = _labels(packs_by_vhost[vhost]) if any(copies) else {}
+    names = {(each.exchange, row.id): row.name for row, each in zip(rows, messages, strict=True)}
+    reached = {each.exchange for each in messages if each.envelopes is not None}
     return {
         "parties": sorted(exchange[0]),
         "state": states[exchange],
         "title": title_of(states[exchange]),
+        "ending": _ending([states[each] for each in reached if each[1] == exchange[1]]),
         "labels": labels,
-        "unread": sum(each.envelopes == [] for each in everything if each.exchange == exchange),
-        "contradictions": [each for state in states.values() for each in state.contradictions],
+        "unread": sum(each.envelopes == [] for each in messages if each.exchange == exchange),
+        "contradictions": [
+            replace(each, message_id=names.get((key, each.message_id), each.message_id))
+            for key, state in states.items()
+            for each in state.contradictions
+        ],
         "sentences": {
-            row.id: sentence_of(message.envelopes, vehicle_names[row.is_exercise], labels, packs)
+            row.name: sentence_of(
+                message.envelopes,
+                vehicle_names[row.is_exercise],
+                labels,
+                packs,
+                [each.id for each in states[message.exchange].requests],
+            )
             for row, message in zip(rows, messages, strict=True)
             if message.envelopes
         },
     }
+
+
+def _ending(states: Sequence[Case]) -> str:
+    if not states or not all(each.is_cancelled or each.is_closed for each in states):
+        return ""
+    return "cancelled" if all(each.is_cancelled for each in states) else "closed"
 
 
 def _parse(copies: Sequence[Copy], packs_by_vhost: Mapping[str, Pack]) -> list[Any]:

@@ -11,8 +11,8 @@ from clientlib.send import fresh_body
 from validators.documents import format_of
 from web.sandbox import follow_ups, stories
 from web.sandbox.api.cases import case_between
-from web.sandbox.api.messages import party_for, row_or_404
-from web.sandbox.messages.contents import written_in
+from web.sandbox.api.messages import may_read, party_for, row_or_404
+from web.sandbox.messages.contents import request_in, written_in
 from web.sandbox.specs.kit import robot_for
 from web.sandbox.state import sandbox_of
 from web.shared.parties import Party
@@ -51,8 +51,8 @@ async def draft(request: Request) -> Response:
     The query selects a copy of an earlier message (`again`), a template (`story`), an empty message
     of a given type (`root`), or what comes next in a case (`action`, with the id of a `request` to
     cancel). The last three continue the `case` as the recipient `to` knows it. A reply names the
-    `status` of what it answers. Any other new message is an exercise, unless it continues a real
-    case.
+    message that it answers (`reply`), and its `status`. Any other new message is an exercise,
+    unless it continues a real case.
     """
     party = await playable_of(request)
     body = await (_again if request.query_params.get("again") else _new)(request, party)
@@ -87,6 +87,9 @@ async def _new(request: Request, party: Party) -> bytes | None:
     is_real = sandbox.history.lists.is_real_case(party.vhost, party.client.id, case_id)
     status = asked.get("status") or ("Actual" if is_real else "Exercise")
     case = await case_between(request, party, case_id, recipient, is_exercise=status == "Exercise")
+    if reply := asked.get("reply"):
+        answered = await _request_in(request, party, reply)
+        case = msgspec.structs.replace(case, answered_request=answered)
     if action := asked.get("action"):
         new = _follow_up(case, (action, party.vhost, asked.get("request", "")))
     elif root := asked.get("root"):
@@ -96,6 +99,17 @@ async def _new(request: Request, party: Party) -> bytes | None:
     else:
         return None
     return stories.wrap(new.content, pack, party.client.id, recipient, new.kind, status)
+
+
+async def _request_in(request: Request, party: Party, name: str) -> str:
+    """Return the id of the request that a message makes, or "". Raises ApiError 404."""
+    sandbox = sandbox_of(request)
+    row = row_or_404(sandbox, party, name)
+    copy = sandbox.history.copies.copy(row, party.client.id)
+    pack = sandbox.parties.packs.get(copy.vhost) if copy else None
+    if copy is None or pack is None or not may_read(sandbox, party, row):
+        return ""
+    return await off_loop(request, lambda: request_in(copy.body, pack))
 
 
 def _follow_up(case: follow_ups.KnownCase, wanted: tuple[str, str, str]) -> follow_ups.Draft:

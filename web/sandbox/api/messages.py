@@ -37,13 +37,17 @@ async def message(request: Request) -> Response:
     """Return one message with its stages, its answers and its content.
 
     The content is null unless the pages may show it. Only the message's publisher gets the cause of
-    a refusal, and the `namesakes`: its messages with the same id to other recipients.
+    a refusal, and the `namesakes`: its messages with the same id to other recipients. Each of those
+    is asked for as `ID@RECIPIENT`.
     """
     party = await party_of(request)
     sandbox = sandbox_of(request)
     row = row_or_404(sandbox, party, request.path_params["id"])
     status = sandbox.history.status(row, party.client.id)
-    answers = sandbox.history.lists.answers(row, party.client.id)
+    namesakes = sandbox.history.namesakes(row, party.client.id)
+    all_answers = sandbox.history.lists.answers(row, party.client.id)
+    other_recipients = {each.subject.recipient for each in namesakes}
+    answers = [each for each in all_answers if each.sender not in other_recipients]
     return answer(
         {
             "message": row,
@@ -59,9 +63,9 @@ async def message(request: Request) -> Response:
                     "recipient": each.subject.recipient,
                     "state": each.state,
                     "code": each.last.status_code,
-                    "cause": _cause(sandbox, party, each, answers),
+                    "cause": _cause(sandbox, party, each, all_answers),
                 }
-                for each in sandbox.history.namesakes(row, party.client.id)
+                for each in namesakes
             ],
             "content": await _content_for(request, party, row),
             "conversion": await _conversion(request, party, row, status),
@@ -132,9 +136,9 @@ async def party_for(sandbox: Sandbox, party: Party, row: MessageRow) -> Party:
     return found
 
 
-def row_or_404(sandbox: Sandbox, party: Party, identifier: str) -> MessageRow:
-    """Return the client's message with this id. Raises ApiError 404 if the client has none."""
-    row = sandbox.history.lists.message(party.vhost, party.client.id, identifier)
+def row_or_404(sandbox: Sandbox, party: Party, name: str) -> MessageRow:
+    """Return the client's message with this name. Raises ApiError 404 if the client has none."""
+    row = sandbox.history.message(party.vhost, party.client.id, name)
     if row is None:
         raise ApiError(404, "Ce client n'a pas ce message.", "This client has no such message.")
     return row

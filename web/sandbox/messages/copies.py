@@ -1,21 +1,19 @@
 """Finds the stored bodies of a message that a client may see.
 
 Invariant: a recipient never sees the sender's copy of a body, unless a robot wrote that body for
-the recipient.
+the recipient. A copy is known by its message's publisher, id and recipient, since a client may send
+one id to several recipients.
 """
 
 import sqlite3
 from hashlib import sha256
 from typing import Final
 
-from msgspec.structs import replace
-
 from router.conversions.context import PART_SUFFIX, own_id
 from router.core.protocol.message_ids import redact
 from router.names import dispatch_queue
 from router.observe.events import Action, MessageEvent
 from watch.state import State, Status
-from web.sandbox.messages import recent
 from web.sandbox.messages.rows import ONE_MESSAGE, Copy, MessageRow
 from web.sandbox.messages.statuses import status_for
 
@@ -24,6 +22,8 @@ MOST_RECALLED: Final = 5000
 
 _MEDICAL_FIELDS: Final = ("patient", "medicalNote", "decision", "qualification.details")
 """The fields of a case's state that a conversion for another force leaves out."""
+_TO_RECIPIENT: Final = "recipient IN (?, '')"
+"""SQL condition for the copies for one recipient. An unreadable body may be meant for any."""
 
 
 class Copies:
@@ -38,7 +38,9 @@ class Copies:
         Return None unless the client's web page has stored that body.
         """
         row = self._database.execute(
-            f"SELECT content FROM body WHERE {ONE_MESSAGE} AND client = ?", (*message.key, client)
+            f"SELECT content FROM body WHERE {ONE_MESSAGE} AND client = ? AND {_TO_RECIPIENT}"
+            " ORDER BY at DESC",
+            (*message.key, client, redact(message.recipient)),
         ).fetchone()
         return None if row is None else bytes(row[0])
 
@@ -53,8 +55,8 @@ class Copies:
     def _sent_copy(self, message: MessageRow, client: str) -> Copy | None:
         """Return the router's copy of the last body that the client sent under this id.
 
-        Return None if that copy is not stored. If no event gives the body's digest, return any copy
-        that is stored under the id.
+        Return None if that copy is not stored. If no event gives the body's digest, return the copy
+        that is stored under the id, unless there are several.
         """
         status = (
             status_for(self._database, message, client) if client == message.publisher else None
@@ -63,8 +65,16 @@ class Copies:
             step.body_sha256 for step in _receptions(status) if step.queue == dispatch_queue(client)
         ]
         if not digests:
-            return self._copy_in("sent_copy", message, client)
+            return self._only_sent_copy(message, client)
         return self._sent_copy_with(digests[-1], message)
+
+    def _only_sent_copy(self, message: MessageRow, client: str) -> Copy | None:
+        rows = self._database.execute(
+            "SELECT vhost, content FROM sent_copy WHERE id = ? AND publisher = ? AND client = ?"
+            " LIMIT 2",
+            (redact(message.id), message.publisher, client),
+        ).fetchall()
+        return Copy(rows[0][0], bytes(rows[0][1])) if len(rows) == 1 else None
 
     def _sent_copy_with(self, digest: str, message: MessageRow) -> Copy | None:
         rows = self._database.execute(
@@ -105,21 +115,6 @@ class Copies:
             return [*filter(None, copies)] or robots
         return self.copies_at(message, client) or robots
 
-    def recipients_hidden_by(self, message: MessageRow, client: str) -> list[MessageEvent]:
-        """Return an event for each other recipient that got a message of this client with this id.
-
-        A row shows only one of the messages that share an id.
-        """
-        if client != message.publisher:
-            return []
-        return [
-            replace(each.subject, exercise=each.is_exercise)
-            for each in recent.read_statuses(self._database, redact(message.id))
-            if each.subject.client == client
-            and each.is_with_recipient
-            and each.subject.recipient != message.recipient
-        ]
-
     def last_case_of_robot(self, robot: str, client: str, prefix: str, length: int) -> str:
         """Return the newest case id that begins with `prefix` in what a robot sent to a client.
 
@@ -140,22 +135,25 @@ class Copies:
     def read_by_robots(self, client: str, case_id: str, before: float) -> list[Copy]:
         """Return the bodies naming a case that robots read from a client before a time, in order.
 
-        Only the robots' last `MOST_RECALLED` copies are searched, since each new case asks.
+        What a robot has refused is left out. Only the robots' last `MOST_RECALLED` copies are
+        searched, since each new case asks.
         """
         rows = self._database.execute(
-            "SELECT vhost, content FROM robot_copy WHERE rowid IN"
+            "SELECT vhost, content FROM robot_copy AS copy WHERE rowid IN"
             " (SELECT rowid FROM robot_copy WHERE at < :before ORDER BY at DESC LIMIT :most)"
-            " AND publisher = :client AND client = :client"
-            " AND instr(content, :case) ORDER BY at",
+            " AND publisher = :client AND client = :client AND instr(content, :case)"
+            " AND NOT EXISTS (SELECT 1 FROM message JOIN arrival USING (vhost, id, publisher)"
+            " WHERE id = copy.id AND publisher = :client AND client = copy.recipient"
+            " AND arrival.state = 'failed') ORDER BY at",
             {"client": client, "before": before, "case": case_id.encode(), "most": MOST_RECALLED},
         )
         return [Copy(vhost, bytes(body), is_robots=True) for vhost, body in rows]
 
     def _copy_in(self, table: str, message: MessageRow, client: str) -> Copy | None:
         row = self._database.execute(
-            f"SELECT vhost, content FROM {table} WHERE id = ? AND publisher = ? AND client = ? "
-            "ORDER BY vhost != ?",
-            (redact(message.id), message.publisher, client, message.vhost),
+            f"SELECT vhost, content FROM {table} WHERE id = ? AND publisher = ? AND client = ?"
+            f" AND {_TO_RECIPIENT} ORDER BY vhost != ?, at DESC",
+            (*message.key[1:], client, redact(message.recipient), message.vhost),
         ).fetchone()
         return None if row is None else Copy(row[0], bytes(row[1]), is_robots=table == "robot_copy")
 
@@ -169,16 +167,18 @@ class Copies:
             return [sent]
         whole = redact(own_id(message.id))
         rows = self._database.execute(
-            f"SELECT vhost, content FROM {'robot_copy' if by_robot else 'body'}"
+            f"SELECT vhost, content, max(at) FROM {'robot_copy' if by_robot else 'body'}"
             " WHERE vhost IN (SELECT vhost FROM message WHERE id = :whole"
             " AND publisher = :publisher)"
             " AND id >= :whole AND id < :after AND (id = :whole OR id > :parts)"
-            " AND publisher = :publisher AND client = :holder ORDER BY length(id), id LIMIT :most",
+            " AND publisher = :publisher AND client = :holder AND recipient IN (:recipient, '')"
+            " GROUP BY id ORDER BY length(id), id LIMIT :most",
             # ":" follows the digits.
             {"whole": whole, "parts": whole + PART_SUFFIX, "after": f"{whole}{PART_SUFFIX}:"}
-            | {"publisher": message.publisher, "holder": holder, "most": MOST_PARTS},
+            | {"publisher": message.publisher, "recipient": redact(message.recipient)}
+            | {"holder": holder, "most": MOST_PARTS},
         )
-        return [Copy(vhost, bytes(body), by_robot) for vhost, body in rows]
+        return [Copy(vhost, bytes(body), by_robot) for vhost, body, _ in rows]
 
 
 def _arrived_in_part(forward: MessageEvent) -> bool:

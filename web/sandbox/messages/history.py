@@ -13,6 +13,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
+from router.core.protocol.message_ids import redact
 from router.observe.events import MessageEvent
 from storage.database import transaction
 from watch.state import Status, is_answer
@@ -25,6 +26,7 @@ from web.sandbox.messages.statuses import (
     deliveries,
     event_columns,
     keys_of,
+    namesake_row,
     namesakes,
     status_for,
     with_id,
@@ -111,17 +113,16 @@ class History:
     def keep_body(self, message: MessageRow, client: str, content: bytes) -> None:
         """Store a body that the page of `client` wrote or read. Raises sqlite3.Error.
 
-        The body replaces an earlier body of the same message and client. It is not stored if its id
-        belongs to a message that has reached another recipient, whose row would show it as its own.
+        The body replaces an earlier one of the same message, recipient and client.
         """
-        if client == message.publisher and message.recipient and self._is_namesake(message):
-            return
         with self._transaction():
             key = message.key
             self._database.execute(
-                "INSERT OR REPLACE INTO body VALUES (?, ?, ?, ?, ?, ?)",
-                (*key, client, message.at, content),
+                "INSERT OR REPLACE INTO body VALUES (?, ?, ?, ?, ?, ?, ?)",
+                (*key, client, message.at, content, redact(message.recipient)),
             )
+            if client == message.publisher and message.recipient and self._is_namesake(message):
+                return  # the row is that of another recipient's message
             read = (
                 message.sender,
                 message.recipient,
@@ -159,7 +160,7 @@ class History:
             )
 
     def _is_namesake(self, message: MessageRow) -> bool:
-        shown = self.status(message, message.publisher)
+        shown = by_key(recent.read_statuses(self._database, redact(message.id))).get(message.key)
         return bool(shown and shown.delivered_at and shown.subject.recipient != message.recipient)
 
     def keep_robot_copy(self, message: MessageRow, client: str, content: bytes) -> None:
@@ -167,7 +168,7 @@ class History:
 
         The message appears in the list only once the hub's events mention it.
         """
-        self._keep_copy("robot_copy", message, client, content)
+        self._keep_copy("robot_copy", message, client, content, redact(message.recipient))
 
     def keep_sent_copy(self, message: MessageRow, content: bytes) -> None:
         """Store a body as the router received it from its publisher. Raises sqlite3.Error.
@@ -219,6 +220,25 @@ class History:
         if shown is None:
             return []
         return namesakes(recent.read_statuses(self._database, shown.subject.distribution_id), shown)
+
+    def message(self, vhost: str, client: str, name: str) -> MessageRow | None:
+        """Return the client's message that has this `MessageRow.name`, or None."""
+        if listed := self.lists.message(vhost, client, name):
+            return listed
+        identifier, _, recipient = name.rpartition("@")
+        rows = self.lists.with_id(vhost, client, identifier)
+        rows += self._namesake_rows(rows, client)
+        addressed = (row for row in rows if row.recipient == recipient)
+        return max(addressed, key=lambda row: row.is_namesake, default=None)
+
+    def case_messages(self, vhost: str, client: str, case_id: str) -> list[MessageRow]:
+        """Return a case's listed messages and their namesakes in that case, oldest first."""
+        rows = self.lists.case_messages(vhost, client, case_id)
+        rows += [each for each in self._namesake_rows(rows, client) if each.case_id == case_id]
+        return sorted(rows, key=lambda row: row.at)
+
+    def _namesake_rows(self, rows: Iterable[MessageRow], client: str) -> list[MessageRow]:
+        return [namesake_row(row, each) for row in rows for each in self.namesakes(row, client)]
 
     def forget_contents(self, before: Mapping[str, float]) -> None:
         """Delete each client's bodies and titles from before its time. Raises sqlite3.Error."""

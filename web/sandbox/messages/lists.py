@@ -48,12 +48,15 @@ _SEEN: Final = {
 _SEEN["title"] = (
     f"coalesce(nullif({_SEEN['title']}, ''), "
     f" (SELECT title FROM sent_copy WHERE {_OWN} ORDER BY at LIMIT 1),"
-    f" (SELECT title FROM robot_copy WHERE {_OWN}), '')"
+    f" (SELECT title FROM robot_copy WHERE {_OWN} AND recipient IN (message.recipient, :client)),"
+    " '')"
 )
 _COLUMNS: Final = (
     "vhost, id, changed, at, {sender}, {recipient}, publisher, {kind}, {use_case}, {case_id}, "
     "{about}, {title},"
-    " {state}, {code}, {reason}, {is_exercise}"
+    " {state}, {code}, {reason}, {is_exercise},"
+    " publisher != :client"
+    " AND EXISTS (SELECT 1 FROM message AS own WHERE id = message.id AND +publisher = :client)"
 ).format_map(_SEEN)
 _SEARCHED: Final = " || ' ' || ".join(
     (
@@ -147,12 +150,16 @@ class MessageLists:
 
     def message(self, vhost: str, client: str, identifier: str) -> MessageRow | None:
         """Return the client's message with this id, or None."""
-        row = self._database.execute(
-            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND id = :id ORDER BY publisher "
-            "!= :client LIMIT 1",
+        return next(iter(self.with_id(vhost, client, identifier)), None)
+
+    def with_id(self, vhost: str, client: str, identifier: str) -> list[MessageRow]:
+        """Return the message that the client has published under an id, then the one received."""
+        rows = self._database.execute(
+            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND id = :id"
+            " ORDER BY publisher != :client",
             {"vhost": vhost, "client": client, "id": redact(identifier)},
-        ).fetchone()
-        return None if row is None else _row_of(row)
+        )
+        return [_row_of(row) for row in rows]
 
     def case_messages(self, vhost: str, client: str, case_id: str) -> list[MessageRow]:
         """Return the client's last `CASE_ROWS` messages of a case, oldest first.
@@ -219,4 +226,4 @@ class MessageLists:
 
 def _row_of(columns: tuple[Any, ...]) -> MessageRow:
     row = MessageRow(*columns)
-    return replace(row, is_exercise=bool(row.is_exercise))
+    return replace(row, is_exercise=bool(row.is_exercise), is_namesake=bool(row.is_namesake))

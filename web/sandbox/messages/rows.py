@@ -23,6 +23,8 @@ class MessageRow(Struct, frozen=True):
     - `title` is the case's reason and town, or "" if the body is unknown or has neither.
     - `reason` is "overdue" while a delivered message is overdue. Otherwise its publisher sees
       "namesake_refused" if the hub has refused a later message with this id to another recipient.
+      Otherwise it is "duplicate" if the message was delivered more than once.
+    - `is_namesake` says that the id alone stands for another of the client's messages.
     """
 
     vhost: str
@@ -41,6 +43,12 @@ class MessageRow(Struct, frozen=True):
     code: int = 0
     reason: str = ""
     is_exercise: bool = False
+    is_namesake: bool = False
+
+    @property
+    def name(self) -> str:
+        """What the pages ask for this message by: its id, or `ID@RECIPIENT` for a namesake."""
+        return f"{self.id}@{self.recipient}" if self.is_namesake else self.id
 
     @property
     def key(self) -> Key:

@@ -16,6 +16,7 @@ from web.sandbox.messages.rows import Key, MessageRow, id_of_digest
 _NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
 """The actions of the events by which the watch reports a delivered message as overdue."""
 NAMESAKE_REFUSED: Final = "namesake_refused"
+DUPLICATE: Final = "duplicate"
 
 
 def status_for(database: sqlite3.Connection, message: MessageRow, client: str) -> Status | None:
@@ -28,7 +29,8 @@ def status_for(database: sqlite3.Connection, message: MessageRow, client: str) -
             for each in deliveries(database, redact(message.id))
             if each.subject.recipient == client
         ]
-    return by_key(found).get(message.key)
+    addressed = [each for each in found if each.subject.recipient == message.recipient]
+    return by_key(addressed).get(message.key) or by_key(found).get(message.key)
 
 
 def namesakes(found: list[Status], shown: Status) -> list[Status]:
@@ -78,14 +80,8 @@ def event_columns(status: Status, others: Sequence[Status] = ()) -> tuple[object
     `others` are the message's namesakes, of which only its publisher may learn.
     """
     subject = status.subject
-    last = status.last
     sender = subject.sender or subject.client  # the hub may not have read the envelope
     is_status_known = status.is_exercise or status.delivered_at is not None
-    reason = last.reason
-    if _is_overdue(status):
-        reason = OVERDUE
-    elif status.is_with_recipient and any(each.state is State.REFUSED for each in others):
-        reason = NAMESAKE_REFUSED
     return (
         sender,
         subject.recipient,
@@ -94,10 +90,43 @@ def event_columns(status: Status, others: Sequence[Status] = ()) -> tuple[object
         subject.case_id,
         subject.references,
         status.state,
-        last.status_code,
-        reason,
+        status.last.status_code,
+        _reason(status, others),
         status.is_exercise if is_status_known else None,
     )
+
+
+def namesake_row(listed: MessageRow, status: Status) -> MessageRow:
+    """Return a row for one of a listed message's namesakes, which have none in the database."""
+    subject = status.subject
+    return MessageRow(
+        vhost=listed.vhost,
+        id=listed.id,
+        changed=listed.changed,
+        at=status.events[0].at.timestamp(),
+        sender=subject.sender or subject.client,
+        recipient=subject.recipient,
+        publisher=listed.publisher,
+        kind=subject.kind,
+        use_case=subject.use_case,
+        case_id=subject.case_id,
+        about=subject.references,
+        state=status.state,
+        code=status.last.status_code,
+        reason=_reason(status, ()),
+        is_exercise=status.is_exercise,
+        is_namesake=True,
+    )
+
+
+def _reason(status: Status, others: Sequence[Status]) -> str:
+    """Return a row's `reason`, as `MessageRow` describes it."""
+    if _is_overdue(status):
+        return OVERDUE
+    if status.is_with_recipient and any(each.state is State.REFUSED for each in others):
+        return NAMESAKE_REFUSED
+    deliveries_count = sum(event.action == Action.FORWARDED for event in status.events)
+    return status.last.reason or (DUPLICATE if deliveries_count > 1 else "")
 
 
 def _is_overdue(status: Status) -> bool:

@@ -302,12 +302,12 @@ class Robots:
             return
         identity = _key(robot.name, guest, read.distribution_id, read.distribution_kind)
         news = None if identity in self._answered else news_in(envelope, read, pack)
-        if news:
-            # Whatever the behaviour, and before any `await`: no vehicle follows a cancellation.
+        refuses = behaviour is Behaviour.REFUSES
+        if news and not refuses:
+            # Also in silence, and before any `await`: no vehicle follows a cancellation.
             self.case_of(robot, guest, read.status, news.case_id).heed_ending(news)
         if claim is Claim.SILENCE or behaviour is Behaviour.SILENT:
             return
-        refuses = behaviour is Behaviour.REFUSES
         copies = 2 if behaviour is Behaviour.TWICE else 1
         await self.send(robot, answer_to(read, robot.client.id, pack, refused=refuses), copies)
         if news and claim is Claim.NONE and not refuses:

@@ -4,6 +4,7 @@ from typing import Any
 
 import orjson
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.validators.support import pack
 from validators.documents import judge
@@ -101,3 +102,21 @@ def test_an_empty_message_outside_a_case_has_no_ids() -> None:
     nothing = known_case("", OWN, SAMU, [], {})
     assert blank("createCaseHealth", pack(), nothing) == Draft("Report", {"createCaseHealth": {}})
     assert blank("reference", pack(), known(told("fall"))) == Draft("Ack", {"reference": {}})
+
+
+def test_an_answer_is_for_the_chosen_request_or_else_for_one_that_waits() -> None:
+    first, second, answer = (
+        told("chest-request", SAMU),
+        told("chest-request", SAMU),
+        told("chest-answer"),
+    )
+    first_id = body_of(first[1])["request"]["requestId"]
+    body_of(second[1])["request"]["requestId"] = body_of(answer[1])["requestId"] = f"{first_id}2"
+    chosen = replace(known(first, second), answered_request=first_id)
+    for case in (chosen, known(first, second, answer)):
+        for draft in (blank("resourcesResponse", pack(), case), story("chest-answer", case)):
+            assert body_of(draft)["requestId"] == first_id
+
+
+def test_an_empty_emsi_has_the_case_as_its_main_event() -> None:
+    assert body_of(blank("emsi", pack(), known(told("fall"))))["EVENT"]["MAIN_EVENT_ID"] == CASE

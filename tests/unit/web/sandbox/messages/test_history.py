@@ -486,3 +486,40 @@ def test_a_clients_lists_skip_the_messages_of_other_clients(tmp_path: Path) -> N
 
         assert [each.id for each in lists.messages("v", STRANGER)] == ["own"]
         assert len(steps) < 12 * others, "it walks the index of times, and reads no other row"
+
+
+def test_each_message_of_one_id_has_its_own_name_and_its_own_copies(history: History) -> None:
+    for at, recipient in ((1.0, RECIPIENT), (2.0, STRANGER)):
+        sent = replace(written("sent", at), recipient=recipient)
+        history.keep_body(sent, SENDER, f"for {recipient}".encode())
+        history.keep_robot_copy(sent, SENDER, f"read by {recipient}".encode())
+    history.take(
+        line("sent", "forwarded", at=at, recipient=recipient, case_id="case")
+        for at, recipient in ((1.0, RECIPIENT), (2.0, STRANGER))
+    )
+    rows = history.case_messages("v", SENDER, "case")
+    assert [row.name for row in rows] == ["sent", f"sent@{STRANGER}"]
+    for row, recipient in zip(rows, (RECIPIENT, STRANGER), strict=True):
+        assert history.message("v", SENDER, row.name) == row
+        assert history.copies.body(row, SENDER) == f"for {recipient}".encode()
+        (read,) = history.copies.copies_at(row, SENDER, by_robot=True)
+        assert read.body == f"read by {recipient}".encode()
+    assert history.message("v", RECIPIENT, f"sent@{STRANGER}") is None
+
+
+def test_a_received_message_can_be_opened_after_its_recipient_has_published_its_id(
+    history: History,
+) -> None:
+    history.take([line("sent", "forwarded"), line("sent", "refused", RECIPIENT, 2.0)])
+    rows = history.lists.messages("v", RECIPIENT)
+    assert [(row.name, row.publisher) for row in rows] == [
+        ("sent", RECIPIENT),
+        (f"sent@{RECIPIENT}", SENDER),
+    ]
+    assert [history.message("v", RECIPIENT, row.name) for row in rows] == rows
+
+
+def test_a_message_that_is_delivered_twice_is_marked_for_both_parties(history: History) -> None:
+    history.take([line("sent", "forwarded"), line("sent", "forwarded", at=2.0)])
+    for client in (SENDER, RECIPIENT):
+        assert [each.reason for each in history.lists.messages("v", client)] == ["duplicate"]

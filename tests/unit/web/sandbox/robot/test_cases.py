@@ -12,9 +12,11 @@ from clientlib.inboxes import Received
 from clientlib.messages import summary, use_case_of
 from router.core.directory.clients import Client
 from tests.support.robot import FLOODS, OTHER, ROBOT, answers_to, received
+from tests.support.sandbox_events import line
 from tests.unit.validators.support import pack
 from web.sandbox import stories
 from web.sandbox.messages.history import History
+from web.sandbox.robot.partner import Behaviour, Robots
 
 CASE = f"{OTHER}.EX1"
 VEHICLES = ["RS-RI", "RS-SR"]
@@ -169,3 +171,36 @@ def test_the_end_of_a_case_outlasts_a_restart(
         answers_to([message("chest-case", kind) for kind in kinds], monkeypatch, history=history)
         after = [message("chest-case", "Update"), request_with()]
         assert told(answers_to(after, monkeypatch, history=history)) == expected
+
+
+def test_a_cancellation_that_the_robot_has_refused_leaves_the_case_open(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    cancel = message("chest-case", "Cancel")
+    react = Robots._react
+
+    async def refuse_only_it(robots: Robots, robot: Any, each: Received) -> None:
+        robots.behaviours[OTHER] = Behaviour.REFUSES if each is cancel else Behaviour.ANSWERS
+        await react(robots, robot, each)
+
+    monkeypatch.setattr(Robots, "_react", refuse_only_it)
+    sent = answers_to([message("chest-case"), cancel, request_with()], monkeypatch)
+    assert told(sent) == ["ACCEPTEE", *VEHICLES]
+
+
+def test_a_refused_cancellation_is_not_obeyed_after_a_restart(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cancel = message("chest-case", "Cancel")
+    identifier = cancel.read.distribution_id
+    refusal: dict[str, Any] = {"kind": "Ack", "references": identifier, "ack_refused": True}
+    with closing(History(tmp_path / "history")) as history:
+        answers_to([message("chest-case"), cancel], monkeypatch, history=history)
+        history.take(
+            [
+                line(identifier, "forwarded", OTHER, sender=OTHER, recipient=ROBOT.id),
+                line("no", "forwarded", ROBOT.id, 2.0, sender=ROBOT.id, recipient=OTHER, **refusal),
+            ]
+        )
+        sent = answers_to([request_with()], monkeypatch, history=history)
+    assert told(sent) == ["ACCEPTEE", *VEHICLES]

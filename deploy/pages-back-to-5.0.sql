@@ -1,0 +1,26 @@
+-- Gives the file that `ihm.file` names the tables of 5.0.0 again (docs/how-to/upgrade.md#go-back).
+-- Of the copies that share an id, the newest stays. Run it while `hubex ihm` is stopped.
+BEGIN;
+ALTER TABLE body RENAME TO later_body;
+CREATE TABLE body (
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    at REAL NOT NULL,
+    content BLOB NOT NULL, PRIMARY KEY (vhost, id, publisher, client)
+);
+INSERT OR REPLACE INTO body
+    SELECT vhost, id, publisher, client, at, content FROM later_body ORDER BY rowid;
+DROP TABLE later_body;
+CREATE INDEX body_at ON body (at);
+
+ALTER TABLE robot_copy RENAME TO later_robot_copy;
+CREATE TABLE robot_copy (
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    at REAL NOT NULL,
+    title TEXT NOT NULL, content BLOB NOT NULL, PRIMARY KEY (id, publisher, client)
+);
+INSERT OR REPLACE INTO robot_copy
+    SELECT vhost, id, publisher, client, at, title, content FROM later_robot_copy ORDER BY rowid;
+DROP TABLE later_robot_copy;
+CREATE INDEX robot_copy_at ON robot_copy (at);
+PRAGMA user_version = 8;
+COMMIT;
