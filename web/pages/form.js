@@ -25,18 +25,19 @@ export const newMemory = () => ({ added: new Set(), left: new Set(), search: nul
 /**
  * Draws the use case `value`, and changes it in place. Call `synchronise` after each rendering.
  *
- * `changed(true)` is called after each change, `changed(false)` to draw again. `faults` are those
- * of the whole message, `path` is where `value` stands in it. `model` is that of `guided`, and
- * `author` the client that writes.
+ * `model` is that of `guided`. Of the settings, `changed(true)` is called after each change, and
+ * `changed(false)` to draw again. `faults` are those of the whole message, `path` is where `value`
+ * stands in it, `memory` is of `newMemory`, and `author` is the client that writes. `isUpdate` says
+ * that the message changes a known case.
  */
-export function form(value, model, { path, faults, changed, memory, author }) {
+export function form(value, model, settings) {
   // Every view takes this context. `usualPaths` collects the fields that the tree must leave out.
-  const context = { value, model, path, faults, changed, memory, author, usualPaths: [] };
+  const context = { ...settings, value, model, usualPaths: [] };
   const sections = (USUAL[model.name] ?? []).map((each) => section(context, each));
   const victims = victimCards(context);
   return html`
     ${sections} ${victims} ${context.usualPaths.length ? html`<h2>${text("otherFields")}</h2>` : ""}
-    ${group(context, { given: value, node: model.schema, at: path })}
+    ${group(context, { given: value, node: model.schema, at: context.path })}
   `;
 }
 

@@ -65,11 +65,11 @@ export async function guided(pack, root) {
 }
 
 /**
- * "Lieu › Commune" for `location.city`, with or without the use case's root before it; "" for no
- * field of the model.
+ * "Lieu › Commune" for `location.city`, or for XML's `location/city`, with or without the use
+ * case's root before it; "" for no field of the model.
  */
 export function labelsOf(known, path) {
-  const steps = path.replace(/\[\d*\]/g, "").split(".");
+  const steps = path.replace(/\[\d*\]/g, "").split(/[./]/);
   steps.splice(0, steps.indexOf(known?.root) + 1);
   const fields = steps.map((_, at) => known?.guide.get(steps.slice(0, at + 1).join(".")));
   return fields.every(Boolean) ? fields.map(told).join(" › ") : "";

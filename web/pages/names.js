@@ -68,6 +68,13 @@ export function badge(message) {
 export const exerciseMark = (message) =>
   message.is_exercise ? html`<span class="exercise">${text("exercise")}</span> ` : "";
 
+/** Draws the mark of a message that was delivered more than once, and nothing for another. */
+export const duplicateMark = ({ reason }) =>
+  reason === "duplicate" ? html`<span class="warn duplicate">${text("duplicate")}</span> ` : "";
+
+/** Returns a model's name and its label, which may begin with that name. */
+export const titled = (name, label) => (label.startsWith(name) ? label : `${name} ${label}`);
+
 /**
  * Returns the form of a text that agrees with a count. A "|" parts its singular from its plural.
  */

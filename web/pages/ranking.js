@@ -4,7 +4,7 @@
 // AVC" is no sure result for "AVC", nor "involontaire" for "volontaire". Only a sure result may be
 // taken without the person choosing it.
 
-import { JARGON } from "./jargon.js";
+import { ENGLISH, JARGON } from "./jargon.js";
 
 const SMALL = new Set(
   "a au aux d de des du en et l la le les ou par pour sur dans un une probable suspicion".split(
@@ -67,20 +67,23 @@ function wordsOf(text) {
 const asked = (text) =>
   wordsOf(text).filter((word, at, all) => !word.isLink || at === all.length - 1);
 
-const SAYINGS = Object.entries(JARGON)
-  .flatMap(([said, meant]) =>
-    said.split(",").map((each) => ({ said: asked(each), meanings: meant.split(",").map(asked) })),
-  )
-  .sort((one, other) => other.said.length - one.said.length);
+const sayingsOf = (table) =>
+  Object.entries(table)
+    .flatMap(([said, meant]) =>
+      said.split(",").map((each) => ({ said: asked(each), meanings: meant.split(",").map(asked) })),
+    )
+    .sort((one, other) => other.said.length - one.said.length);
+/** English words count on the English pages only: in French, "car" begins "cardiaque". */
+const SAYINGS = { fr: sayingsOf(JARGON), en: sayingsOf({ ...JARGON, ...ENGLISH }) };
 
-/** Cuts a question into terms: a word, or the longest saying of the jargon with its meanings. */
-function termsOf(words) {
+/** Cuts a question into terms: a word, or the longest of the sayings with its meanings. */
+function termsOf(words, sayings) {
   if (!words.length) {
     return [];
   }
   const isSaid = ({ stem, isDenied }, at) =>
     stem === words[at]?.stem && words[at].isDenied === (isDenied || words[0].isDenied);
-  const { said, meanings } = SAYINGS.find((each) => each.said.every(isSaid)) ?? {
+  const { said, meanings } = sayings.find((each) => each.said.every(isSaid)) ?? {
     said: [words[0]],
     meanings: [],
   };
@@ -90,7 +93,7 @@ function termsOf(words) {
   );
   return [
     { words: words.slice(0, said.length), meanings: turned },
-    ...termsOf(words.slice(said.length)),
+    ...termsOf(words.slice(said.length), sayings),
   ];
 }
 
@@ -176,9 +179,9 @@ function termCost({ words, meanings }, entry) {
  * first; all of them for no question. Where none is sure, those with only some of the words are
  * offered too.
  */
-export function ranked(rows, question) {
+export function ranked(rows, question, language = "fr") {
   const words = asked(question);
-  const terms = termsOf(words);
+  const terms = termsOf(words, SAYINGS[language]);
   const code = plain(question.trim());
   const label = spelled(wordsOf(question));
   if (!terms.length) {

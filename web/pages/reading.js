@@ -80,8 +80,8 @@ function value(context, given, schema, path) {
   const names = new Set([...Object.keys(given), ...faultyNames(context, path)]);
   const fields = [...names].map((name) => field(context, { given, node, path }, name));
   const rows = fields.flatMap((each) => each.row ?? []);
-  const sections = fields.flatMap((each) => each.section ?? []);
-  return html`${rows.length ? html`<dl>${rows}</dl>` : ""}${sections}`;
+  const groups = fields.flatMap((each) => each.section ?? []);
+  return html`${rows.length ? html`<dl>${rows}</dl>` : ""}${groups}`;
 }
 
 /** Returns the names of a group's fields that have a fault, so that a missing one is shown too. */
@@ -102,11 +102,22 @@ function field(context, owner, name) {
   const items = [given].flat();
   const hasGroups = items.some((item) => item instanceof Object);
   if (hasGroups && !items.every((item) => typeof item?.label === "string")) {
-    return { section: section(title, [faults, value(context, given, node, path)]) };
+    return { section: sections(context, { given, node, path }, title, faults) };
   }
   const shown = hasGroups ? items.map(coded) : plainText(given, name, faults.length > 0);
   const isWithin = (at) => at.startsWith(`${path}.`) || at.startsWith(`${path}[`);
   return { row: row(title, [shown, faults, takeFaults(context, isWithin)]) };
+}
+
+/** Draws a group, or each group of a list under its own number. */
+function sections(context, { given, node, path }, title, faults) {
+  const drawn = value(context, given, node, path);
+  if (!Array.isArray(given) || given.length < 2) {
+    return section(title, [faults, drawn]);
+  }
+  return drawn.map((item, index) =>
+    section(`${title} ${index + 1}/${given.length}`, [index ? "" : faults, item]),
+  );
 }
 
 function plainText(given, name, isWrong) {

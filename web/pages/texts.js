@@ -172,6 +172,7 @@ const TEXTS = {
   "cancellation": ["Annulation :", "Cancellation:"],
   "cancelledVehicle": ["annulé", "cancelled"],
   "noStatus": ["statut inconnu", "status not known"],
+  "duplicate": ["en double", "duplicated"],
   "partial": ["remis en partie", "partly delivered"],
   "resent": ["renvoi refusé", "resend refused"],
   "unreadMessages": [
@@ -192,8 +193,8 @@ const TEXTS = {
     "Only cases, requests and vehicles count here. Read the other messages too.",
   ],
   "olderLeftOut": [
-    "Les messages plus anciens sont omis, ici et dans l'état.",
-    "Older messages are left out, here and in the state.",
+    "L'état ne compte que les 500 derniers messages.",
+    "The state counts only the last 500 messages.",
   ],
   "born": ["né(e) le", "born"],
   "contradiction": ["Contradiction :", "Contradiction:"],

@@ -20,10 +20,10 @@ pytestmark = pytest.mark.needs(NODE)
 Evaluate = Callable[[str, object], Any]
 PRELUDE: Final = """
 import { readFileSync } from "node:fs";
-import { JARGON } from "./jargon.js";
+import { ENGLISH, JARGON } from "./jargon.js";
 import { ranked } from "./ranking.js";
 const given = JSON.parse(readFileSync(0));
-const taken = (rows, words) => ranked(rows, words).find((each) => each.isSure)?.row[0] ?? "";
+const taken = (...search) => ranked(...search).find((each) => each.isSure)?.row[0] ?? "";
 """
 TAKEN: Final = {
     "motif": {
@@ -141,5 +141,14 @@ def test_every_jargon_synonym_known_to_the_code_list_search_matches_a_code(
     evaluate: Evaluate,
 ) -> None:
     rows = [row for rows in lists_of("v3").values() for row in rows]
-    meanings = 'Object.values(JARGON).flatMap((each) => each.split(","))'
-    assert evaluate(f"{meanings}.filter((each) => !taken(given, each))", rows) == []
+    meanings = 'Object.values({...JARGON, ...ENGLISH}).flatMap((each) => each.split(","))'
+    unsure = evaluate(f"{meanings}.filter((each) => !taken(given, each))", rows)
+    assert unsure == ["brûlure"], "only a person may choose between a mild and a severe one"
+
+
+def test_english_words_find_a_code_on_the_english_pages_only(evaluate: Evaluate) -> None:
+    wanted = {"chest pain": "M03.06", "stroke": "M03.08", "AVC": "M03.08", "no chest pain": ""}
+    given = {"rows": lists_of("v3")["HubSante.motif"], "asked": list(wanted)}
+    found = evaluate('given.asked.map((each) => taken(given.rows, each, "en"))', given)
+    assert found == list(wanted.values())
+    assert evaluate('taken(given.rows, "chest pain")', given) == ""

@@ -5,6 +5,7 @@ import { causeList, causeOf } from "../cause.js";
 import {
   ago,
   badge,
+  duplicateMark,
   duration,
   exact,
   exerciseMark,
@@ -19,10 +20,20 @@ import { main, of } from "../shell.js";
 import { text } from "../texts.js";
 import { caseState } from "./case.js";
 import { contentBox } from "./content.js";
+import { endingMark } from "./headings.js";
 import { listCase } from "./list.js";
 import { namesakesNote } from "./namesakes.js";
 import { acknowledge, goTo } from "./requests.js";
-import { addressOf, isAnswer, isOwn, isReceived, modelOf, state, summarise } from "./state.js";
+import {
+  addressOf,
+  isAnswer,
+  isOwn,
+  isReceived,
+  modelOf,
+  nameOf,
+  state,
+  summarise,
+} from "./state.js";
 import { timeline } from "./timeline.js";
 
 const NARROW_PIXELS = 900; // as in style.css
@@ -81,7 +92,7 @@ function heading(whole, messages) {
   return html`<div class="row">
     ${backButton("narrow-only")}
     <h1>${whole?.title || title || modelOf(messages[0])}</h1>
-    ${exerciseMark(worst)}${badge(worst)}
+    ${endingMark(whole?.ending)}${exerciseMark(worst)}${badge(worst)}
     <span class="hint push">${text("lastMessage")} ${ago(messages.at(-1).at)}</span>
   </div>`;
 }
@@ -122,7 +133,7 @@ function messageHeading(opened) {
   const hasOwnCopy = content && !content.robot_pack;
   return html`<div class="row opened">
     <h2>${modelOf(message)}</h2>
-    ${exerciseMark(message)}
+    ${exerciseMark(message)}${duplicateMark(message)}
     <div class="row push">
       <span role="status">${ackOutcome}</span> ${hasOwnCopy ? actions(opened) : ""}
     </div>
@@ -132,12 +143,12 @@ function messageHeading(opened) {
 function actions(opened) {
   const { message } = opened;
   if (!isReceived(message)) {
-    return draftLink(text("again"), message.vhost, { again: message.id });
+    return draftLink(text("again"), message.vhost, { again: nameOf(message) });
   }
   if (isAnswer(message)) {
     return "";
   }
-  const query = { to: message.sender, ...caseOf(message) };
+  const query = { to: message.sender, reply: nameOf(message), ...caseOf(message) };
   const reply = draftLink(text("reply"), message.vhost, query);
   return html`${acknowledgeForm(opened)} ${reply}`;
 }
@@ -171,8 +182,9 @@ function acknowledgeForm(opened) {
     event.preventDefault();
     acknowledge(opened, new FormData(event.target).get("step"));
   }
+  const skipSecondClick = (event) => event.detail > 1 && event.preventDefault();
   return html`<form class="row" @submit=${submit}>
-    <button>${text("acknowledge")}</button>
+    <button @click=${skipSecondClick}>${text("acknowledge")}</button>
     <select name="step" aria-label=${text("step")}>
       ${ACK_STEPS.map((step) => html`<option>${step}</option>`)}
     </select>
@@ -187,7 +199,7 @@ const deliveryBox = ({ message, stages, answers }) => html`
       ${message.case_id ? caseLine(message.case_id) : ""}
       <div class="row hint">
         <p class="code">${message.id}</p>
-        ${copyButton(location.origin + addressOf(message.id), text("link"))}
+        ${copyButton(location.origin + addressOf(nameOf(message)), text("link"))}
       </div>
     </div>
   </div>
@@ -210,6 +222,7 @@ function answerLine(answer, message) {
   return html`<p class=${answer.kind === "Error" ? "bad" : ""}>
     ↳ ${short(answer.sender || "hub")}
     <a href=${addressOf(answer.id)}>${answer.use_case || answer.kind} ${answer.title}</a>
+    ${duplicateMark(answer)}
     <span class="hint" title=${exact(1000 * answer.at)}>+ ${delay}</span>
   </p>`;
 }

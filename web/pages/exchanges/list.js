@@ -2,12 +2,13 @@
 
 import { html, nothing, render, repeat } from "/vendor/lit-html.js";
 import { connectionTrouble } from "../connection_trouble.js";
-import { ago, badge, counted, exact, exerciseMark, short } from "../names.js";
+import { ago, badge, counted, duplicateMark, exact, exerciseMark, short } from "../names.js";
 import { empty, inThisTab } from "../parts.js";
 import { main, of } from "../shell.js";
 import { text } from "../texts.js";
+import { endingMark } from "./headings.js";
 import { arrange, goTo, headings, loadOlder, said, search } from "./requests.js";
-import { addressOf, casesUnder, chosenKey, isOwn, modelOf, state } from "./state.js";
+import { addressOf, casesUnder, chosenKey, isOwn, modelOf, nameOf, state } from "./state.js";
 
 const ROW_PIXELS = 64;
 const SPARE_ROWS = 8; // drawn above and below what is seen
@@ -33,7 +34,7 @@ export function drawList() {
   const rows = repeat(shown.slice(first, until), ({ key }) => key, row);
   render(rows, list);
   render(messages.size && !shown.length ? empty(text("noMatch"), text("widen")) : "", noRows);
-  if (until > shown.length - SPARE_ROWS && !state.matching) {
+  if (until > shown.length - SPARE_ROWS) {
     loadOlder();
   }
 }
@@ -91,20 +92,22 @@ function notice() {
 
 function row(listed) {
   const { key, messages, at, lead, worst } = listed;
+  const { title, ending } = headings.of(listed);
+  const duplicate = duplicateMark(messages.find((each) => each.reason === "duplicate") ?? lead);
   function openCase() {
     main.querySelector(".detail").scrollTop = 0;
-    goTo(lead.id);
+    goTo(nameOf(lead));
   }
   return html`<li>
     <a
-      href=${addressOf(lead.id)}
+      href=${addressOf(nameOf(lead))}
       aria-current=${key === chosenKey() ? "true" : nothing}
       title=${lead.id}
       @click=${inThisTab(openCase)}
     >
-      <b>${headings.of(listed) || modelOf(messages[0])}</b>
+      <b>${endingMark(ending)}${title || modelOf(messages[0])}</b>
       <span class="hint" title=${exact(1000 * at)}>${ago(at)}</span>
-      <span class="quiet">${exerciseMark(lead)}${subtitle(messages)}</span>
+      <span class="quiet">${exerciseMark(lead)}${duplicate}${subtitle(messages)}</span>
       ${badge(worst)}
     </a>
   </li>`;
@@ -139,6 +142,6 @@ export function walk(steps) {
   const rows = scroller();
   const top = next * ROW_PIXELS;
   rows.scrollTop = Math.max(Math.min(rows.scrollTop, top), top + ROW_PIXELS - rows.clientHeight);
-  goTo(shown[next].lead.id);
+  goTo(nameOf(shown[next].lead));
   rows.querySelector("a[aria-current=true]")?.focus();
 }

@@ -3,7 +3,10 @@
 import { html } from "/vendor/lit-html.js";
 import { causeList } from "../cause.js";
 import { badge, short, troubleOf } from "../names.js";
+import { inThisTab } from "../parts.js";
 import { say } from "../texts.js";
+import { goTo } from "./requests.js";
+import { addressOf, nameOf } from "./state.js";
 
 const WORDS = {
   title: say("Cet identifiant a servi plusieurs fois", "This id was used more than once"),
@@ -17,11 +20,17 @@ export function namesakesNote({ message, namesakes }) {
   }
   return html`<div class="note why ${namesakes.some(troubleOf) ? "bad" : "warn"}" tabindex="0">
     <h2>${WORDS.title}</h2>
-    ${namesakes.map(namesake)}
+    ${namesakes.map((other) => namesake({ ...other, id: message.id, is_namesake: true }))}
     <p class="hint">${WORDS.below} ${short(message.recipient)}.</p>
   </div>`;
 }
 
-const namesake = (other) =>
-  html`<p>${WORDS.alsoTo} ${short(other.recipient)} ${badge(other)}</p>
+function namesake(other) {
+  const name = nameOf(other);
+  return html`<p>
+      ${WORDS.alsoTo}
+      <a href=${addressOf(name)} @click=${inThisTab(() => goTo(name))}>${short(other.recipient)}</a>
+      ${badge(other)}
+    </p>
     ${other.cause ? causeList(other.cause) : ""}`;
+}

@@ -8,7 +8,7 @@ import { learnNames } from "../names.js";
 import { of, showPlayer } from "../shell.js";
 import { text } from "../texts.js";
 import { Headings } from "./headings.js";
-import { addMessages, addressOf, casesUnder, chosenKey, keyOf, state } from "./state.js";
+import { addMessages, addressOf, casesUnder, chosenKey, keyOf, nameOf, state } from "./state.js";
 
 let isLoadingOlder = false;
 let lastRequest = 0;
@@ -18,8 +18,13 @@ let translate = (english) => english;
 
 const api = (path) => `/api${of(state.client.name, path)}`;
 const partiesOf = (messages) => messages.flatMap(({ sender, recipient }) => [sender, recipient]);
-const getCase = ({ id, case_id }) =>
-  get(api(`cases/${encodeURIComponent(case_id)}?message=${encodeURIComponent(id)}`));
+const inAddress = (message) => encodeURIComponent(nameOf(message));
+const getCase = (message) =>
+  get(api(`cases/${encodeURIComponent(message.case_id)}?message=${inAddress(message)}`));
+/** Asks for one page of the list, newest first. */
+const getPage = (words, before) =>
+  get(api(`messages?${new URLSearchParams({ words, ...(before < Infinity && { before }) })}`));
+const oldestOf = (messages) => messages.reduce((oldest, { at }) => Math.min(oldest, at), Infinity);
 
 export const headings = new Headings(getCase, () => redraw("list"));
 
@@ -50,26 +55,32 @@ function take(messages) {
 export function arrange() {
   state.shown = casesUnder(state.filter);
   const [newest] = state.shown;
-  if (!state.isPinned && newest && newest.lead.id !== state.chosenId) {
-    state.chosenId = newest.lead.id;
+  if (!state.isPinned && newest && nameOf(newest.lead) !== state.chosenId) {
+    state.chosenId = nameOf(newest.lead);
     loadChosen();
   }
   redraw("list");
 }
 
+/** Loads the next page of the list, or of what the search finds. */
 export async function loadOlder() {
-  if (state.hasOldest || isLoadingOlder) {
+  const before = state.matching ? state.oldestFound : state.oldestListed;
+  if (!before || isLoadingOlder) {
     return;
   }
   isLoadingOlder = true;
-  const known = [...state.messages.values()];
-  const oldest = known.reduce((earliest, { at }) => Math.min(earliest, at), Infinity);
-  const before = known.length ? `&before=${oldest}` : "";
+  const { matching } = state;
   try {
-    const found = await get(api(`messages?words=${before}`));
-    state.hasOldest = found.messages.length === 0;
-    state.lastChange ||= found.last;
-    take(found.messages);
+    const { messages, last } = await getPage(matching ? state.words.trim() : "", before);
+    const oldest = messages.length ? oldestOf(messages) : 0;
+    if (!matching) {
+      state.oldestListed = oldest;
+      state.lastChange ||= last;
+    } else if (matching === state.matching) {
+      state.oldestFound = oldest;
+      messages.forEach((message) => matching.add(message.id));
+    }
+    take(messages);
   } finally {
     isLoadingOlder = false;
   }
@@ -77,17 +88,19 @@ export async function loadOlder() {
 
 export async function search(typed) {
   state.words = typed;
+  state.oldestFound = 0;
   const words = typed.trim();
   if (!words) {
     state.matching = null;
     return arrange();
   }
-  const found = await get(api(`messages?words=${encodeURIComponent(words)}`));
+  const { messages } = await getPage(words, Infinity);
   if (words !== state.words.trim()) {
     return;
   } // typed on meanwhile
-  state.matching = new Set(found.messages.map((message) => message.id));
-  take(found.messages);
+  state.matching = new Set(messages.map((message) => message.id));
+  state.oldestFound = messages.length ? oldestOf(messages) : 0;
+  take(messages);
 }
 
 export function followChanges() {
@@ -102,7 +115,8 @@ export function followChanges() {
 function takeChanged(messages) {
   const chosenBefore = state.chosenId;
   take(messages);
-  const isOfOpenCase = (each) => each.about === state.chosenId || keyOf(each) === chosenKey();
+  const chosenId = state.chosenId?.split("@")[0];
+  const isOfOpenCase = (each) => each.about === chosenId || keyOf(each) === chosenKey();
   if (state.chosenId === chosenBefore && messages.some(isOfOpenCase)) {
     loadChosen();
   }
@@ -122,7 +136,7 @@ export function goTo(id) {
 }
 
 export function choose(id) {
-  state.chosenId = id ?? state.shown[0]?.lead.id;
+  state.chosenId = id ?? (state.shown[0] && nameOf(state.shown[0].lead));
   state.isPinned = Boolean(id);
   state.hidesList = Boolean(id);
   redraw("list");
@@ -189,12 +203,27 @@ async function loadLabels({ cause, conversion, models }) {
 const modelFor = (paths, [content]) =>
   paths.length && content ? guided(content.pack, rootIn(content)) : null;
 
+/** Loads a page of the messages of a case that are older than `first`, for its timeline. */
+export async function loadOlderOfCase(first) {
+  const key = keyOf(first);
+  const known = state.older.key === key ? state.older : { messages: [], before: first.at };
+  const { messages } = await getPage(first.case_id, known.before);
+  const older = messages.filter((each) => keyOf(each) === key).reverse();
+  const before = messages.length ? oldestOf(messages) : 0;
+  state.older = { key, messages: [...older, ...known.messages], before };
+  redraw("detail");
+}
+
 export async function acknowledge(opened, step) {
+  if (state.isAcknowledging) {
+    return;
+  }
+  state.isAcknowledging = true;
   try {
-    await post(api(`messages/${encodeURIComponent(opened.message.id)}/ack?step=${step}`));
+    await post(api(`messages/${inAddress(opened.message)}/ack?step=${step}`));
     opened.ackOutcome = text("sentNow");
   } catch (error) {
     opened.ackOutcome = error.message;
   }
-  redraw("detail");
+  update(state, { isAcknowledging: false }, "detail");
 }

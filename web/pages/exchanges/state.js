@@ -1,27 +1,30 @@
 // What the page of exchanges knows, and how its messages make cases.
 
-import { troubleOf } from "../names.js";
+import { titled, troubleOf } from "../names.js";
 import { of } from "../shell.js";
 import { told } from "../texts.js";
 
 export const state = {
   client: null,
   models: [], // of all packs
-  messages: new Map(), // all that this page has heard of, by id
-  hasOldest: false,
+  messages: new Map(), // all that this page has heard of, by name
+  oldestListed: Infinity, // the time before which the list may have more, or 0
   lastChange: 0, // where the stream begins
   cases: [], // newest first
   shown: [], // the cases that pass the filter and the search
   filter: "all",
   words: "", // as typed
   matching: null, // the ids that the search has found, or null without a search
-  chosenId: null,
+  oldestFound: 0, // as `oldestListed`, for the search
+  chosenId: null, // the chosen message's name
   isPinned: false, // until a message is chosen or touched, the newest case is open
   hidesList: false, // a narrow window shows the list or the open case
   opened: null, // the server's answers about the chosen message
   tab: "reading", // stays from one message to the next
   scrollsToId: "", // the message that was chosen in the timeline, until it is drawn
   unfoldedCaseId: "", // the case whose earlier lines were asked for
+  older: {}, // {key, messages, before}: those of a case that are too old for its state
+  isAcknowledging: false,
   reader: {}, // {player, reading, hub}: who reads the inboxes, and why the hub is not heard
   isStreamLost: false,
 };
@@ -29,21 +32,25 @@ export const state = {
 export const isOwn = (message) => message.publisher === state.client.id;
 export const isReceived = (message) => message.recipient === state.client.id;
 export const isAnswer = (message) => ["Ack", "Error"].includes(message.kind);
+/** Returns what tells a message from the client's others (web/sandbox/messages/rows.py). */
+export const nameOf = ({ id, recipient, is_namesake }) => (is_namesake ? `${id}@${recipient}` : id);
 export const addressOf = (id) => of(state.client.name, `m/${encodeURIComponent(id)}`);
 
 /** Returns what the messages of one row share. A message in no case has its own row. */
 export const keyOf = (message) =>
-  message.case_id ? `case ${message.is_exercise} ${message.case_id}` : message.id;
+  message.case_id ? `case ${message.is_exercise} ${message.case_id}` : nameOf(message);
 
 export function chosenKey() {
-  const chosen = state.messages.get(state.chosenId);
+  // What was sent under one id to several recipients is listed once.
+  const { messages, chosenId } = state;
+  const chosen = messages.get(chosenId) ?? messages.get(chosenId?.split("@")[0]);
   return chosen && keyOf(chosen);
 }
 
 /** Returns the name and the label of a message's model. */
 export function modelOf({ use_case }) {
   const model = state.models.findLast(({ name }) => name === use_case);
-  return `${use_case || "Message"} ${told(model)}`;
+  return titled(use_case || "Message", told(model));
 }
 
 /** Returns a message, or what stands for a refused one that has reused its id and has no row. */
@@ -64,7 +71,13 @@ export function casesUnder(filter) {
 /** Stores new or changed messages, and groups all into cases again. */
 export function addMessages(messages) {
   for (const message of messages) {
-    state.messages.set(message.id, message);
+    const before = state.messages.get(nameOf(message));
+    if (before && before.publisher !== message.publisher && isOwn(message)) {
+      // The client has published under the id of a message that it had received.
+      const received = { ...before, is_namesake: true };
+      state.messages.set(nameOf(received), received);
+    }
+    state.messages.set(nameOf(message), message);
   }
   const isListed = (message) => !(isAnswer(message) && state.messages.has(message.about));
   const listed = [...state.messages.values()].filter(isListed);

@@ -2,12 +2,12 @@
 
 import { html, nothing } from "/vendor/lit-html.js";
 import { update } from "../drawing.js";
-import { badge, exact, hour, short } from "../names.js";
+import { badge, duplicateMark, exact, hour, short } from "../names.js";
 import { inThisTab } from "../parts.js";
 import { main } from "../shell.js";
 import { text, told } from "../texts.js";
-import { goTo } from "./requests.js";
-import { addressOf, isOwn, modelOf, state } from "./state.js";
+import { goTo, loadOlderOfCase } from "./requests.js";
+import { addressOf, isOwn, keyOf, modelOf, nameOf, state } from "./state.js";
 
 const LINES_SHOWN = 60;
 
@@ -46,16 +46,21 @@ export function keepingLineInSight(draw) {
 export function timeline({ messages, sentences = {}, contradictions = [], is_cut }, chosen) {
   const isUnfolded = state.unfoldedCaseId === chosen.case_id;
   const folded = isUnfolded ? 0 : Math.max(0, messages.length - LINES_SHOWN);
-  const unfold = () => update(state, { unfoldedCaseId: chosen.case_id }, "detail");
-  const entries = messages.map((message) => ({
+  const older = !folded && state.older.key === keyOf(chosen) ? state.older : { messages: [] };
+  const hasMore = folded || (is_cut && older.before !== 0);
+  const unfold = () =>
+    folded
+      ? update(state, { unfoldedCaseId: chosen.case_id }, "detail")
+      : loadOlderOfCase(messages[0]);
+  const entries = [...older.messages, ...messages].map((message) => ({
     message,
-    sentence: told(sentences[message.id]) || modelOf(message),
-    isChosen: message.id === chosen.id,
-    faults: contradictions.filter((each) => each.message_id === message.id),
+    sentence: told(sentences[nameOf(message)]) || modelOf(message),
+    isChosen: nameOf(message) === nameOf(chosen),
+    faults: contradictions.filter((each) => each.message_id === nameOf(message)),
   }));
   const isShown = ({ isChosen, faults }, index) => index >= folded || isChosen || faults.length;
   return html`<section class="box timeline" aria-label=${text("timeline")}>
-    ${folded ? html`<button class="plain" @click=${unfold}>${text("more")}</button>` : ""}
+    ${hasMore ? html`<button class="plain" @click=${unfold}>${text("more")}</button>` : ""}
     ${is_cut && !folded ? html`<p class="hint">${text("olderLeftOut")}</p>` : ""}
     <ol>
       ${entries.filter(isShown).map(line)}
@@ -67,15 +72,16 @@ function line({ message, sentence, isChosen, faults }) {
   const partner = isOwn(message)
     ? `→ ${short(message.recipient) || "?"}`
     : `← ${short(message.sender)}`;
+  const name = nameOf(message);
   function openMessage() {
-    state.scrollsToId = message.id;
-    goTo(message.id);
+    state.scrollsToId = name;
+    goTo(name);
   }
   return html`<li aria-current=${isChosen ? "true" : nothing}>
     <span class="hint" title=${exact(1000 * message.at)}>${hour(message.at, "medium")}</span>
     <span class="hint">${partner}</span>
-    <a href=${addressOf(message.id)} title=${modelOf(message)} @click=${inThisTab(openMessage)}>
-      ${withKind(message, sentence)}
+    <a href=${addressOf(name)} title=${modelOf(message)} @click=${inThisTab(openMessage)}>
+      ${withKind(message, sentence)} ${duplicateMark(message)}
     </a>
     ${badge(message)} ${faults.map(contradiction)}
   </li>`;

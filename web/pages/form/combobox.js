@@ -1,21 +1,27 @@
 // A code that is searched by its words: a combobox as WAI-ARIA describes it.
-// The form's memory has the one search that is open, as {id, found, index}.
+// The form's memory has the one search that is open, as {id, found, index, most}.
 
 import { html, nothing } from "/vendor/lit-html.js";
 import { ranked } from "../ranking.js";
-import { text } from "../texts.js";
+import { language, text } from "../texts.js";
 
-const MOST_LISTED = 40;
+const FIRST_LISTED = 40;
 
 /** Returns a code's label behind those of its parents. */
 export const lineage = ([code, own, ...parents]) => [...parents, own || code].join(" › ");
 
 const searchOf = ({ id, memory }) => (memory.search?.id === id ? memory.search : null);
-const listedOf = (search) => search?.found.slice(0, MOST_LISTED).map(({ row }) => row) ?? [];
+const listedOf = (search) => search?.found.slice(0, search.most).map(({ row }) => row) ?? [];
 
 function look(about, typed) {
-  const found = ranked(about.guide.codes, typed);
-  about.memory.search = { id: about.id, found, index: found[0]?.isSure ? 0 : -1 };
+  const found = ranked(about.guide.codes, typed, language());
+  const index = found[0]?.isSure ? 0 : -1;
+  about.memory.search = { id: about.id, found, index, most: FIRST_LISTED };
+  about.draw();
+}
+
+function unfold(about) {
+  searchOf(about).most = Infinity;
   about.draw();
 }
 
@@ -39,7 +45,8 @@ function move(about, step) {
   if (!search) {
     return look(about, "");
   }
-  search.index = Math.max(0, Math.min(listedOf(search).length - 1, search.index + step));
+  search.index = Math.max(0, Math.min(search.found.length - 1, search.index + step));
+  search.most = search.index < search.most ? search.most : Infinity;
   about.draw();
   document.getElementById(`${about.id}_${search.index}`)?.scrollIntoView({ block: "nearest" });
 }
@@ -85,7 +92,7 @@ export function combobox(about, shown, change) {
       @blur=${() => setTimeout(() => close(about))}
     />
     ${isOpen ? listbox(about, search) : ""}
-    <span class="hint">${search && !isOpen ? text("noMatch") : labelOf(about, shown)}</span>
+    <span class="hint">${search && !isOpen ? text("noCode") : labelOf(about, shown)}</span>
   </span>`;
 }
 
@@ -95,7 +102,7 @@ function labelOf({ guide }, code) {
 }
 
 function listbox(about, search) {
-  const further = search.found.length - MOST_LISTED;
+  const further = search.found.length - search.most;
   return html`<ul
     id="${about.id}_codes"
     role="listbox"
@@ -104,7 +111,7 @@ function listbox(about, search) {
     @mousedown=${(event) => event.preventDefault()}
   >
     ${listedOf(search).map((row, index) => option(about, row, index))}
-    ${further > 0 ? furtherCodes(further) : ""}
+    ${further > 0 ? furtherCodes(about, further) : ""}
   </ul>`;
 }
 
@@ -118,5 +125,7 @@ const option = (about, row, index) =>
     ${lineage(row)} <span class="code">${row[0]}</span>
   </li>`;
 
-const furtherCodes = (count) =>
-  html`<li role="option" aria-disabled="true">… ${count} ${text("moreCodes")}</li>`;
+const furtherCodes = (about, count) =>
+  html`<li role="option" aria-selected="false" @click=${() => unfold(about)}>
+    … ${count} ${text("moreCodes")}
+  </li>`;

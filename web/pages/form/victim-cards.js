@@ -30,6 +30,7 @@ function card(context, victims, index) {
   const ownNotes = victims.noteIndicesOf(index);
   const shownNotes = ownNotes.length ? ownNotes : [victims.notes.length];
   const write = (...change) => victims.writePatient(index, change);
+  const removal = context.isUpdate ? "leaveVictimOut" : "removeVictim";
   function remove() {
     forget(context, `${context.path}.patient`);
     forget(context, `${context.path}.medicalNote`);
@@ -41,7 +42,7 @@ function card(context, victims, index) {
     ${shownNotes.map((note) => noteFields(context, victims, note, index))}
     <div class="row">
       ${ownNotes.length ? changeButton(context, "addNote", () => victims.addNote(index)) : ""}
-      ${victims.patients[index] ? changeButton(context, "removeVictim", remove) : ""}
+      ${victims.patients[index] ? changeButton(context, removal, remove) : ""}
     </div>
   </fieldset>`;
 }

@@ -3,7 +3,7 @@
 
 import { isXml } from "../editor.js";
 import { isObject } from "../form/values.js";
-import { contentOf } from "../model.js";
+import { contentOf, rootsBeside } from "../model.js";
 
 /** For each field: its path in the envelope, and its name in the header. */
 const FIELDS = {
@@ -43,6 +43,16 @@ export function withDates(written, before, after) {
     return date === before[which] ? field.replace(date, after[which]) : field;
   };
   return written.replace(/(dateTimeSent|sentAt|dateTimeExpires)(?:"\s*:\s*"|>)([^"<]+)/g, renew);
+}
+
+/** Returns the root element of the use case in an XML text, with or without an envelope; or "". */
+export function rootInXml(written) {
+  const root = xmlRoot(written);
+  if (root?.localName !== "edxlDistribution") {
+    return root?.localName ?? "";
+  }
+  const parts = [...(elementAt(root, XML_HEADER)?.children ?? [])];
+  return rootsBeside(Object.fromEntries(parts.map((part) => [part.localName, part])))[0] ?? "";
 }
 
 /** Returns whether a text is well-formed XML without an envelope. */
@@ -88,13 +98,15 @@ function xmlRoot(written) {
 const childrenNamed = (element, name) =>
   [...(element?.children ?? [])].filter((child) => child.localName === name);
 
+const elementAt = (from, path) =>
+  path.split("/").reduce((element, name) => childrenNamed(element, name)[0], from);
+
 function xmlMessage(written) {
   const root = xmlRoot(written);
   if (!root) {
     return null;
   }
-  const find = (path, from = root) =>
-    path.split("/").reduce((element, name) => childrenNamed(element, name)[0], from);
+  const find = (path, from = root) => elementAt(from, path);
   return {
     read: (path) => find(path)?.textContent.trim(),
     write: (path, value) => find(path).replaceChildren(value),

@@ -23,7 +23,8 @@ export async function show(main, { client }) {
   const asked = new URLSearchParams(location.search);
   main.className = "";
   state.client = client;
-  state.answered = { caseId: asked.get("case") ?? "", status: asked.get("status") ?? "" };
+  const [name, caseId, status] = ["reply", "case", "status"].map((key) => asked.get(key) ?? "");
+  state.answered = { name, caseId, status };
   await requests.loadChoices(asked.get("to"));
 
   render(frame(), main);

@@ -2,9 +2,9 @@
 // (web/sandbox/api/preview.py).
 
 import { html } from "/vendor/lit-html.js";
-import { fieldList, halfOf } from "../cause.js";
+import { causeList, fieldList, halfOf } from "../cause.js";
 import { guided, rootOf } from "../model.js";
-import { short } from "../names.js";
+import { learnNames, short } from "../names.js";
 import { reading } from "../reading.js";
 import { text } from "../texts.js";
 
@@ -16,11 +16,15 @@ const NO_FAULTS = { errors: [], warnings: [] };
  */
 export async function withModel(answer) {
   const root = rootOf(answer.messages[0]);
+  await learnNames(answer.id_used_for);
   return { ...answer, target: root ? await guided(answer.pack, root) : null };
 }
 
 /** `source` is the model of the message as it is written. */
 export function preview(answer, source, to, redraw) {
+  if (answer?.refused_if_first) {
+    return unknownOutcome(answer, source, to);
+  }
   if (!answer?.conversion) {
     return "";
   }
@@ -32,12 +36,22 @@ export function preview(answer, source, to, redraw) {
       ${text("willGet")} ${short(to)} : ${loss} <span class="quiet code">${answer.conversion}</span>
     </summary>
     <div class="stack" tabindex="0">
+      ${answer.needs_case ? html`<p class="hint">${text("withoutEarlierVehicles")}</p>` : ""}
       ${answer.left_out ? html`<p class="warn">${halfOf(answer.left_out)}</p>` : ""}
       ${fieldList("lostFields", lost, source)} ${fieldList("filled", filled, answer.target)}
       ${messages.map((message) => asReceived(message, answer.pack, redraw))}
     </div>
   </details>`;
 }
+
+const unknownOutcome = (answer, source, to) =>
+  html`<details class="preview">
+    <summary>${text("willGet")} ${short(to)} : <b class="warn">${text("cannotTell")}</b></summary>
+    <div class="stack" tabindex="0">
+      <p>${text("withoutEarlierVehicles")} ${text("ifFirst")}</p>
+      ${causeList(answer.refused_if_first, source)}
+    </div>
+  </details>`;
 
 const asReceived = (message, pack, redraw) =>
   html`<div class="reading">

@@ -11,7 +11,7 @@ import { place } from "../places.js";
 import { main, of } from "../shell.js";
 import { language, text } from "../texts.js";
 import { marks } from "../verdict.js";
-import { envelopeOf, isBareXml, withDates, withFields } from "./envelope.js";
+import { envelopeOf, isBareXml, rootInXml, withDates, withFields } from "./envelope.js";
 import { caseOfGroup, forgetDraft, keepCaseOfGroup, keepDraft } from "./kept.js";
 import { withModel } from "./preview.js";
 import {
@@ -46,9 +46,13 @@ export async function loadChoices(to) {
 // ---- beginning ----
 
 function draftAddress(query) {
-  const { caseId, status } = state.answered;
-  return api(`draft?${new URLSearchParams({ to: state.to, case: caseId, status, ...query })}`);
+  const { name, caseId, status } = state.answered;
+  const asked = { to: state.to, reply: name, case: caseId, status, ...query };
+  return api(`draft?${new URLSearchParams(asked)}`);
 }
+
+/** Returns a message with a new id, and with dates by the hub's clock. */
+const freshEnvelope = () => get(draftAddress({ root: "reference", reply: "", case: "" }), {});
 
 /**
  * Replaces the text by the promised text or bytes, unless it has changed meanwhile.
@@ -167,6 +171,14 @@ export function setFields(values) {
   return readText();
 }
 
+export async function renewId() {
+  try {
+    await setFields({ id: (await freshEnvelope()).distributionID });
+  } catch (error) {
+    update(state, { problem: error.message });
+  }
+}
+
 export function setRecipient(to) {
   return hasText() ? setFields({ to }) : update(state, { to });
 }
@@ -180,7 +192,9 @@ async function readText() {
   readEnvelope(written);
   Object.assign(state, { isBroken: false, problem: "" });
   if (isXml(written)) {
-    return update(state, { message: null });
+    update(state, { message: null });
+    await loadModel();
+    return redraw();
   }
   try {
     state.message = JSON.parse(written);
@@ -220,13 +234,15 @@ async function inEnvelope(root, body) {
   return JSON.stringify(envelope);
 }
 
+const presentRoot = () => (isXml(editor.value) ? rootInXml(editor.value) : rootOf(state.message));
+
 async function loadModel() {
-  const root = rootOf(state.message);
+  const root = presentRoot();
   if (root === state.root && state.model) {
     return;
   }
   const model = root ? await guided(state.client.pack, root) : null;
-  if (root === rootOf(state.message)) {
+  if (root === presentRoot()) {
     Object.assign(state, { root, model, memory: newMemory() });
   }
 }
@@ -255,6 +271,12 @@ async function check() {
     return;
   }
   Object.assign(state, found);
+  markFaults();
+}
+
+/** Shows as errors the fields that are still to fill. */
+export function showAllFaults() {
+  state.isLenient = false;
   markFaults();
 }
 
@@ -308,7 +330,7 @@ async function renewDates() {
   if (!isAsGiven() || editor.value === state.draft.unconfirmed) {
     return;
   }
-  const now = await get(draftAddress({ root: "reference", case: "" }), {});
+  const now = await freshEnvelope();
   if (isAsGiven()) {
     Object.assign(state.draft, datesOf(JSON.stringify(now)));
     editor.value = withDates(editor.value, dates, state.draft.dates);
@@ -318,7 +340,8 @@ async function renewDates() {
 
 /** Publishes the text and opens its page. The button stays disabled until that page has come. */
 async function publish() {
-  const caseId = content()?.[state.root]?.caseId;
+  const useCase = content()?.[state.root];
+  const caseId = useCase?.caseId ?? useCase?.EVENT?.MAIN_EVENT_ID;
   const isRefused = state.verdict?.valid === false || Boolean(state.outcome?.refused);
   state.draft.unconfirmed = editor.value;
   keepDraft();

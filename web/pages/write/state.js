@@ -20,7 +20,7 @@ export const state = {
   peers: [],
   storyGroups: [],
   useCases: [],
-  answered: { caseId: "", status: "" }, // of the message that this one replies to
+  answered: { name: "", caseId: "", status: "" }, // of the message that this one replies to
   to: "", // the recipient of the next draft; that of a text is in `envelope`
   draft: newDraft(),
   envelope: {}, // of the present text (envelope.js)

@@ -6,15 +6,16 @@ import { redraw } from "../drawing.js";
 import { isXml } from "../editor.js";
 import { form } from "../form.js";
 import { CONTENT_PATH, labelsOf } from "../model.js";
-import { short } from "../names.js";
+import { short, titled } from "../names.js";
 import { fileButton } from "../open_file.js";
+import { plainButton } from "../parts.js";
 import { text, told } from "../texts.js";
 import { summary } from "../verdict.js";
 import { preview } from "./preview.js";
 import * as requests from "./requests.js";
 import { content, editor, hasText, isStillToFill, shownFaults, state } from "./state.js";
 
-const STATUSES = ["Exercise", "Actual", "Test", "System"];
+const STATUSES = ["Exercise", "Actual"];
 const KINDS = ["Report", "Update", "Cancel"];
 /** The header that other models have, acknowledgements, and error reports. */
 const MADE_ELSEWHERE = ["RC-DE", "RC-REF", "RS-ERROR"];
@@ -113,18 +114,25 @@ export function fields() {
     changed: (isInMessage) => (isInMessage ? requests.formEdited() : redraw()),
     memory,
     author: client.id,
+    isUpdate: isUpdate(),
   };
   return html`
-    <h1>${model.name} ${told(model.guide.get(""))}</h1>
+    <h1>${titled(model.name, told(model.guide.get("")))}</h1>
+    ${isUpdate() ? html`<p class="hint">${text("updateRemovesNothing")}</p>` : ""}
     ${form(useCase, model, settings)}
   `;
 }
+
+const isUpdate = () =>
+  state.model.name === "RS-EDA-MAJ" ||
+  (state.envelope.kind === "Update" && ["RC-EDA", "RS-EDA"].includes(state.model.name));
 
 export function verdictBar() {
   const { outcome, model, to, verdict, problem, isSending } = state;
   const { errors } = shownFaults();
   return html`
     ${preview(outcome, model, to, redraw)} ${verdict ? verdictLine(state) : ""}
+    ${outcome?.id_used_for.length ? usedId(outcome.id_used_for) : ""}
     ${errors.length ? html`<div class="faults">${errors.map(faultButton)}</div>` : ""}
     ${problem ? html`<span class="bad" role="alert">${problem}</span>` : ""}
     <button
@@ -137,6 +145,12 @@ export function verdictBar() {
     </button>
   `;
 }
+
+const usedId = (recipients) =>
+  html`<span class="warn used-id">
+    ${text("idUsedFor")} ${recipients.map(short).join(", ")}.
+    ${plainButton(text("newId"), requests.renewId)}
+  </span>`;
 
 /** The second click of a double click would send a message whose gaps the first has just shown. */
 const sendOnce = ({ detail }) => detail > 1 || requests.send();
@@ -155,13 +169,13 @@ function verdictLine({ verdict, outcome, model }) {
   return html`<b class=${verdict.valid ? "good" : "bad"} role="status">${summary(faults)}</b>`;
 }
 
-const fieldName = ({ path }) => labelsOf(state.model, path) || path.split(".").at(-1);
+const fieldName = ({ path }) => labelsOf(state.model, path) || path.split(/[./]/).at(-1);
 
 const stillToFill = ([first, ...others]) =>
   html`<span role="status">
     ${text("stillToFill")}
     <button class="plain" @click=${() => requests.goToFault(first)}>${fieldName(first)}</button>
-    ${others.length ? `(+${others.length})` : ""}
+    ${others.length ? plainButton(`(+${others.length})`, requests.showAllFaults) : ""}
   </span>`;
 
 const faultButton = (fault) =>
