@@ -44,6 +44,12 @@ def page(site, browser):
         yield page
 
 
+@pytest.fixture
+def converted_page(site, browser):
+    with window(browser, bypass_csp=True) as context:
+        yield enter(context, site.invite(CONVERTED))
+
+
 def test_a_page_reads_and_acknowledges_a_message_that_arrives_on_the_other_vhost(site, page):
     body = stories.wrap(stories.content("fire-call", SDIS), PACK, SDIS, SAMU, "Report")
     Guest(site.invite(SDIS)).ask(f"/api/c/{SDIS}/messages", body)
@@ -60,11 +66,11 @@ def test_the_report_about_an_unreadable_body_is_listed_as_delivered(site, page):
 
 
 def test_a_converted_case_shows_as_cancelled_although_its_notes_stay_in_the_health_service(
-    site, page
+    site, converted_page
 ):
     body = stories.wrap(stories.content("fire-call", SDIS), PACK, SDIS, CONVERTED, "Report")
     Guest(site.invite(SDIS)).ask(f"/api/c/{SDIS}/messages", body)
-    page = enter(page.context, site.invite(CONVERTED))
+    page = converted_page
     page.locator(".rows a").first.click()
     page.get_by_role("link", name="Annuler le dossier").click()
     expect(page.locator(".verdict [role=status]")).to_contain_text("Valide")
@@ -115,8 +121,8 @@ def test_one_id_that_is_sent_to_two_robots_has_the_copy_and_the_state_of_each(si
     assert [each["model"] for each in shown["conversion"]["arrived"]] == ["RC-EDA"]
 
 
-def test_a_file_that_is_sent_to_two_robots_shows_what_arrived_at_each(site, page):
-    page = enter(page.context, site.invite(CONVERTED))
+def test_a_file_that_is_sent_to_two_robots_shows_what_arrived_at_each(site, converted_page):
+    page = converted_page
     body = stories.message("chest-case", PACK, CONVERTED, HEALTH_ROBOT)
     open_file(site, page, PACK.xml.write_message(body), FIRE_ROBOT)
     expect(page.locator(".preview")).to_contain_text(re.compile(r"Patient\S* patient"))
@@ -137,7 +143,13 @@ def test_a_file_that_is_sent_to_two_robots_shows_what_arrived_at_each(site, page
     page.get_by_role("link", name="Mettre à jour").click()
     expect(page.get_by_label("À qui")).to_have_value(HEALTH_ROBOT)
     expect(page.get_by_role("button", name="Ne rien changer à cette victime")).to_be_visible()
-    look(page, "write-update", "light")
+    page.get_by_role("button", name="Page blanche").click()
+    page.set_input_files("input[type=file]", {"name": "a", "mimeType": "", "buffer": body})
+    page.get_by_role("button", name="En prendre un autre").click()
+    expect(page.locator(".used-id")).to_have_count(0)
+    page.get_by_role("combobox", name="Nature de fait").first.click()
+    page.get_by_role("option", name="tout afficher").click()
+    expect(page.locator("[role=listbox] li").nth(100)).to_be_attached()
 
 
 def test_a_reply_answers_the_request_that_was_open(site, page):
@@ -168,12 +180,14 @@ def test_a_reply_answers_the_request_that_was_open(site, page):
 
 
 def test_an_emsi_and_the_reply_to_it_are_in_the_case_of_its_main_event(site, page):
+    page.request.post(f"{site.url}/api/c/{SAMU}@{FIRE}/robot", data={"behaviour": "twice"})
     for story in ("fall", "fall-request"):
         order = {"story": story, "from": FIRE_ROBOT, "continues": story != "fall"}
         sent = page.request.post(f"{site.url}/api/c/{SAMU}@{FIRE}/robot/send", data=order).json()
     page.locator(".rows a", has_text=re.compile(r"Robot.SDIS.*2.messages")).click()
     page.locator(".timeline").get_by_role("link", name="EMSI").click()
     expect(page.locator(".detail")).to_contain_text(sent["id"])
+    expect(page.locator(".timeline .duplicate")).to_have_count(2)
     expect(page.locator(".opened h2")).not_to_contain_text("EMSI EMSI")
     expect(page.locator(".reading h3", has_text=re.compile(r" 2/\d"))).not_to_have_count(0)
     page.get_by_role("link", name="Répondre").click()
@@ -184,10 +198,8 @@ def test_an_emsi_and_the_reply_to_it_are_in_the_case_of_its_main_event(site, pag
     expect(page.locator(".detail")).to_contain_text(sent["case"])
 
 
-def test_the_preview_of_a_status_for_a_fire_service_says_that_it_cannot_tell(site, page):
-    page = enter(page.context, site.invite(CONVERTED))
+def test_the_preview_of_a_status_for_a_fire_service_says_that_it_cannot_tell(site, converted_page):
+    page = converted_page
     open_file(site, page, stories.message("chest-arrived", PACK, CONVERTED, SAMU), FIRE_ROBOT)
     expect(page.locator(".preview summary")).to_contain_text("ne peut pas le dire")
     expect(page.locator(".verdict [role=status]")).to_have_text("Valide")
-    page.locator(".preview summary").click()
-    look(page, "write-cannot-tell", "light")
