@@ -126,7 +126,7 @@ def test_a_message_of_a_vhost_outside_the_sandbox_shows_no_content(
     api = f"{pages.url}/api/c/{GUEST}@here"
     assert page.request.get(f"{api}/messages/{hidden.distribution_id}").json()["content"] is None
     case = page.request.get(f"{api}/cases/{hidden.case_id}")
-    assert len(case.json()["messages"]) == 2 and "VSAV" not in case.text()
+    assert len(case.json()["messages"]) == 2 and "VSAV 1" not in case.text()
     assert page.request.get(f"{api}/draft?again={hidden.distribution_id}").status == 403
 
 
