@@ -82,7 +82,7 @@ def test_a_page_learns_the_names_of_a_thousand_parties_at_once(page: Page) -> No
         }""",
         ids,
     )
-    assert [name for name in shown if not name.startswith("SDIS")] == []
+    assert shown == ids, "the directory lacks them, and only the server knows that"
 
 
 @pytest.mark.long

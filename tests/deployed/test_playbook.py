@@ -207,7 +207,7 @@ for file in {*glob.glob("/var/lib/hubex/*.sqlite")} - {"/var/lib/hubex/watch.sql
     tables = {name for name, in database.execute("SELECT tbl_name FROM sqlite_master")}
     for table in tables - {"heard", "recent"}:
         for row in database.execute(f"SELECT * FROM {table}"):
-            kept = row[:3] if table in ("message", "arrival") else row
+            kept = row[:3] if table in ("message", "arrival", "body", "robot_copy") else row
             print(socket.gethostname(), file, table, kept)
 """
     outputs = machines.on_each(f"python3 -c {shlex.quote(dump)}")
@@ -776,6 +776,7 @@ class TestLifeOfASiteOfTheLastRelease:
         records = stored(hub)
         clients = hub.start(f"{TRAFFIC} --unread")
         with unread_messages(clients, lambda command: hub.on("mq1", command)), ledger(hub):
+            hub.run(f"cd {ROOT}\n{commands('deploy/pages_go_back.py')}")
             play_checkout(hub, old)
         assert versions(hub) == [LAST_RELEASE] * 3 and "UP" in health(hub).split()
         assert [web_page(hub, name, "/livez") for name in NAMES] == ["ok"] * 3

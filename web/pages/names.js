@@ -176,7 +176,3 @@ export const clock = (seconds, timeStyle = "short") =>
 
 export const number = (value, digits = 0) =>
   new Intl.NumberFormat(locale(), { maximumFractionDigits: digits }).format(value);
-
-/** Returns the first texts, and "+3" for the others. */
-export const atMost = (most, all) =>
-  all.length > most ? [...all.slice(0, most), `+${all.length - most}`] : all;

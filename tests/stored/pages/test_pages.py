@@ -1,11 +1,14 @@
 """The pages go on with the file that an earlier commit wrote."""
 
 import sqlite3
+import subprocess
+import sys
 from contextlib import closing
 
 import pytest
 
-from tests.stored import STORED, fixtures, sql
+from deploy import pages_go_back
+from tests.stored import fixtures, sql
 from tests.stored.databases import stopped_clock
 from tests.stored.events import HUB, SAMU, VHOST
 from tests.stored.pages.writer import DATABASE, KEY, SIGNED
@@ -61,10 +64,9 @@ def test_a_robots_copy_from_before_its_column_of_recipients_gets_the_one_that_it
 
 
 def test_the_way_back_gives_the_file_that_5_0_opens_and_loses_nothing(file, tmp_path):
-    script = (STORED.parents[1] / "deploy/pages-back-to-5.0.sql").read_text()
     readings = DATABASE.read(file)
-    with closing(sqlite3.connect(file)) as database:
-        database.executescript(script)
+    for _ in range(2):
+        subprocess.run([sys.executable, "-I", pages_go_back.__file__, file], check=True)
     for each in (file, tmp_path / "new.sqlite"):
         open_database(each, STEPS_OF_5_0).close()
     assert sql.schema_of(file) == sql.schema_of(tmp_path / "new.sqlite")

@@ -6,8 +6,7 @@ import { redraw, update } from "../drawing.js";
 import { rootIn } from "../model.js";
 import { counted, duration, exact, short } from "../names.js";
 import { reading } from "../reading.js";
-import { language, text } from "../texts.js";
-import { said } from "./requests.js";
+import { language, text, told } from "../texts.js";
 import { isOwn, state } from "./state.js";
 
 const TABS = { reading: text("reading"), json: "JSON", xml: "XML", journal: text("journal") };
@@ -129,7 +128,7 @@ const stageRow = ({ at, what, detail, queue, duration_ms }) =>
   html`<tr>
     <td>${exact(at)}</td>
     <td>
-      ${said(what)} ${said(detail)}
+      ${told(what)} ${told(detail)}
       <span class="quiet code">${queue} ${duration_ms ? duration(duration_ms) : ""}</span>
     </td>
   </tr>`;

@@ -3,11 +3,11 @@
 import { html, nothing, render, repeat } from "/vendor/lit-html.js";
 import { connectionTrouble } from "../connection_trouble.js";
 import { ago, badge, counted, duplicateMark, exact, exerciseMark, short } from "../names.js";
-import { empty, inThisTab } from "../parts.js";
+import { empty, inThisTab, withCode } from "../parts.js";
 import { main, of } from "../shell.js";
-import { text } from "../texts.js";
+import { text, told } from "../texts.js";
 import { endingMark } from "./headings.js";
-import { arrange, goTo, headings, loadOlder, said, search } from "./requests.js";
+import { arrange, goTo, headings, loadOlder, search } from "./requests.js";
 import { addressOf, casesUnder, chosenKey, isOwn, modelOf, nameOf, state } from "./state.js";
 
 const ROW_PIXELS = 64;
@@ -76,7 +76,7 @@ function notice() {
     return note("bad", text("silent"));
   }
   if (hub) {
-    return note("warn", text("hubUnheard") + said(hub));
+    return note("warn", [text("hubUnheard"), withCode(told(hub))]);
   }
   if (!state.client.playable) {
     return html`<p class="note quiet">${text("statesOnly")}</p>`;

@@ -13,8 +13,6 @@ import { addMessages, addressOf, casesUnder, chosenKey, keyOf, nameOf, state } f
 let isLoadingOlder = false;
 let lastRequest = 0;
 let drawnRequest = 0;
-let translationRequest = null;
-let translate = (english) => english;
 
 const api = (path) => `/api${of(state.client.name, path)}`;
 const partiesOf = (messages) => messages.flatMap(({ sender, recipient }) => [sender, recipient]);
@@ -31,16 +29,6 @@ export const headings = new Headings(getCase, () => redraw("list"));
 export async function loadModels() {
   const packs = await get("/specs/data/packs.json").catch(() => []);
   state.models = packs.flatMap((pack) => pack.models);
-}
-
-/** Translates a sentence of the hub. Few visits show one, so the first call loads the table. */
-export function said(sentence) {
-  translationRequest ??= import("../hub.js").then((hub) => {
-    translate = hub.said;
-    redraw("list");
-    redraw("detail");
-  });
-  return translate(sentence);
 }
 
 // ---- the list ----

@@ -9,6 +9,7 @@ import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
 
+from router.phrases import translated
 from web.sandbox.api.event_stream import ServerSentEvents
 from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
@@ -50,7 +51,8 @@ async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerato
             more = sandbox.history.more
             player = sandbox.mailboxes.player(party)
             reading = sandbox.mailboxes.reading(party)
-            state = {"player": player, "reading": reading, "hub": sandbox.following.why}
+            unheard = translated(sandbox.following.why) if sandbox.following.why else None
+            state = {"player": player, "reading": reading, "hub": unheard}
             if state != last_state:
                 last_state = state
                 yield b"event: state\ndata: %b\n\n" % msgspec.json.encode(state)

@@ -9,6 +9,7 @@ import sqlite3
 from typing import Final
 
 from clientlib.connect import ClientError
+from router.phrases import NOTHING, Phrase, phrase_of
 from router.settings.strict import SettingsError
 from watch.api import EventsError, WatchClient
 from web.sandbox.messages.history import History
@@ -30,19 +31,19 @@ class Following:
         self._history = history
         self._access = access
         self._watch = WatchClient(parties.config.watch)
-        self.why = ""
+        self.why = NOTHING
 
     async def run(self) -> None:
         """Copy events into the history until cancelled. Only an internal error is raised."""
         while True:
             try:
                 await self._take_next()
-                self._set_error("")
+                self._set_error(NOTHING)
             except (EventsError, ClientError, SettingsError, sqlite3.Error) as error:
-                self._set_error(str(error))
+                self._set_error(phrase_of(error))
                 await asyncio.sleep(AGAIN_SECONDS)
             except Exception as error:
-                self._set_error(f"internal error ({type(error).__name__})")
+                self._set_error(phrase_of(f"internal error ({type(error).__name__})"))
                 raise
 
     async def _take_next(self) -> None:
@@ -71,7 +72,7 @@ class Following:
             }
         return clients
 
-    def _set_error(self, reason: str) -> None:
+    def _set_error(self, reason: Phrase) -> None:
         if reason != self.why:
             self.why = reason
             self._history.wake()

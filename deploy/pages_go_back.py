@@ -1,6 +1,18 @@
--- Gives the file that `ihm.file` names the tables of 5.0.0 again (docs/how-to/upgrade.md#go-back).
--- Of the copies that share an id, the newest stays. Run it while `hubex ihm` is stopped.
-BEGIN;
+"""Gives the pages' files the tables of 5.0.0 again (docs/how-to/upgrade.md#go-back).
+
+Of the copies that share an id, the newest stays. The script needs nothing but Python, and changes
+no file twice. Its arguments are the files, by default those of the playbook and of Kubernetes.
+"""
+
+import sqlite3
+import sys
+from contextlib import closing
+from pathlib import Path
+
+USUAL_FILES = "/var/lib/hubex/ihm.sqlite", "/var/lib/hubex/operators.sqlite"
+VERSION = 9
+UNDO = """
+BEGIN IMMEDIATE;
 ALTER TABLE body RENAME TO later_body;
 CREATE TABLE body (
     vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
@@ -24,3 +36,10 @@ DROP TABLE later_robot_copy;
 CREATE INDEX robot_copy_at ON robot_copy (at);
 PRAGMA user_version = 8;
 COMMIT;
+"""
+
+if __name__ == "__main__":
+    for file in sys.argv[1:] or filter(Path.exists, map(Path, USUAL_FILES)):
+        with closing(sqlite3.connect(file)) as database:
+            if database.execute("PRAGMA user_version").fetchone() == (VERSION,):
+                database.executescript(UNDO)
