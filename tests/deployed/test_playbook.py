@@ -776,7 +776,7 @@ class TestLifeOfASiteOfTheLastRelease:
         records = stored(hub)
         clients = hub.start(f"{TRAFFIC} --unread")
         with unread_messages(clients, lambda command: hub.on("mq1", command)), ledger(hub):
-            hub.run(f"cd {ROOT}\n{commands('deploy/pages_go_back.py')}")
+            hub.run(commands("deploy/pages_go_back.py"))
             play_checkout(hub, old)
         assert versions(hub) == [LAST_RELEASE] * 3 and "UP" in health(hub).split()
         assert [web_page(hub, name, "/livez") for name in NAMES] == ["ok"] * 3
