@@ -38,8 +38,25 @@ PRAGMA user_version = 8;
 COMMIT;
 """
 
+
+def go_back(file: Path) -> str:
+    """Take the migration back if the file has it, and return a line. Raises sqlite3.Error."""
+    with closing(sqlite3.connect(f"{file.absolute().as_uri()}?mode=rw", uri=True)) as database:
+        (version,) = database.execute("PRAGMA user_version").fetchone()
+        if version > VERSION:
+            raise sqlite3.DatabaseError("it is of a later release")
+        if version < VERSION:
+            return f"{file}: nothing to do"
+        database.executescript(UNDO)
+        return f"{file}: has the tables of 5.0.0"
+
+
 if __name__ == "__main__":
-    for file in sys.argv[1:] or filter(Path.exists, map(Path, USUAL_FILES)):
-        with closing(sqlite3.connect(file)) as database:
-            if database.execute("PRAGMA user_version").fetchone() == (VERSION,):
-                database.executescript(UNDO)
+    files = [*map(Path, sys.argv[1:])] or [*filter(Path.exists, map(Path, USUAL_FILES))]
+    if not files:
+        print("the pages have no file here")
+    for each in files:
+        try:
+            print(go_back(each))
+        except sqlite3.Error as error:
+            sys.exit(f"{each}: {error}")

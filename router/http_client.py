@@ -25,6 +25,8 @@ import urllib3
 from msgspec import Struct
 from urllib3.exceptions import ConnectTimeoutError, NewConnectionError, ProxyError, SSLError
 
+from router.phrases import Wording
+
 IDLE_MAX_SECONDS: Final = 2.0
 """A connection that has been idle for longer is replaced.
 
@@ -32,6 +34,13 @@ RabbitMQ closes an idle connection after 5 s, and a request that crossed that cl
 """
 ADDRESS_MAX_SECONDS: Final = 10.0
 """The longest time for connecting to one of a host's several addresses, before the next one."""
+
+
+class NetworkFault(Wording):
+    """The two faults that a stopped or hung server gives, which the pages show."""
+
+    NO_ANSWER_IN_TIME = "pas de réponse à temps", "no answer in time"
+    CONNECTION_REFUSED = "connexion refusée", "Connection refused"
 
 
 class HttpError(OSError):
@@ -224,7 +233,9 @@ def _typed_errors() -> Iterator[None]:
 def _describe(error: BaseException) -> str:
     """Describe a network error in a few words, by the system's error that urllib3 has wrapped."""
     if isinstance(error, TimeoutError):
-        return "no answer in time"
+        return NetworkFault.NO_ANSWER_IN_TIME()
+    if isinstance(error, ConnectionRefusedError):
+        return NetworkFault.CONNECTION_REFUSED()
     if isinstance(error, OSError):
         return error.strerror or str(error) or type(error).__name__
     for wrapped in (error.__cause__, *error.args):

@@ -165,7 +165,7 @@ def _outage_totals(outages: list[PastOutage], more: list[MoreOutages]) -> list[O
     for (client, kind), own in groups.items():
         longest = max(own, key=lambda each: each.until - each.since)
         unlisted = shorter.get((client, kind), MoreOutages(client, kind, 0, 0))
-        seconds = round(sum(each.until - each.since for each in own) + unlisted.seconds)
+        seconds = sum(_span(each).seconds for each in own) + round(unlisted.seconds)
         totals.append(OutageTotal(client, kind, len(own) + unlisted.count, seconds, _span(longest)))
     return sorted(totals, key=lambda total: -total.seconds)
 

@@ -52,7 +52,7 @@ def coverage(report: Report) -> list[str]:
     ]
     if len(report.missing) > MOST_MISSING:
         more = len(report.missing) - MOST_MISSING
-        lines.append(f"{more} more periods are missing: see `hubex report --table missing`")
+        lines.append(f"{more} more periods are missing: see --json")
     if older := report.older_rules:
         lines.append(
             f"counted by the rules of release 5 from {cell(older[0].since)} to "

@@ -27,7 +27,7 @@ OVER_QUOTA: Final = "over_quota"
 UNREAD_ANSWERS: Final = "unread_answers"
 """The state of a search for the acknowledgements and error reports that the quota has refused."""
 REJECTED: Final = "rejected"
-"""The state of a search for the messages that their reader has rejected. They are no refusals."""
+"""The state of a search for the messages that were rejected in their inbox."""
 READING_SECONDS: Final = 10.0
 """A search asks for no further page after this time."""
 _BY_STATE: Final[dict[str, list[dict[str, Any]]]] = {

@@ -15,6 +15,7 @@ from typing import Final
 
 from router.core.directory.slips import model_slips, policy_slips
 from router.directory.file import DirectoryFileError, read_directory_file
+from router.http_client import NetworkFault
 from router.observe.shipping import ElasticsearchError, newest_shipped
 from router.observe.sink import STDOUT_TARGET
 from router.phrases import NOTHING, Phrase, phrase_of
@@ -107,9 +108,11 @@ def _connection_error(host: str, port: int, tls: TlsFiles | None) -> Phrase:
     except ssl.SSLError as error:
         raise _Refused(Why.NO_TLS(error=phrase_of(handshake_failure(error)))) from None
     except ConnectionRefusedError:
-        return Why.NO_CONNECTION(error=Why.CONNECTION_REFUSED())
+        return Why.NO_CONNECTION(error=NetworkFault.CONNECTION_REFUSED())
     except OSError as error:
-        return Why.NO_CONNECTION(error=phrase_of(error.strerror or Why.NO_ANSWER_IN_TIME()))
+        return Why.NO_CONNECTION(
+            error=phrase_of(error.strerror or NetworkFault.NO_ANSWER_IN_TIME())
+        )
 
 
 def _protocol_error(connection: socket.socket, *, by_tls: bool) -> Phrase:

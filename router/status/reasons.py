@@ -275,8 +275,6 @@ class Why(Wording):
     )
     NO_TLS = "pas de TLS : {error}", "no TLS: {error}"
     NO_CONNECTION = "pas de connexion ({error})", "no connection ({error})"
-    CONNECTION_REFUSED = "connexion refusée", "Connection refused"
-    NO_ANSWER_IN_TIME = "pas de réponse à temps", "no answer in time"
     SPEAKS_TLS = (
         "il parle TLS, et le routeur non : broker.ca_file n'est pas renseigné",
         "it speaks TLS, and the router does not: broker.ca_file is not set",

@@ -78,6 +78,7 @@ def test_a_period_counts_from_the_start_and_a_state_is_found_at_any_age(
     own = f"{site.url}/exploitation/messages?from={B}"
     search(page, own, 1)
     page.get_by_label("Depuis").fill(field_time(time.time() - 1800))
+    expect(page.get_by_label("Pendant").locator(":checked")).to_have_text("jusqu'à la fin")
     page.get_by_label("Pendant").select_option("600")
     page.get_by_role("button", name="Chercher").click()
     expect(page.locator(".searched")).to_contain_text("n'a rien de cette période")

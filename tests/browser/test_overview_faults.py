@@ -76,7 +76,7 @@ def test_rejected_cases_are_no_refusals_and_the_headline_doubts_without_a_watch(
         expect(tab.locator("#count-refused b")).to_have_text("1")
         expect(tab.locator("#chart-hour")).to_contain_text("refusés 1")
         tab.get_by_role("link", name="Voir les dossiers rejetés").click()
-        expect(tab.locator("#search .badge")).to_have_text(["✕ rejeté par le destinataire"] * 3)
+        expect(tab.locator("#search .badge")).to_have_text(["✕ rejeté de sa file"] * 3)
         look(tab, "search-rejected", "light")
         tab.go_back()
         site.stop("watch")

@@ -1,6 +1,7 @@
 """The operators' pages of three machines agree when one machine has lost its router."""
 
 import json
+import time
 import tomllib
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -13,6 +14,7 @@ from deploy.local import LocalCluster
 from deploy.local.access import settings_toml
 from deploy.local.hubex_process import HUBEX, HubexProcess
 from router.core.directory.clients import Client
+from router.status.replicas import OVERLAP_SECONDS
 from tests.support.browser import chromium, look, window
 from tests.support.hub import A, B, Hub
 from tests.support.listening import free_port
@@ -74,6 +76,7 @@ def test_each_machine_names_the_lost_router_and_blames_no_room(
         party.amqp.consume(party.inbox("message"), 0)
     with ExitStack() as stack:
         lost, *others = machines = [stack.enter_context(machine(hub, name)) for name in NAMES]
+        started_at = time.monotonic()
 
         def causes(each: Machine) -> list[tuple[str, list[str]]] | None:
             """Send a case, as proof of a router. Return the causes, if all is said to pass."""
@@ -84,6 +87,8 @@ def test_each_machine_names_the_lost_router_and_blames_no_room(
 
         for each in machines:
             wait_until("all is well", lambda each=each: causes(each) == [], 90)
+        # Sooner, a machine that has just started would pass for the lost one's replacement.
+        time.sleep(max(0.0, started_at + OVERLAP_SECONDS + 20 - time.monotonic()))
         lost.router.__exit__()
         hub.party(A).send(case := hub.party(A).message(B))
         wait_until("its own pages say so", lambda: causes(lost) == [("hub", [])], 90)

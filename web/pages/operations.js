@@ -19,7 +19,7 @@ addTexts({
   until: ["Jusqu'à (sinon maintenant)", "Until (else now)"],
   find: ["Chercher", "Search"],
   usualPeriod: ["10 min (id, état : tout)", "10 min (id, state: any)"],
-  rejected: ["rejeté par le destinataire", "rejected by its recipient"],
+  rejected: ["rejeté de sa file", "rejected in its inbox"],
   serverSilent: [
     "Le serveur de ces pages ne répond pas. Réessayez.",
     "The server of these pages does not answer. Try again.",
@@ -30,6 +30,7 @@ addTexts({
     "Essayez une période plus longue, d'autres mots ou un autre filtre.",
     "Try a longer period, other words or another filter.",
   ],
+  toTheEnd: ["jusqu'à la fin", "to the end"],
   waitingState: ["en attente", "waiting"],
   over_quota: ["refusé pour le quota", "refused for quota"],
   unread_answers: ["réponse refusée pour le quota", "answer refused for quota"],
@@ -61,7 +62,6 @@ const STATES = [
   "acknowledged",
 ];
 const PERIODS = [
-  ["", "usualPeriod"],
   ["600", "minutes"],
   ["3600", "hour"],
   ["21600", "sixHours"],
@@ -72,6 +72,7 @@ const PERIODS = [
 
 const state = {
   criteria: {},
+  hasStart: false, // whether the field "Since" is filled
   found: null,
   problem: "",
   unfolded: null, // the message whose trace is shown
@@ -106,13 +107,16 @@ function submit(event) {
   search();
 }
 
+const noteStart = ({ currentTarget }) =>
+  update(state, { hasStart: Boolean(currentTarget.elements.start.value) });
+
 const showAll = () => update(state, { rowCount: Infinity });
 
 /** Searches what the page's address asks for. */
 async function search() {
   const criteria = Object.fromEntries(new URLSearchParams(location.search));
   // While a search runs, the last one's rows must not pass for its answer.
-  update(state, { criteria, found: null, problem: "" });
+  update(state, { criteria, hasStart: Boolean(criteria.start), found: null, problem: "" });
   for (const field of main.querySelectorAll("[name]")) {
     field.value = criteria[field.name] ?? "";
   }
@@ -182,11 +186,11 @@ function olderLink([start, until]) {
 }
 
 const searchForm = ({ from, to, model, vhost, start, until }) =>
-  html`<form class="box stack" role="search" @submit=${submit}>
+  html`<form class="box stack" role="search" @submit=${submit} @input=${noteStart}>
     <div class="criteria">
       ${input("id", "clientOrId", "search")}
       ${choice("state", "state", [["", "all"], ["waiting", "waitingState"], ...STATES.map((name) => [name, name])])}
-      ${choice("since", "period", PERIODS)} <button class="main">${text("find")}</button>
+      ${choice("since", "period", [["", state.hasStart ? "toTheEnd" : "usualPeriod"], ...PERIODS])} <button class="main">${text("find")}</button>
     </div>
     <details ?open=${from || to || model || vhost || start || until}>
       <summary>${text("moreFilters")}</summary>

@@ -71,3 +71,9 @@ def test_the_way_back_gives_the_file_that_5_0_opens_and_loses_nothing(file, tmp_
         open_database(each, STEPS_OF_5_0).close()
     assert sql.schema_of(file) == sql.schema_of(tmp_path / "new.sqlite")
     assert DATABASE.read(file) == readings
+
+
+def test_the_way_back_fails_for_a_mistyped_file_and_does_not_make_it(tmp_path):
+    command = [sys.executable, "-I", pages_go_back.__file__, tmp_path / "typo.sqlite"]
+    done = subprocess.run(command, capture_output=True, text=True)
+    assert done.returncode == 1 and "typo.sqlite" in done.stderr and not list(tmp_path.iterdir())

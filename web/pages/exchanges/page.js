@@ -1,8 +1,9 @@
 // A client's cases: the list, kept up to date by the stream, and beside it the case of the message
 // that the address names, or else the newest case.
 
+import "../printing.js";
 import { html, render } from "/vendor/lit-html.js";
-import { drawWith } from "../drawing.js";
+import { drawWith, update } from "../drawing.js";
 import { loading } from "../parts.js";
 import { partsOf } from "../shell.js";
 import { text } from "../texts.js";
@@ -41,6 +42,9 @@ export async function show(main, { client, rest: [id = null] }) {
   drawWith(drawList, "list");
   drawWith(() => keepingLineInSight(drawDetail), "detail");
   listen(main);
+  addEventListener("beforeprint", () =>
+    update(state, { unfoldedCaseId: state.opened?.message?.case_id }, "detail"),
+  );
 
   await loadOlder();
   if (state.isPinned || !state.chosenId) {

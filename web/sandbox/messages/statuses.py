@@ -125,8 +125,15 @@ def _reason(status: Status, others: Sequence[Status]) -> str:
         return OVERDUE
     if status.is_with_recipient and any(each.state is State.REFUSED for each in others):
         return NAMESAKE_REFUSED
-    deliveries_count = sum(event.action == Action.FORWARDED for event in status.events)
-    return status.last.reason or (DUPLICATE if deliveries_count > 1 else "")
+    return status.last.reason or (DUPLICATE if _was_delivered_twice(status) else "")
+
+
+def _was_delivered_twice(status: Status) -> bool:
+    """Return whether one body has reached the inbox more than once."""
+    # An outcome has the time of its `received`, and only one of the two has the digest.
+    digest_at = {event.at: event.body_sha256 for event in status.events if event.body_sha256}
+    digests = [digest_at.get(each.at) for each in status.events if each.action == Action.FORWARDED]
+    return len(set(digests)) < len(digests)
 
 
 def _is_overdue(status: Status) -> bool:

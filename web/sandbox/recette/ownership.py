@@ -2,7 +2,7 @@
 
 A message goes to the run that it answers, or else to the run that owns its case. Only a message of
 nobody's case goes to a run that merely waits for its model, and never to a paused one. A run owns
-its case until its verdict is fixed (docs/reference/acceptance-book.md#the-life-of-a-run).
+its case until another run opens it anew (docs/reference/acceptance-book.md#the-life-of-a-run).
 """
 
 from collections.abc import Sequence
@@ -42,30 +42,34 @@ def choose(
 ) -> Run | None:
     """Return the run that a message belongs to, or else a run that waits for another, or None.
 
-    `runs` are as for `in_play`, followed by the runs that were closed lately. `kind` is the
+    `runs` are as for `in_play`, followed by the closed runs that have its ids. `kind` is the
     message's distributionKind. The chosen run may have a fixed verdict.
     """
     ids = {distribution_id, reference_in(content)} - {""}
     case_id = case_of(content)
-    owners = [run for run in runs if run.ids.get(CASE) == case_id and not is_fixed(run, now)]
-    unfinished = [run for run in owners if not run.ended_at]
+    owners = [run for run in runs if run.ids.get(CASE) == case_id]
+    unfinished = [run for run in owners if not (run.ended_at or is_fixed(run, now))]
+    changeable = [run for run in owners if not is_fixed(run, now)]
     playing = in_play(runs, now)
+    waiting = [run for run in playing if wants(run, content)]
+    # Only a message that opens a case can begin another run with an old id.
+    may_be_new = kind == "Report" or not owners
     choices = (
         *(run for run in runs if any(step_that_sent(run, each) is not None for each in ids)),
         *(run for run in unfinished if wants(run, content)),
         *unfinished,
-        *(run for run in playing if wants(run, content) and _may_take_over(run, owners, kind)),
-        *owners,
+        *(run for run in waiting if may_be_new and _may_take_over(run, changeable)),
+        *changeable,
+        *(owners if waiting else ()),
         *(run for run in playing if not run.attempts[run.at].ended_at),
     )
     return next(iter(choices), None)
 
 
-def _may_take_over(run: Run, finished_owners: Sequence[Run], kind: str) -> bool:
-    """Return whether a run may use a case id that finished runs have used.
+def _may_take_over(run: Run, finished_owners: Sequence[Run]) -> bool:
+    """Return whether a run may use the case id of finished runs whose verdict is not fixed.
 
     A tester who plays a test case again may send the same case. A script may open each of its
     cases under one id.
     """
-    is_opened_by_script = not run.is_attended and kind == "Report"
-    return is_opened_by_script or all(run.plays_same_case_as(owner) for owner in finished_owners)
+    return not run.is_attended or all(run.plays_same_case_as(owner) for owner in finished_owners)

@@ -219,7 +219,11 @@ class Runner:
         chosen = choose(runs, read.distribution_id, read.distribution_kind, content, now)
         if chosen is None or not content:
             return Claim.NONE
-        if is_fixed(chosen, now):  # a second copy, or a late answer
+        for other in in_play(runs, now) if case_of(content) == chosen.ids.get(CASE) else ():
+            if CASE not in other.ids and arrivals.wants(other, content):
+                arrivals.note_other_owner(other, chosen, read.distribution_id, now)
+                self.save(other)
+        if is_fixed(chosen, now):  # a second copy, a late answer, or the end of an old case
             return Claim.ACKNOWLEDGE
         is_the_pages = self._history.lists.is_sent_by_page(received.publisher, read.distribution_id)
         supplier: Supplier = "page" if is_the_pages else "software"
@@ -230,10 +234,6 @@ class Runner:
                 self.save(chosen)
                 # The robot's usual answers would look like the next step to the tester.
                 return Claim.ACKNOWLEDGE if arrivals.wants(chosen, content) else Claim.NONE
-            for other in in_play(runs, now) if case_of(content) == chosen.ids.get(CASE) else ():
-                if CASE not in other.ids and arrivals.wants(other, content):
-                    arrivals.note_other_owner(other, chosen, read.distribution_id, now)
-                    self.save(other)
             at = arrivals.take(chosen, read, envelope, pack, now, supplier)
             self.save(chosen)
         if at is None and case_of(content) != chosen.ids.get(CASE):
@@ -263,12 +263,17 @@ class Runner:
     ) -> list[Run]:
         """Return a client's open runs with a robot, then the closed ones that a message may be of.
 
-        A late message of a run that has just ended must not count for the next run.
+        A late message of a run that has ended must not count for the next run.
         """
         runs = self.store.open_runs(client)
         about = step_content.reference_in(content) or read.distribution_id
-        for identifier in filter(None, (about, case_of(content))):
-            runs += self.store.closed_with(client, now - LATE_SECONDS, identifier)
+        has_open_run = bool(runs)
+        if about:
+            runs += self.store.closed_with(client, now - LATE_SECONDS, about)
+        if case_id := case_of(content):
+            runs += self.store.closed_with(
+                client, 0 if has_open_run else now - LATE_SECONDS, case_id
+            )
         return [run for run in runs if run.partner == robot.client.id]
 
     def _models_of(self, robot: Party) -> Models:

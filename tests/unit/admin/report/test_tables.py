@@ -6,7 +6,9 @@ from unittest.mock import Mock
 
 from admin.report.asking import span_of
 from admin.report.figures import Contact, ServiceReport
+from admin.report.service import _outage, _outage_totals
 from admin.report.tables import SERVICE_TABLES, csv_of
+from watch.history.api import PastOutage
 from watch.history.calendar import end_of, start_of
 
 
@@ -23,3 +25,10 @@ def test_only_numbers_get_a_decimal_comma_and_none_has_an_exponent() -> None:
 def test_a_phone_number_keeps_its_first_zero() -> None:
     report = Mock(ServiceReport, silent=[Contact("a", "", "0233000050", "")])
     assert SERVICE_TABLES["silent"](report)[1] == ("a", "", "02 33 00 00 50", "")
+
+
+def test_the_outages_add_up_to_their_total_although_they_have_fractions_of_seconds() -> None:
+    starts = [1e9 + 1000 * number + 0.3 for number in range(20)]
+    outages = [PastOutage(client="a", kind="unread", since=at, until=at + 150.3) for at in starts]
+    (total,) = _outage_totals(outages, [])
+    assert total.seconds == sum(_outage(each).seconds for each in outages)

@@ -523,3 +523,10 @@ def test_a_message_that_is_delivered_twice_is_marked_for_both_parties(history: H
     history.take([line("sent", "forwarded"), line("sent", "forwarded", at=2.0)])
     for client in (SENDER, RECIPIENT):
         assert [each.reason for each in history.lists.messages("v", client)] == ["duplicate"]
+
+
+def test_two_bodies_under_one_id_are_no_duplicate(history: History) -> None:
+    history.take(
+        [line("sent", "forwarded", at=at, body_sha256=f"digest {at}") for at in (1.0, 2.0)]
+    )
+    assert [each.reason for each in history.lists.messages("v", RECIPIENT)] == [""]

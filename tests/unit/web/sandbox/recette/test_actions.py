@@ -341,6 +341,23 @@ class Notebook:
         return rights == [True] * len(self.steps) and len(cases) == 1
 
 
+@pytest.mark.parametrize("end", ["given up", "fixed", "finished"])
+def test_an_update_of_an_earlier_runs_case_does_not_begin_the_next_run(desk, end):
+    earlier = desk.start(1)
+    if end == "given up":
+        desk.send(earlier)
+        desk.act(earlier, "close")
+    else:
+        desk.play_through(earlier)
+    if end == "fixed":
+        let_time_pass(desk.store, earlier, 3 * LATE_SECONDS)
+    waiting = desk.start(1)
+    desk.send_unasked(earlier, "chest-case")
+    run = desk.run(waiting)
+    assert CASE not in run.ids and not run.attempts[0].ended_at
+    assert "create another one" in run.attempts[0].remarks[-1].text[1]
+
+
 def go_on_after_the_end(desk, random, run_id, notes):
     """Let time pass after a finished run, or send one more message of its case."""
     action = random.choice(["wait", "refuse", "unasked", "unasked"])
@@ -353,8 +370,7 @@ def go_on_after_the_end(desk, random, run_id, notes):
         if not notes.is_fixed:
             notes.fail(step)
     else:
-        # Once the verdict is fixed, the case is nobody's, and a run that waits for it may take it.
-        desk.send_unasked(run_id, "chest-arrived" if notes.is_fixed else "chest-case")
+        desk.send_unasked(run_id, "chest-case")
 
 
 def play_at_random(desk, random, run_id, notes):
