@@ -121,7 +121,10 @@ CREATE TABLE body (
     at REAL NOT NULL, content BLOB NOT NULL, recipient TEXT NOT NULL,
     PRIMARY KEY (vhost, id, publisher, client, recipient)
 );
-INSERT INTO body SELECT *, iif(client != publisher, client, coalesce((
+INSERT INTO body SELECT *, iif(client != publisher, coalesce((
+    SELECT recipient FROM arrival
+    WHERE (vhost, id, publisher, client) = (old.vhost, old.id, old.publisher, old.client)
+), client), coalesce((
     SELECT recipient FROM message
     WHERE (vhost, id, publisher) = (old.vhost, old.id, old.publisher)
 ), '')) FROM last_body AS old ORDER BY rowid;

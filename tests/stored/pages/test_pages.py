@@ -3,6 +3,7 @@
 import sqlite3
 import subprocess
 import sys
+import time
 from contextlib import closing
 
 import pytest
@@ -61,6 +62,22 @@ def test_a_robots_copy_from_before_its_column_of_recipients_gets_the_one_that_it
     with closing(open_database(file, IHM_STEPS)) as database:
         found = database.execute("SELECT recipient, content FROM robot_copy").fetchall()
     assert found == [(robot, body)]
+
+
+def test_a_body_that_a_partner_hub_has_read_for_a_party_behind_it_is_still_found(tmp_path):
+    file, party = tmp_path / "ihm.sqlite", "fr.fire.sdis760"
+    key, read = (VHOST, "id", SAMU), (SAMU, party, "Report", "RC-EDA", "case", "", "")
+    rows = {
+        "body": (*key, HUB, time.time(), b"{}"),
+        "arrival": (*key, HUB, *read, "delivered", 0, "", 0),
+        "message": (*key, 1, time.time(), *read, "delivered", 0, "", 0),
+    }
+    open_database(file, STEPS_OF_5_0).close()
+    with closing(sqlite3.connect(file)) as database, database:
+        for table, row in rows.items():
+            database.execute(f"INSERT INTO {table} VALUES ({','.join('?' * len(row))})", row)
+    with closing(History(file)) as history:
+        assert history.copies.copy(history.message(VHOST, HUB, "id"), HUB)
 
 
 def test_the_way_back_gives_the_file_that_5_0_opens_and_loses_nothing(file, tmp_path):
