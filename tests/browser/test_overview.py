@@ -243,7 +243,9 @@ def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(
             NOT_READING.phone,
         ):
             expect(tab.locator("#senders")).to_contain_text(words)
-        expect(tab.locator("#health")).to_contain_text("ceux de SAMU 61 vers SAMU 72")
+        # The room that does not read is named once, as cut off.
+        expect(tab.locator("#health")).to_contain_text("sauf vers")
+        expect(tab.locator("#health")).not_to_contain_text("ceux de")
         expect(tab.locator("#clients tr", has_text=re.compile("SAMU.61"))).to_contain_text(
             "× quota, destinataire qui ne lit pas"
         )

@@ -78,10 +78,17 @@ def test_each_machine_names_the_lost_router_and_blames_no_room(
         lost, *others = machines = [stack.enter_context(machine(hub, name)) for name in NAMES]
         started_at = time.monotonic()
 
+        def exchange() -> str:
+            hub.party(A).send(case := hub.party(A).message(B))
+            reader = hub.party(B).amqp
+            reader.ack(reader.next())
+            return case["distributionID"]
+
         def causes(each: Machine) -> list[tuple[str, list[str]]] | None:
             """Send a case, as proof of a router. Return the causes, if all is said to pass."""
-            hub.party(A).send(hub.party(A).message(B))
+            exchange()
             figures = each.ask("/api/overview")
+            print(figures["passing"], figures["cut_off"], figures["causes"])
             is_well = figures["passing"] == "all" and not figures["cut_off"]
             return [(one["kind"], one["names"]) for one in figures["causes"]] if is_well else None
 
@@ -90,12 +97,12 @@ def test_each_machine_names_the_lost_router_and_blames_no_room(
         # Sooner, a machine that has just started would pass for the lost one's replacement.
         time.sleep(max(0.0, started_at + OVERLAP_SECONDS + 20 - time.monotonic()))
         lost.router.__exit__()
-        hub.party(A).send(case := hub.party(A).message(B))
+        identifier = exchange()
         wait_until("its own pages say so", lambda: causes(lost) == [("hub", [])], 90)
         for each in others:
             wait_until("it is named", lambda each=each: causes(each) == [("replica", ["mq1"])], 90)
         for each in machines:
-            (found,) = each.ask(f"/api/operations?id={case['distributionID']}")["messages"]
+            (found,) = each.ask(f"/api/operations?id={identifier}")["messages"]
             assert found["outcome"] == "delivered"
             assert found["stages"][-1]["replica"].partition("/")[0] in NAMES[1:]
 

@@ -139,7 +139,9 @@ def _judged(config: Config, query: Query, state: str) -> set[MessageKey]:
     The watch decides, so the rows agree with these two filters and with the overview.
     """
     found = WatchClient(config.watch).events(replace(query, state=state)).events
-    return {(each.event.distribution_id, each.event.recipient) for each in found}
+    # The answers of other recipients of the same id come too.
+    events = (each.event for each in found if not each.event.references)
+    return {(event.distribution_id, event.recipient) for event in events}
 
 
 def _judged_among(config: Config, messages: list[TracedMessage], state: str) -> set[MessageKey]:

@@ -58,6 +58,7 @@ function chart(name, bars) {
       ${quarters.map(({ x, at }) => svg`<text x=${x} y=${BOTTOM + 17}>${clock(at)}</text>`)}
       ${bars.map((bar) => stackedBar(bar, heightOf))}
     </svg>
+    <p class="quiet">${text("chartWhat")}</p>
   </section>`;
 }
 

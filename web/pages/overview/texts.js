@@ -157,6 +157,10 @@ addTexts({
   "see unreported": ["Voir les rapports non remis", "See the missed reports"],
   "chart hour": ["Dernière heure, par minute", "Last hour, by minute"],
   "chart day": ["Dernier jour, par demi-heure", "Last day, by half hour"],
+  "chartWhat": [
+    "Chaque envoi compte ici, même renvoyé ou corrigé depuis.",
+    "Each attempt counts here, even if it was repeated or corrected since.",
+  ],
   "forwardedOnes": ["transmis", "forwarded"],
   "refusedOnes": ["refusés", "refused"],
   "clientDays": ["Chaque client, depuis un jour", "Each client, in the last day"],

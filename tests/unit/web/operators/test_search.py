@@ -324,3 +324,9 @@ def test_a_state_is_found_at_any_age_unless_a_period_is_given(site: Site) -> Non
 )
 def test_each_control_of_the_period_applies(start, seconds, until, period) -> None:
     assert period_asked(start, seconds, until, now=1000) == period
+
+
+def test_the_answer_of_another_recipient_of_an_overdue_id_is_not_overdue(site: Site) -> None:
+    site.hears(event("one", ago(9), recipient=GONE, queue=f"{GONE}.in.message"))
+    site.hears(event("one", ago(8)), answer("one", ago(7), sender=GONE, client=GONE))
+    assert site.search(client="one").overdue == {("one", SAMU.id)}
