@@ -34,6 +34,9 @@ CASES = {
     "Second": [("send", "chest-case")],
     "En pause": [("send", "chest-case")],
     "Joué": [("send", "chest-case"), ("receive", "chest-request")],
+    "Attendu": [("send", "chest-case")],
+    "Quitté": [("send", "chest-case")],
+    "Laissé": [("send", "chest-case")],
     "Fini": [("send", "chest-case")],
     "Réussi": [("send", "chest-case")],
     "Abandonné": [("send", "chest-case"), ("send", "chest-update")],
@@ -151,6 +154,31 @@ def test_a_paused_run_does_not_take_a_message_of_the_played_runs_case(site, gues
     page.goto(f"{site.url}/recette/{VENDOR}/{paused}")
     expect(page.locator(".step")).to_contain_text("en pause")
     expect(page.locator(".verdict-now")).to_have_text("○ incomplet")
+
+
+def test_a_script_is_asked_for_a_paused_runs_message_only_once_that_is_resumed(site, guest, page):
+    paused = open_case(page, site, "Jouer Attendu")
+    given_up = open_case(page, site, "Jouer Quitté")
+    guest.ask(f"{API}/runs/{given_up}", b'{"action": "close"}')
+    current = stored(guest, "current")
+    assert current["id"] == paused and "awaited" not in current["steps"][0]
+    assert "awaited" in stored(guest, paused)["steps"][0]  # the page still lists the values
+
+    open_case(page, site, "Reprendre Attendu")
+    assert "awaited" in stored(guest, f"current?after={current['changed_at']}")["steps"][0]
+
+
+def test_the_english_pages_name_a_steps_verdict_and_say_that_a_run_was_given_up(site, guest, page):
+    open_case(page, site, "Jouer Laissé")
+    page.get_by_role("button", name="English").click()
+    expect(page.get_by_role("button", name="Step 1, not finished")).to_be_visible()
+    page.once("dialog", lambda question: question.accept())
+    press(page, "Give up")
+    expect(page.locator(".verdict-now")).to_have_text("○ not finished, given up")
+    look(page, "recette-given-up", "light")
+    page.goto(f"{site.url}/recette/{VENDOR}/")
+    expect(page.locator(".cases li", has_text="Laissé")).to_contain_text("not finished, given up")
+    look(page, "recette-list-given-up", "light")
 
 
 def test_a_finished_run_keeps_its_verdict_which_the_hub_confirms_once_it_is_fixed(

@@ -73,7 +73,7 @@ function caseRow(book, testCase) {
 }
 
 const lastRun = (run) => html`
-  <a href=${pageAddress(run.id)}>${verdict(run.verdict)}</a>
+  <a href=${pageAddress(run.id)}>${verdict(run)}</a>
   <p class="hint">
     ${exact(1000 * run.at)} · ${run.pack}
     ${run.is_attended ? "" : say("· sans navigateur", "· no browser")}

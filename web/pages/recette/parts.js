@@ -12,9 +12,13 @@ export const VERDICTS = {
   "incomplet": { sign: "○", colour: "quiet", english: "not finished" },
 };
 
-export function verdict(name) {
-  const { sign, colour, english } = VERDICTS[name];
-  return html`<span class=${colour}>${sign} ${say(name, english)}</span>`;
+export const verdictName = (name) => say(name, VERDICTS[name].english);
+
+/** Draws the verdict of a run. */
+export function verdict(run) {
+  const { sign, colour } = VERDICTS[run.verdict];
+  const end = run.is_given_up ? say(", abandonné", ", given up") : "";
+  return html`<span class=${colour}>${sign} ${verdictName(run.verdict)}${end}</span>`;
 }
 
 /** Says on which of these vhosts the broker has no connection of the client. */

@@ -4,7 +4,7 @@ import { html, nothing } from "/vendor/lit-html.js";
 import { clock, duration } from "../names.js";
 import { alertLine } from "../parts.js";
 import { say } from "../texts.js";
-import { absence, firstClick, verdict, VERDICTS, warning } from "./parts.js";
+import { absence, firstClick, verdict, verdictName, VERDICTS, warning } from "./parts.js";
 import {
   act,
   giveUp,
@@ -68,7 +68,7 @@ const topRow = (run) =>
       ${run.steps.map(dot)}
     </ol>
     <span>${shownIndex() + 1} ${say("sur", "of")} ${run.steps.length}</span>
-    <span class="push verdict-now">${verdict(run.verdict)}</span>
+    <span class="push verdict-now">${verdict(run)}</span>
     <a href=${reportAddress("html")}>${say("Rapport", "Report")}</a>
   </div>`;
 
@@ -80,7 +80,7 @@ function dot(step, index) {
       class=${colour}
       aria-current=${index === shownIndex() ? "step" : nothing}
       title="${step.id} ${step.model}"
-      aria-label="${say("Étape", "Step")} ${step.id}, ${step.verdict}"
+      aria-label="${say("Étape", "Step")} ${step.id}, ${verdictName(step.verdict)}"
       @click=${() => lookAt(index)}
     >
       ${isUnderWay ? "◐" : sign}

@@ -38,7 +38,6 @@ from web.sandbox.recette.confirmation import Confirmation, confirmation_of, repo
 from web.sandbox.recette.offer import OfferedVhost, offer, stages_of
 from web.sandbox.recette.run import Attempt, Run
 from web.sandbox.recette.runner import Runner
-from web.sandbox.recette.store import LastRun
 from web.sandbox.recette.verdicts import is_resumable
 from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
@@ -123,7 +122,16 @@ def _described(request: Request, sandbox: Sandbox, run: Run) -> view.View:
 async def _shown(request: Request, sandbox: Sandbox, run: Run) -> Response:
     runner = _runner(request)
     more = {"hub_away": runner.why_waiting(run), "is_paused": runner.is_paused(run)}
-    return await run_in_threadpool(lambda: answer(_described(request, sandbox, run) | more))
+    is_for_script = request.path_params.get("run") == "current"
+
+    def respond() -> Response:
+        shown = _described(request, sandbox, run) | more
+        if is_for_script and more["is_paused"]:
+            # A script sends what is awaited only once, and a paused run would not take it.
+            shown["steps"][run.at].pop("awaited", None)
+        return answer(shown)
+
+    return await run_in_threadpool(respond)
 
 
 def _run(request: Request, party: Party, identifier: str) -> Run:
@@ -153,14 +161,18 @@ async def cases(request: Request, sandbox: Sandbox, party: Party) -> Response:
             for run in _runner(request).store.open_runs(party.client.id)
             if is_resumable(run)
         }
-        listed = (_listed(each, stages, last, resumable, lang) for each in books)
+        given_up = _runner(request).store.given_up(party.client.id, last.values())
+        results = {
+            case: asdict(run) | {"is_given_up": run.id in given_up} for case, run in last.items()
+        }
+        listed = (_listed(each, stages, results, resumable, lang) for each in books)
         return await run_in_threadpool(lambda: answer({"books": list(listed)}))
 
 
 def _listed(
     book: Shelved,
     stages: list[OfferedVhost],
-    last: dict[tuple[str, int], LastRun],
+    last: dict[tuple[str, int], view.View],
     resumable: dict[tuple[str, int], str],
     lang: Lang,
 ) -> view.View:
@@ -261,6 +273,8 @@ async def follow(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """Return a run, optionally waiting for its next change (long polling).
 
     The id `current` means the open run that was played last; the answer is null if none is open.
+    That run awaits no message while it is paused.
+
     With the parameter `after`, wait up to 10 s for the run's `changed_at` to exceed that value. The
     wait also ends when another run is played, and when the hub is found to be down or up again.
     """

@@ -149,8 +149,8 @@ def _take_answer(
         if at is None and not is_awaited:
             current.remark(
                 now,
-                f"Une réponse désigne {about:.300}.",
-                f"An answer names {about:.300}.",
+                f"Votre logiciel a répondu à un message qui n'est pas de ce cas : {about:.300}.",
+                f"Your software has answered a message outside this test case: {about:.300}.",
                 answer_id,
             )
         return

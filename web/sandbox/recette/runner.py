@@ -229,6 +229,8 @@ class Runner:
         supplier: Supplier = "page" if is_the_pages else "software"
         at = None
         with self._closing_on_error(chosen):
+            for _, attempt in () if chosen.is_closed else chosen.timed:
+                transitions.note_outage(attempt, self._last_outage_end(chosen))
             if is_sample(content, received.publisher, self._models_of(robot)):
                 arrivals.note_sample(chosen, read.distribution_id, now)
                 self.save(chosen)
@@ -344,10 +346,12 @@ class Runner:
                 self._back_at[old.partner] = time.time()
             elif (run := self.store.run(old.client, old.id)) is not None and not run.is_closed:
                 with self._closing_on_error(run):
-                    if transitions.expire(
-                        run, asked_at, self._back_at.get(run.partner, self._started_at)
-                    ):
+                    if transitions.expire(run, asked_at, self._last_outage_end(run)):
                         self.save(run)
+
+    def _last_outage_end(self, run: Run) -> float:
+        """Return when a run's robot was last cut off, or else when this process started."""
+        return self._back_at.get(run.partner, self._started_at)
 
     def _note_refusals(self) -> None:
         """Add a remark to open runs for each message of the vendor that the hub has refused.

@@ -4,6 +4,7 @@ Use a store from one thread only. A command in another process may open the same
 """
 
 import time
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
@@ -14,7 +15,14 @@ from storage.database import transaction
 from web.sandbox.recette.book import Book, Shelved, shelved
 from web.sandbox.recette.confirmation import Confirmation, Standing
 from web.sandbox.recette.run import Run
-from web.sandbox.recette.verdicts import Verdict, fixed_at, is_finished, is_fixed, verdict_of
+from web.sandbox.recette.verdicts import (
+    Verdict,
+    fixed_at,
+    is_finished,
+    is_fixed,
+    is_given_up,
+    verdict_of,
+)
 from web.shared.database import RECETTE_STEPS, open_database
 
 EVERYBODY: Final = ""
@@ -279,6 +287,12 @@ class RunStore:
             case: next((run for run in reversed(runs) if self._has_ended(client, run)), runs[-1])
             for case, runs in by_case.items()
         }
+
+    def given_up(self, client: str, summaries: Iterable[LastRun]) -> set[str]:
+        """Return the ids of those among these runs that were given up."""
+        unpassed = (Verdict.WRONG, Verdict.INCOMPLETE)  # no other run needs to be decoded
+        runs = (self.run(client, each.id) for each in summaries if each.verdict in unpassed)
+        return {run.id for run in runs if run is not None and is_given_up(run)}
 
     def _has_ended(self, client: str, summary: LastRun) -> bool:
         if summary.verdict != Verdict.WRONG:  # the verdict tells, so the run need not be decoded

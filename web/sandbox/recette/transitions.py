@@ -15,6 +15,12 @@ from web.sandbox.recette.values import (
 )
 
 _NOT_FINAL: Final = 500
+_OUTAGE: Final = (
+    "Le hub a été interrompu pendant cette étape. Cette attente n'est pas due au logiciel : "
+    "le délai est reparti de zéro à la reprise.",
+    "The hub had an outage during this step. That wait is not due to the software: "
+    "the time limit began anew afterwards.",
+)
 
 
 def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
@@ -81,6 +87,16 @@ def confirm(run: Run, at: int, now: float) -> None:
         attempt.ended_at = attempt.ended_at or now
 
 
+def note_outage(attempt: Attempt, hub_back_at: float) -> None:
+    """Add a remark to a waiting step if the hub was last down after the step began.
+
+    Otherwise the step's duration would pass for the software's delay.
+    """
+    if attempt.began_at < hub_back_at:
+        # With the message's id, an outage after a resend gets a remark of its own.
+        attempt.remark(hub_back_at, *_OUTAGE, next(reversed(attempt.message_ids), ""))
+
+
 def expire(run: Run, now: float, hub_back_at: float) -> bool:
     """Fail the steps whose timeout has passed, and return whether any step ended.
 
@@ -95,6 +111,7 @@ def expire(run: Run, now: float, hub_back_at: float) -> bool:
             or now - max(attempt.began_at, attempt.sent_at, hub_back_at) < run.timeout_seconds
         ):
             continue
+        note_outage(attempt, hub_back_at)
         if step.type == "send":
             attempt.fail(
                 now,

@@ -80,6 +80,11 @@ def is_resumable(run: Run) -> bool:
     return run.is_attended and not run.is_closed and not is_finished(run)
 
 
+def is_given_up(run: Run) -> bool:
+    """Return whether a run was closed before its end. A skipped run has never begun."""
+    return run.is_closed and not run.ended_at and bool(run.attempts[0].began_at)
+
+
 def fixed_at(run: Run) -> float:
     """Return the time from which nothing changes a run's verdict, or infinity while it is played.
 

@@ -21,6 +21,7 @@ from web.sandbox.recette.values import CASE, Kind, Mark, Value, leaves
 from web.sandbox.recette.verdicts import (
     Verdict,
     fixed_at,
+    is_given_up,
     verdict_of,
     verdict_of_step,
     verdict_of_value,
@@ -81,6 +82,7 @@ def describe(run: Run, models: Models, lang: Lang) -> View:
         "description": run.case.description,
         "case_id": run.ids.get(CASE, ""),
         "verdict": verdict_of(run),
+        "is_given_up": is_given_up(run),
         "fixed_at": None if fixed_at(run) == inf else fixed_at(run),
         "steps": steps,
     }

@@ -290,6 +290,25 @@ def test_a_case_keeps_its_last_result_until_a_new_run_is_played_to_its_end(desk,
     assert desk.result_of(1) == last
 
 
+def test_only_a_run_that_was_closed_before_its_end_is_listed_as_given_up(desk):
+    desk.act(given_up := desk.start(0), "close")
+    desk.send(finished := desk.start(1), is_right=False)
+    desk.act(finished, "go", 1)
+    desk.send(finished)
+    desk.act(finished, "close")
+    desk.start(2)
+    desk.runner.start(replace(new_run(CASES[0]), id="skipped", number=3, is_closed=True))
+    results = desk.store.last_runs(EDITOR).values()
+    assert len(results) == 4 and desk.store.given_up(EDITOR, results) == {given_up}
+
+
+def test_an_answer_to_a_message_of_no_step_gets_a_remark_that_says_so(desk):
+    run_id = desk.start(0)
+    desk.publish({"reference": {"distributionID": f"{ROBOT}_1", "step": "RECU"}})
+    (remark,) = desk.run(run_id).attempts[0].remarks
+    assert remark.text[1].endswith(f"answered a message outside this test case: {ROBOT}_1.")
+
+
 def test_a_sample_of_the_kit_is_no_step_unless_the_vendor_has_changed_it(desk):
     run_id = desk.start(0)
     (case,) = (each for each in PACK.manifest.use_cases if each.model == "RS-EDA")

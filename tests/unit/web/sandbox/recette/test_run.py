@@ -131,7 +131,8 @@ def test_a_missing_or_wrong_acknowledgement_fails_its_acceptance_step_until_the_
     if answer is not None:
         acknowledge(run, **answer)
     assert not transitions.expire(run, NOW + 100, hub_back_at=NOW + 50)
-    transitions.expire(run, NOW + 110, hub_back_at=NOW + 50)
+    has_timed_out = transitions.expire(run, NOW + 110, hub_back_at=NOW + 50)
+    assert any("outage" in each.text[1] for each in run.attempts[0].remarks) == has_timed_out
     acknowledge(run, "robot_0", step="INTEGRE")  # too late
     assert wrong_paths(run) == {0: [path]}
     transitions.reopen(run, 0, NOW + 200)

@@ -27,10 +27,11 @@ from tests.support.recette import (
     envelope_of,
     let_time_pass,
     new_run,
+    report_of,
     send,
 )
 from web.sandbox import stories
-from web.sandbox.recette import arrivals
+from web.sandbox.recette import arrivals, report
 from web.sandbox.recette import runner as running
 from web.sandbox.recette.run import Run
 from web.sandbox.recette.runner import Runner
@@ -47,14 +48,19 @@ class Played:
     def __init__(self, store: RunStore, side: str, *, is_attended: bool = False) -> None:
         self._around: Any = SimpleNamespace(
             packs={"v": PACK},
-            config=SimpleNamespace(packs=SimpleNamespace(folder=shipped_packs())),
+            config=SimpleNamespace(packs=SimpleNamespace(folder=shipped_packs()), http=None),
+            trouble_of=lambda _: "",
             last_change=0,
             lists=SimpleNamespace(is_sent_by_page=lambda *_: False),
         )
         self._store = store
         case = case_of((side, "chest-case"))
         run = replace(new_run(case, is_attended=is_attended), started_at=time.time())
-        Runner(store, self._around, self._around, self._around).start(run)
+        self.restart()
+        self.runner.start(run)
+
+    def restart(self) -> None:
+        self.runner = Runner(self._store, self._around, self._around, self._around)
 
     @property
     def run(self) -> Run:
@@ -178,6 +184,26 @@ async def until_a_change(runner: Runner) -> None:
         await asyncio.wait_for(more.wait(), 60)
     finally:
         await cancel_all(playing)
+
+
+@pytest.mark.parametrize("outage", ["router", "pages", ""])
+def test_the_report_names_an_outage_during_which_a_step_waited_for_its_acknowledgement(
+    played: Played, store: RunStore, monkeypatch: pytest.MonkeyPatch, outage: str
+) -> None:
+    run = played.run
+    run.attempts[0].unconfirmed = ""
+    store.save(run)
+    if outage == "router":
+        down = SimpleNamespace(health=Health.DOWN, parts=())
+        monkeypatch.setattr(running, "TICK_SECONDS", 0.001)
+        monkeypatch.setattr(running, "fetch_health", lambda _: down)
+        asyncio.run(until_a_change(played.runner))
+    elif outage == "pages":
+        played.restart()
+    played.answer("RECU")
+    page = report.as_html(report_of(played.run, lang="en"), "en")
+    assert page.count("The hub had an outage during this step.") == bool(outage)
+    assert verdict_of(played.run) is Verdict.UNSEEN
 
 
 def test_a_restarted_acceptance_runner_expires_overdue_steps_and_loads_idle_runs_only_once(
