@@ -177,7 +177,9 @@ def test_the_english_pages_name_a_steps_verdict_and_say_that_a_run_was_given_up(
     expect(page.locator(".verdict-now")).to_have_text("○ not finished, given up")
     look(page, "recette-given-up", "light")
     page.goto(f"{site.url}/recette/{VENDOR}/")
-    expect(page.locator(".cases li", has_text="Laissé")).to_contain_text("not finished, given up")
+    row = page.locator(".cases li", has_text="Laissé")
+    expect(row).to_contain_text("not finished, given up")
+    row.scroll_into_view_if_needed()
     look(page, "recette-list-given-up", "light")
 
 

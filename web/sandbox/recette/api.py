@@ -125,11 +125,11 @@ async def _shown(request: Request, sandbox: Sandbox, run: Run) -> Response:
     is_for_script = request.path_params.get("run") == "current"
 
     def respond() -> Response:
-        shown = _described(request, sandbox, run) | more
+        shown = _described(request, sandbox, run)
         if is_for_script and more["is_paused"]:
             # A script sends what is awaited only once, and a paused run would not take it.
             shown["steps"][run.at].pop("awaited", None)
-        return answer(shown)
+        return answer(shown | more)
 
     return await run_in_threadpool(respond)
 
