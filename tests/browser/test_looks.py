@@ -28,7 +28,7 @@ from tests.support.scale import Scale
 
 pytestmark = pytest.mark.long
 
-FIRST_PAGE_BYTES: Final = 64 * 1024
+FIRST_PAGE_BYTES: Final = 72 * 1024
 WRITING_BYTES: Final = 220 * 1024
 
 

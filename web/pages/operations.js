@@ -190,7 +190,8 @@ const searchForm = ({ from, to, model, vhost, start, until }) =>
     <div class="criteria">
       ${input("id", "clientOrId", "search")}
       ${choice("state", "state", [["", "all"], ["waiting", "waitingState"], ...STATES.map((name) => [name, name])])}
-      ${choice("since", "period", [["", state.hasStart ? "toTheEnd" : "usualPeriod"], ...PERIODS])} <button class="main">${text("find")}</button>
+      ${choice("since", "period", [["", state.hasStart ? "toTheEnd" : "usualPeriod"], ...PERIODS])}
+      <button class="main">${text("find")}</button>
     </div>
     <details ?open=${from || to || model || vhost || start || until}>
       <summary>${text("moreFilters")}</summary>
