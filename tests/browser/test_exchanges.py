@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import pytest
 from msgspec.structs import replace
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, Page, Route, expect
 
 from deploy.local.access import settings_toml
 from router.core.directory.clients import Client
@@ -23,9 +23,11 @@ from tests.support.ihm import enter
 from tests.support.listening import free_port
 from tests.support.lone_site import Site, served
 from tests.unit.validators.support import pack
+from watch.state import State
 from web.sandbox import stories
 from web.sandbox.messages.contents import message_of
 from web.sandbox.messages.history import History
+from web.sandbox.messages.rows import new_message
 from web.shared import parties
 from web.shared.access import Access
 
@@ -71,7 +73,7 @@ def history(pages: Site) -> Iterator[History]:
 def page(browser: Browser, pages: Site) -> Iterator[Page]:
     with closing(Access(pages.config.ihm.file)) as access:
         token = access.invite("essai", (GUEST,), is_operator=False)
-    with window(browser, "ERR_FAILED", "status of 50", bypass_csp=True) as context:
+    with window(browser, "ERR_FAILED", "status of 50", "status of 422", bypass_csp=True) as context:
         yield enter(context, f"{pages.url}/#{token}")
 
 
@@ -177,6 +179,70 @@ def test_the_refusal_of_a_reused_id_is_shown_above_the_first_message(
     expect(page.locator(".why .badge")).to_contain_text("refusé 501")
     expect(page.locator(".rows .badge")).to_contain_text("refusé")
     look(page, "reused-id", "light")
+
+
+def test_the_list_and_the_open_case_agree_on_an_overdue_message_with_a_reused_id(
+    pages: Site, history: History, page: Page
+) -> None:
+    first = deliver(history, "chest-case")
+    again = replace(first, at=datetime.now(UTC), recipient="fr.health.nobody")
+    history.take([again, replace(again, at=datetime.now(UTC), action="noticed")])
+    visit(page, pages, f"m/{first.distribution_id}")
+    for place in (".rows", ".why"):
+        expect(page.locator(f"{place} .badge")).to_contain_text("en retard")
+    expect(page.locator(".rows li")).to_contain_text(re.compile("nobody.*2.messages", re.I))
+    expect(page.get_by_role("button", name="En erreur 1")).to_be_visible()
+    look(page, "overdue-namesake", "light")
+
+
+def test_an_acknowledgement_that_was_refused_is_shown_so_and_an_invalid_one_is_not_sent(
+    pages: Site, history: History, page: Page
+) -> None:
+    first = deliver(history, "chest-case", ROBOT)
+    back = {"client": GUEST, "sender": GUEST, "recipient": ROBOT, "kind": "Ack", "case_id": ""}
+    answer = replace(first, distribution_id="ack", references=first.distribution_id, **back)
+    history.take([replace(answer, action="refused", use_case="RC-REF", status_code=300)])
+    visit(page, pages, f"m/{first.distribution_id}")
+    expect(page.locator(".detail p", has_text="↳")).to_contain_text("refusé 300")
+    expect(page.get_by_label("Étape").locator("option")).to_have_count(4)
+    look(page, "refused-answer", "light")
+    address = f"/api/c/{GUEST}@here/messages/{first.distribution_id}/ack?step=NONE"
+    post = "async (address) => (await fetch(address, {method: 'POST'})).status"
+    assert page.evaluate(post, address) == 422
+
+
+def test_the_list_says_that_the_hub_is_down_while_a_message_stays_on_its_way(
+    pages: Site, history: History, page: Page
+) -> None:
+    history.keep_body(new_message("here", "a", GUEST, ROBOT, GUEST, state=State.SENT), GUEST, b"{}")
+    visit(page, pages)
+    note = page.locator(".tools .note")
+    expect(note).to_contain_text("Le hub ne passe aucun message", timeout=30_000)
+    look(page, "hub-stopped", "light")
+
+
+def test_a_cause_is_divided_at_its_middle_slash(pages: Site, page: Page) -> None:
+    visit(page, pages)
+    halves = "async (causes) => causes.map((await import('/pages/cause.js')).halfOf)"
+    causes = ["un / one", "un a / b / one a / b", "a / b / c", "a"]
+    assert page.evaluate(halves, causes) == ["un", "un a / b", "a / b / c", "a"]
+
+
+def test_write_offers_no_story_while_a_draft_comes_and_says_that_a_file_is_empty(
+    pages: Site, history: History, page: Page
+) -> None:
+    first = deliver(history, "chest-case")
+    held: list[Route] = []
+    page.route("**/draft?*", lambda route: held.append(route))
+    visit(page, pages, f"m/{first.distribution_id}")
+    with page.expect_request("**/draft?*"):
+        page.get_by_role("link", name="Demander des moyens").click()
+    expect(page.locator(".form")).to_have_text("Un instant…")
+    held[0].continue_()
+    expect(page.locator(".verdict [role=status]")).to_be_visible()
+    page.set_input_files("input[type=file]", {"name": "a", "mimeType": "", "buffer": b""})
+    expect(page.get_by_role("alert")).to_have_text("Ce fichier est vide.")
+    expect(page.locator(".form h1")).to_contain_text("RS-DR")
 
 
 def test_a_long_timeline_shows_its_newest_line_or_the_chosen_one(

@@ -63,6 +63,9 @@ def test_the_report_about_an_unreadable_body_is_listed_as_delivered(site, page):
     Guest(site.invite(SAMU)).ask(f"/api/c/{SAMU}@{HEALTH}/messages", b"not json")
     report = page.locator(".rows a", has_text="UNRECOGNIZED_MESSAGE_FORMAT")
     expect(report).to_contain_text("déposé")
+    report.click()
+    expect(page.locator(".reading")).to_contain_text("ligne 1")
+    expect(page.locator(".reading")).not_to_contain_text("line 1")
 
 
 def test_a_converted_case_shows_as_cancelled_although_its_notes_stay_in_the_health_service(

@@ -8,10 +8,17 @@ const NEXT_FAULT = /(?<=[.:]) (?=(?:\$|\/\w)\S* ?: |Autres erreurs|Further fault
 const FAULT = /^((?:\$|\/\w)\S*?) ?: (.*)$/s;
 const IN_CONTENT = /^.*?\.message(?:\[\d+\])?\./;
 
-/** The half of a cause that is in the page's language: the hub writes "French / English". */
+/**
+ * Returns the half of a cause that is in the page's language. The hub writes "French / English",
+ * and both halves may have slashes, so the middle one divides them (clientlib/language.py).
+ */
 export function halfOf(both) {
-  const halves = both.split(" / ");
-  return halves.length === 2 ? halves[language() === "fr" ? 0 : 1] : both;
+  const parts = both.split(" / ");
+  if (parts.length % 2) {
+    return both;
+  }
+  const middle = parts.length / 2;
+  return (language() === "fr" ? parts.slice(0, middle) : parts.slice(middle)).join(" / ");
 }
 
 /**
@@ -19,10 +26,7 @@ export function halfOf(both) {
  * short paths.
  */
 export const causeOf = (cause) =>
-  (cause.split(" / ")[language() === "en" ? 1 : 0] ?? cause).replaceAll(
-    "$.content[0].jsonContent.embeddedJsonContent.message.",
-    "",
-  );
+  halfOf(cause).replaceAll("$.content[0].jsonContent.embeddedJsonContent.message.", "");
 
 /**
  * The sentences of a cause. One about a field has its `path`, from the use case's root where it

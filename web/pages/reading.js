@@ -1,6 +1,7 @@
 // A message's content as labels and values, with its faults where they are.
 
 import { html } from "/vendor/lit-html.js";
+import { halfOf } from "./cause.js";
 import {
   CONTENT_PATH,
   contentOf,
@@ -50,7 +51,7 @@ export function reading(pack, content, verdict, redraw) {
     if (!known) {
       return html`<p>${text("loading")}</p>`;
     }
-    const context = { resolve: known.resolve, faults };
+    const context = { resolve: known.resolve, faults, isFromHub: content.is_from_hub };
     return value(context, message[root], known.schema, `${CONTENT_PATH}.${root}`);
   });
   const elsewhere = verdict.errors.filter((fault) => faults.has(fault));
@@ -93,7 +94,8 @@ const faultyNames = ({ faults }, path) =>
 
 /** Draws a group's field as a `row`, or as a `section` if it has fields of its own. */
 function field(context, owner, name) {
-  const given = name in owner.given ? owner.given[name] : "";
+  const written = name in owner.given ? owner.given[name] : "";
+  const given = context.isFromHub && name === "errorCause" ? halfOf(written) : written;
   const path = `${owner.path}.${name}`;
   const node = owner.node.properties?.[name] ?? {};
   const title = label(context.resolve(node), name, context.resolve);

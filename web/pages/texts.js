@@ -109,6 +109,10 @@ const TEXTS = {
     "La page ne reçoit plus les événements du hub, et ces états sont peut-être dépassés : ",
     "The page no longer receives the hub's events, so these states may be out of date: ",
   ],
+  "hubStopped": [
+    "Le hub ne passe aucun message, et ceux qui sont en route attendent : ",
+    "The hub passes no message, so those on their way are waiting: ",
+  ],
   "inUse": [
     "Un logiciel lit déjà les files. Arrêtez-le, ou choisissez « joué par un logiciel » dans " +
       "le menu du client.",
@@ -242,6 +246,7 @@ const TEXTS = {
   "to": ["À qui", "To"],
   "story": ["Commencer par une histoire", "Begin with a story"],
   "file": ["Ouvrir un fichier", "Open a file"],
+  "emptyFile": ["Ce fichier est vide.", "This file is empty."],
   "send": ["Envoyer", "Send"],
   "valid": ["Valide", "Valid"],
   "error": ["erreur", "error"],

@@ -8,6 +8,7 @@ from web.sandbox.connection.automatic_ack import AutomaticReaders
 from web.sandbox.connection.mailboxes import Mailboxes
 from web.sandbox.messages.following import Following
 from web.sandbox.messages.history import History
+from web.sandbox.messages.passing import Passing
 from web.sandbox.robot.partner import Robots
 from web.shared.parties import Parties
 
@@ -23,6 +24,7 @@ class Sandbox(Struct):
     packs: dict[str, Pack]
     """Every installed pack of message models, by name, whether or not a vhost uses it."""
     automatic_readers: AutomaticReaders = field(default_factory=AutomaticReaders)
+    passing: Passing = field(default_factory=Passing)
 
 
 def sandbox_of(request: Request) -> Sandbox:

@@ -15,7 +15,7 @@ import {
   sign,
   troubleOf,
 } from "../names.js";
-import { copyButton, empty } from "../parts.js";
+import { copyButton, empty, options } from "../parts.js";
 import { main, of } from "../shell.js";
 import { text } from "../texts.js";
 import { caseState } from "./case.js";
@@ -37,7 +37,6 @@ import {
 import { timeline } from "./timeline.js";
 
 const NARROW_PIXELS = 900; // as in style.css
-const ACK_STEPS = ["RECU", "INTEGRE", "CONSULTE", "ERREUR"];
 const UTC_TIME = /(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g;
 
 export function drawDetail() {
@@ -180,14 +179,15 @@ function draftLink(label, vhost, query) {
 function acknowledgeForm(opened) {
   function submit(event) {
     event.preventDefault();
-    acknowledge(opened, new FormData(event.target).get("step"));
+    acknowledge(opened, new FormData(event.target).get("step") ?? "RECU");
   }
   const skipSecondClick = (event) => event.detail > 1 && event.preventDefault();
+  const choice = html`<select name="step" aria-label=${text("step")}>
+    ${options(opened.ack_steps)}
+  </select>`;
   return html`<form class="row" @submit=${submit}>
     <button @click=${skipSecondClick}>${text("acknowledge")}</button>
-    <select name="step" aria-label=${text("step")}>
-      ${ACK_STEPS.map((step) => html`<option>${step}</option>`)}
-    </select>
+    ${opened.ack_steps.length > 1 ? choice : ""}
   </form>`;
 }
 
@@ -219,10 +219,11 @@ function way(message, stages) {
 
 function answerLine(answer, message) {
   const delay = duration(1000 * (answer.at - message.at));
+  const hasArrived = ["delivered", "acknowledged"].includes(shownState(answer));
   return html`<p class=${answer.kind === "Error" ? "bad" : ""}>
     ↳ ${short(answer.sender || "hub")}
     <a href=${addressOf(answer.id)}>${answer.use_case || answer.kind} ${answer.title}</a>
-    ${duplicateMark(answer)}
+    ${duplicateMark(answer)} ${hasArrived ? "" : badge(answer)}
     <span class="hint" title=${exact(1000 * answer.at)}>+ ${delay}</span>
   </p>`;
 }

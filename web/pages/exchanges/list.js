@@ -8,7 +8,16 @@ import { main, of } from "../shell.js";
 import { text, told } from "../texts.js";
 import { endingMark } from "./headings.js";
 import { arrange, goTo, headings, loadOlder, search } from "./requests.js";
-import { addressOf, casesUnder, chosenKey, isOwn, modelOf, nameOf, state } from "./state.js";
+import {
+  addressOf,
+  casesUnder,
+  chosenKey,
+  isOwn,
+  modelOf,
+  nameOf,
+  state,
+  waiting,
+} from "./state.js";
 
 const ROW_PIXELS = 64;
 const SPARE_ROWS = 8; // drawn above and below what is seen
@@ -74,6 +83,9 @@ function notice() {
   const note = (colour, words) => html`<p class="note ${colour}" role="status">${words}</p>`;
   if (state.isStreamLost) {
     return note("bad", text("silent"));
+  }
+  if (state.stoppage && waiting().length) {
+    return note("bad", [text("hubStopped"), withCode(told(state.stoppage))]);
   }
   if (hub) {
     return note("warn", [text("hubUnheard"), withCode(told(hub))]);

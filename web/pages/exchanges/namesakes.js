@@ -20,7 +20,7 @@ export function namesakesNote({ message, namesakes }) {
   }
   return html`<div class="note why ${namesakes.some(troubleOf) ? "bad" : "warn"}" tabindex="0">
     <h2>${WORDS.title}</h2>
-    ${namesakes.map((other) => namesake({ ...other, id: message.id, is_namesake: true }))}
+    ${namesakes.map(namesake)}
     <p class="hint">${WORDS.below} ${short(message.recipient)}.</p>
   </div>`;
 }

@@ -9,7 +9,14 @@ import { partsOf } from "../shell.js";
 import { text } from "../texts.js";
 import { drawDetail } from "./detail.js";
 import { drawList, walk } from "./list.js";
-import { choose, followChanges, loadChosen, loadModels, loadOlder } from "./requests.js";
+import {
+  choose,
+  followChanges,
+  loadChosen,
+  loadModels,
+  loadOlder,
+  watchWaiting,
+} from "./requests.js";
 import { state } from "./state.js";
 import { keepingLineInSight } from "./timeline.js";
 
@@ -51,6 +58,7 @@ export async function show(main, { client, rest: [id = null] }) {
     loadChosen();
   }
   followChanges();
+  watchWaiting();
 }
 
 function listen(main) {

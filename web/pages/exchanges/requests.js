@@ -8,7 +8,18 @@ import { learnNames } from "../names.js";
 import { of, showPlayer } from "../shell.js";
 import { text } from "../texts.js";
 import { Headings } from "./headings.js";
-import { addMessages, addressOf, casesUnder, chosenKey, keyOf, nameOf, state } from "./state.js";
+import {
+  addMessages,
+  addressOf,
+  casesUnder,
+  chosenKey,
+  keyOf,
+  nameOf,
+  state,
+  waiting,
+} from "./state.js";
+
+const WAITING_MS = 3000;
 
 let isLoadingOlder = false;
 let lastRequest = 0;
@@ -115,6 +126,17 @@ function takeReader(reader) {
   update(state, { reader }, "list");
 }
 
+/** Asks whether the hub has stopped, for as long as a message stays on its way. */
+export async function watchWaiting(before = []) {
+  const names = waiting().map(nameOf);
+  const hasWaited = names.some((name) => before.includes(name));
+  const found = hasWaited ? await get(api("stoppage")).catch(() => null) : null;
+  if (found?.why || state.stoppage) {
+    update(state, { stoppage: found?.why }, "list");
+  }
+  setTimeout(watchWaiting, WAITING_MS, names);
+}
+
 // ---- the open case ----
 
 /** Opens a message, or for null goes back to the list, as a step of the browser's history. */
@@ -162,9 +184,8 @@ export async function loadChosen() {
 async function getOpened(id) {
   const found = await get(api(`messages/${encodeURIComponent(id)}`));
   const whole = found.message.case_id ? await getCase(found.message) : null;
-  const others = found.namesakes.map((each) => ({ ...found.message, ...each }));
   await learnNames(
-    partiesOf([found.message, ...others, ...found.answers, ...(whole?.messages ?? [])]),
+    partiesOf([found.message, ...found.namesakes, ...found.answers, ...(whole?.messages ?? [])]),
   );
   return { ...found, id, whole, ackOutcome: "", models: {} };
 }

@@ -27,6 +27,7 @@ export const state = {
   isAcknowledging: false,
   reader: {}, // {player, reading, hub}: who reads the inboxes, and why the hub is not heard
   isStreamLost: false,
+  stoppage: null, // why the hub passes no message, while one waits
 };
 
 export const isOwn = (message) => message.publisher === state.client.id;
@@ -41,7 +42,7 @@ export const keyOf = (message) =>
   message.case_id ? `case ${message.is_exercise} ${message.case_id}` : nameOf(message);
 
 export function chosenKey() {
-  // What was sent under one id to several recipients is listed once.
+  // A link may name the recipient of a message that is listed by its id alone.
   const { messages, chosenId } = state;
   const chosen = messages.get(chosenId) ?? messages.get(chosenId?.split("@")[0]);
   return chosen && keyOf(chosen);
@@ -53,12 +54,10 @@ export function modelOf({ use_case }) {
   return titled(use_case || "Message", told(model));
 }
 
-/** Returns a message, or what stands for a refused one that has reused its id and has no row. */
-const worstOf = (message) =>
-  message.reason === "namesake_refused" ? { ...message, state: "refused" } : message;
-const hasTrouble = (message) => troubleOf(worstOf(message));
+/** Returns the messages that are on their way. */
+export const waiting = () => [...state.messages.values()].filter((each) => each.state === "sent");
 
-const FILTERS = { all: () => true, received: isReceived, sentOnes: isOwn, wrong: hasTrouble };
+const FILTERS = { all: () => true, received: isReceived, sentOnes: isOwn, wrong: troubleOf };
 
 /** Returns the cases that pass a filter and the search. */
 export function casesUnder(filter) {
@@ -76,6 +75,10 @@ export function addMessages(messages) {
       // The client has published under the id of a message that it had received.
       const received = { ...before, is_namesake: true };
       state.messages.set(nameOf(received), received);
+    }
+    const asNamesake = nameOf({ ...message, is_namesake: true });
+    if (state.messages.get(asNamesake)?.publisher === message.publisher) {
+      state.messages.delete(asNamesake); // the id alone may stand for it now
     }
     state.messages.set(nameOf(message), message);
   }
@@ -102,7 +105,7 @@ export function addMessages(messages) {
  */
 export function summarise(messages) {
   const overdue = messages.findLast((each) => troubleOf(each) === "overdue");
-  const trouble = overdue ?? messages.map(worstOf).findLast(troubleOf);
+  const trouble = overdue ?? messages.findLast(troubleOf);
   const unacknowledged = messages.findLast((each) => each.state !== "acknowledged");
   return {
     title: agreedTitle(messages),

@@ -2,8 +2,9 @@
 
 import { html, render } from "/vendor/lit-html.js";
 import { synchronise } from "../controls.js";
-import { drawWith, redraw } from "../drawing.js";
+import { drawWith, update } from "../drawing.js";
 import { takeDroppedFiles } from "../open_file.js";
+import { loading } from "../parts.js";
 import { keptDraft } from "./kept.js";
 import * as requests from "./requests.js";
 import { editor, hasText, isDraftLink, isStillToFill, state } from "./state.js";
@@ -39,8 +40,9 @@ export async function show(main, { client }) {
     "pageshow",
     ({ persisted }) => persisted && state.isSending && location.reload(),
   );
-  redraw();
+  update(state, { isDraftComing: isDraftLink() });
   await beginOrResume(asked);
+  update(state, { isDraftComing: false });
 }
 
 /**
@@ -66,7 +68,8 @@ function draw(main) {
     select.value = select.dataset.value; // lit-html would not undo a person's earlier choice
   }
   bar.inert = state.isSending;
-  render(hasText() ? fields() : beginnings(), form);
+  const withoutText = state.isDraftComing ? loading : beginnings;
+  render(hasText() ? fields() : withoutText(), form);
   // A change in the form of an earlier text would overwrite the present one.
   form.inert = state.isBroken || state.isSending;
   synchronise(form);

@@ -137,8 +137,13 @@ export async function beginBlank(root) {
 /** The card that had the focus is gone. */
 const focusForm = () => main.querySelector(".form :is(input, select)")?.focus();
 
-/** Shows a file's bytes in place of the text. Asks first if that would lose what was typed. */
 export function openFile(bytes) {
+  const isEmpty = !new TextDecoder().decode(bytes).trim();
+  return isEmpty ? update(state, { problem: text("emptyFile") }) : showBytes(bytes);
+}
+
+/** Shows bytes in place of the text. Asks first if that would lose what was typed. */
+function showBytes(bytes) {
   if (state.isSending || (state.draft.isTyped && hasText() && !confirm(text("replaceDraft")))) {
     return;
   }
@@ -148,7 +153,7 @@ export function openFile(bytes) {
   readText();
 }
 
-export const clear = () => openFile(new Uint8Array());
+export const clear = () => showBytes(new Uint8Array());
 
 // ---- keeping the text and the form in step ----
 

@@ -32,6 +32,7 @@ export const state = {
   verdict: null, // of the models
   outcome: null, // what the hub would do with it
   problem: "",
+  isDraftComing: false, // the page's address makes a draft, which is not shown yet
   isSending: false,
   isLenient: false, // while the form alone is used, a missing field is no error until it was left
 };

@@ -14,7 +14,7 @@ from web.sandbox.api.event_stream import ServerSentEvents
 from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
 from web.shared.parties import Party
-from web.shared.requests import party_of
+from web.shared.requests import answer, party_of
 
 PING_SECONDS: Final = 15.0
 TOGETHER_SECONDS: Final = 0.25
@@ -35,6 +35,16 @@ async def stream(request: Request) -> Response:
     shown = request.headers.get("last-event-id") or request.query_params.get("after", "")
     number = int(shown) if shown.isdecimal() else sandbox_of(request).history.last_change
     return ServerSentEvents(request, _changes(sandbox_of(request), party, number))
+
+
+async def stoppage(request: Request) -> Response:
+    """Return `why` the hub passes no message, which is null if it passes them.
+
+    A page asks only while a message waits: another machine's router may stand in for this one.
+    """
+    await party_of(request)
+    sandbox = sandbox_of(request)
+    return answer({"why": await sandbox.passing.why_not(sandbox.parties.config.http)})
 
 
 async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerator[bytes]:
@@ -58,6 +68,7 @@ async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerato
                 yield b"event: state\ndata: %b\n\n" % msgspec.json.encode(state)
             async with turn((_changes, party.client.id)):
                 changed = sandbox.history.lists.changed_since(number, party.vhost, party.client.id)
+                changed = sandbox.history.with_namesakes(changed, party.client.id)
             # Skip past other clients' changes too, so that they are not scanned again.
             number = changed[-1].changed if changed else sandbox.history.last_change
             if changed:

@@ -3,6 +3,7 @@
 from functools import partial
 from typing import Any
 
+from msgspec.structs import asdict
 from starlette.requests import Request
 from starlette.responses import Response
 
@@ -13,8 +14,10 @@ from validators import Pack
 from validators.documents import Format, convert_document, judge, validation_result
 from validators.xml.writing import Unwritable
 from watch.state import State, Status
+from web.sandbox.messages.acknowledgements import steps_for
 from web.sandbox.messages.contents import cause_in, indented_xml
 from web.sandbox.messages.rows import Copy, MessageRow
+from web.sandbox.messages.statuses import namesake_row
 from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
 from web.shared.parties import Party
@@ -30,6 +33,7 @@ async def messages(request: Request) -> Response:
     async with turn(guest_of(request)):
         last = history.last_change
         rows = history.lists.messages(party.vhost, party.client.id, words, before)
+        rows = history.with_namesakes(rows, party.client.id)
     return answer({"last": last, "messages": rows})
 
 
@@ -38,7 +42,7 @@ async def message(request: Request) -> Response:
 
     The content is null unless the pages may show it. Only the message's publisher gets the cause of
     a refusal, and the `namesakes`: its messages with the same id to other recipients. Each of those
-    is asked for as `ID@RECIPIENT`.
+    is asked for as `ID@RECIPIENT`. `ack_steps` are the steps that its acknowledgement can carry.
     """
     party = await party_of(request)
     sandbox = sandbox_of(request)
@@ -48,6 +52,7 @@ async def message(request: Request) -> Response:
     all_answers = sandbox.history.lists.answers(row, party.client.id)
     other_recipients = {each.subject.recipient for each in namesakes}
     answers = [each for each in all_answers if each.sender not in other_recipients]
+    pack = sandbox.parties.packs.get(row.vhost)
     return answer(
         {
             "message": row,
@@ -58,13 +63,10 @@ async def message(request: Request) -> Response:
             else "",
             "notice": _notice(sandbox, party, status, answers),
             "answers": answers,
+            "ack_steps": steps_for(row, pack) if pack and row.recipient == party.client.id else [],
             "namesakes": [
-                {
-                    "recipient": each.subject.recipient,
-                    "state": each.state,
-                    "code": each.last.status_code,
-                    "cause": _cause(sandbox, party, each, all_answers),
-                }
+                asdict(namesake_row(row, each))
+                | {"cause": _cause(sandbox, party, each, all_answers)}
                 for each in namesakes
             ],
             "content": await _content_for(request, party, row),
@@ -145,11 +147,16 @@ def row_or_404(sandbox: Sandbox, party: Party, name: str) -> MessageRow:
 
 
 async def _content_for(request: Request, party: Party, row: MessageRow) -> dict[str, Any] | None:
-    """Return a message's content from the client's copy or a robot's; None if there is no copy."""
+    """Return a message's content from the client's copy or a robot's; None if there is no copy.
+
+    `is_from_hub` marks the hub's own report, whose cause is in two languages.
+    """
     if not may_read(sandbox_of(request), party, row):
         return None
     copy = sandbox_of(request).history.copies.copy(row, party.client.id)
-    return next(iter(await _contents(request, [copy] if copy else [])), None)
+    contents = await _contents(request, [copy] if copy else [])
+    is_from_hub = row.publisher == sandbox_of(request).parties.config.hub.id
+    return contents[0] | {"is_from_hub": is_from_hub} if contents else None
 
 
 async def _conversion(

@@ -5,7 +5,7 @@ from typing import Final
 from starlette.routing import Route
 
 from web.sandbox.api.cases import case
-from web.sandbox.api.changes import stream
+from web.sandbox.api.changes import stoppage, stream
 from web.sandbox.api.checking import check, convert, packs
 from web.sandbox.api.connection import choose_player, sheet
 from web.sandbox.api.drafts import all_stories, draft, peers
@@ -26,6 +26,7 @@ ROUTES: Final = [
     Route("/api/c/{client}/cases/{id:path}", case),
     Route("/api/c/{client}/player", choose_player, methods=["POST"]),
     Route("/api/c/{client}/stream", stream),
+    Route("/api/c/{client}/stoppage", stoppage),
     Route("/api/c/{client}/peers", peers),
     Route("/api/c/{client}/draft", draft),
     Route("/api/c/{client}/preview", preview, methods=["POST"]),

@@ -2,15 +2,13 @@
 
 import asyncio
 import sqlite3
-from datetime import datetime
 from typing import Final
-from uuid import uuid4
 
 import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
 
-from clientlib.acknowledge import RECEIVED, acknowledgement, answer_to
+from clientlib.acknowledge import RECEIVED
 from clientlib.connect import ClientError
 from clientlib.messages import summary
 from clientlib.send import send
@@ -20,6 +18,7 @@ from router.settings.strict import SettingsError
 from watch.state import State
 from web.sandbox.api.messages import party_for, row_or_404
 from web.sandbox.connection.software import PAGE_CONNECTION_NAME
+from web.sandbox.messages.acknowledgements import valid_acknowledgement
 from web.sandbox.messages.contents import as_published, published_message
 from web.sandbox.state import sandbox_of
 from web.shared.parties import Party
@@ -38,7 +37,8 @@ async def publish(request: Request) -> Response:
 async def acknowledge(request: Request) -> Response:
     """Send the message that acknowledges a received message to its sender.
 
-    Its field `step` says how far the message was processed, for example RECU (received).
+    Its field `step` says how far the message was processed, for example RECU (received). Raises
+    ApiError 422 if the client's models cannot carry that step.
     """
     party = await playable_of(request)
     sandbox = sandbox_of(request)
@@ -52,11 +52,12 @@ async def acknowledge(request: Request) -> Response:
     step = request.query_params.get("step", RECEIVED)
     read = await off_loop(request, lambda: summary(body))
     pack = sandbox.parties.packs[party.vhost]
-    if step == RECEIVED:
-        answered = answer_to(read, party.client.id, pack)
-    else:
-        _, answered = acknowledgement(
-            read, party.client.id, str(uuid4()), datetime.now().astimezone(), step
+    answered = valid_acknowledgement(read, party.client.id, pack, step)
+    if answered is None:
+        raise ApiError(
+            422,
+            f"Pas envoyé : cet acquittement serait invalide dans les modèles {party.pack}.",
+            f"Not sent: this acknowledgement would be invalid in the models {party.pack}.",
         )
     return await _send_as_client(request, party, answered, "")
 

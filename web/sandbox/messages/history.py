@@ -90,7 +90,7 @@ class History:
         with self._transaction():
             for identifier, found in recent.add_events(self._database, own + answers).items():
                 for key, status in by_key(found).items():
-                    self._update(key, status, namesakes(found, status))
+                    self._update(key, status)
                 for status in deliveries(self._database, identifier):
                     self._update_arrival(status)
             if source:
@@ -187,11 +187,11 @@ class History:
                 f"UPDATE message SET changed = ? WHERE {ONE_MESSAGE}", (self._next(), *message.key)
             )
 
-    def _update(self, key: Key, status: Status, others: list[Status]) -> None:
+    def _update(self, key: Key, status: Status) -> None:
         self._database.execute(
             "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?, ?)"
             f" ON CONFLICT DO UPDATE SET {_SET_FROM_EVENTS}, changed = excluded.changed",
-            (*key, self._next(), status.events[0].at.timestamp(), *event_columns(status, others)),
+            (*key, self._next(), status.events[0].at.timestamp(), *event_columns(status)),
         )
 
     def _update_arrival(self, status: Status) -> None:
@@ -216,7 +216,10 @@ class History:
 
     def namesakes(self, message: MessageRow, client: str) -> list[Status]:
         """Return what else this client has published under a message's id, to other recipients."""
-        shown = self.status(message, client) if client == message.publisher else None
+        is_reused = client == message.publisher and recent.has_several_recipients(
+            self._database, redact(message.id), client
+        )
+        shown = self.status(message, client) if is_reused else None
         if shown is None:
             return []
         return namesakes(recent.read_statuses(self._database, shown.subject.distribution_id), shown)
@@ -226,19 +229,22 @@ class History:
         if listed := self.lists.message(vhost, client, name):
             return listed
         identifier, _, recipient = name.rpartition("@")
-        rows = self.lists.with_id(vhost, client, identifier)
-        rows += self._namesake_rows(rows, client)
+        rows = self.with_namesakes(self.lists.with_id(vhost, client, identifier), client)
         addressed = (row for row in rows if row.recipient == recipient)
         return max(addressed, key=lambda row: row.is_namesake, default=None)
 
     def case_messages(self, vhost: str, client: str, case_id: str) -> list[MessageRow]:
         """Return a case's listed messages and their namesakes in that case, oldest first."""
-        rows = self.lists.case_messages(vhost, client, case_id)
-        rows += [each for each in self._namesake_rows(rows, client) if each.case_id == case_id]
-        return sorted(rows, key=lambda row: row.at)
+        rows = self.with_namesakes(self.lists.case_messages(vhost, client, case_id), client)
+        return sorted((row for row in rows if row.case_id == case_id), key=lambda row: row.at)
 
-    def _namesake_rows(self, rows: Iterable[MessageRow], client: str) -> list[MessageRow]:
-        return [namesake_row(row, each) for row in rows for each in self.namesakes(row, client)]
+    def with_namesakes(self, listed: Iterable[MessageRow], client: str) -> list[MessageRow]:
+        """Return a client's listed messages, each followed by its namesakes."""
+        rows = []
+        for row in listed:
+            rows.append(row)
+            rows += [namesake_row(row, each) for each in self.namesakes(row, client)]
+        return rows
 
     def forget_contents(self, before: Mapping[str, float]) -> None:
         """Delete each client's bodies and titles from before its time. Raises sqlite3.Error."""

@@ -18,6 +18,7 @@ from clientlib.folding import fold
 from router.conversions.context import PART_SUFFIX, own_id
 from router.core.protocol.message_ids import redact
 from watch.state import State
+from web.sandbox.messages.recent import RECIPIENT
 from web.sandbox.messages.rows import MessageRow, Software
 
 PAGE_ROWS: Final = 200
@@ -63,6 +64,9 @@ _SEARCHED: Final = " || ' ' || ".join(
         "id",
         *(_SEEN[column] for column in ("case_id", "sender", "recipient", "use_case", "title")),
         *(f"short_name(coalesce({_SEEN[party]}, ''))" for party in ("sender", "recipient")),
+        f"iif(publisher = :client, (SELECT coalesce(group_concat({RECIPIENT} || ' ' ||"
+        f" short_name({RECIPIENT}), ' '), '') FROM recent WHERE recent.id = message.id"
+        f" AND client = :client AND {RECIPIENT} != message.recipient), '')",
     )
 )
 _OF_TWIN: Final = _OWN.replace("message.", "twin.")
@@ -90,11 +94,13 @@ _CANDIDATES: Final = """SELECT rowid FROM message WHERE publisher = :client {con
 _OWN_ROWS: Final = _CANDIDATES.format(condition="")
 _OWN_ROWS_OF_CASE: Final = _CANDIDATES.format(condition="AND case_id = :case")
 _IS_LISTED: Final = (
-    f"NOT (publisher != :client AND message.state = 'unknown' AND id GLOB '*{PART_SUFFIX}[0-9]*')"
+    f"(message.state != 'unknown' OR id NOT GLOB '*{PART_SUFFIX}[0-9]*'"
+    f" OR publisher = :client AND EXISTS (SELECT 1 FROM body WHERE {_OWN}))"
 )
 """SQL condition that hides the extra messages into which a conversion has split a message.
 
-These parts have no events of their own, and are shown together with the original message.
+These parts have no events of their own, and are shown together with the original message. A message
+that the client's page wrote is no part, whatever its id.
 """
 
 
@@ -113,7 +119,7 @@ class MessageLists:
 
         Acknowledgements and error reports about known messages are left out. `words` must occur in
         the message's id, case id, type or title, or in the id or short name of a party, whatever
-        their letter case and accents.
+        their letter case and accents. For its publisher, each recipient of the id is a party.
         """
         asked = {"vhost": vhost, "client": client, "before": before, "words": fold(words)}
 

@@ -16,6 +16,9 @@ EVENTS_MAX: Final = 64
 Because the limit is per publisher, a client that repeats an id evicts only its own events.
 """
 
+RECIPIENT: Final = """nullif(json_extract(CAST(line AS TEXT), '$."hubex.recipient"'), '')"""
+"""SQL for the recipient of a stored event, which is NULL if the event names none."""
+
 _DROP_SURPLUS: Final = """
 DELETE FROM recent WHERE rowid IN
 (SELECT rowid FROM recent WHERE id = ? AND client = ?
@@ -41,6 +44,12 @@ def add_events(
         identifier: read_statuses(database, identifier)
         for identifier in dict.fromkeys(row[0] for row in rows)
     }
+
+
+def has_several_recipients(database: sqlite3.Connection, identifier: str, publisher: str) -> bool:
+    """Return whether a publisher's events about an id name several recipients. Decodes no event."""
+    query = f"SELECT count(DISTINCT {RECIPIENT}) > 1 FROM recent WHERE id = ? AND client = ?"
+    return bool(database.execute(query, (identifier, publisher)).fetchone()[0])
 
 
 def read_statuses(database: sqlite3.Connection, identifier: str) -> list[Status]:

@@ -21,9 +21,8 @@ class MessageRow(Struct, frozen=True):
     - `publisher` is the sender, or the partner hub that publishes for the sender.
     - `about` is the id that an acknowledgement or an error report refers to.
     - `title` is the case's reason and town, or "" if the body is unknown or has neither.
-    - `reason` is "overdue" while a delivered message is overdue. Otherwise its publisher sees
-      "namesake_refused" if the hub has refused a later message with this id to another recipient.
-      Otherwise it is "duplicate" if the message was delivered more than once.
+    - `reason` is "overdue" while a delivered message is overdue. Otherwise it is "duplicate" if the
+      message was delivered more than once.
     - `is_namesake` says that the id alone stands for another of the client's messages.
     """
 

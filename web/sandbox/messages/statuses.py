@@ -1,7 +1,6 @@
 """Derives from the hub's events what a message's publisher and recipient may each see of it."""
 
 import sqlite3
-from collections.abc import Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -15,7 +14,6 @@ from web.sandbox.messages.rows import Key, MessageRow, id_of_digest
 
 _NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
 """The actions of the events by which the watch reports a delivered message as overdue."""
-NAMESAKE_REFUSED: Final = "namesake_refused"
 DUPLICATE: Final = "duplicate"
 
 
@@ -74,11 +72,8 @@ def with_id(event: MessageEvent) -> MessageEvent:
     return replace(event, distribution_id=id_of_digest(event.client, event.body_sha256))
 
 
-def event_columns(status: Status, others: Sequence[Status] = ()) -> tuple[object, ...]:
-    """Return the values of the columns from `sender` to `is_exercise` that a status provides.
-
-    `others` are the message's namesakes, of which only its publisher may learn.
-    """
+def event_columns(status: Status) -> tuple[object, ...]:
+    """Return the values of the columns from `sender` to `is_exercise` that a status provides."""
     subject = status.subject
     sender = subject.sender or subject.client  # the hub may not have read the envelope
     is_status_known = status.is_exercise or status.delivered_at is not None
@@ -91,7 +86,7 @@ def event_columns(status: Status, others: Sequence[Status] = ()) -> tuple[object
         subject.references,
         status.state,
         status.last.status_code,
-        _reason(status, others),
+        _reason(status),
         status.is_exercise if is_status_known else None,
     )
 
@@ -113,18 +108,16 @@ def namesake_row(listed: MessageRow, status: Status) -> MessageRow:
         about=subject.references,
         state=status.state,
         code=status.last.status_code,
-        reason=_reason(status, ()),
+        reason=_reason(status),
         is_exercise=status.is_exercise,
         is_namesake=True,
     )
 
 
-def _reason(status: Status, others: Sequence[Status]) -> str:
+def _reason(status: Status) -> str:
     """Return a row's `reason`, as `MessageRow` describes it."""
     if _is_overdue(status):
         return OVERDUE
-    if status.is_with_recipient and any(each.state is State.REFUSED for each in others):
-        return NAMESAKE_REFUSED
     return status.last.reason or (DUPLICATE if _was_delivered_twice(status) else "")
 
 

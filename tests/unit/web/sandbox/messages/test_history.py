@@ -360,18 +360,24 @@ def test_the_history_finds_the_parts_of_a_converted_message_and_no_similar_id(
     assert history.copies.copies_at(written("a", 1.0), STRANGER) == []
 
 
+@pytest.mark.parametrize("client", (SENDER, RECIPIENT))
 def test_the_history_lists_a_message_that_a_conversion_has_split_only_once(
-    history: History,
+    history: History, client: str
 ) -> None:
     history.take([line("a", "forwarded", case_id="case")])
     for identifier in ("a", "a:hub-2"):
         history.keep_body(replace(written(identifier, 1.0), case_id="case"), RECIPIENT, b"{}")
     for found in (
-        history.lists.messages("v", RECIPIENT),
-        history.lists.changed_since(0, "v", RECIPIENT),
-        history.lists.case_messages("v", RECIPIENT, "case"),
+        history.lists.messages("v", client),
+        history.lists.changed_since(0, "v", client),
+        history.lists.case_messages("v", client, "case"),
     ):
         assert [message.id for message in found] == ["a"]
+
+
+def test_a_message_that_a_page_wrote_is_listed_even_with_the_id_of_a_part(history: History) -> None:
+    history.keep_body(written("a:hub-2", 1.0), SENDER, b"{}")
+    assert [message.id for message in history.lists.messages("v", SENDER)] == ["a:hub-2"]
 
 
 @pytest.mark.parametrize(
@@ -447,11 +453,28 @@ def test_only_its_publisher_learns_that_an_id_was_refused_for_a_second_recipient
     history.take([line("sent", "refused", at=2.0, recipient=STRANGER)])
 
     (own,), (got,) = (history.lists.messages("v", client) for client in (SENDER, RECIPIENT))
-    assert (own.state, own.reason, own.title) == (State.DELIVERED, "namesake_refused", "first")
+    assert (own.state, own.title) == (State.DELIVERED, "first")
     assert history.copies.body(own, SENDER) == b"first"
     (other,) = history.namesakes(own, SENDER)
     assert (other.subject.recipient, other.state) == (STRANGER, State.REFUSED)
     assert (got.reason, history.namesakes(got, RECIPIENT)) == ("", [])
+
+
+def test_only_its_publisher_lists_and_finds_an_overdue_namesake(history: History) -> None:
+    history.take([line("sent", "forwarded", case_id="case")])
+    history.take(
+        line("sent", action, at=at, recipient=STRANGER, case_id="case")
+        for at, action in ((2.0, "forwarded"), (3.0, "noticed"))
+    )
+    for words in ("", "SAMU 33"):
+        rows = history.with_namesakes(history.lists.messages("v", SENDER, words), SENDER)
+        assert [(row.recipient, row.reason) for row in rows] == [
+            (RECIPIENT, ""),
+            (STRANGER, "overdue"),
+        ]
+        assert rows == history.case_messages("v", SENDER, "case")
+    assert history.lists.messages("v", RECIPIENT, "SAMU 33") == []
+    assert len(history.with_namesakes(history.lists.messages("v", RECIPIENT), RECIPIENT)) == 1
 
 
 def test_a_refusal_that_was_corrected_or_is_another_clients_is_no_namesake(
