@@ -22,6 +22,7 @@ from tests.support.browser import look, window
 from tests.support.ihm import enter
 from tests.support.listening import free_port
 from tests.support.lone_site import Site, served
+from tests.support.waiting import wait_until
 from tests.unit.validators.support import pack
 from watch.state import State
 from web.sandbox import stories
@@ -235,9 +236,10 @@ def test_write_offers_no_story_while_a_draft_comes_and_says_that_a_file_is_empty
     held: list[Route] = []
     page.route("**/draft?*", lambda route: held.append(route))
     visit(page, pages, f"m/{first.distribution_id}")
-    with page.expect_request("**/draft?*"):
-        page.get_by_role("link", name="Demander des moyens").click()
+    page.get_by_role("link", name="Demander des moyens").click()
     expect(page.locator(".form")).to_have_text("Un instant…")
+    # Playwright calls a route's handler only during a call of its own.
+    wait_until("the draft is asked for", lambda: page.evaluate("true") and held)
     held[0].continue_()
     expect(page.locator(".verdict [role=status]")).to_be_visible()
     page.set_input_files("input[type=file]", {"name": "a", "mimeType": "", "buffer": b""})
