@@ -30,6 +30,7 @@ PACKAGES = (
 )
 NOT_READ_BY_THE_PROGRAM = (
     "bench/results/",
+    "deploy/pages_go_back.py",  # the operator runs it from a checkout
     *(f"web/vendor/{name}" for name in ("make.sh", "package")),
     *(
         f"deploy/{name}/"
