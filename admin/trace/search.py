@@ -113,15 +113,12 @@ def _on_one_watch[T](settings: Config, search: Callable[[WatchSource], T]) -> T:
 
 def _warnings(watch: WatchSource, since: float, until: float) -> list[Phrase]:
     """Return why the watch's answers about a period may be incomplete."""
-    return [
-        *(
-            []
-            if watch.coverage.is_up_to_date
-            else [joined(Plain.COLON, (Unanswered.NOT_HEARING(), Note.LAST_MISSING()))]
-        ),
-        *([Note.TOO_MANY()] if watch.was_cut else []),
-        *gap_texts(watch.coverage.gaps, since, until),
-    ]
+    warnings = []
+    if not watch.coverage.is_up_to_date:
+        warnings.append(joined(Plain.COLON, (Unanswered.NOT_HEARING(), Note.LAST_MISSING())))
+    if watch.was_cut:
+        warnings.append(Note.TOO_MANY())
+    return [*warnings, *gap_texts(watch.coverage.gaps, since, until)]
 
 
 def _describe_from_log(status: Status) -> TracedMessage:

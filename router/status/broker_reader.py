@@ -149,10 +149,11 @@ class BrokerReader:
         now = self._clock()
         parts = []
         for source in self._sources:
-            why = Why.NOT_KNOWN(error=source.error)
-            unknown = Part.of(source.kind, source.name, Health.DEGRADED, why)
-            is_fresh = now - source.read_at < self._pause_seconds(source) + STALE_SECONDS
-            parts += source.last if is_fresh else [unknown]
+            if now - source.read_at < self._pause_seconds(source) + STALE_SECONDS:
+                parts += source.last
+            else:
+                why = Why.NOT_KNOWN(error=source.error)
+                parts.append(Part.of(source.kind, source.name, Health.DEGRADED, why))
         return parts
 
     def _pause_seconds(self, source: _Source) -> float:
