@@ -88,6 +88,7 @@ def cells(page: Page, table: str) -> list[list[str]]:
 
 
 def downloaded(page: Page, table: str) -> bytes:
+    page.wait_for_timeout(110)  # Chromium silently drops a page's eleventh download in a second
     with page.expect_download() as download:
         page.locator(f"a.download[href*='table={table}&']").click()
     return download.value.path().read_bytes()
