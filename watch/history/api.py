@@ -36,6 +36,8 @@ Topic = Literal[
     "errors",
     "versions",
     "vendors",
+    "vhosts",
+    "trial",
 ]
 """A field of `HistoryAnswer` that is filled only on request."""
 
@@ -185,6 +187,54 @@ class VersionUse(Struct, frozen=True):
     last_received_at: float | None = None
 
 
+class VhostUse(Struct, frozen=True):
+    """How many messages of a model a client sent on a vhost, and was delivered there.
+
+    `sent` includes the refused ones. `model` is the one that this client saw, so it is the result
+    of a conversion in `received`. Older days (docs/how-to/report-on-the-service.md#older-days) know
+    only the pack: `vhost` is then "", and stands for any vhost that had the pack `version`.
+    """
+
+    client: str
+    vhost: str
+    version: str
+    model: str
+    sent: int = 0
+    received: int = 0
+
+
+class TrialCount(Struct, frozen=True):
+    """A client's messages of one model on a vhost, while the pack `version` was on trial there.
+
+    The trial `checked` some, and would have `refused` some of these. It could not check the
+    `unchecked` ones, because a router lacked the pack or the check failed.
+    """
+
+    client: str
+    vendor: str
+    vhost: str
+    version: str
+    model: str
+    checked: int = 0
+    refused: int = 0
+    unchecked: int = 0
+
+
+class TrialError(Struct, frozen=True):
+    """How many of the messages of a `TrialCount` broke one rule of the pack on trial."""
+
+    client: str
+    vendor: str
+    vhost: str
+    version: str
+    model: str
+    field: str
+    rule: str
+    count: int
+    first_at: float
+    last_at: float
+
+
 class VendorChange(Struct, frozen=True):
     """A client had this vendor from the time `since` until its next change."""
 
@@ -211,7 +261,8 @@ class HistoryAnswer(Struct):
 
     `to_inbox` and `to_acknowledgement` are of all selected clients together, and come with the
     topic `clients`. With `outages` come `hub_outages`, and the other periods in which no watch
-    observed the rooms: `not_observed`. `vendors` are in order, and of any time.
+    observed the rooms: `not_observed`. `vendors` are in order, and of any time. With `trial` come
+    `trial_errors`, the most frequent first.
     """
 
     missing: list[Period] = []
@@ -231,6 +282,9 @@ class HistoryAnswer(Struct):
     error_count: int = 0
     vendors: list[VendorChange] = []
     more_outages: list[MoreOutages] = []
+    vhosts: list[VhostUse] = []
+    trial: list[TrialCount] = []
+    trial_errors: list[TrialError] = []
 
 
 class StoredDay(Struct, frozen=True):
