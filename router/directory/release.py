@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from router.broker.listings import Consumer
 from router.names import DIRECTORY
 
-NEWEST_FORMAT: Final = 6
+NEWEST_FORMAT: Final = 7
 """The newest format of the directory and its packs that this release reads.
 
 Raise it with any change of their schemas, which `tests/stored/` detects. It is in the consumer tag,

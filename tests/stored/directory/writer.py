@@ -12,7 +12,7 @@ import msgspec
 from msgspec.structs import replace
 
 from router.core.directory.version import Content, Version, next_version
-from router.core.directory.vhosts import PartnerLink
+from router.core.directory.vhosts import PartnerLink, Vhost
 from router.directory.file import DirectoryFile, write_directory_file
 from tests.stored.values import save
 from validators.manifest import Manifest
@@ -64,6 +64,7 @@ LINK = {
 def content(*more_clients: dict[str, Any]) -> Content:
     """Return a directory that uses every key of the release."""
     link = {key: value for key, value in LINK.items() if key in PartnerLink.__struct_fields__}
+    trial = {"trial_pack": "3.4.1"} if "trial_pack" in Vhost.__struct_fields__ else {}
     tables = {
         "client": [
             {"id": SAMU, "vhosts": [HEALTH, FIRE], "format": "json"},
@@ -86,7 +87,7 @@ def content(*more_clients: dict[str, Any]) -> Content:
         "vhost": [
             {"name": HEALTH, "pack": "v3", "perimeter": "15-15"},
             {"name": OLD_HEALTH, "pack": "v1", "perimeter": "15-15", "use_cases": ["RS-*"]},
-            {"name": FIRE, "pack": "v3", "perimeter": "15-18"},
+            {"name": FIRE, "pack": "v3", "perimeter": "15-18", **trial},
         ],
         "perimeter": [{"name": "15-local", "use_cases": ["RS-EDA", "GEO-*"]}],
         "link": [link, link | {"vhost": OLD_HEALTH, "way": "fetch", "far_key": ""}],
