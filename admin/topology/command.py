@@ -36,35 +36,6 @@ class TopologyRefused(SettingsError):
     """
 
 
-class Options(Struct, frozen=True):
-    """The options with which a command changes the directory.
-
-    - `action` and `facts` are written to the audit log.
-    - `force` removes a client even if its inboxes hold messages, which are reported to their
-      senders as undelivered. Without it, such a client is kept.
-    - `urgent` goes ahead even if the audit log cannot be written, if foreign policies overrule the
-      hub's, or if the broker's version is one that the hub refuses.
-    - `read_packs` checks this machine's model packs, and stores their digests in the version. The
-      first version always does so.
-    - `members` first creates the missing members (replicas) of quorum queues and streams.
-    - `file` is the directory file being applied. An outdated file cannot unblock a client.
-    - `unblocks` names a client to let in even though the directory is lost and the broker's
-      permissions show the client as blocked.
-    - `progress(text, share)` displays the progress of a long list of operations, which are then
-      summarised instead of listed.
-    """
-
-    action: str = "topology apply"
-    facts: Mapping[str, AuditFact] = field(default_factory=dict)
-    force: bool = False
-    urgent: bool = False
-    read_packs: bool = False
-    members: bool = False
-    file: DirectoryFile | None = None
-    unblocks: str = ""
-    progress: Callable[[str, float], None] | None = None
-
-
 class Planned(Struct, frozen=True):
     """The next version of the directory, and the operations that make the broker match it.
 
@@ -108,3 +79,36 @@ class Planned(Struct, frozen=True):
         if not self.is_new:
             return ()
         return changes(content_of(self.before), self.version.content) or ("the clients as before",)
+
+
+class Options(Struct, frozen=True):
+    """The options with which a command changes the directory.
+
+    - `action` and `facts` are written to the audit log.
+    - `force` removes a client even if its inboxes hold messages, which are reported to their
+      senders as undelivered. Without it, such a client is kept.
+    - `urgent` goes ahead even if the audit log cannot be written, if foreign policies overrule the
+      hub's, or if the broker's version is one that the hub refuses.
+    - `read_packs` checks this machine's model packs, and stores their digests in the version. The
+      first version always does so.
+    - `members` first creates the missing members (replicas) of quorum queues and streams.
+    - `file` is the directory file being applied. An outdated file cannot unblock a client.
+    - `unblocks` names a client to let in even though the directory is lost and the broker's
+      permissions show the client as blocked.
+    - `progress(text, share)` displays the progress of a long list of operations, which are then
+      summarised instead of listed.
+    - `counts_rights` counts the permissions that are set, and leaves out their patterns.
+    - `review` sees the plan before any of it is carried out, and may raise to refuse it.
+    """
+
+    action: str = "topology apply"
+    facts: Mapping[str, AuditFact] = field(default_factory=dict)
+    force: bool = False
+    urgent: bool = False
+    read_packs: bool = False
+    members: bool = False
+    file: DirectoryFile | None = None
+    unblocks: str = ""
+    progress: Callable[[str, float], None] | None = None
+    counts_rights: bool = False
+    review: Callable[[Planned], None] | None = None

@@ -14,7 +14,7 @@ from admin.directory.merge import Merged, listed_twice, merge, merge_new
 from admin.directory.writer import DirectoryWriter
 from admin.topology.apply import Applied, change, version_in_force
 from admin.topology.client_flags import unblocked
-from admin.topology.command import Edit, Options
+from admin.topology.command import Edit, Options, Planned
 from router.broker.management import Management, ManagementError, management_of
 from router.core.directory.version import Content, Version, completed
 from router.directory.file import (
@@ -139,17 +139,27 @@ def apply(
     force: bool = False,
     say: Callable[[str], None] = print,
     progress: Callable[[str, float], None] | None = None,
+    counts_rights: bool = False,
+    review: Callable[[Planned], None] | None = None,
 ) -> Applied:
     """Apply the directory file: this is `hubex topology apply`.
 
     The file's content becomes the next version, the broker is changed to match, and the new
-    version's number is written into the file. Raises DirectoryFileError, Outdated, and the errors
-    of `change`.
+    version's number is written into the file. `Options` explains the options. Raises
+    DirectoryFileError, Outdated, and the errors of `change`.
     """
     path = config.directory.file
     with locked(path.parent):
         file = read_file(config, others)
-        options = Options(force=force, read_packs=True, members=True, file=file, progress=progress)
+        options = Options(
+            force=force,
+            read_packs=True,
+            members=True,
+            file=file,
+            progress=progress,
+            counts_rights=counts_rights,
+            review=review,
+        )
         done = change(config, api, edit_of(config, file, others), options, say)
         # Read the file again, because somebody may have edited it meanwhile. Clients that could not
         # be removed stay out of the file, so that the next apply tries again to remove them.

@@ -232,7 +232,16 @@ class SetUserLimits(Operation, frozen=True):
         api.put("user-limits", self.user, "max-channels", body={"value": self.limits.channels})
 
 
-class SetTopicRights(Operation, frozen=True):
+class SetPermission(Operation, frozen=True):
+    """Sets a permission, whose patterns can fill several screens."""
+
+    @property
+    def subject(self) -> str:
+        """The operation's line without the patterns."""
+        raise NotImplementedError
+
+
+class SetTopicRights(SetPermission, frozen=True):
     """Sets a user's topic permission: the routing keys with which it may publish."""
 
     plural = "keys of users"
@@ -240,15 +249,18 @@ class SetTopicRights(Operation, frozen=True):
     rights: TopicRights
     before: TopicRights | None = None
 
+    @property
+    def subject(self) -> str:
+        return f"{'+' if self.before is None else '~'} [{self.vhost}] keys of {self.rights.user}"
+
     def __str__(self) -> str:
-        sign = "+" if self.before is None else "~"
-        return f"{sign} [{self.vhost}] keys of {self.rights.user}: {self.rights.write}"
+        return f"{self.subject}: {self.rights.write}"
 
     def perform(self, api: Management, config: Config) -> None:
         put_topic_rights(api, self.vhost, self.rights)
 
 
-class SetRights(Operation, frozen=True):
+class SetRights(SetPermission, frozen=True):
     """Sets a user's configure, write and read permissions in a vhost."""
 
     plural = "rights of users"
@@ -256,11 +268,14 @@ class SetRights(Operation, frozen=True):
     rights: Rights
     before: Rights | None = None
 
+    @property
+    def subject(self) -> str:
+        return f"{'+' if self.before is None else '~'} [{self.vhost}] rights of {self.rights.user}"
+
     def __str__(self) -> str:
         rights = self.rights
-        sign = "+" if self.before is None else "~"
         patterns = f"configure {rights.configure} write {rights.write} read {rights.read}"
-        return f"{sign} [{self.vhost}] rights of {rights.user}: {patterns}"
+        return f"{self.subject}: {patterns}"
 
     def perform(self, api: Management, config: Config) -> None:
         put_rights(api, self.vhost, self.rights)

@@ -11,7 +11,7 @@ from admin.directory.capacity import capacity_faults, capacity_warnings
 from admin.directory.faults import declined_faults, directory_faults, kept_faults
 from admin.directory.writer import DirectoryWriter
 from admin.topology.broker_notes import Notes
-from admin.topology.broker_state import Actual
+from admin.topology.broker_state import Actual, read_vhost_names
 from admin.topology.client_flags import (
     changing_sides,
     idle_logins,
@@ -30,6 +30,7 @@ from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.forces import crossing_warnings
 from admin.topology.guest_keys import guest_key_faults
 from admin.topology.operations import LockOut
+from admin.topology.packs import CheckedPacks, check_packs, new_trials, old_router_faults
 from admin.topology.passwords import compare_passwords, created_users, own_users
 from admin.topology.reading import lock_and_read, read_broker
 from admin.topology.running import (
@@ -39,6 +40,7 @@ from admin.topology.sides import side_faults
 from admin.topology.summary import listed_clients
 from router import names
 from router.broker.management import Management
+from router.broker.monitor import Monitor
 from router.core.directory.routes import changed_routes
 from router.core.directory.sharing import use_case_faults
 from router.core.directory.slips import (
@@ -59,10 +61,10 @@ from router.core.directory.version import (
     with_blocked,
 )
 from router.directory.file import read_directory_file
+from router.directory.release import releases_of_routers
 from router.observe.audit import AuditError
 from router.observe.person import command_person
 from router.settings.config import Config
-from router.settings.packs import Packs, PacksError
 from router.settings.sections import MIB
 from router.tls.contexts import PkiError
 from validators.manifest import Manifest
@@ -91,13 +93,15 @@ def plan_change(
     before = lock_and_read(config, api, writer)
     current = content_of(before)
     wanted = completed(edit(before), before)
-    digests, manifests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
     stored = before.content if before else _last_stored(config, options)
+    packs = _read_packs(config, wanted, before, stored, options.read_packs)
+    manifests = packs.manifests
     slips, slip_warnings = _slips(config, before, stored, wanted, options, manifests)
     if faults := (
         *directory_faults(config, wanted, before.former if before else (), stored),
         *slips,
-        *pack_faults,
+        *packs.faults,
+        *_trial_faults(config, api, before, wanted),
     ):
         raise TopologyRefused(*faults)
 
@@ -118,6 +122,7 @@ def plan_change(
         *([BEGINS_ANEW] if is_lost else []),
         *blocks,
         *slip_warnings,
+        *packs.warnings,
         *(crossing_warnings(wanted, manifests) if manifests else ()),
     )
     test_logins = Notes.TEST_LOGIN.read(config, api) if config.ihm.vhosts else frozenset[str]()
@@ -172,7 +177,7 @@ def plan_change(
         # version of this one.
         first_number=int(at.timestamp()),
     )
-    version = replace(version, pack_digests=digests)
+    version = replace(version, pack_digests=packs.digests)
     if before is not None and _says_the_same(version, before):
         version = before
     # A site that accepts larger messages than the default has raised the broker's limit too.
@@ -283,31 +288,34 @@ def _says_the_same(version: Version, before: Version) -> bool:
 
 
 def _read_packs(
-    config: Config, wanted: Content, before: Version | None, read: bool
-) -> tuple[Mapping[str, str], Mapping[str, Manifest], list[object]]:
-    """Return the digest and the manifest of each model pack, and the errors in the packs.
+    config: Config, wanted: Content, before: Version | None, stored: Content | None, read: bool
+) -> CheckedPacks:
+    """Check the model packs.
 
-    If the packs load, the errors are message types that the directory names and no pack defines. If
+    If the packs load, the faults are message types that the directory names and no pack defines. If
     there is a previous version and `read` is not set, that version's digests are returned
     unchecked, and no manifest.
     """
     if before is not None and not read:
-        return before.pack_digests, {}, []
-    packs = Packs(config.packs.folder)
-    digests = dict[str, str]()
-    faults = list[object]()
-    manifests = dict[str, Manifest]()
-    for name in dict.fromkeys(vhost.pack for vhost in wanted.vhosts):
-        applied = before.pack_digests.get(name, "") if before else ""
-        try:
-            digests[name], pack = packs.load(name, applied)
-        except PacksError as error:
-            faults += error.faults
-        else:
-            manifests[name] = pack.manifest
-    models = _models_of(manifests)
+        return CheckedPacks(before.pack_digests)
+    applied = before.pack_digests if before else {}
+    packs = check_packs(config.packs.folder, wanted, stored or Content(), applied)
+    if packs.faults:
+        return packs
+    models = _models_of(packs.manifests)
     declined = declined_faults(wanted.clients, models)
-    return digests, manifests, faults or [*use_case_faults(wanted.sharing, models), *declined]
+    return replace(packs, faults=(*use_case_faults(wanted.sharing, models), *declined))
+
+
+def _trial_faults(
+    config: Config, api: Management, before: Version | None, wanted: Content
+) -> list[str]:
+    """Return an error for each new `trial_pack`, if a running router could not read the version."""
+    trials = new_trials(wanted, content_of(before))
+    if not trials or config.hub.vhost not in read_vhost_names(api):
+        return []
+    routers = releases_of_routers(Monitor(api).consumers(config.hub.vhost), config.broker.user)
+    return list(old_router_faults(trials, routers))
 
 
 def _models_of(manifests: Mapping[str, Manifest]) -> set[str]:

@@ -1,16 +1,16 @@
 """Runs the operations of a plan on the broker, and checks that the broker has kept them."""
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from admin.directory.writer import DirectoryWriter
 from admin.topology.broker_state import read_actual
-from admin.topology.command import Say
+from admin.topology.command import Options, Say
 from admin.topology.diff import plan
 from admin.topology.operations import CreateQueue, DeleteQueue, Operation, PutShovel
 from admin.topology.shovels import put_shovel
-from admin.topology.summary import SCREEN_LINES, format_operations
+from admin.topology.summary import SCREEN_LINES, operation_lines
 from router.broker.management import Management, ManagementError
 from router.broker.queues import NACK_DELAY_MS
 from router.core.directory.version import (
@@ -28,6 +28,7 @@ SETTLE_SECONDS: Final = 2.0
 """How long to wait for messages and directory versions that are in transit to arrive."""
 DELAYED_SECONDS: Final = NACK_DELAY_MS / 1000 + SETTLE_SECONDS
 """After this time a nacked message is ready again or, if nacked anew, counted by the API."""
+_PLAIN: Final = Options()
 
 
 class NotKept(ManagementError):
@@ -46,20 +47,23 @@ def perform(
     writer: DirectoryWriter,
     operations: Sequence[Operation],
     say: Say,
-    progress: Callable[[str, float], None] | None = None,
+    options: Options = _PLAIN,
 ) -> None:
     """Run the operations in order, and show them or their progress to the operator.
 
     The directory's lock is checked before each operation, because a process that was suspended may
     have lost it.
     """
-    show = progress if len(operations) > SCREEN_LINES else None
-    for line in format_operations(operations) if show else ():
+    show = options.progress if len(operations) > SCREEN_LINES else None
+    lines = operation_lines(
+        operations, is_long=show is not None, counts_rights=options.counts_rights
+    )
+    for line in filter(None, lines) if show else ():
         say(line)
-    for done, operation in enumerate(operations, 1):
+    for done, (operation, line) in enumerate(zip(operations, lines, strict=True), 1):
         writer.check()
-        if show is None:
-            say(str(operation))
+        if line and show is None:
+            say(line)
         if isinstance(operation, CreateQueue):
             writer.declare(operation.vhost, operation.queue)
         elif isinstance(operation, PutShovel):

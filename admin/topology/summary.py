@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-from admin.topology.operations import Operation
+from admin.topology.operations import Operation, SetPermission
 
 SCREEN_LINES: Final = 20
 """A plan with at most this many operations is listed in full."""
@@ -18,21 +18,34 @@ _NEW_CLIENT: Final = "+ client "
 
 def format_operations(operations: Sequence[Operation]) -> list[str]:
     """Return one line for each operation, or for each kind and vhost if the plan is long."""
-    if len(operations) <= SCREEN_LINES:
-        return [str(operation) for operation in operations]
-    groups = [_group(operation) for operation in operations]
-    counts = Counter(groups)
+    return list(filter(None, operation_lines(operations, is_long=len(operations) > SCREEN_LINES)))
+
+
+def operation_lines(
+    operations: Sequence[Operation], *, is_long: bool, counts_rights: bool = False
+) -> list[str]:
+    """Return each operation's line, which is "" if an earlier line has counted the operation.
+
+    If the plan `is_long`, all similar operations are counted. With `counts_rights`, permissions are
+    counted in any plan, and their patterns are left out.
+    """
+    counts = Counter(map(_group, operations))
+    counted = set()
     lines = []
-    for operation, group in zip(operations, groups, strict=True):
-        if group is None:
-            lines.append(str(operation))
-        elif counts[group] > 1:
-            lines.append(f"{group[0]} {counts[group]} {group[1]}")
-        elif len(str(operation)) > _LINE_CHARACTERS:
-            lines.append(f"{str(operation)[:_LINE_CHARACTERS]}…")
-        else:
-            lines.append(str(operation))
-    return list(dict.fromkeys(lines))
+    for operation in operations:
+        group = _group(operation)
+        line = str(operation)
+        may_count = is_long
+        if counts_rights and isinstance(operation, SetPermission):
+            line = operation.subject
+            may_count = True
+        if group is not None and may_count and counts[group] > 1:
+            line = "" if group in counted else f"{group[0]} {counts[group]} {group[1]}"
+            counted.add(group)
+        elif group is not None and is_long and len(line) > _LINE_CHARACTERS:
+            line = f"{line[:_LINE_CHARACTERS]}…"
+        lines.append(line)
+    return lines
 
 
 def listed_clients(changes: Sequence[str]) -> list[str]:

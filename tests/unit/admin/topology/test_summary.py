@@ -1,7 +1,13 @@
 """Tests that `topology plan` lists a small plan in full, and summarises a large plan."""
 
 from admin.topology.operations import Bind, CreateQueue, DeleteQueue, LockOut, Operation, SetRights
-from admin.topology.summary import SCREEN_LINES, format_operations, listed_clients, total
+from admin.topology.summary import (
+    SCREEN_LINES,
+    format_operations,
+    listed_clients,
+    operation_lines,
+    total,
+)
 from router.broker.objects import Binding, Queue, Rights
 
 QUEUE = Queue("q", {"x-queue-type": "quorum"})
@@ -53,3 +59,16 @@ def test_a_topology_plan_summarises_many_new_clients_in_one_line() -> None:
     new = [f"+ client {number}" for number in range(SCREEN_LINES + 1)]
     assert listed_clients(new[1:]) == new[1:]
     assert listed_clients([*new, "- client x"]) == [f"+ {len(new)} clients", "- client x"]
+
+
+def test_apply_counts_rights_also_in_a_short_plan_and_leaves_out_their_patterns() -> None:
+    changed = SetRights("v", RIGHTS, RIGHTS)
+    queue = CreateQueue("v", QUEUE)
+    operations = [changed, queue, queue, changed, SetRights("v", RIGHTS)]
+    assert operation_lines(operations, is_long=False, counts_rights=True) == [
+        "~ [v] 2 rights of users",
+        str(queue),
+        str(queue),
+        "",
+        "+ [v] rights of a",
+    ]
