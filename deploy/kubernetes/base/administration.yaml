@@ -35,7 +35,8 @@ spec:
               trap exit TERM
               first=/etc/hubex/first-directory.toml
               apply() { HUBEX_OPERATOR=pod-start hubex topology apply --take; }
-              until apply || { [ ! -e clients.toml ] && cat $first >clients.toml && apply; }; do
+              # A container that restarts in its pod may find an edit that nobody has confirmed, such as a change of pack.
+              until [ -e applied ] || apply || { [ ! -e clients.toml ] && cat $first >clients.toml && apply; }; do
                 cmp -s $first clients.toml && rm clients.toml
                 sleep 5
               done
