@@ -30,6 +30,8 @@ XML: Final = "XML"
 ERROR_REPORT: Final = "RS-ERROR"
 """The history does not count the reports that the hub itself writes, which any client can get."""
 
+_XML_ONLY: Final = frozenset(("namespace", "aliases_added", "aliases_removed", "order"))
+"""The kinds of `FieldChange` that no JSON message can show."""
 _ANYTHING: Final = FieldChange("", "", "", breaks_senders=True, breaks_recipients=True)
 """Stands for the changes between two packs that cannot be compared."""
 
@@ -146,7 +148,7 @@ def _breaks_recipient(rows: Iterable[FieldChange], client: Client, vhost: str) -
 
 
 def _is_xml_only(change: FieldChange) -> bool:
-    return change.model == XML
+    return change.model == XML or change.what in _XML_ONLY
 
 
 def _traffic_on(
@@ -232,6 +234,7 @@ def _described(change: FieldChange) -> BreakingChange:
         change.what,
         change.breaks_senders,
         change.breaks_recipients,
+        _is_xml_only(change),
         change.sentence("fr"),
         change.sentence("en"),
     )

@@ -53,6 +53,7 @@ class BreakingChange(Struct, frozen=True):
     what: str
     breaks_senders: bool
     breaks_recipients: bool
+    is_xml_only: bool
     fr: str
     en: str
 

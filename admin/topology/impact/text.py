@@ -65,11 +65,8 @@ def _heading(model: ModelImpact) -> str:
 def _change(change: BreakingChange) -> str:
     sides = {"senders": change.breaks_senders, "recipients": change.breaks_recipients}
     whom = " and ".join(side for side, breaks in sides.items() if breaks)
-    return (
-        f"breaks {whom}: {change.field} {change.en}"
-        if change.field
-        else f"breaks {whom}: {change.en}"
-    )
+    where = " in XML" if change.is_xml_only else ""
+    return f"breaks {whom}{where}: {' '.join(filter(None, (change.field, change.en)))}"
 
 
 def _client(client: AffectedClient) -> str:

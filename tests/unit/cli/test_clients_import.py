@@ -239,9 +239,10 @@ def test_clients_import_keeps_a_custom_pack_of_the_stated_generation_and_refuses
 ) -> None:
     (folder := shell.folder / "packs" / "3.4.1").mkdir(parents=True)
     (folder / "manifest.json").write_bytes((shipped_packs() / "v3" / "manifest.json").read_bytes())
-    write_directory(shell.directory, (), vhosts=(Vhost(V3, "3.4.1", HEALTH),))
+    vhost = Vhost(V3, "3.4.1", HEALTH, trial_pack="3.5.0")
+    write_directory(shell.directory, (), vhosts=(vhost,))
     imports(shell, file_of(entry(A, V3), majorModelVersionPerVhost={V3: "v3"}))
-    assert content(shell).vhosts == (Vhost(V3, "3.4.1", HEALTH),)
+    assert content(shell).vhosts == (vhost,)
     assert (
         "says v2, but its pack 3.4.1 is v3"
         in run(shell, file_of(majorModelVersionPerVhost={V3: "v2"}))[2]

@@ -74,6 +74,7 @@ EVERYBODY = [("b", 5, 6), ("a", 10, 0), ("c", 0, 4)]
         (row("RC-DE"), [("a", 10, 0), ("b", 5, 0)]),
         (row("XML"), [("a", 10, 0), ("b", 5, 0)]),
         (row("XML", False, True), [("c", 0, 4)]),
+        (FieldChange("RS-RI", "", "namespace", True, True), [("a", 10, 0), ("c", 0, 4)]),
         (row("RS-ERROR"), []),
         (row("RS-ERROR", False, True), EVERYBODY),
     ],
