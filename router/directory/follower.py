@@ -2,15 +2,18 @@
 
 A new version takes effect at once, with the packs that are already loaded. A vhost whose pack is
 missing is reported by `faults`. It keeps its previous pack if it had one. Otherwise it is left out,
-and messages for its clients are retried (docs/delivery/workers.md#the-directory).
+and messages for its clients are retried (docs/delivery/workers.md#the-directory). A pack on trial
+that cannot be used is only reported.
 """
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 
 from router.core.directory.clients import DirectoryError
 from router.core.directory.slips import stored_slips
 from router.core.directory.version import Version, changes, content_of
+from router.core.directory.vhosts import Vhost
+from router.core.message.trial import Trial, TrialResult
 from router.core.routing.decisions import Rules
 from router.directory.rules import rules_of
 from router.observe.events import Level
@@ -44,6 +47,8 @@ class DirectoryFollower:
         self._digests: dict[str, str] = {}
         """For each pack, the directory's digest when its files were last read."""
         self._pack_faults: dict[str, str] = {}
+        self._trial_errors: dict[str, str] = {}
+        """The type of the first error of each pack's trial, since its files were read."""
         self._newest: Version | None = None
         self._read_error = self._version_error = ""
         self._due = asyncio.Event()
@@ -61,6 +66,27 @@ class DirectoryFollower:
                     f"vhost {vhost.name} lacks its pack: "
                     f"{self._pack_faults.get(vhost.pack, 'it is loading')}"
                 )
+            if vhost.is_on_trial and (fault := self._trial_fault(vhost)):
+                yield f"vhost {vhost.name} routes, but its trial of {vhost.trial_pack} {fault}"
+
+    def _trial_fault(self, vhost: Vhost) -> str:
+        tried, own = self._packs.get(vhost.trial_pack), self._serving.get(vhost.name)
+        if tried is None:
+            fault = self._pack_faults.get(vhost.trial_pack)
+            return f"checks nothing: {fault}" if fault else ""
+        if own is not None and not _same_generation(tried, own):
+            return f"checks nothing: that pack is not of the generation of {own.name}"
+        if error := self._trial_errors.get(vhost.trial_pack):
+            return f"has left messages unchecked: internal error: {error}"
+        return ""
+
+    def trial_failed(self, result: TrialResult) -> None:
+        """Note that a pack on trial has raised an error. Only its first one is logged."""
+        if result.pack not in self._trial_errors:
+            self._trial_errors[result.pack] = result.error
+            text = f"the trial of {result.pack} leaves a message unchecked: {result.error}"
+            self._notice("error", "trial_failed", text)
+            self._changed()
 
     def take(self, version: Version) -> None:
         """Put a version of the directory in force.
@@ -94,10 +120,10 @@ class DirectoryFollower:
             self._due.clear()
             if (version := self._newest) is None:
                 continue
-            wanted = {
-                vhost.pack: version.pack_digests.get(vhost.pack, "")
-                for vhost in version.content.vhosts
-            }
+            vhosts = version.content.vhosts
+            in_use = [each.pack for each in vhosts]
+            on_trial = [each.trial_pack for each in vhosts if each.is_on_trial]
+            wanted = {name: version.pack_digests.get(name, "") for name in (*in_use, *on_trial)}
             due = {
                 name: digest for name, digest in wanted.items() if self._digests.get(name) != digest
             }
@@ -114,13 +140,19 @@ class DirectoryFollower:
         `applied_digest`, the one in the directory, use the pack but log a warning.
         """
         self._digests[name] = applied_digest
+        self._trial_errors.pop(name, None)
         try:
             digest, self._packs[name] = await asyncio.to_thread(
                 self._files.load, name, applied_digest
             )
-        except PacksError as error:
-            self._pack_faults[name] = f"{error}; install it, then send SIGHUP"
-            self._notice("error", "directory_refused", str(error))
+        except Exception as error:  # anything but PacksError is our bug
+            reason = (
+                str(error)
+                if isinstance(error, PacksError)
+                else f"model pack {name!r}: internal error: {type(error).__name__}"
+            )
+            self._pack_faults[name] = f"{reason}; install it, then send SIGHUP"
+            self._notice("error", "directory_refused", reason)
             return
         if digest != applied_digest:
             text = f"model pack {name!r} differs from the one that was applied"
@@ -139,7 +171,7 @@ class DirectoryFollower:
             if each.pack in self._packs
         }
         try:
-            rules = rules_of(self._config, version, packs)
+            rules = rules_of(self._config, version, packs, self._trials(version, packs))
         except Exception as error:  # anything but DirectoryError is our bug
             reason = (
                 str(error)
@@ -161,3 +193,19 @@ class DirectoryFollower:
             "directory_used",
             f"version {version.number} of the directory, by {version.by}: {changed}",
         )
+
+    def _trials(self, version: Version, packs: Mapping[str, Pack]) -> dict[str, Trial]:
+        """Return each vhost's trial. A new one begins once its pack was read, or found missing."""
+        trials = {}
+        for vhost in version.content.vhosts:
+            name = vhost.trial_pack
+            tried, own = self._packs.get(name), packs.get(vhost.name)
+            if vhost.is_on_trial and own and (tried or name in self._pack_faults):
+                trials[vhost.name] = Trial(
+                    name, tried if tried and _same_generation(tried, own) else None
+                )
+        return trials
+
+
+def _same_generation(one: Pack, other: Pack) -> bool:
+    return one.manifest.generation == other.manifest.generation

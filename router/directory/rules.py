@@ -8,6 +8,7 @@ from router.conversions.convert import Conversion, Side
 from router.conversions.rules import load_rules
 from router.core.directory.sharing import Sharing
 from router.core.directory.version import Version
+from router.core.message.trial import Trial
 from router.core.routing.decisions import OtherVhost, Rules
 from router.names import KEPT_MAX_MS, TRACE_HEADERS
 from router.settings.config import Config
@@ -15,10 +16,12 @@ from router.settings.pack_folders import shipped_packs
 from validators import Pack
 
 
-def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dict[str, Rules]:
+def rules_of(
+    config: Config, version: Version, packs: Mapping[str, Pack], trials: Mapping[str, Trial] = {}
+) -> dict[str, Rules]:
     """Return the routing rules of each vhost whose schemas are loaded. Raises DirectoryError.
 
-    Both `packs` and the result are keyed by the name of the vhost.
+    `packs`, `trials` and the result are keyed by the name of the vhost.
     """
     content = version.content
     directories = version.directories(config.hub.id)
@@ -61,6 +64,7 @@ def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dic
             ),
             deadlines=content.deadlines,
             limits=queue_limits(config, len(content.vhosts)),
+            trial=trials.get(name),
         )
         for name, pack in usable.items()
     }

@@ -274,6 +274,14 @@ class MessageEvent(Event):
     It includes retries, and the time that a replayed message was parked. So the time to the inbox
     is `waited_ns + duration_ns` (docs/concepts/broker.md#waits).
     """
+    delivered_as: tuple[str, ...] = ()
+    """The models in which a converted message was delivered, unless that is just its `use_case`."""
+    trial_pack: str = ""
+    """The pack on trial in the vhost. Only the last outcome of a valid message has this field."""
+    trial_outcome: str = ""
+    """What that pack says of the message: "passed", "refused" or "unchecked"."""
+    trial_faults: tuple[BrokenRule, ...] = ()
+    """The `faults` for which that pack would refuse the message."""
 
     @property
     def ids(self) -> set[str]:

@@ -25,6 +25,7 @@ from router.cause import RULES_OF_THE_HUB, BrokenRule, Cause
 from router.core.directory.clients import Client
 from router.core.limits.quota import Use
 from router.core.message.invalid_bodies import warned_rules
+from router.core.message.trial import TrialResult
 from router.core.protocol.error_codes import Code, cut
 from router.core.protocol.message_ids import redact
 from router.core.protocol.overdue import Reason
@@ -79,13 +80,16 @@ class Recorder:
         clients: Iterable[Client] = (),
         send_counts: Callable[[], None] = lambda: None,
         offer_copy: Callable[[SandboxCopy], None] = lambda _: None,
+        trial_failed: Callable[[TrialResult], None] = lambda _: None,
     ) -> None:
         """Create the recorder, and the series that must exist from the start.
 
         `send_counts` must send the changes of `counts` to the supervisor at once. `offer_copy` is
-        called with each message that a test client has published.
+        called with each message that a test client has published, and `trial_failed` with each
+        result of a trial that has an error.
         """
         self._offer_copy = offer_copy
+        self._trial_failed = trial_failed
         self._test_clients: set[str] = set()
         self._log = log
         self._send_counts = send_counts
@@ -270,9 +274,14 @@ class Recorder:
             event.exercise = True
         if facts.more_references:
             event.more_references = facts.more_references
-        if isinstance(decision, Relay) and decision.left_out is not None:
-            event.status_code = int(decision.left_out.code)
-            event.cause = _loggable_cause(decision.left_out)
+        if facts.trial is not None:
+            self._add_trial(event, facts.trial)
+        if isinstance(decision, Relay):
+            if decision.use_cases != (facts.use_case,):
+                event.delivered_as = decision.use_cases
+            if decision.left_out is not None:
+                event.status_code = int(decision.left_out.code)
+                event.cause = _loggable_cause(decision.left_out)
         self._write(
             event if delivery.unreported is None else self._as_undeliverable(event, delivery)
         )
@@ -317,6 +326,13 @@ class Recorder:
             event.status_code = delivery.decision.facts.status_code
         return event
 
+    def _add_trial(self, event: MessageEvent, result: TrialResult) -> None:
+        event.trial_pack = result.pack
+        event.trial_outcome = result.outcome
+        event.trial_faults = result.faults
+        if result.error:
+            self._trial_failed(result)
+
     def _count_warning(self, warning: Fault) -> None:
         """Count a message's code that its published code list lacks, by field and list.
 
@@ -354,6 +370,8 @@ class Recorder:
             event = self._requested_report(delivery, decision)
         if delivery.role is not _OVERDUE:
             self._tallies.ended(delivery)
+        if decision.facts.trial is not None and not isinstance(decision, Retry):
+            self._add_trial(event, decision.facts.trial)
         event.duration_ns = duration_ns
         self._write(
             event if delivery.unreported is None else self._as_undeliverable(event, delivery)

@@ -201,6 +201,7 @@ class Worker:
                 (),
                 self._send_counts,
                 self._contained(SANDBOX_PART, self._sandbox.offer),
+                self._directory.trial_failed,
             )
             self._why[vhost] = STARTING
             if is_running:

@@ -77,5 +77,9 @@ def event_with_every_field(second: float, **fields: Any) -> MessageEvent:
         "host": "hub1.example",
         "exercise": True,
         "waited_ns": 40_000_000,
+        "delivered_as": ("RS-RI", "RS-SR"),
+        "trial_pack": "3.4.1",
+        "trial_outcome": "passed",
+        "trial_faults": (("resource.vehicleType", "enum"),),
     }
     return event("every-field", second, **every | fields)

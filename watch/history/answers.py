@@ -27,7 +27,7 @@ from watch.history.api import (
     VersionUse,
 )
 from watch.history.days import BUCKET_SECONDS, SEPARATOR
-from watch.history.errors import most_frequent_errors
+from watch.history.errors import most_frequent_errors, most_frequent_trial_errors, trial_counts
 from watch.history.periods import Periods, seconds_of, union
 from watch.history.reading import Reading, check_size
 from watch.history.rows import Messages
@@ -76,6 +76,11 @@ def answer(history: History, query: HistoryQuery, content: Content, now: float) 
         found.not_observed = list(starmap(Period, timeline.not_observed()))
     if "errors" in query.topics:
         found.errors, found.error_count = most_frequent_errors(reading, selection)
+    if "trial" in query.topics:
+        found.trial = trial_counts(reading, selection)
+        found.trial_errors, found.trial_error_count = most_frequent_trial_errors(reading, selection)
+    if "vhosts" in query.topics:
+        found.vhosts = messages.vhost_use()
     if "versions" in query.topics:
         found.versions = _versions(reading, selection)
     if "vendors" in query.topics:

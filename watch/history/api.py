@@ -262,7 +262,7 @@ class HistoryAnswer(Struct):
     `to_inbox` and `to_acknowledgement` are of all selected clients together, and come with the
     topic `clients`. With `outages` come `hub_outages`, and the other periods in which no watch
     observed the rooms: `not_observed`. `vendors` are in order, and of any time. With `trial` come
-    `trial_errors`, the most frequent first.
+    `trial_errors` and `trial_error_count`, which are cut and counted like the errors.
     """
 
     missing: list[Period] = []
@@ -285,6 +285,7 @@ class HistoryAnswer(Struct):
     vhosts: list[VhostUse] = []
     trial: list[TrialCount] = []
     trial_errors: list[TrialError] = []
+    trial_error_count: int = 0
 
 
 class StoredDay(Struct, frozen=True):

@@ -2,14 +2,15 @@
 
 from bisect import bisect, bisect_left
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
 from typing import Final
 
 from router import names
-from router.cause import RULES_OF_THE_HUB
+from router.cause import RULES_OF_THE_HUB, BrokenRule
 from router.conversions.by_design import lost_by_design
 from router.core.directory.clients import ClientOf
+from router.core.message import trial
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
 from watch.history import daily, days
@@ -61,11 +62,14 @@ class Tally:
         for event in events:
             if event.unreported:
                 self._count_unreported(event)
+            if event.trial_pack:
+                self._count_trial(event)
             if event.action == Action.FORWARDED:
                 # Nearly all events come here, so their names are looked up once for each route.
                 route = (
                     event.client, event.sender, event.queue, event.recipient, event.use_case,
-                    event.vhost, event.inbox_vhost, event.kind, event.at.timestamp() // 60,
+                    event.vhost, event.inbox_vhost, event.delivered_as, event.kind,
+                    event.at.timestamp() // 60,
                 )  # fmt: skip
                 deliveries[route].append(event)
             elif event.action == Action.REFUSED and event.dead_in:
@@ -117,7 +121,8 @@ class Tally:
         at = max(map(_TIME_OF, events)).timestamp()
         day = day_of(at)
         client, _, reader, _ = route = self._route(first, first.queue)
-        packs = known.pack(first.vhost), known.pack(first.inbox_vhost or first.vhost)
+        vhosts = first.vhost, first.inbox_vhost or first.vhost
+        packs = known.pack(vhosts[0]), known.pack(vhosts[1])
         duplicates = replays = 0
         to_inbox = defaultdict[int, int](int)
         in_router = defaultdict[int, int](int)
@@ -136,7 +141,9 @@ class Tally:
         is_answer = first.kind in names.ABOUT_ANOTHER
         outcome = ANSWERED if is_answer else "delivered"
         counts = {outcome: len(events) - duplicates, outcome + DUPLICATE: duplicates}
-        self._put_messages(at, (*route, first.use_case, *packs), counts | {"replayed": replays})
+        counts["replayed"] = replays
+        where = *map(known.vhost, vhosts), " ".join(first.delivered_as)
+        self._put_messages(at, (*route, first.use_case, *packs), where, counts)
         for bucket, count in to_inbox.items():
             put(day, days.TO_INBOX, (reader, str(bucket)), count)
         put(day, days.LAST_USE, (client, packs[0], "sent"), int(1000 * at))
@@ -155,7 +162,9 @@ class Tally:
         packs = self._vocabulary.pack(vhost), self._vocabulary.pack(event.vhost)
         outcome = "expired" if event.reason == "expired" else "rejected"
         about = *self._route(event, event.dead_in), model, *packs
-        self._put_messages(event.at.timestamp(), about, {outcome: 1, "replayed": event.replayed})
+        where = self._vocabulary.vhost(vhost), self._vocabulary.vhost(event.vhost), ""
+        counts = {outcome: 1, "replayed": event.replayed}
+        self._put_messages(event.at.timestamp(), about, where, counts)
 
     def _origin_in_tally(self, dead_letter: MessageEvent) -> tuple[str, str]:
         """Return the model and vhost of a message that has died as soon as it was delivered."""
@@ -203,7 +212,8 @@ class Tally:
         at = event.at.timestamp()
         route = self._route(event, "")
         pack = self._vocabulary.pack(event.vhost)
-        self._put_messages(at, (*route, event.use_case, pack, ""), counts)
+        where = self._vocabulary.vhost(event.vhost), "", ""
+        self._put_messages(at, (*route, event.use_case, pack, ""), where, counts)
         self.history.put(day_of(at), days.LAST_USE, (route[0], pack, "sent"), int(1000 * at))
 
     def _count_unreported(self, event: MessageEvent) -> None:
@@ -214,14 +224,33 @@ class Tally:
     def _count_errors(self, event: MessageEvent, code: int) -> None:
         known = self._vocabulary
         at = event.at.timestamp()
-        day = day_of(at)
         client = known.client(event.client)
         about = client, self._vendor(client, at), event.use_case, known.pack(event.vhost), str(code)
-        for fault in set(event.faults) or [("", "")]:
+        self._put_errors(at, days.OF_ERRORS, about, event.faults)
+
+    def _count_trial(self, event: MessageEvent) -> None:
+        at = event.at.timestamp()
+        client = self._vocabulary.client(event.client)
+        vhost = self._vocabulary.vhost(event.vhost)
+        about = client, self._vendor(client, at), vhost, event.trial_pack, event.use_case
+        self.history.put(day_of(at), days.TRIAL, (*about, event.trial_outcome), 1)
+        if event.trial_outcome == trial.REFUSED:
+            self._put_errors(at, days.OF_TRIAL_ERRORS, about, event.trial_faults)
+
+    def _put_errors(
+        self,
+        at: float,
+        sections: Sequence[str],
+        about: tuple[str, ...],
+        faults: Sequence[BrokenRule],
+    ) -> None:
+        day = day_of(at)
+        counts, first, last = sections
+        for fault in set(faults) or [("", "")]:
             key = *about, *fault
-            self.history.put(day, days.ERRORS, key, 1)
-            self.history.put(day, days.FIRST_ERROR, key, int(1000 * at))
-            self.history.put(day, days.LAST_ERROR, key, int(1000 * at))
+            self.history.put(day, counts, key, 1)
+            self.history.put(day, first, key, int(1000 * at))
+            self.history.put(day, last, key, int(1000 * at))
 
     # ---- keys ------------------------------------------------------------------------------------
 
@@ -245,10 +274,16 @@ class Tally:
         earlier = vendor_at(self._earlier_vendors.get(client, ()), at)
         return OTHER if earlier is None else earlier
 
-    def _put_messages(self, at: float, about: tuple[str, ...], counts: Mapping[str, int]) -> None:
-        """Count messages by their outcome. `about` is their route, their model and both packs."""
+    def _put_messages(
+        self, at: float, about: tuple[str, ...], where: tuple[str, ...], counts: Mapping[str, int]
+    ) -> None:
+        """Count messages by their outcome.
+
+        `about` is their route, their model and both packs. `where` is both vhosts, and the models
+        that were delivered.
+        """
         vendors = self._vendor(about[0], at), self._vendor(about[2], at)
         for outcome, count in counts.items():
             if count:
-                key = *about, outcome, *vendors
+                key = *about, outcome, *vendors, *where
                 self.history.put(day_of(at), days.MESSAGES, key, int(count))

@@ -22,11 +22,17 @@ from watch.history.periods import Periods, seconds_of, union
 
 # The sections of a day. Each maps a key, whose parts are in the comment, to an integer.
 MESSAGES: Final = "messages"
-"""client, sender, reader, recipient, model, both packs, outcome, both vendors"""
+"""client, sender, reader, recipient, model, both packs, outcome, both vendors, both vhosts, and
+the delivered models with blanks between them, unless these are just that model
+"""
 LOST_FIELDS: Final = "lost_fields"  # client, reader, model, both packs, field
 ERRORS: Final = "vendor_errors"  # client, vendor, model, pack, code, field, rule
 FIRST_ERROR: Final = "first_vendor_error"  # as ERRORS: epoch milliseconds
 LAST_ERROR: Final = "last_vendor_error"  # as ERRORS: epoch milliseconds
+TRIAL: Final = "trial"  # client, vendor, vhost, the pack on trial, model, the trial's outcome
+TRIAL_ERRORS: Final = "trial_errors"  # client, vendor, vhost, the pack on trial, model, field, rule
+FIRST_TRIAL_ERROR: Final = "first_trial_error"  # as TRIAL_ERRORS: epoch milliseconds
+LAST_TRIAL_ERROR: Final = "last_trial_error"  # as TRIAL_ERRORS: epoch milliseconds
 TO_INBOX: Final = "to_inbox"  # reader, bucket
 TO_ACKNOWLEDGEMENT: Final = "to_acknowledgement"  # reader, bucket
 LAST_USE: Final = "last_use"  # client, pack, "sent" or "received": epoch milliseconds
@@ -48,6 +54,11 @@ OLDER_ERRORS: Final = "errors"
 OLDER_FIRST_ERROR: Final = "first_error"
 OLDER_LAST_ERROR: Final = "last_error"
 
+# The sections of each kind of error: its counts, its first times and its last times.
+OF_ERRORS: Final = ERRORS, FIRST_ERROR, LAST_ERROR
+OF_OLDER_ERRORS: Final = OLDER_ERRORS, OLDER_FIRST_ERROR, OLDER_LAST_ERROR
+OF_TRIAL_ERRORS: Final = TRIAL_ERRORS, FIRST_TRIAL_ERROR, LAST_TRIAL_ERROR
+
 SEPARATOR: Final = "\t"
 BUCKET_SECONDS: Final = tuple(0.001 * 1.2**bucket for bucket in range(102))
 """The middle of each bucket of the histograms, up to a day. It is within 10 % of its durations."""
@@ -60,16 +71,25 @@ PARTY_KEYS_MAX: Final = 40_000
 LOST_FIELD_KEYS_MAX: Final = 5000
 ERROR_KEYS_MAX: Final = 500
 _BOUNDS: Final = {
-    MESSAGES: (ROUTE_KEYS_MAX, (1, 3, 4, 5, 6)),
+    MESSAGES: (ROUTE_KEYS_MAX, (1, 3, 4, 5, 6, 12)),
     LOST_FIELDS: (LOST_FIELD_KEYS_MAX, (1, 5)),
-    **dict.fromkeys((ERRORS, FIRST_ERROR, LAST_ERROR), (ERROR_KEYS_MAX, (5, 6))),
+    **dict.fromkeys((*OF_ERRORS, *OF_TRIAL_ERRORS), (ERROR_KEYS_MAX, (5, 6))),
 }
 """The most keys that a client adds to a section in a day, and the parts that are OTHER beyond.
 
 A key's length is bounded too, because no part of it is a sender's text.
 """
 
-_OF_EVENTS: Final = (MESSAGES, LOST_FIELDS, ERRORS, OLDER_ERRORS, TO_INBOX, TO_ACKNOWLEDGEMENT)
+_OF_EVENTS: Final = (
+    MESSAGES,
+    LOST_FIELDS,
+    ERRORS,
+    OLDER_ERRORS,
+    TRIAL,
+    TRIAL_ERRORS,
+    TO_INBOX,
+    TO_ACKNOWLEDGEMENT,
+)
 _SUMMED: Final = (*_OF_EVENTS, PRESENCE)
 _WITH_THE_COUNTS: Final = (*_OF_EVENTS, COUNTED, OLDER_COUNTED, UNSENT)
 WEIGHED: Final = (COUNTED, OLDER_COUNTED, OBSERVED, HUB_OUTAGES)
@@ -132,7 +152,7 @@ def operation_of(section: str) -> Callable[[int, int], int]:
     """Return the function that makes one value of a key's two values from different events."""
     if section in _SUMMED:
         return operator.add
-    return min if section in (FIRST_ERROR, OLDER_FIRST_ERROR) else max
+    return min if section in (FIRST_ERROR, OLDER_FIRST_ERROR, FIRST_TRIAL_ERROR) else max
 
 
 def add(figures: Figures, more: Figures) -> None:

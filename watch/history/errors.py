@@ -1,64 +1,102 @@
-"""Sums the errors of a period, by client, vendor, model, pack, code, field and rule."""
+"""Sums the errors of a period, and what the packs on trial would have refused."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from operator import add
 from sys import intern
-from typing import Final
 
+from router.core.message import trial
 from watch.history import days
-from watch.history.api import ERRORS_MAX, ErrorCount
+from watch.history.api import ERRORS_MAX, ErrorCount, TrialCount, TrialError
 from watch.history.days import SEPARATOR
-from watch.history.reading import Reading
+from watch.history.reading import Reading, check_size
 from watch.history.selection import Selection
 
-_COUNTS: Final = days.ERRORS, days.OLDER_ERRORS
-_FIRST: Final = days.FIRST_ERROR, days.OLDER_FIRST_ERROR
-_LAST: Final = days.LAST_ERROR, days.OLDER_LAST_ERROR
+_Items = Iterator[tuple[str, int]]
+_Summed = tuple[list[str], int, float, float]
+"""The parts of an error's key, its count, and its first and last time."""
 
 
 def most_frequent_errors(reading: Reading, selection: Selection) -> tuple[list[ErrorCount], int]:
     """Return the most frequent errors of the selected clients, and the number of all of them."""
+
+    def items(place: int) -> _Items:
+        yield from _selected(reading, selection, days.OF_ERRORS[place])
+        for key, value in reading.items(days.OF_OLDER_ERRORS[place]):
+            client, rest = key.split(SEPARATOR, 1)
+            vendor = selection.first_vendor(client)
+            if selection.has(client, vendor):
+                yield SEPARATOR.join((client, vendor, rest)), value
+
+    summed, total = _most_frequent(items)
+    errors = [
+        ErrorCount(client, vendor, model, pack, int(code), field, rule, count, first, last)
+        for (client, vendor, model, pack, code, field, rule), count, first, last in summed
+    ]
+    return errors, total
+
+
+def most_frequent_trial_errors(
+    reading: Reading, selection: Selection
+) -> tuple[list[TrialError], int]:
+    """Return the same for the errors that packs on trial have found."""
+    summed, total = _most_frequent(
+        lambda place: _selected(reading, selection, days.OF_TRIAL_ERRORS[place])
+    )
+    errors = [
+        TrialError(client, vendor, vhost, pack, model, field, rule, count, first, last)
+        for (client, vendor, vhost, pack, model, field, rule), count, first, last in summed
+    ]
+    return errors, total
+
+
+def trial_counts(reading: Reading, selection: Selection) -> list[TrialCount]:
+    """Return how many messages of the selected clients the trials have seen. Raises TooLarge."""
+    outcomes = defaultdict[str, Counter[str]](Counter)
+    for key, count in _selected(reading, selection, days.TRIAL):
+        about, _, outcome = key.rpartition(SEPARATOR)
+        outcomes[about][outcome] += count
+        check_size(len(outcomes))
+    found = []
+    for about, counts in sorted(outcomes.items()):
+        client, vendor, vhost, pack, model = map(intern, about.split(SEPARATOR))
+        refused = counts[trial.REFUSED]
+        figures = counts[trial.PASSED] + refused, refused, counts[trial.UNCHECKED]
+        found.append(TrialCount(client, vendor, vhost, pack, model, *figures))
+    return found
+
+
+def _most_frequent(items: Callable[[int], _Items]) -> tuple[list[_Summed], int]:
+    """Sum one kind of error. `items` yields its counts for 0, and its times for 1 and 2."""
     counts = Counter[str]()
     left_out = 0
-    for key, count in _error_items(reading, selection, _COUNTS):
+    for key, count in items(0):
         counts[key] += count
         if len(counts) > 2 * ERRORS_MAX:
             left_out += len(counts) - ERRORS_MAX
             counts = Counter(dict(counts.most_common(ERRORS_MAX)))
     kept = dict(counts.most_common(ERRORS_MAX))
     if left_out:  # a key may have come again after it was left out
-        kept = _combined(add, _error_items(reading, selection, _COUNTS), kept)
-    first = _combined(min, _error_items(reading, selection, _FIRST), kept)
-    last = _combined(max, _error_items(reading, selection, _LAST), kept)
-    errors = []
-    for key, count in sorted(kept.items()):
-        client, vendor, model, pack, code, field, rule = map(intern, key.split(SEPARATOR))
-        times = first[key] / 1000, last[key] / 1000
-        errors.append(
-            ErrorCount(client, vendor, model, pack, int(code), field, rule, count, *times)
-        )
-    errors.sort(key=lambda error: -error.count)
-    return errors, len(counts) + left_out
+        kept = _combined(add, items(0), kept)
+    first = _combined(min, items(1), kept)
+    last = _combined(max, items(2), kept)
+    summed = [
+        ([*map(intern, key.split(SEPARATOR))], count, first[key] / 1000, last[key] / 1000)
+        for key, count in sorted(kept.items(), key=lambda item: (-item[1], item[0]))
+    ]
+    return summed, len(counts) + left_out
 
 
-def _error_items(
-    reading: Reading, selection: Selection, sections: tuple[str, str]
-) -> Iterator[tuple[str, int]]:
-    """Yield the selected keys and values of a section, and of its older form."""
-    for key, value in reading.items(sections[0]):
+def _selected(reading: Reading, selection: Selection, section: str) -> _Items:
+    """Yield the selected items of a section whose keys begin with a client and its vendor."""
+    for key, value in reading.items(section):
         client, vendor, _ = key.split(SEPARATOR, 2)
         if selection.has(client, vendor):
             yield key, value
-    for key, value in reading.items(sections[1]):
-        client, rest = key.split(SEPARATOR, 1)
-        vendor = selection.first_vendor(client)
-        if selection.has(client, vendor):
-            yield SEPARATOR.join((client, vendor, rest)), value
 
 
 def _combined(
-    operation: Callable[[int, int], int], items: Iterator[tuple[str, int]], keys: Mapping[str, int]
+    operation: Callable[[int, int], int], items: _Items, keys: Mapping[str, int]
 ) -> dict[str, int]:
     found: dict[str, int] = {}
     for key, value in items:

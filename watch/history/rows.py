@@ -1,6 +1,6 @@
 """Sums the section `MESSAGES` into rows, grouped by any of a query's keys."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from datetime import date
 from functools import cached_property
@@ -8,7 +8,7 @@ from sys import intern
 from typing import Final
 
 from watch.history import days
-from watch.history.api import Counts, GroupKey
+from watch.history.api import Counts, GroupKey, VhostUse
 from watch.history.counting import ANSWERED, DUPLICATE
 from watch.history.reading import Reading, check_size
 from watch.history.selection import Selection
@@ -17,6 +17,8 @@ _Key = tuple[str, ...]
 _Test = Callable[[list[str]], bool]
 
 _CLIENT, _READER, _OUTCOME, _VENDOR, _READERS_VENDOR = 0, 2, 7, 8, 9
+_WHERE: Final = 10
+"""The first part that the keys of older days lack: both vhosts, and the delivered models."""
 _PLACES: Final = {
     "sender": 1,
     "recipient": 3,
@@ -73,6 +75,23 @@ class Messages:
                 if self.is_received(parts):
                     received[parts[_READER]] += count
         return sent, received
+
+    def vhost_use(self) -> list[VhostUse]:
+        """Return what each selected client sent and was delivered on each vhost."""
+        sent = Counter[tuple[str, str, str, str]]()
+        received = Counter[tuple[str, str, str, str]]()
+        for key, count in self._reading.items(days.MESSAGES, self._totals):
+            parts = self._parts(key)
+            client, _, reader, _, model, pack, readers_pack, outcome = parts[:_VENDOR]
+            vhost, readers_vhost, delivered_as = parts[_WHERE : _WHERE + 3] or ("", "", "")
+            is_delivered = outcome.startswith(("delivered", ANSWERED))
+            if (is_delivered or outcome == "refused") and self.is_sent(parts):
+                sent[client, vhost, pack, model] += count
+            if is_delivered and self.is_received(parts):
+                for each in delivered_as.split() or [model]:
+                    received[reader, readers_vhost, readers_pack, each] += count
+            check_size(max(len(sent), len(received)))
+        return [VhostUse(*key, sent[key], received[key]) for key in sorted({*sent, *received})]
 
     def rows(self, by: Sequence[GroupKey], passes: _Test) -> list[Counts]:
         """Return the messages whose keys pass a test, grouped and sorted."""

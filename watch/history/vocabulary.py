@@ -55,6 +55,9 @@ class Vocabulary:
         """Return a client's vendor, and since when it has surely had that one."""
         return self._vendors.get(client, ("", 0.0))
 
+    def vhost(self, name: str) -> str:
+        return name.replace(SEPARATOR, " ") if name in self._packs else OTHER
+
     def pack(self, vhost: str) -> str:
         return self._packs.get(vhost, OTHER)
 

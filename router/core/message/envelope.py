@@ -340,6 +340,8 @@ class ValidMessage(Struct):
     text: bytes
     parsed: dict[str, Any] | None = None
     """The parsed form of `text`, if reading has made one. Use `take_parsed`."""
+    has_usual_envelope: bool = True
+    """Whether the envelope was accepted without the pack, as it would be with any other."""
 
     def take_parsed(self) -> dict[str, Any] | None:
         """Return `parsed` and forget it, so that the caller may change it."""
@@ -359,6 +361,7 @@ class Unread(Struct, frozen=True):
     reference: str
     envelope: Envelope | None
     use_cases: tuple[str, ...] = ()
+    faults: Sequence[Fault] = ()
 
 
 def read_xml(body: bytes, pack: Pack) -> ValidMessage | Unread:
@@ -373,7 +376,7 @@ def read_xml(body: bytes, pack: Pack) -> ValidMessage | Unread:
         mapped = pack.xml.read_message(body)
     except ContentFaults as refused:
         text = _explained(refused.faults, pack, explain)
-        return Unread(Code.INVALID_MESSAGE, text, scan_reference(body), None)
+        return Unread(Code.INVALID_MESSAGE, text, scan_reference(body), None, (), refused.faults)
     if not mapped.faults:
         result = read_json(mapped.json, pack, explain)
         if isinstance(result, ValidMessage):
@@ -410,6 +413,7 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMess
             _explained((CROWDED,), pack, explain),
             reference,
             quick[0] if quick else None,
+            faults=(CROWDED,),
         )
     faults: Sequence[Fault] = ()
     plain = plain_read(text)
@@ -435,7 +439,7 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMess
         return Unread(
             Code.UNRECOGNIZED_MESSAGE_FORMAT, cause("unreadable"), reference_id(text), None
         )
-    return ValidMessage(*slow, *pack.judge(slow[0].content), text)
+    return ValidMessage(*slow, *pack.judge(slow[0].content), text, has_usual_envelope=False)
 
 
 def _refused(
@@ -452,7 +456,7 @@ def _refused(
     else:
         reference = cut(envelope.distributionID) or scan_reference(text)
     explained = _explained(faults, pack, explain)
-    return Unread(code, explained, reference, envelope, use_cases_in(text, pack))
+    return Unread(code, explained, reference, envelope, use_cases_in(text, pack), faults)
 
 
 def _explained(faults: Sequence[Fault], pack: Pack, explain: Explain) -> Cause:

@@ -59,8 +59,30 @@ def use_cases_in(text: bytes, pack: Pack) -> tuple[str, ...]:
 
 def broken_rules(faults: Sequence[Fault], pack: Pack) -> tuple[BrokenRule, ...]:
     """Return the first distinct fields and rules of validation errors that have JSON paths."""
-    examined = (fault for fault in faults[:_EXAMINED_FAULTS] if fault.rule != "more")
-    return _first_distinct((_field(fault, pack), fault.rule) for fault in examined)
+    # The pack may know the name of an unknown field, and still forbid it there.
+    return _first_distinct(
+        (_field(fault, pack, hides_last=fault.rule == "unknown"), fault.rule)
+        for fault in _examined(faults)
+    )
+
+
+def rules_broken_on_trial(
+    faults: Sequence[Fault], own: Pack, tried: Pack
+) -> tuple[BrokenRule, ...]:
+    """Return the `broken_rules` of a message that its `own` pack accepts, and `tried` does not.
+
+    Both packs give names: only the first knows a field that is gone, and only the second a new one.
+    """
+
+    def field(fault: Fault) -> str:
+        known = _field(fault, own)
+        return _field(fault, tried) if known.rpartition(".")[2] == OTHER_FIELD else known
+
+    return _first_distinct((field(fault), fault.rule) for fault in _examined(faults))
+
+
+def _examined(faults: Sequence[Fault]) -> Iterator[Fault]:
+    return (fault for fault in faults[:_EXAMINED_FAULTS] if fault.rule != "more")
 
 
 def name_repeated_elements(faults: Sequence[Fault]) -> list[Fault]:
@@ -91,7 +113,7 @@ def _first_distinct(rules: Iterator[BrokenRule]) -> tuple[BrokenRule, ...]:
     return tuple(islice(dict.fromkeys(rules), MOST_RULES))
 
 
-def _field(fault: Fault, pack: Pack) -> str:
+def _field(fault: Fault, pack: Pack, *, hides_last: bool = False) -> str:
     """Return a fault's dotted path in its model, or in the `envelope.` or the `header.`.
 
     The path ends with `OTHER_FIELD` in place of the first name that the model lacks there.
@@ -101,8 +123,8 @@ def _field(fault: Fault, pack: Pack) -> str:
     names = [step[1] for step in islice(steps, _MOST_STEPS)]
     if not names:
         return ""
-    if fault.rule == "unknown":
-        names[-1] = None  # the pack may know this name, and still forbid it here
+    if hides_last:
+        names[-1] = None
 
     envelope, header, use_cases = pack.classes()
     if not in_message:

@@ -17,6 +17,7 @@ from router.core.directory.sharing import Sharing
 from router.core.directory.vhost_view import Directory
 from router.core.limits.quota import QueueLimits
 from router.core.message.envelope import Envelope, ValidMessage
+from router.core.message.trial import Trial, TrialResult
 from router.core.protocol.error_codes import Code, conversion_code
 from router.core.protocol.message_ids import (
     ABOUT_NONE,
@@ -59,6 +60,7 @@ class Rules(Struct, frozen=True):
     """The names of the client's AMQP headers that the hub passes on to the recipient."""
     deadlines: tuple[Deadline, ...] = ()
     limits: QueueLimits = QueueLimits()
+    trial: Trial | None = None
 
     def home_directory(self, home: str) -> Directory:
         """Return the directory of the vhost in which a message was published (`Delivery.home`).
@@ -105,6 +107,7 @@ class Facts(Struct, frozen=True, gc=False):
     more_references: tuple[Reference, ...] = ()
     """The answered messages after the first, if the envelope contains several answers."""
     is_exercise: bool = False
+    trial: TrialResult | None = None
 
 
 NO_FACTS: Final = Facts()
@@ -226,6 +229,8 @@ class Relay(Struct, frozen=True):
     """The fields whose values the hub supplied."""
     left_out: Refuse | None = None
     """The error report that lists the vehicles or statuses that the conversion had to omit."""
+    use_cases: tuple[str, ...] = ()
+    """The distinct models of the `bodies`."""
 
 
 class Refuse(Struct, frozen=True):

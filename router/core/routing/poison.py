@@ -43,6 +43,11 @@ def is_poison(delivery: Delivery) -> bool:
     )
 
 
+def may_have_crashed(delivery: Delivery) -> bool:
+    """Return whether there is a first sign that a message crashes workers."""
+    return delivery.crashes > 0 or delivery.delivery_count >= ALONE_COUNT
+
+
 class Suspects:
     """Collects the evidence of poison for the messages of one consuming channel.
 

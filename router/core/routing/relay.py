@@ -93,6 +93,7 @@ def convert_for_reader(
     facts = convert.facts
     wanted = convert.reader.wire_format
     bodies = []
+    use_cases: tuple[str, ...] = ()
     budget = SizeBudget(rules.max_message_bytes)
 
     is_leaving = leaves_health(
@@ -133,6 +134,7 @@ def convert_for_reader(
             )
             budget.take(len(body))  # XML is longer than the JSON that the conversion has counted
             bodies.append(body)
+            use_cases += checked.use_cases
             lost += changed
             too_large = refused_size(body, convert.reader)
             if too_large is not None:
@@ -160,6 +162,7 @@ def convert_for_reader(
         warnings=convert.reading.warnings,
         filled=filled,
         left_out=left_out,
+        use_cases=tuple(dict.fromkeys(use_cases)),
     )
 
 

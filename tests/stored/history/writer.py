@@ -35,9 +35,15 @@ def make_day() -> days.Day:
         (Client(SAMU, "Acme"), Client(HUB, "Best", speaks_for=(HUB,))), vhosts=CONTENT.vhosts
     )
     refusal = {"action": "refused", "status_code": 300}
+    tried = {"trial_pack": "3.4.1", "trial_outcome": "refused", "trial_faults": (("name", "enum"),)}
+    converted = {"lost": "name", "delivered_as": ("RS-EDA",)}
     # By its number: when the batch was sent, how long its worker had routed, and its events.
     batches = {
-        1: (4, 4, [event("case", 1, lost="name", duration_ns=2_000_000), answer("case", 3)]),
+        1: (
+            4,
+            4,
+            [event("case", 1, **converted, **tried, duration_ns=2_000_000), answer("case", 3)],
+        ),
         2: (20, 20, [event("held", 19, action="parked")]),
         4: (61, 61, [event("bad", 60, **refusal, faults=(("name", "type"),))]),
         5: (91, 5, [event("held", 90, possible_duplicate=True, replayed=True)]),
