@@ -41,7 +41,7 @@ def check_packs(
     manifests = dict[str, Manifest]()
     errors = dict[str, PacksError]()
     used = dict.fromkeys(vhost.pack for vhost in wanted.vhosts)
-    on_trial = [vhost for vhost in wanted.vhosts if vhost.trial_pack not in ("", vhost.pack)]
+    on_trial = [vhost for vhost in wanted.vhosts if vhost.is_on_trial]
     for name in dict.fromkeys((*used, *(vhost.trial_pack for vhost in on_trial))):
         try:
             digests[name], pack = packs.load(name, applied_digests.get(name, ""))

@@ -17,7 +17,9 @@ from pytest_benchmark.fixture import BenchmarkFixture
 
 from admin.directory.faults import directory_faults
 from admin.topology.broker_state import Actual, ActualVhost
-from admin.topology.diff import plan
+from admin.topology.command import Planned
+from admin.topology.diff import Plan, plan
+from admin.topology.impact.reading import read_impact
 from bench.micro import history, nation, traces
 from bench.micro.served import served
 from deploy.local.hubex_process import HUBEX
@@ -137,6 +139,27 @@ def test_benchmark_times_the_plan_for_an_empty_broker(
     benchmark.group = f"commands, {clients} clients"
     benchmark.name = "topology plan, without the broker and the start"
     benchmark.pedantic(run, rounds=ROUNDS)  # type: ignore[no-untyped-call]
+
+
+def test_benchmark_times_whom_a_change_of_pack_breaks(
+    benchmark: BenchmarkFixture, tmp_path: Path
+) -> None:
+    content = history.directory_of(1000)
+    file = tmp_path / "watch.sqlite"
+    history.fill(file, day_of(time.time()), 31, content)
+    before = next_version(None, content, by="bench", at=datetime.now(UTC))
+    wanted = replace(content, vhosts=(replace(content.vhosts[0], pack="v2"),))
+    version = next_version(before, wanted, by="bench", at=datetime.now(UTC))
+    planned = Planned(before, wanted, version, Plan(), (), (), (), notes=(), can_delay=False)
+
+    def run() -> None:
+        impact = read_impact(load_config(tmp_path / "hubex.toml", {}), planned)
+        assert len(impact.broken_by_packs()) == len(content.clients)
+
+    benchmark.group = f"commands, {len(content.clients)} clients"
+    benchmark.name = "topology plan, whom a change of pack breaks"
+    with served(file, tmp_path, content):
+        benchmark.pedantic(run, rounds=ROUNDS)  # type: ignore[no-untyped-call]
 
 
 @pytest.fixture(scope="module")

@@ -82,12 +82,21 @@ def into_inbox(site: Site, vhost: str, inbox: str) -> None:
     site.api.post("exchanges", vhost, "hub.inbox", "publish", body=message)
 
 
+def test_topology_apply_counts_the_rights_and_only_the_audit_log_has_their_patterns(
+    site: Site,
+) -> None:
+    said = site.done("topology", "apply")
+    assert "+ [commands] 2 rights of users" in said and "+ [commands] 2 keys of users" in said
+    assert not any(" configure " in line for line in said)
+    assert any(f"rights of {A}: configure " in line for line in audited(site)[0]["changes"])
+
+
 def test_topology_apply_does_what_plan_listed_and_a_second_plan_is_empty(site: Site) -> None:
     *planned, total = site.done("topology", "plan", "--all")
     assert not site.api.get("permissions") or "commands" not in {
         vhost["name"] for vhost in site.api.get("vhosts")
     }
-    done = site.done("topology", "apply")
+    done = site.done("topology", "apply", "--all")
     operations = [line for line in planned if not line.startswith("directory: ")]
     assert total.startswith(f"{len(operations)} changes on the broker: ")
     assert [line for line in done if " of the directory: " not in line] == operations

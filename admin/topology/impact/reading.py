@@ -6,12 +6,11 @@ Invariant: a missing watch or a missing old pack is no error. `Impact.unknown` t
 import time
 from collections.abc import Iterator
 from functools import cache
-from math import ceil
-from typing import Final
 
 from admin.models.compare import FieldChange, compare
 from admin.models.fields import Models
 from admin.topology.command import Planned
+from admin.topology.impact.gaps import DAY_SECONDS, history_gaps
 from admin.topology.impact.matching import (
     PackChange,
     changed_packs,
@@ -28,8 +27,6 @@ from router.settings.packs import Packs, PacksError
 from watch.asking import EventsError
 from watch.history.api import HistoryAnswer, HistoryClient, HistoryQuery
 from watch.history.calendar import day_of
-
-_DAY_SECONDS: Final = 86_400
 
 
 def read_impact(config: Config, planned: Planned, *, packs_only: bool = False) -> Impact:
@@ -109,24 +106,10 @@ def _overwritten_packs(config: Config, before: Version, after: Version) -> Itera
 def _read_history(config: Config) -> tuple[HistoryAnswer, list[str]]:
     """Return the history of the last days, which is empty without a watch, and what it lacks."""
     now = time.time()
-    since = now - DAYS * _DAY_SECONDS
+    since = now - DAYS * DAY_SECONDS
     query = HistoryQuery(day_of(since), day_of(now), topics=("vhosts", "trial"))
     try:
         history = HistoryClient(config.watch).history(query)
     except EventsError as error:
         return HistoryAnswer(), [f"the history cannot be read: {error}"]
-    return history, list(_gaps(history, since))
-
-
-def _gaps(history: HistoryAnswer, since: float) -> Iterator[str]:
-    seconds = sum(max(0.0, each.until - max(each.since, since)) for each in history.missing)
-    if seconds:
-        yield f"the history lacks {_roughly(seconds)} of the last {DAYS} days"
-
-
-def _roughly(seconds: float) -> str:
-    if seconds >= 2 * _DAY_SECONDS:
-        return f"about {round(seconds / _DAY_SECONDS)} days"
-    return (
-        f"about {round(seconds / 3600)} hours" if seconds >= 7200 else f"{ceil(seconds / 60)} min"
-    )
+    return history, list(history_gaps(history, since))

@@ -6,6 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from admin.models.compare import FieldChange
+from admin.topology.impact.gaps import DAY_SECONDS, history_gaps
 from admin.topology.impact.matching import (
     PackChange,
     changed_packs,
@@ -19,7 +20,7 @@ from admin.topology.summary import SCREEN_LINES
 from router.core.directory.clients import Client, Format
 from router.core.directory.version import Content
 from router.core.directory.vhosts import HEALTH, Vhost
-from watch.history.api import HistoryAnswer, TrialCount, TrialError, VhostUse
+from watch.history.api import OTHER, HistoryAnswer, Period, TrialCount, TrialError, VhostUse
 
 HERE = Vhost("here", "old", HEALTH)
 THERE = Vhost("there", "v2", HEALTH)
@@ -189,3 +190,19 @@ def test_a_long_list_is_cut_unless_it_is_wanted_in_full() -> None:
     assert "    … and 2 more, which --all lists" in impact_lines(impact, in_full=False)
     in_full = list(impact_lines(impact, in_full=True))
     assert in_full.count("    breaks senders: state becomes required") == SCREEN_LINES + 2
+
+
+@pytest.mark.parametrize(
+    ("history", "gap"),
+    [
+        (HistoryAnswer(missing=[Period(-500, 0)], vhosts=USES), ""),
+        (HistoryAnswer(missing=[Period(-500, 90), Period(900, 960)]), "lacks 3 min of the last"),
+        (HistoryAnswer(missing=[Period(-500, 27 * DAY_SECONDS)]), "has only about 3 days of"),
+        (HistoryAnswer(vhosts=[replace(USES[0], vhost="")]), "an earlier release has counted"),
+        (HistoryAnswer(vhosts=[replace(USES[0], model=OTHER)]), "has not kept the model"),
+    ],
+)
+def test_each_gap_of_the_history_within_the_period_is_named(
+    history: HistoryAnswer, gap: str
+) -> None:
+    assert [gap in each for each in history_gaps(history, since=0)] == [True] * bool(gap)
