@@ -9,9 +9,10 @@ from msgspec.structs import replace
 
 from admin.report import tables, text
 from admin.report.asking import KEYS, counts_report, errors_report, keys_of, query_of
-from admin.report.figures import COUNTS, Report, ServiceReport
+from admin.report.figures import COUNTS, Report, ServiceReport, TrialReport
 from admin.report.period import ReportError, period_of
 from admin.report.service import service_report
+from admin.report.trial import TRIAL_TABLES, trial_report
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import echo, print_json
@@ -61,12 +62,21 @@ def report(
     vendor: Annotated[
         list[str] | None, typer.Option(metavar="NAME", help="Only the clients of this vendor.")
     ] = None,
+    trial: Annotated[
+        bool,
+        typer.Option(
+            "--trial",
+            help="With `errors`: list instead what the packs on trial would have refused, and how "
+            "many messages of each client they have checked.",
+        ),
+    ] = False,
     table_name: Annotated[
         str | None,
         typer.Option(
             "--table",
             metavar="NAME",
-            help=f"Only this table of the service report: {', '.join(tables.SERVICE_TABLES)}.",
+            help=f"Only this table of the service report: {', '.join(tables.SERVICE_TABLES)}. "
+            f"With --trial: {', '.join(TRIAL_TABLES)}.",
         ),
     ] = None,
     json: Annotated[bool, typer.Option("--json", help="Print one JSON object.")] = False,
@@ -80,10 +90,13 @@ def report(
         fail("give either --json or --csv")
     if by and kind is Kind.ERRORS:
         fail("`errors` takes no --by: its rows are by client, model, code, field and rule")
+    if trial and kind is not Kind.ERRORS:
+        fail("--trial goes with `errors`: hubex report errors --trial")
     if table_name is not None:
-        if table_name not in tables.SERVICE_TABLES:
-            fail(f"--table {table_name!r}: choose among {', '.join(tables.SERVICE_TABLES)}")
-        if json or by or kind is Kind.ERRORS:
+        known = TRIAL_TABLES if trial else tables.SERVICE_TABLES
+        if table_name not in known:
+            fail(f"--table {table_name!r}: choose among {', '.join(known)}")
+        if json or by or (kind is Kind.ERRORS and not trial):
             fail("--table takes no --json, --by or `errors`")
     if vendor and len(vendor) > 1:
         fail("give one --vendor, or compare them all with --by vendor")
@@ -99,8 +112,13 @@ def report(
         if kind is Kind.ERRORS:
             from clientlib.language import locale_language  # it imports all validators
 
-            made = errors_report(watch, query)
-            table = tables.errors_table(made, locale_language())
+            language = locale_language()
+            if trial:
+                made = trial_report(watch, query)
+                table = TRIAL_TABLES[table_name or "trial_errors"](made, language)
+            else:
+                made = errors_report(watch, query)
+                table = tables.errors_table(made, language)
         elif keys:
             made = counts_report(watch, replace(query, by=keys))
             table = tables.table_of((*keys, *COUNTS), made.rows)
@@ -114,9 +132,10 @@ def report(
         for line in text.coverage(made):
             tell(line)
     else:
-        body = (
-            text.service_text(made)
-            if isinstance(made, ServiceReport) and not table_name
-            else text.table_text(made, table)
-        )
+        if isinstance(made, ServiceReport) and not table_name:
+            body = text.service_text(made)
+        elif isinstance(made, TrialReport) and not table_name:
+            body = text.trial_text(made, language)
+        else:
+            body = text.table_text(made, table)
         echo("\n".join([*text.coverage(made), "", body]))

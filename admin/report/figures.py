@@ -9,7 +9,7 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
-from watch.history.api import LostField, Times
+from watch.history.api import LostField, Times, TrialCount
 
 COUNTS: Final = ("delivered", "refused", "expired", "rejected", "parked", "duplicates", "replayed")
 """The counts of a row, which `watch.history.api.Counts` explains."""
@@ -86,6 +86,30 @@ class ErrorsReport(Report, frozen=True):
 
     rows: list[ErrorRow]
     left_out: int
+
+
+class TrialErrorRow(Struct, frozen=True):
+    """One reason for which the pack `version` would have refused `count` of `checked` messages."""
+
+    client: str
+    vendor: str
+    vhost: str
+    version: str
+    model: str
+    field: str
+    rule: str
+    count: int
+    checked: int
+    first_at: datetime
+    last_at: datetime
+
+
+class TrialReport(Report, frozen=True):
+    """`rows` and `left_out` are as in an `ErrorsReport`. Without a trial, `checked` is empty."""
+
+    rows: list[TrialErrorRow]
+    left_out: int
+    checked: list[TrialCount]
 
 
 class Contact(Struct, frozen=True):

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from datetime import datetime
 from decimal import Decimal
-from typing import Final
+from typing import Final, Literal
 
 from msgspec.structs import astuple
 
@@ -15,9 +15,11 @@ from admin.report.figures import (
     Report,
     ServiceReport,
     Span,
+    TrialReport,
     rounded_share,
 )
 from admin.report.tables import SERVICE_TABLES, Table, cell
+from admin.report.trial import TRIAL_TABLES
 from clientlib.display import printable
 from watch.history.api import Times
 
@@ -59,9 +61,32 @@ def coverage(report: Report) -> list[str]:
             f"{cell(older[-1].until)}: outages of the hub and time without a watch are not listed, "
             "`parked` counts attempts, and the time to the inbox leaves out the wait for a router"
         )
-    if isinstance(report, ErrorsReport) and report.left_out:
+    if isinstance(report, ErrorsReport | TrialReport) and report.left_out:
         lines.append(f"{report.left_out} rarer errors are left out: choose a --client or --vendor")
+    if isinstance(report, TrialReport):
+        lines.append(_trial_summary(report))
     return lines
+
+
+def _trial_summary(report: TrialReport) -> str:
+    counts = report.checked
+    if not counts:
+        return "no pack was on trial, so nothing was checked: see docs/how-to/install-models.md"
+    silent = {each.client for each in counts if not each.model}
+    return (
+        f"on trial: {sum(each.checked for each in counts)} message(s) checked, "
+        f"{sum(each.refused for each in counts)} would be refused, "
+        f"{sum(each.unchecked for each in counts)} could not be checked; "
+        f"{len(silent)} client(s) sent nothing"
+    )
+
+
+def trial_text(report: TrialReport, language: Literal["fr", "en"]) -> str:
+    titles = {"trial_errors": "Would be refused", "trial_checked": "Checked"}
+    return "\n\n".join(
+        f"{titles[name]}\n{aligned(table(report, language))}"
+        for name, table in TRIAL_TABLES.items()
+    )
 
 
 def table_text(report: Report, table: Table) -> str:

@@ -27,6 +27,7 @@ from router.core.directory.sharing import OPEN
 from router.core.directory.vhost_view import Directory
 from router.core.directory.vhosts import SHIPPED_PERIMETERS, Vhost
 from router.core.limits.quota import Quotas
+from router.core.message.trial import Trial
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.ledger import UnconfirmedOutputs
 from router.core.publishing.outcomes import CircuitBreaker, Outcome
@@ -83,11 +84,14 @@ class Scenario(NamedTuple):
     senders: tuple[Client, ...]
     recipients: tuple[Client, ...]
     outcome: str
+    has_trial: bool = False
+    """Whether the senders' vhost has a pack on trial, which accepts their messages."""
 
 
 _CASES: Final = tuple(HEADLINE)
 SCENARIOS: Final = {
     "json": Scenario(_CASES, _JSON_CLIENTS, _JSON_CLIENTS, Action.FORWARDED),
+    "trial": Scenario(_CASES, _JSON_CLIENTS, _JSON_CLIENTS, Action.FORWARDED, has_trial=True),
     "ack": Scenario(("rc-ref",), _JSON_CLIENTS, _JSON_CLIENTS, Action.FORWARDED),
     "xml": Scenario(_CASES, _XML_CLIENTS, _XML_CLIENTS, Action.FORWARDED),
     "v3-to-v2": Scenario(("rs-eda",), _JSON_CLIENTS, _V2_CLIENTS, CONVERTED),
@@ -193,6 +197,10 @@ class DataPath:
         self._confirms = Inbound(OFFERED_FRAME_BYTES, _MAX_MESSAGE_BYTES)
 
         rules = _build_rules(scenario.senders[0].vhosts[0])
+        if scenario.has_trial:
+            rules = msgspec.structs.replace(
+                rules, trial=Trial("next", load_pack(shipped_packs() / "v3"))
+            )
         self._shared = SessionState(
             rules,
             CircuitBreaker(),

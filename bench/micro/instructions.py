@@ -78,8 +78,9 @@ def compare_with_last_release(scenarios: Sequence[str], counts: Sequence[float])
     table = [["name", "message", "last release", "now", "change"]]
     for name, instructions in zip(scenarios, counts, strict=True):
         thousands = instructions / 1000
-        change = thousands / int(released[name][-1]) - 1
-        table.append([*released[name], f"{thousands:.0f}", f"{change:+.0%}"])
+        before = released[name][-1]
+        change = f"{thousands / int(before) - 1:+.0%}" if before else "new"
+        table.append([*released[name], f"{thousands:.0f}", change])
     return table
 
 

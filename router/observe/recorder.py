@@ -276,7 +276,7 @@ class Recorder:
             event.more_references = facts.more_references
         if facts.trial is not None:
             self._add_trial(event, facts.trial)
-        if isinstance(decision, Relay):
+        if type(decision) is Relay:
             if decision.use_cases != (facts.use_case,):
                 event.delivered_as = decision.use_cases
             if decision.left_out is not None:

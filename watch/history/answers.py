@@ -26,6 +26,7 @@ from watch.history.api import (
     Times,
     VersionUse,
 )
+from watch.history.calendar import day_of
 from watch.history.days import BUCKET_SECONDS, SEPARATOR
 from watch.history.errors import most_frequent_errors, most_frequent_trial_errors, trial_counts
 from watch.history.periods import Periods, seconds_of, union
@@ -77,7 +78,7 @@ def answer(history: History, query: HistoryQuery, content: Content, now: float) 
     if "errors" in query.topics:
         found.errors, found.error_count = most_frequent_errors(reading, selection)
     if "trial" in query.topics:
-        found.trial = trial_counts(reading, selection)
+        found.trial = trial_counts(reading, selection, content, day_of(now))
         found.trial_errors, found.trial_error_count = most_frequent_trial_errors(reading, selection)
     if "vhosts" in query.topics:
         found.vhosts = messages.vhost_use()

@@ -207,7 +207,8 @@ class TrialCount(Struct, frozen=True):
     """A client's messages of one model on a vhost, while the pack `version` was on trial there.
 
     The trial `checked` some, and would have `refused` some of these. It could not check the
-    `unchecked` ones, because a router lacked the pack or the check failed.
+    `unchecked` ones, because a router lacked the pack or the check failed. A client of that vhost
+    that has sent nothing has one count, without a model.
     """
 
     client: str

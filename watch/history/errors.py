@@ -2,15 +2,18 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping
+from datetime import date
 from operator import add
 from sys import intern
 
-from router.core.message import trial
+from router.core.directory.version import Content
+from router.core.message.trial import PASSED, REFUSED, UNCHECKED
 from watch.history import days
 from watch.history.api import ERRORS_MAX, ErrorCount, TrialCount, TrialError
 from watch.history.days import SEPARATOR
 from watch.history.reading import Reading, check_size
 from watch.history.selection import Selection
+from watch.history.vocabulary import vendor_of
 
 _Items = Iterator[tuple[str, int]]
 _Summed = tuple[list[str], int, float, float]
@@ -50,20 +53,33 @@ def most_frequent_trial_errors(
     return errors, total
 
 
-def trial_counts(reading: Reading, selection: Selection) -> list[TrialCount]:
+def trial_counts(
+    reading: Reading, selection: Selection, content: Content, today: date
+) -> list[TrialCount]:
     """Return how many messages of the selected clients the trials have seen. Raises TooLarge."""
-    outcomes = defaultdict[str, Counter[str]](Counter)
-    for key, count in _selected(reading, selection, days.TRIAL):
-        about, _, outcome = key.rpartition(SEPARATOR)
-        outcomes[about][outcome] += count
-        check_size(len(outcomes))
-    found = []
-    for about, counts in sorted(outcomes.items()):
-        client, vendor, vhost, pack, model = map(intern, about.split(SEPARATOR))
-        refused = counts[trial.REFUSED]
-        figures = counts[trial.PASSED] + refused, refused, counts[trial.UNCHECKED]
-        found.append(TrialCount(client, vendor, vhost, pack, model, *figures))
-    return found
+    trials = {
+        (vhost.name, vhost.trial_pack)
+        for vhost in content.vhosts
+        if vhost.is_on_trial and reading.since <= today <= reading.until
+    }
+    outcomes = defaultdict[tuple[str, str, str, str, str], Counter[str]](Counter)
+    for key, count in reading.items(days.TRIAL):
+        client, vendor, vhost, pack, model, outcome = map(intern, key.split(SEPARATOR))
+        trials.add((vhost, pack))
+        if selection.has(client, vendor):
+            outcomes[client, vendor, vhost, pack, model][outcome] += count
+            check_size(len(outcomes))
+
+    have_sent = {(client, vhost, pack) for client, _, vhost, pack, _ in outcomes}
+    for vhost, pack in trials:
+        for each in content.clients:
+            is_silent = vhost in each.vhosts and (each.id, vhost, pack) not in have_sent
+            if is_silent and selection.has(each.id, vendor_of(each)):
+                outcomes[each.id, vendor_of(each), vhost, pack, ""] = Counter()
+    return [
+        TrialCount(*about, of[PASSED] + of[REFUSED], of[REFUSED], of[UNCHECKED])
+        for about, of in sorted(outcomes.items())
+    ]
 
 
 def _most_frequent(items: Callable[[int], _Items]) -> tuple[list[_Summed], int]:

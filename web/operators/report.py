@@ -13,30 +13,33 @@ from admin.report.asking import errors_report, query_of
 from admin.report.figures import ServiceReport, rounded_share
 from admin.report.period import Period
 from admin.report.service import service_report
-from admin.report.tables import SERVICE_TABLES
+from admin.report.tables import SERVICE_TABLES, errors_table
+from admin.report.trial import TRIAL_TABLES, trial_report
 from watch.history.api import HistoryClient
 from web.operators.operations import require_operator
-from web.shared.reports import asked_table, download, from_history, rule_words, worded_errors
+from web.shared.reports import asked_language, asked_table, download, from_history, rule_words
 from web.shared.requests import answer, hub_of
 
 
 async def report(request: Request) -> Response:
-    """Return the service report and the errors of all clients, or of those of the `vendor`.
+    """Return the service report, the errors and the trials of all clients, or of a `vendor`'s.
 
     With the parameter `table`, return that table as CSV. Raises ApiError (400, 401, 404, 502).
     """
     require_operator(request)
     vendor = request.query_params.get("vendor") or None
-    if name := asked_table(request, {*SERVICE_TABLES, "errors"}):
+    if name := asked_table(request, {*SERVICE_TABLES, "errors", *TRIAL_TABLES}):
         return await from_history(request, partial(_download, request, name, vendor))
 
     def read(watch: HistoryClient, period: Period) -> dict[str, object]:
         query = query_of(watch, period, vendor=vendor)
         errors = errors_report(watch, query)
+        trial = trial_report(watch, query)
         return {
             "service": _with_rounded_shares(service_report(watch, query, datetime.now(UTC))),
             "errors": errors,
-            "rules": rule_words(errors),
+            "trial": trial,
+            "rules": rule_words(errors, trial),
             "vendor": query.vendor,
         }
 
@@ -50,7 +53,9 @@ def _download(
 ) -> Response:
     query = query_of(watch, period, vendor=vendor)
     if name == "errors":
-        table = worded_errors(request, errors_report(watch, query))
+        table = errors_table(errors_report(watch, query), asked_language(request))
+    elif name in TRIAL_TABLES:
+        table = TRIAL_TABLES[name](trial_report(watch, query), asked_language(request))
     else:
         table = SERVICE_TABLES[name](service_report(watch, query, datetime.now(UTC)))
     return download(name, period, table)

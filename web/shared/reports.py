@@ -2,14 +2,15 @@
 
 from collections.abc import Callable, Collection
 from datetime import UTC, datetime
+from typing import Literal
 
 from starlette.requests import Request
 from starlette.responses import Response
 
-from admin.report.figures import ErrorsReport
+from admin.report.figures import ErrorsReport, TrialReport
 from admin.report.period import Period, ReportError, period_of
 from admin.report.rule_words import words_of
-from admin.report.tables import Table, csv_of, errors_table
+from admin.report.tables import Table, csv_of
 from watch.api import EventsError
 from watch.history.api import HistoryClient
 from web.shared.requests import ApiError, hub_of, off_loop
@@ -51,11 +52,12 @@ def download(name: str, period: Period, table: Table) -> Response:
     return Response(csv_of(table), media_type="text/csv", headers=headers)
 
 
-def worded_errors(request: Request, errors: ErrorsReport) -> Table:
-    """Return the table of errors, with its rules in the language of the parameter `lang`."""
-    return errors_table(errors, "en" if request.query_params.get("lang") == "en" else "fr")
+def asked_language(request: Request) -> Literal["fr", "en"]:
+    """Return the parameter `lang`, the language in which a table words its rules."""
+    return "en" if request.query_params.get("lang") == "en" else "fr"
 
 
-def rule_words(errors: ErrorsReport) -> dict[str, dict[str, str]]:
-    """Return the words of each rule that these errors have, in both languages."""
-    return {rule: words_of(rule)._asdict() for rule in {row.rule for row in errors.rows}}
+def rule_words(errors: ErrorsReport, trial: TrialReport) -> dict[str, dict[str, str]]:
+    """Return the words of each rule that these reports have, in both languages."""
+    rules = {row.rule for row in errors.rows} | {row.rule for row in trial.rows}
+    return {rule: words_of(rule)._asdict() for rule in rules}

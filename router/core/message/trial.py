@@ -1,4 +1,4 @@
-"""Checks a valid message against the pack on trial (docs/how-to/install-models.md#trial).
+"""Checks a valid message against the pack on trial (docs/how-to/install-models.md#try-it).
 
 Invariant: the result is only logged. No error of that pack leaves this module, so a trial changes
 no decision.

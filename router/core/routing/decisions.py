@@ -150,7 +150,7 @@ def read_facts(
         first.step,
         first.code,
         envelope.sent_at,
-        tuple(answers[1:]),
+        tuple(answers[1:]) if answers else (),
         envelope.distributionStatus == "Exercise",
     )
 

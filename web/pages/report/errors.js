@@ -19,6 +19,14 @@ export const modelName = (model) => (model === OTHER ? text("unknownName") : mod
 /** Lets a line break after each dot of a path. */
 export const dotted = (path) => path.split(/(?<=\.)/).map((step) => html`${step}<wbr />`);
 
+export const ruleWords = (rule, rules) =>
+  rule && html`<span title=${rule}>${told(rules[rule])}</span>`;
+
+export const OCCURRENCES = {
+  firstSeen: (row) => day(row.first_at),
+  lastSeen: (row) => moment(row.last_at),
+};
+
 /** Draws a report of errors. `rules` has the words of its rules, and `more` further columns. */
 export const errorTable = ({ rows, left_out }, rules, more = {}) =>
   section(
@@ -29,10 +37,9 @@ export const errorTable = ({ rows, left_out }, rules, more = {}) =>
       "model": model,
       "errorCode": code,
       "errorField": field,
-      "errorRule": ({ rule }) => rule && html`<span title=${rule}>${told(rules[rule])}</span>`,
+      "errorRule": ({ rule }) => ruleWords(rule, rules),
       "#howOften": (row) => count(row.count),
-      "firstSeen": (row) => day(row.first_at),
-      "lastSeen": (row) => moment(row.last_at),
+      ...OCCURRENCES,
     },
     rows,
     [text("errors what"), left_out ? ` ${text("rarerErrors")} ${number(left_out)}.` : ""],
@@ -46,7 +53,7 @@ const code = (row) =>
     ? html`<a href="/specs/#/protocole/${row.code}">${row.code}</a>`
     : html`<span class="warn">${text("warning")}</span>`;
 
-function field(row) {
+export function field(row) {
   if (row.field === OTHER) {
     return text("unknownName");
   }

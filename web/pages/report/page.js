@@ -7,6 +7,7 @@ import { dotted, errorTable, modelName } from "./errors.js";
 import { showReport } from "./frame.js";
 import { plots } from "./plots.js";
 import { downloadLink, PERIOD, periods, section } from "./tables.js";
+import { trialTables } from "./trial.js";
 
 const client = (row) => party(row.client);
 const vendorName = (row) => row.vendor;
@@ -30,8 +31,10 @@ export const show = (main) =>
   showReport(main, "/api/report", {
     title: "serviceReport",
     coverage: ({ service }) => service,
-    clients: ({ service: { clients, certificates, outage_totals, versions }, errors }) =>
-      [clients, certificates, outage_totals, versions, errors.rows].flat().map((row) => row.client),
+    clients: ({ service: { clients, certificates, outage_totals, versions }, errors, trial }) =>
+      [clients, certificates, outage_totals, versions, errors.rows, trial.checked]
+        .flat()
+        .map((row) => row.client),
     fields: vendorChoice,
     view: report,
   });
@@ -51,11 +54,12 @@ function vendorChoice({ vendors, vendor }) {
 }
 
 /** The lists that can be long come last, so that the first sheets can be read alone. */
-function report({ service, errors, rules, vendor }) {
+function report({ service, errors, trial, rules, vendor }) {
   const missing = periods("missing", service.missing);
   if (!service.rows.length) {
     return [html`<p class="box">${text("nothingKnown")}</p>`, certificates(service), missing];
   }
+  const vendorColumn = vendor ? {} : { vendorName };
   return [
     totals(service),
     timeTotals(service),
@@ -77,7 +81,8 @@ function report({ service, errors, rules, vendor }) {
     outages(service),
     lostFields(service),
     versions(service),
-    errorTable(errors, rules, vendor ? {} : { vendorName }),
+    errorTable(errors, rules, vendorColumn),
+    trialTables(trial, rules, vendorColumn),
   ];
 }
 

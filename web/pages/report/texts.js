@@ -146,6 +146,25 @@ addTexts({
   "lastSeen": ["Dernière fois", "Last"],
   "unknownName": ["nom inconnu", "unknown name"],
   "withinField": ["dans", "in"],
+  "trial_errors title": [
+    "Ce que les modèles à l'essai refuseraient",
+    "What the models on trial would refuse",
+  ],
+  "trial_errors what": [
+    "L'essai ne refuse rien. Ces messages seront refusés quand ces modèles entreront en service.",
+    "The trial refuses nothing. Such messages will be refused once these models go live.",
+  ],
+  "trial_checked title": ["Messages vérifiés à l'essai", "Messages checked on trial"],
+  "trial_checked what": [
+    "L'essai ne dit rien d'un modèle que le client n'a pas envoyé.",
+    "The trial says nothing of a model that a client has not sent.",
+  ],
+  "vhostName": ["Vhost", "Vhost"],
+  "trialPack": ["À l'essai", "On trial"],
+  "sentNothing": ["aucun envoi", "sent nothing"],
+  "checkedCount": ["Vérifiés", "Checked"],
+  "wouldBeRefused": ["Seraient refusés", "Would be refused"],
+  "uncheckedCount": ["Non vérifiés", "Not checked"],
   "addedAgain": [
     "a été retiré, puis ajouté de nouveau. Ses erreurs sont montrées à partir du",
     "was removed and added again. Its errors are shown from",

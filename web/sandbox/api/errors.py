@@ -1,7 +1,7 @@
 """The API of the page "Errors": the errors of a guest's own clients, and nothing of others."""
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from datetime import date, timedelta
 from typing import NamedTuple
 
@@ -9,13 +9,23 @@ from msgspec.structs import asdict, replace
 from starlette.requests import Request
 from starlette.responses import Response
 
-from admin.report.asking import error_rows, heading_of, moment
-from admin.report.figures import ErrorsReport
+from admin.report.asking import ask, error_rows, heading_of, moment
+from admin.report.figures import ErrorsReport, TrialReport
 from admin.report.period import Period
-from admin.report.tables import missing_table
-from watch.history.api import ErrorCount, HistoryClient, HistoryQuery, VendorChange, vendor_at
+from admin.report.tables import errors_table, missing_table
+from admin.report.trial import TRIAL_TABLES, trial_report_of
+from watch.history.api import (
+    ErrorCount,
+    HistoryAnswer,
+    HistoryClient,
+    HistoryQuery,
+    TrialCount,
+    TrialError,
+    VendorChange,
+    vendor_at,
+)
 from watch.history.vocabulary import vendor_of
-from web.shared.reports import asked_table, download, from_history, rule_words, worded_errors
+from web.shared.reports import asked_language, asked_table, download, from_history, rule_words
 from web.shared.requests import ApiError, answer, guest_of, hub_of
 
 
@@ -36,6 +46,7 @@ class _Found(NamedTuple):
     """
 
     errors: ErrorsReport
+    trial: TrialReport
     later: dict[str, date]
     other_vendor: list[str]
 
@@ -43,13 +54,14 @@ class _Found(NamedTuple):
 async def errors(request: Request) -> Response:
     """Return the errors of the clients that the guest is invited for, the most frequent first.
 
-    With the parameter `table`, return the `errors` or the `missing` periods as CSV.
+    With the parameter `table`, return the `errors`, the `missing` periods or a trial's table
+    as CSV.
 
     Raises ApiError (400, 401, 404, 502), or ClientError if the directory was never read: only the
     directory says whether a client has changed hands since the invitation.
     """
     guest_of(request)
-    name = asked_table(request, ("errors", "missing"))
+    name = asked_table(request, ("errors", "missing", *TRIAL_TABLES))
     parties = hub_of(request).parties
     await parties.directories()
     # Look the guest up again: a new version of the directory may have ended the invitation.
@@ -69,12 +81,16 @@ async def errors(request: Request) -> Response:
 
     def respond(watch: HistoryClient, period: Period) -> Response:
         found = _read(watch, period, own, guest.invited_at)
+        language = asked_language(request)
         if name == "errors":
-            return download(name, period, worded_errors(request, found.errors))
+            return download(name, period, errors_table(found.errors, language))
+        if name in TRIAL_TABLES:
+            return download(name, period, TRIAL_TABLES[name](found.trial, language))
         if name == "missing":
             return download(name, period, missing_table(found.errors))
         hidden = {"later": found.later, "other_vendor": found.other_vendor}
-        return answer({**asdict(found.errors), **hidden, "rules": rule_words(found.errors)})
+        rules = rule_words(found.errors, found.trial)
+        return answer({**asdict(found.errors), "trial": found.trial, **hidden, "rules": rules})
 
     return await from_history(request, respond)
 
@@ -93,21 +109,30 @@ def _read(watch: HistoryClient, period: Period, own: Sequence[_Own], invited_at:
         clients_from[later.get(client.id, period.since)].append(client.id)
 
     ids = tuple(client.id for client in own)
-    query = HistoryQuery(*period, topics=("errors", "vendors"), clients=ids)
-    whole = watch.history(query)
+    query = HistoryQuery(*period, topics=("errors", "trial", "vendors"), clients=ids)
+    whole = ask(watch, query)
     vendors = {client.id: _vendor_of(invited_at, client, whole.vendors) for client in own}
-    rows: list[ErrorCount] = []
-    for since, clients in clients_from.items():
-        if since <= period.until:
-            found = whole if since == period.since else watch.history(replace(query, since=since))
-            rows += [
-                each
-                for each in found.errors
-                if each.client in clients and each.vendor == vendors[each.client]
-            ]
-    left_out = whole.error_count - len(whole.errors)
+    answers = [
+        (clients, whole if since == period.since else ask(watch, replace(query, since=since)))
+        for since, clients in clients_from.items()
+        if since <= period.until
+    ]
+
+    def shown[T: (ErrorCount, TrialCount, TrialError)](
+        rows_of: Callable[[HistoryAnswer], list[T]],
+    ) -> list[T]:
+        return [
+            row
+            for clients, found in answers
+            for row in rows_of(found)
+            if row.client in clients and row.vendor == vendors[row.client]
+        ]
+
+    rows = error_rows(shown(lambda found: found.errors))
+    counts = shown(lambda found: found.trial)
     return _Found(
-        ErrorsReport(*heading_of(query, whole), error_rows(rows), left_out),
+        ErrorsReport(*heading_of(query, whole), rows, whole.error_count - len(whole.errors)),
+        trial_report_of(query, whole, counts, shown(lambda found: found.trial_errors)),
         later,
         other_vendor=[client.id for client in own if vendors[client.id] != client.vendor],
     )

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from router.broker.backoff import Backoff
 from router.core.directory.clients import Client
 from router.core.directory.version import Version
+from router.core.message.trial import UNCHECKED, TrialResult
 from router.directory.reader import UNREADABLE
 from router.process.machine import collect_closed_connections
 from router.process.worker import Worker
@@ -287,6 +288,44 @@ def test_a_vhost_whose_schema_files_are_missing_does_not_start_and_reports_why(
         assert list(stage.packs()) == ["one", "two"] and not list(stage.follower.faults())
 
     stage.play(play)
+
+
+def test_a_trial_that_cannot_check_is_named_while_its_vhost_is_served(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def trial_of(name: str) -> tuple[str | None, list[str]]:
+        now = stage.applied(version(A))
+        one, two = now.content.vhosts
+        content = replace(now.content, vhosts=(replace(one, trial_pack=name), two))
+        stage.follower.take(replace(now, content=content))
+        await stage.loaded()
+        assert stage.packs() == {"one": "next", "two": "next"}
+        trial = stage.worker._sessions["one"].rules.trial
+        return trial and (trial.pack.name if trial.pack else ""), list(stage.follower.faults())
+
+    async def play() -> None:
+        named = "vhost one routes, but its trial of"
+        in_use, (fault,) = await trial_of("gone")
+        assert in_use == "" and fault.startswith(f"{named} gone checks nothing: model pack 'gone'")
+        other_generation = f"{named} v2 checks nothing: that pack is not of the generation of next"
+        assert await trial_of("v2") == ("", [other_generation])
+        assert await trial_of("next") == (None, [])
+        assert await trial_of("v3") == ("v3", [])
+
+        for _ in range(2):
+            stage.follower.trial_failed(TrialResult("v3", UNCHECKED, error="KeyError"))
+        assert stage.told[3] == (
+            f"{named} v3 has left messages unchecked: internal error: KeyError",
+        )
+        await stage.hangup()
+        assert stage.told[3] == ()
+
+        monkeypatch.setattr("router.settings.packs.load_pack", {}.__getitem__)
+        in_use, (fault,) = await trial_of("v1")
+        assert in_use == "" and "internal error: KeyError" in fault
+
+    stage.play(play)
+    assert len(stage.notices("trial_failed")) == 1
 
 
 def test_a_broken_model_pack_is_rejected_while_client_changes_still_apply(stage: Stage) -> None:
