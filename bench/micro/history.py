@@ -43,6 +43,7 @@ ORIGIN: Final = 1
 REPORTS: Final = (
     (),
     ("errors",),
+    ("errors", "--trial"),
     ("--by", "sender,model"),
     ("--by", "sender,recipient,model"),
     ("--by", "sender,day"),
@@ -77,7 +78,8 @@ def make_day(store: Store, content: Content, day: date, chance: random.Random) -
         new.add_period(section, start_of(day), min(end_of(day), time.time()))
     for sender, reader, model in routes(content):
         route = sender.id, sender.id, reader.id, reader.id, model, "v3", "v3", "delivered"
-        new.put(day, days.MESSAGES, (*route, sender.editor, reader.editor), chance.randrange(1, 99))
+        key: tuple[str, ...] = *route, sender.editor, reader.editor, "v", "v", ""
+        new.put(day, days.MESSAGES, key, chance.randrange(1, 99))
     for client in content.clients:
         for section, buckets in ((days.TO_INBOX, 3), (days.TO_ACKNOWLEDGEMENT, 38)):
             for bucket in chance.sample(range(buckets, buckets + 25), 12):
@@ -86,9 +88,15 @@ def make_day(store: Store, content: Content, day: date, chance: random.Random) -
             new.put(day, days.LAST_USE, (client.id, "v3", role), int(1000 * at))
         field = f"patient.field{chance.randrange(10)}"
         error = client.id, client.editor, "RS-EDA", "v3", "300", field, "type"
-        new.put(day, days.ERRORS, error, 3)
-        for section in (days.FIRST_ERROR, days.LAST_ERROR):
-            new.put(day, section, error, int(1000 * at))
+        tried = client.id, client.editor, "v", "next"
+        for model in (*MODELS, "RC-REF"):
+            new.put(day, days.TRIAL, (*tried, model, "passed"), chance.randrange(1, 999))
+        new.put(day, days.TRIAL, (*tried, "RS-EDA", "refused"), 3)
+        errors = {days.OF_ERRORS: error, days.OF_TRIAL_ERRORS: (*tried, "RS-EDA", field, "enum")}
+        for (counts, *times), key in errors.items():
+            new.put(day, counts, key, 3)
+            for section in times:
+                new.put(day, section, key, int(1000 * at))
     return new[day]
 
 
