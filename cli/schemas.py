@@ -127,21 +127,26 @@ def diff(
         Literal["text", "markdown", "json"],
         typer.Option("--format", help="The format of the output."),
     ] = "text",
+    lists_all: Annotated[
+        bool,
+        typer.Option("--all", help="List the changes that break nobody too, as JSON always does."),
+    ] = False,
     lang: Language = None,
     config: ConfigFile = None,
 ) -> None:
     """Show what changes from one pack to another, and whom each change breaks.
 
-    A change breaks senders if the new pack refuses a message that the old pack accepts. It breaks
-    recipients if the new pack accepts a message that the old pack refuses. The exit code is 1 if a
-    change breaks senders.
+    A change breaks senders if the new pack refuses a message, in JSON or XML, that the old pack
+    accepts. It breaks recipients if the new pack accepts a message that the old pack refuses. Other
+    changes are only counted. The exit code is 1 if a change breaks senders.
     """
     lang = lang or locale_language()
     changes = compare(models_of(old, config), models_of(new, config))
     if output == "json":
         print_json(as_json(changes))
     else:
-        for line in (comparison if output == "text" else markdown)(old, new, changes, lang):
+        write = comparison if output == "text" else markdown
+        for line in write(old, new, changes, lang, lists_all):
             say(line)
     raise typer.Exit(1 if any(change.breaks_senders for change in changes) else 0)
 

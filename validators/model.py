@@ -63,13 +63,22 @@ class Object:
     required: frozenset[str] = frozenset()
     closed: bool = True
 
+    @property
+    def is_free(self) -> bool:
+        """Whether the class takes any content. In XML, no other class takes unlisted fields."""
+        return not self.fields and not self.closed
+
 
 Node = Text | Number | Boolean | Array | Object
+
+
+def item_of(node: Node | None) -> Node | None:
+    """Return the node of a list's items, or the node itself if it is no list."""
+    return node.items if isinstance(node, Array) else node
 
 
 def find_node(model: Node | None, path: str) -> Node | None:
     """Return the node at a dotted path (for a list, its items' node), or None if there is none."""
     for name in path.split("."):
-        model = model.fields.get(name) if isinstance(model, Object) else None
-        model = model.items if isinstance(model, Array) else model
+        model = item_of(model.fields.get(name)) if isinstance(model, Object) else None
     return model

@@ -117,6 +117,28 @@ def shortest_match(pattern: str) -> str:
     return groups[0][0]
 
 
+def for_whole_text(pattern: str) -> str:
+    """Rewrite a valid pattern for an engine that matches whole texts, and knows no anchors.
+
+    An anchor within a group is left as it is.
+    """
+    anything = "(.|\\n)*"
+    alternatives: list[list[str]] = [[]]
+    depth = 0
+    for token in _tokens(pattern):
+        depth += token[0].startswith("(") - (token["atom"] == ")")
+        if token[0] == "|" and not depth:
+            alternatives.append([])
+        else:
+            alternatives[-1].append(_translate(token))
+    written = []
+    for tokens in alternatives:
+        tokens = tokens[1:] if tokens[:1] == ["^"] else [anything, *tokens]
+        tokens = tokens[:-1] if tokens[-1:] == ["$"] else [*tokens, anything]
+        written.append("".join(tokens))
+    return "|".join(written)
+
+
 def _tokens(pattern: str) -> Iterator[re.Match[str]]:
     at = 0
     while at < len(pattern):

@@ -12,6 +12,7 @@ import orjson
 from msgspec import Struct
 
 from admin.models.notes import note_of
+from validators import Pack, load_pack
 from validators.limits import Limit, limits_of
 from validators.manifest import MANIFEST, Manifest, ModelEntry, UseCase, read_manifest
 from validators.schema import DEFINITION, NOMENCLATURE, NOTE
@@ -56,8 +57,13 @@ class Field(Struct, frozen=True):
     @property
     def cardinality(self) -> str:
         """How often the field occurs: "1", "0..1" or "1..*"."""
-        high = "*" if self.high is None else str(self.high)
-        return high if str(self.low) == high else f"{self.low}..{high}"
+        return cardinality(self.low, self.high)
+
+
+def cardinality(low: int, high: int | None) -> str:
+    """Format a range of occurrences: "1", "0..1" or, without an upper limit, "1..*"."""
+    most = "*" if high is None else str(high)
+    return most if low == high else f"{low}..{most}"
 
 
 class Models:
@@ -66,6 +72,11 @@ class Models:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.manifest: Manifest = read_manifest((folder / MANIFEST).read_bytes())
+
+    @cached_property
+    def pack(self) -> Pack:
+        """The pack as validation reads it. Raises PackError."""
+        return load_pack(self.folder)
 
     @cached_property
     def entries(self) -> dict[str, ModelEntry | UseCase]:

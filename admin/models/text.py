@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
-from admin.models.compare import FieldChange
+from admin.models.changes import FieldChange
 from validators import Lang
 
 _SIDES: Final = (
@@ -31,8 +31,17 @@ def sides(changes: list[FieldChange], lang: Lang) -> Iterator[tuple[str, list[Fi
             yield titles[lang == "en"], found
 
 
-def comparison(old: str, new: str, changes: list[FieldChange], lang: Lang) -> Iterator[str]:
-    """Yield a comparison for the terminal: the counts, then a line for each change."""
+def _is_listed(group: list[FieldChange], lists_all: bool) -> bool:
+    return lists_all or group[0].breaks_senders or group[0].breaks_recipients
+
+
+def comparison(
+    old: str, new: str, changes: list[FieldChange], lang: Lang, lists_all: bool
+) -> Iterator[str]:
+    """Yield a comparison for the terminal: the counts, then a line for each change.
+
+    The changes that break nobody get their lines only with `lists_all`.
+    """
     if not changes:
         yield (
             f"{old} → {new}: nothing differs" if lang == "en" else f"{old} → {new} : rien ne change"
@@ -42,6 +51,8 @@ def comparison(old: str, new: str, changes: list[FieldChange], lang: Lang) -> It
     for title, found in sides(changes, lang):
         yield f"{len(found):>5}  {title}"
     for title, found in sides(changes, lang):
+        if not _is_listed(found, lists_all):
+            continue
         yield f"\n{title}"
         for change in found:
             yield (
@@ -49,17 +60,19 @@ def comparison(old: str, new: str, changes: list[FieldChange], lang: Lang) -> It
             )
 
 
-def markdown(old: str, new: str, changes: list[FieldChange], lang: Lang) -> Iterator[str]:
-    """Yield a comparison as Markdown, with a table for each group of changes."""
+def markdown(
+    old: str, new: str, changes: list[FieldChange], lang: Lang, lists_all: bool
+) -> Iterator[str]:
+    """Yield a comparison as Markdown, with a table for each group that `comparison` lists."""
     yield f"# {old} → {new}"
     if not changes:
         yield "\nNothing differs." if lang == "en" else "\nRien ne change."
     heads = ("model", "field", "change") if lang == "en" else ("modèle", "champ", "changement")
     for title, found in sides(changes, lang):
-        yield (
-            f"\n## {title[0].upper()}{title[1:]} ({len(found)})\n\n| {' | '.join(heads)} "
-            "|\n|---|---|---|"
-        )
+        yield f"\n## {title[0].upper()}{title[1:]} ({len(found)})"
+        if not _is_listed(found, lists_all):
+            continue
+        yield f"\n| {' | '.join(heads)} |\n|---|---|---|"
         for change in found:
             field = f"`{change.field}`" if change.field else ""
             yield (

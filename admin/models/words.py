@@ -6,6 +6,7 @@ from typing import Final
 from admin.models.fields import Field
 from validators import Lang
 from validators.limits import LENGTHS
+from validators.model import Array, Node, Number, Object, Text
 
 KINDS: Final[Mapping[str, tuple[str, str]]] = {
     "text": ("texte", "text"),
@@ -29,6 +30,24 @@ def shape_of(field: Field) -> str:
     return f"{kind}[]" if field.is_list else kind
 
 
+def shape_of_node(node: Node) -> str:
+    """Return what `shape_of` returns for a field, from the node that validates the field."""
+    match node:
+        case Array():
+            return f"{shape_of_node(node.items)}[]"
+        case Text(date_time=True):
+            return "date"
+        case Text(date=True):
+            return "day"
+        case Text():
+            return "text"
+        case Number():
+            return "integer" if node.integer else "number"
+        case Object():
+            return "group"
+    return "boolean"
+
+
 def limits(field: Field, lang: Lang) -> str:
     """Describe a field's limits: "≥ 0, < 100" or "length ≥ 1"; "" if it has none."""
     text = ", ".join(
@@ -41,6 +60,7 @@ def limits(field: Field, lang: Lang) -> str:
 
 def shape(of: str, lang: Lang) -> str:
     """Translate a result of `shape_of` into words."""
-    kind = KINDS[of.removesuffix("[]")][lang == "en"]
+    if not of.endswith("[]"):
+        return KINDS[of][lang == "en"]
     list_word = "list" if lang == "en" else "liste"
-    return f"{list_word} ({kind})" if of.endswith("[]") else kind
+    return f"{list_word} ({shape(of.removesuffix('[]'), lang)})"

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Final
 
-from validators.manifest import Manifest
+from validators.manifest import Manifest, UseCase
 from validators.model import Array, Boolean, Node, Number, Object, Text
 from validators.xml import lexical
 
@@ -157,7 +157,7 @@ class Tables:
             for case in manifest.use_cases
         }
         self._aliases_by_case = {
-            case.root: ERROR_NAMESPACES for case in manifest.use_cases if case.model == "RS-ERROR"
+            case.root: own_aliases(case) for case in manifest.use_cases if own_aliases(case)
         }
         for root, slot in self.cases.items():
             slot.aliases = (*manifest.namespace_aliases, *self._aliases_by_case.get(root, ()))
@@ -229,7 +229,7 @@ class Tables:
         if key not in self._made:
             # Before its fields: a class may contain itself.
             xml_class = self._made[key] = Class(namespace)
-            if not node.fields and not node.closed:
+            if node.is_free:
                 xml_class.open = True
                 xml_class.lists = self._lists if source else frozenset()
             for position, (field_name, inner) in enumerate(node.fields.items()):
@@ -237,6 +237,11 @@ class Tables:
             if namespace == self._manifest.envelope.namespace:
                 xml_class.set_parts(ENVELOPE_PARTS.get(XML_NAMES.get(name, name), ()))
         return self._made[key]
+
+
+def own_aliases(case: UseCase) -> tuple[str, ...]:
+    """Return the namespaces that only this use case may have in place of its own."""
+    return ERROR_NAMESPACES if case.model == "RS-ERROR" else ()
 
 
 def _convert(node: Node) -> Convert | None:
