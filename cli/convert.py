@@ -74,10 +74,10 @@ def convert(
     use case has no sender and no recipient, so it gets example values where the result needs them.
 
     The conversion is the one that the hub makes from a vhost with `--pack` to a vhost with the pack
-    of `--to`, with the code maps of both. Fields that are lost or filled in are listed on standard
-    error. `--pack v1 --to v3` stays within a perimeter. `--to 15-18` and `--to 15-15` convert from
-    the other perimeter. Unless `--to` also names a pack, the result is then in `--pack` if that
-    pack is like v3 and has no code maps, and otherwise in v3.
+    of `--to`, with the code maps and own rules of both. Fields that are lost or filled in are
+    listed on standard error. `--pack v1 --to v3` stays within a perimeter. `--to 15-18` and
+    `--to 15-15` convert from the other perimeter. Unless `--to` also names a pack, the result is
+    then in `--pack` if that pack is like v3 and has no code maps, and otherwise in v3.
 
     Give files about vehicles in their order: a status needs the vehicle list that came before it.
     When one message becomes several, `-2`, `-3` … are added to the file's name. A result never

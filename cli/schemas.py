@@ -2,7 +2,8 @@
 
 import re
 import shutil
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
 from pathlib import Path
 from typing import Annotated, Final, Literal
 
@@ -16,6 +17,7 @@ from cli.app import add_group
 from cli.parts.fail import fail, failing, tell
 from cli.parts.files import Language
 from cli.parts.models import models_of, named_folder
+from cli.parts.release_files import find_files, read_lists, read_schema, release_name
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import AsJson, print_json, say
 from clientlib.language import locale_language
@@ -25,17 +27,17 @@ from router.core.message.report import report_faults
 from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder, pack_folders, shipped_packs
+from router.settings.packs import load_checked_pack
 from router.settings.saved_text import Unreadable, decode
 from validators import Pack, PackError, load_pack, sentence
 from validators.code_maps import CODE_MAPS, CodeMaps, ParsedCodeMap, find_unlisted_targets, read_csv
-from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
+from validators.importing import ENVELOPES, ImportFaults, file_of, import_models
 from validators.input_files import input_files
-from validators.manifest import MANIFEST, Manifest, UseCase, read_manifest
-from validators.release import XSD_SUFFIX, Options
+from validators.manifest import MANIFEST, UseCase
+from validators.published_lists import find_lacking
+from validators.release import Options
+from validators.renames import RULES
 
-_RESOURCES: Final = Path("src/main/resources")
-_JSON_FOLDER: Final = "json-schema"
-_XSD_FOLDER: Final = "xsd"
 _ROOT_AND_NAMESPACE: Final = re.compile(r"(?:([\w.-]+)=)?(.*)", re.DOTALL)
 
 Packs = Annotated[
@@ -103,7 +105,7 @@ class _ListedPack(Struct):
 def _listed(name: str, folder: Path) -> _ListedPack:
     is_shipped = folder.parent == shipped_packs()
     try:
-        manifest = load_pack(folder).manifest
+        manifest = load_checked_pack(folder).manifest
     except PackError as error:
         return _ListedPack(name, folder, is_shipped, faults=len(error.faults))
     return _ListedPack(name, folder, is_shipped, 0, manifest.version, manifest.use_cases)
@@ -152,9 +154,10 @@ def diff(
 
 
 def check(packs: Packs = None, config: ConfigFile = None) -> None:
-    """Load packs and compile all their validators.
+    """Load packs, compile all their validators, and check their own rules.
 
-    Each error is printed on one line. The exit code is 1 if there is an error.
+    Each error is printed on one line. The exit code is 1 if there is an error. A pack that lacks
+    nomenclatures only gets a warning.
     """
     imported = _load(config).packs.folder
     folders = (
@@ -165,7 +168,7 @@ def check(packs: Packs = None, config: ConfigFile = None) -> None:
     broken = False
     for name, folder in folders.items():
         try:
-            pack = load_pack(folder)
+            pack = load_checked_pack(folder)
             pack.compile()
         except PackError as error:
             broken = True
@@ -173,7 +176,27 @@ def check(packs: Packs = None, config: ConfigFile = None) -> None:
                 say(f"{name}: {fault}")
         else:
             say(f"{name}: whole, {len(pack.manifest.use_cases)} use cases")
+            for remark in _remarks(pack, folder):
+                say(f"{name}: {remark}")
     raise typer.Exit(1 if broken else 0)
+
+
+def _remarks(pack: Pack, folder: Path) -> Iterator[str]:
+    """Yield what an operator should know about a pack that loads."""
+    entries = [(way, each) for renames in pack.renames.values() for way, each in renames.walk()]
+    if entries:
+        fields = sum(way[-1] != each.name for way, each in entries)
+        coded = sum(bool(each.codes) for _, each in entries)
+        yield f"{RULES} renames {fields} fields, and codes of {coded} fields"
+    for path in input_files(folder, "**/*.[tT][oO][mM][lL]*"):
+        if path != folder / RULES:
+            yield f"warning: {path.relative_to(folder)} is not read: a pack's rules go in {RULES}"
+    generation = pack.manifest.generation
+    if generation and (lacking := find_lacking(pack, _shipped(generation))):
+        yield (
+            f"warning: lacks {len(lacking)} nomenclatures, so their codes get no labels and no "
+            f"warnings; import the release again under another name: {', '.join(lacking)}"
+        )
 
 
 def import_(
@@ -187,21 +210,23 @@ def import_(
 
     The XML namespaces are read from the release's XSDs, and the generation is inferred from the
     namespaces and the fields. If the files are not enough for that, the command asks for an option.
-    It refuses an option that contradicts the files.
+    It refuses an option that contradicts the files. The nomenclatures come from the release, or
+    else from the shipped pack of its generation.
 
     To use the pack, name it in a vhost, and reload the router with SIGHUP. If there are errors,
     each is printed on one line, nothing is written, and the exit code is 1.
     """
     options = _options(generation, namespace or [])
-    schemas, xsds = _find_files(directory)
-    called = name or _release_name(directory)
+    schemas, xsds = find_files(directory)
+    called = name or release_name(directory)
     settings = _load(config)
     target = _new_folder(called, settings)
     try:
         # An XSD declares its own encoding.
         files = {path.name: path.read_bytes() for path in xsds}
-        files |= {path.name: _read_schema(path) for path in schemas}
-        made, sources = import_models(files, called, _shipped_manifests(), options)
+        files |= {path.name: read_schema(path) for path in schemas}
+        shipped = [_shipped(each) for each in GENERATIONS]
+        made, sources = import_models(files, read_lists(directory), called, shipped, options)
         pack = _write(made, target, Audit.of(settings))
     except (ImportFaults, PackError) as error:
         for fault in error.faults:
@@ -263,6 +288,8 @@ def codes(
             for file in input_files(source, "**/*.json")
         }
         files |= {MANIFEST: files[MANIFEST] | {"pack": name}, CODE_MAPS: maps}
+        if (source / RULES).exists():
+            files[RULES] = (source / RULES).read_bytes()
         made = _write(files, target, Audit.of(settings))
     except PackError as error:
         for fault in error.faults:
@@ -273,8 +300,8 @@ def codes(
     say(f"{target}: {pack} with {len(maps)} code maps, {sum(map(len, maps.values()))} rows")
     for remark in remarks:
         say(f"  {remark}")
-    # An imported pack has no open code lists, so those of its generation count.
-    published = load_pack(shipped_packs() / (made.manifest.generation or GENERATIONS[-1]))
+    # The maps lead to the national codes, which are those of the pack's generation.
+    published = _shipped(made.manifest.generation or GENERATIONS[-1])
     unlisted = find_unlisted_targets(maps, published.classes()[2])
     for warning in unlisted:
         say(f"warning: {warning}")
@@ -335,11 +362,9 @@ def _load(config: Path | None) -> Config:
         return settings_of(config, required=False)
 
 
-def _shipped_manifests() -> list[Manifest]:
-    """Return the manifests of the shipped packs, oldest first."""
-    return [
-        read_manifest(path.read_bytes()) for path in sorted(shipped_packs().glob(f"*/{MANIFEST}"))
-    ]
+@cache
+def _shipped(generation: str) -> Pack:
+    return load_pack(shipped_packs() / generation)
 
 
 def _options(generation: str | None, namespaces: list[str]) -> Options:
@@ -356,53 +381,7 @@ def _options(generation: str | None, namespaces: list[str]) -> Options:
     return Options(generation, by_root.pop("", None), by_root)
 
 
-def _find_files(directory: Path) -> tuple[list[Path], list[Path]]:
-    """Return the JSON Schemas and the XSDs of a release of the national data models.
-
-    End the command if it has no JSON Schema.
-    """
-    if not directory.is_dir():
-        fail(f"{directory}: is not a folder")
-    schemas = _first_found(
-        SUFFIX, directory, directory / _JSON_FOLDER, directory / _RESOURCES / _JSON_FOLDER
-    )
-    if not schemas:
-        fail(
-            f"{directory}: has no *{SUFFIX}, "
-            f"nor has {_JSON_FOLDER} or {_RESOURCES / _JSON_FOLDER} in it"
-        )
-    folder = schemas[0].parent
-    return schemas, _first_found(
-        XSD_SUFFIX, folder, folder / _XSD_FOLDER, folder.resolve().parent / _XSD_FOLDER
-    )
-
-
-def _read_schema(path: Path) -> bytes:
-    """Return a JSON Schema in UTF-8. End the command if it is no text. Raises OSError."""
-    try:
-        return decode(path.read_bytes()).encode()
-    except Unreadable as error:
-        fail(f"{path}: {error}")
-
-
-def _first_found(suffix: str, *folders: Path) -> list[Path]:
-    """Return the files with this suffix in the first folder that has any."""
-    return next(filter(None, (input_files(folder, f"*{suffix}") for folder in folders)), [])
-
-
-def _release_name(directory: Path) -> str:
-    """Return the name of the release's root folder.
-
-    The user may name the root or one of two folders in it; all three must give the same pack name.
-    """
-    parts = directory.resolve().parts
-    for inside in (_RESOURCES.parts, (*_RESOURCES.parts, _JSON_FOLDER)):
-        if parts[-len(inside) :] == inside:
-            return parts[-len(inside) - 1].lower()
-    return parts[-1].lower()
-
-
-def _write(files: dict[str, dict[str, object]], target: Path, audit: Audit) -> Pack:
+def _write(files: Mapping[str, dict[str, object] | bytes], target: Path, audit: Audit) -> Pack:
     """Write a pack to a temporary folder, load and audit it, then move it into place.
 
     Return the pack. Raises PackError or OSError.
@@ -413,10 +392,11 @@ def _write(files: dict[str, dict[str, object]], target: Path, audit: Audit) -> P
         for file, content in files.items():
             path = beside / file
             path.parent.mkdir(parents=True, exist_ok=True)
+            layout = orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE
             path.write_bytes(
-                orjson.dumps(content, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE)
+                content if isinstance(content, bytes) else orjson.dumps(content, option=layout)
             )
-        pack = load_pack(beside)
+        pack = load_checked_pack(beside)
         pack.compile()
         with audit.begin(
             "schemas import", pack=target.name, version=pack.version, folder=str(target.parent)

@@ -3,20 +3,24 @@
 The published form is a folder with one JSON Schema per model, code lists inline, and an envelope
 whose `embeddedJsonContent` is a `oneOf` over `<root>: {$ref: <file>}`, with the header's file
 beside it (`allOf`) where the use case has the header. The header alone may be a use case too, in
-the base namespace: if the `oneOf` lists the header, so does the pack. The published folder has no
-nomenclatures. The XML namespaces are in the XSDs beside that folder (`release.py`).
+the base namespace: if the `oneOf` lists the header, so does the pack. The XML namespaces are in
+the XSDs beside that folder (`release.py`), and the nomenclatures in CSV (`published_lists.py`).
 """
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+import msgspec
 import orjson
 
-from validators.loading import CODES_FOLDER
-from validators.manifest import MANIFEST, Manifest
+from validators.loading import CODES_FOLDER, NOMENCLATURES_FOLDER
+from validators.manifest import MANIFEST
+from validators.model import Node, Object, Text, item_of
+from validators.packs import Pack
+from validators.published_lists import Lists, PublishedLists
 from validators.release import RENAMED, Options, Release
-from validators.schema import DEFINITION, NOTE
+from validators.schema import DEFINITION, NOMENCLATURE, NOTE
 
 SUFFIX: Final = ".schema.json"
 DRAFT: Final = "http://json-schema.org/draft-07/schema#"
@@ -73,14 +77,15 @@ class Imported(NamedTuple):
 
 
 def import_models(
-    files: Mapping[str, bytes], name: str, shipped: Sequence[Manifest], options: Options
+    files: Mapping[str, bytes], lists: Lists, name: str, shipped: Sequence[Pack], options: Options
 ) -> Imported:
     """Convert the published `files`, JSON Schemas and XSDs by name, into the pack `name`.
 
-    `shipped` has the manifest of each generation. Raises ImportFaults. Unsupported keywords are
-    left for `load_pack` to find.
+    `lists` are the release's nomenclatures, and `shipped` has the pack of each generation. Raises
+    ImportFaults. Unsupported keywords are left for `load_pack` to find.
     """
-    return _Import(files, name, Release(files, options, shipped)).made()
+    release = Release(files, options, [pack.manifest for pack in shipped])
+    return _Import(files, name, release).made(lists, shipped)
 
 
 class _Branch(NamedTuple):
@@ -105,7 +110,7 @@ class _Import:
         }
         self._codes = _CodeLists()
 
-    def made(self) -> Imported:
+    def made(self, of_release: Lists, shipped: Sequence[Pack]) -> Imported:
         """Convert the published schemas, and return the files of the new pack.
 
         Raises ImportFaults.
@@ -127,13 +132,23 @@ class _Import:
         manifest = None if self._faults else self._manifest(envelope, header, branches)
         if manifest is None:
             raise ImportFaults(list(dict.fromkeys(self._faults)))
+        like = next(pack for pack in shipped if pack.manifest.generation == manifest["generation"])
+        lists = PublishedLists(of_release, like)
+        models = {case.file: like.class_of(case.root) for case in branches}
+        models[envelope], models[header], _ = like.classes()
+        for file, model in models.items():
+            _link_lists(self._schemas[file], model, lists)
         pack_files = {
             file_of(ENVELOPE_MODEL): self._made_envelope(self._schemas[envelope], header, branches)
         }
         for file in dict.fromkeys((header, *(case.file for case in branches))):
             pack_files[file] = self._codes.model(model_of(file), self._schemas[file])
+        for name, codes in lists.chosen().items():
+            listed = {"nomenclature": name, "codes": msgspec.to_builtins(codes)}
+            pack_files[f"{NOMENCLATURES_FOLDER}/{name}.json"] = listed
         return Imported(
-            {**pack_files, **self._codes.files, MANIFEST: manifest}, self._release.sources
+            {**pack_files, **self._codes.files, MANIFEST: manifest},
+            [*self._release.sources, *lists.sources()],
         )
 
     def _read(self, file: str, text: bytes) -> Schema:
@@ -239,6 +254,36 @@ class _Import:
                 for case in cases
             ],
         }
+
+
+def _link_lists(model: Schema, like: Object | None, lists: PublishedLists) -> None:
+    """Name the nomenclature of each text field of a published model, which is changed in place.
+
+    `like` is the same model in the shipped pack.
+    """
+    seen: set[tuple[int, Node | None]] = set()
+    waiting: list[tuple[Any, Node | None]] = [(model, like)]
+    if isinstance(definitions := model.get("definitions"), dict):
+        waiting += ((each, None) for each in definitions.values())
+    for schema, node in waiting:
+        place = _resolved(schema, model)
+        node = item_of(node)
+        if not isinstance(place, dict) or (id(place), node) in seen:
+            continue
+        seen.add((id(place), node))
+        if place.get("type") == "string":
+            lists.link(place, node if isinstance(node, Text) else None)
+            continue
+        named = place.pop(NOMENCLATURE, None)
+        if "items" in place:
+            items = _resolved(place["items"], model)
+            if named and isinstance(items, dict):  # a list's nomenclature is that of its items
+                items.setdefault(NOMENCLATURE, named)
+            waiting.append((items, node))
+        fields = node.fields if isinstance(node, Object) else {}
+        properties = place.get("properties")
+        for name, inner in properties.items() if isinstance(properties, dict) else ():
+            waiting.append((inner, fields.get(name)))
 
 
 def _entry(model: str, root: str, namespace: str) -> Schema:
@@ -357,7 +402,7 @@ class _CodeLists:
     def model(self, model: str, published: Mapping[str, Any]) -> Schema:
         """Return a model's schema with its inline code lists replaced by references to `files`.
 
-        Examples, defaults and `x-` keywords are dropped, and `description` is renamed to `NOTE`.
+        Examples, defaults and foreign `x-` keywords are dropped, and `description` becomes `NOTE`.
         """
         schema: Schema = {"$schema": DRAFT, "$id": file_of(model), **self._kept(published)}
         self._convert_fields(schema, f"{model}.root", file_of(model))
@@ -376,7 +421,7 @@ class _CodeLists:
             for keyword, value in schema.items()
             if not (
                 keyword in _LEFT_OUT
-                or keyword.startswith("x-")
+                or (keyword.startswith("x-") and keyword != NOMENCLATURE)
                 or (keyword == "required" and value == [])
             )
         }

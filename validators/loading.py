@@ -20,6 +20,7 @@ from validators.model import Array, Node, Object, Text
 from validators.model_validator import ModelValidator
 from validators.nomenclatures import ListedCode, Nomenclature
 from validators.packs import Model, Pack
+from validators.renames import RULES, Renames, read_renames
 from validators.schema import Schema, SchemaReader
 
 CODES_FOLDER: Final = "codes"
@@ -73,10 +74,23 @@ class _Loader:
         use_cases = {
             case.root: self._model(case, self._schema(case.file)) for case in manifest.use_cases
         }
-        maps = self._code_maps({root: model.node for root, model in use_cases.items()})
+        nodes = {root: model.node for root, model in use_cases.items()}
+        maps = self._code_maps(nodes)
+        renames = self._renames(nodes)
         if self._faults:
             raise PackError(self._folder, list(dict.fromkeys(self._faults)))
-        return Pack(manifest, envelope, content, header, use_cases, maps, published)
+        return Pack(manifest, envelope, content, header, use_cases, maps, published, renames)
+
+    def _renames(self, use_cases: dict[str, Object]) -> dict[str, Renames]:
+        try:
+            renames, faults = read_renames((self._folder / RULES).read_bytes(), use_cases)
+        except FileNotFoundError:
+            return {}
+        except OSError as error:
+            self._faults.append(f"{RULES}: {error.strerror}")
+            return {}
+        self._faults += [f"{RULES}: {fault}" for fault in faults]
+        return renames
 
     def _code_maps(self, use_cases: dict[str, Object]) -> CodeMaps:
         try:

@@ -3,6 +3,7 @@
 Fields keep the schema's order. A class that occurs in several places is one shared node.
 """
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from validators.limits import Limit
@@ -25,6 +26,11 @@ class Text:
     date: bool = False
     """Whether the string is a date without a time."""
     limits: tuple[Limit, ...] = ()
+
+    @property
+    def listed_codes(self) -> frozenset[str]:
+        """The codes of the field's enum, or else of its nomenclature; empty if it has neither."""
+        return frozenset(self.codes or self.nomenclature_codes or ())
 
     @property
     def is_restricted(self) -> bool:
@@ -75,6 +81,22 @@ Node = Text | Number | Boolean | Array | Object
 def item_of(node: Node | None) -> Node | None:
     """Return the node of a list's items, or the node itself if it is no list."""
     return node.items if isinstance(node, Array) else node
+
+
+def list_field_names(models: Iterable[Node]) -> set[str]:
+    """Return the names of the fields of these models, at any depth."""
+    names: set[str] = set()
+    seen: set[Object] = set()
+    waiting = list(models)
+    while waiting:
+        node = waiting.pop()
+        if isinstance(node, Array):
+            waiting.append(node.items)
+        elif isinstance(node, Object) and node not in seen:
+            seen.add(node)
+            names |= node.fields.keys()
+            waiting += node.fields.values()
+    return names
 
 
 def find_node(model: Node | None, path: str) -> Node | None:

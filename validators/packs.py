@@ -24,6 +24,7 @@ from validators.model import Object
 from validators.model_validator import ModelValidator
 from validators.nomenclatures import ListedCode, NomenclatureIndex
 from validators.reading import parse
+from validators.renames import Renames
 from validators.repeats import PATH_TO_MESSAGE, mark_duplicates, repeats
 from validators.xml import XmlForm, XmlReading
 
@@ -66,6 +67,7 @@ class Pack:
         use_cases: Mapping[str, Model],
         code_maps: CodeMaps,
         nomenclatures: Mapping[str, tuple[ListedCode, ...]],
+        renames: Mapping[str, Renames],
     ) -> None:
         """Build the pack. `use_cases` maps root elements to models.
 
@@ -74,6 +76,8 @@ class Pack:
         """
         self.manifest = manifest
         self.code_maps = code_maps
+        self.renames = renames
+        """The pack's own rules by root element; `load_checked_pack` of the router checks them."""
         self.nomenclatures = nomenclatures
         """The published codes with their labels, by the name of the nomenclature."""
         self.name = manifest.pack

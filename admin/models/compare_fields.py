@@ -85,7 +85,7 @@ class FieldComparison:
             yield _change("order", True, True, old, new)
 
     def _values(self, before: Node, after: Node, way: _Way) -> Iterator[FieldChange]:
-        """Yield the changes of a field's type and values, even if it becomes a list or ends as one."""
+        """Yield the changes of a field's type and values, even below a change to a list."""
         yield from self._at(way, _type(before, after))
         match _innermost(before), _innermost(after):
             case Object() as was, Object() as is_now:

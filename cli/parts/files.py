@@ -14,8 +14,9 @@ from cli.parts.settings import settings_of
 from cli.parts.terminal import discard_output, echo
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
+from router.settings.packs import load_checked_pack
 from router.settings.strict import SettingsError
-from validators import Fault, Lang, Pack, PackError, load_pack
+from validators import Fault, Lang, Pack, PackError
 from validators.documents import UnknownModel, use_case_named
 from validators.manifest import UseCase
 from validators.reading import too_large
@@ -54,7 +55,7 @@ def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, Use
     try:
         if not folder.is_dir():  # only imported packs need the configuration
             folder = pack_folder(name, settings_of(config, required=False).packs.folder)
-        pack = load_pack(folder)
+        pack = load_checked_pack(folder)
     except SettingsError as error:
         fail(str(error))
     except PackError as error:

@@ -5,7 +5,7 @@ See docs/concepts/conversions.md.
 Invariant: the same input gives the same bytes. Any value that a conversion supplies depends only on
 the message's id and time. A conversion goes from one model version to the next (v1, v2, v3), one
 step at a time. The step between the health models and the fire service's models is made at version
-v3.
+v3. The own rules of the source's pack come before all steps, and those of the target's after them.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -17,10 +17,11 @@ from msgspec import Struct
 
 from router.conversions import ids
 from router.conversions.context import PART_SUFFIX, Context, Element, Rule, find_messages
-from router.conversions.crossing import BY_ROOT, HEADER, KEEP_HEADER, STATE, limit_fields
+from router.conversions.crossing import BY_ROOT, HEADER, KEEP_HEADER, STATUS, limit_fields
 from router.conversions.fit import Fitting
 from router.conversions.marks import disarm, may_hold_marks
 from router.conversions.refusals import NotConvertible, refusal
+from router.conversions.renaming import Renaming
 from router.conversions.rules import Compiler, ConversionRules, Models, UseCaseRules
 from router.conversions.site_codes import compile_maps
 from router.conversions.size_budget import SizeBudget
@@ -39,7 +40,7 @@ PIVOT: Final = "v3"
 """The model version at which a message is converted between the health and the fire models."""
 TO_FIRE: Final = f"{HEALTH_PERIMETER}_{FIRE_PERIMETER}"
 TO_HEALTH: Final = f"{FIRE_PERIMETER}_{HEALTH_PERIMETER}"
-_KEEP_STATUS: Final = keep({"caseId": None, "resourceId": None, "state": STATE})
+_KEEP_STATUS: Final = keep(STATUS)
 _VEHICLE_LIST: Final = "resourcesInfoCisu"
 _NOTE_IDS_OF_V1: Final = ("idPat", "idObs")
 _UNCHECKED_IDS: Final = frozenset(("createCase", "resourcesRequest", "documentLink"))
@@ -124,25 +125,27 @@ class Conversion:
         self._is_from_fire = self.changes_perimeter and source.is_fire
         self._changes_nothing = source == target and pack is source_pack
         self._rules = rules
-        self._target_models = pack.classes()[2]
+        self._source_names = Renaming(source_pack, pack if self._has_equal_sides else None)
+        self._target_names = Renaming(pack, source_pack if self._has_equal_sides else None)
+        self._renames = bool(self._source_names.roots or self._target_names.roots)
+        source_models = self._source_names.models
+        self._target_models = self._target_names.models
         self._pack_name = pack.name
         self._leaving, self._entering = compile_maps(
             source_pack, pack, rules.meanings, self._is_to_fire
         )
         self._steps = _compile_steps(rules, plan_steps(source, target), self._target_models)
         self._unchanged = {
-            root: self._describe_unchanged(root, model)
-            for root, model in source_pack.classes()[2].items()
+            root: self._describe_unchanged(root, model) for root, model in source_models.items()
         }
         types = find_node(self._target_models.get(_VEHICLE_LIST), "resource.vehicleType")
         self._vehicle_types = types.codes if isinstance(types, Text) else None
         self._models = {case.root: case.model for case in source_pack.manifest.use_cases}
-        self._source_ids = {
-            root: ids.list_ids(model) for root, model in source_pack.classes()[2].items()
-        }
+        self._source_ids = {root: ids.list_ids(model) for root, model in source_models.items()}
         is_narrow = target.generation == ids.NARROW
         self._folding = {
-            root: ids.compile_folding(model, is_narrow) for root, model in pack.classes()[2].items()
+            root: ids.compile_folding(model, is_narrow)
+            for root, model in self._target_models.items()
         }
         # Optimisation: a header with only the standard fields can skip the whitelist. This does not
         # hold in v1, whose schema allows extra fields in `sender` and `recipient`.
@@ -198,7 +201,10 @@ class Conversion:
         root = self._find_root(message)
         if not self._steps or root not in self._steps[0].use_cases:
             raise self._refuse(root)
-        context.root = body = message.pop(root)
+        body = message.pop(root)
+        if self._renames:
+            body = self._source_names.to_shipped(root, body, context)
+        context.root = body
         context.note_owner = recipient if self.source.is_fire else ""
         if root not in self._closed_header or not message.keys() <= HEADER.keys():
             KEEP_HEADER(message, context)
@@ -218,11 +224,14 @@ class Conversion:
         left_out = self._leave_out(*use_cases[0], context, gathered)
         if left_out and not use_cases[0][1]["resource"]:
             use_cases = []
-        folded = (
+        folded: Iterable[tuple[str, Element]] = (
             self._fold_ids(use_cases, context)
             if has_folded_ids or root not in self._ids_fit
             else use_cases
         )
+        if self._renames:
+            to_own = self._target_names.to_own
+            folded = ((name, to_own(name, content, context)) for name, content in folded)
         messages = _write_messages(envelope, message, folded, budget)
         filled = tuple(context.filled)
         # Medical notes never reach the fire service, so do not report their fields as filled.
@@ -242,12 +251,16 @@ class Conversion:
         """
         messages = find_messages(envelope)
         left_out = ""
+        is_renamed = False
         # No step renames the ids of a note that the code maps write.
         if self.source.generation == GENERATIONS[0]:
             context.note_ids = _NOTE_IDS_OF_V1
         for message in messages:
             root = self._find_root(message)
-            context.root = body = message[root]
+            body = message[root]
+            if self._renames:
+                body = self._source_names.to_shipped(root, body, context)
+            context.root = body
             _apply(self._leaving.get(root, ()), body, context)
             self._enter(root, body, context, root)
             if left_out := self._leave_out(root, body, context, None):
@@ -255,7 +268,11 @@ class Conversion:
                     raise refusal("several_contents")
                 if not body["resource"]:
                     return Converted((), tuple(context.lost), left_out=left_out)
-        if context.lost or context.filled:
+            if self._renames:
+                body = self._target_names.to_own(root, body, context)
+                is_renamed = is_renamed or body != message[root]
+                message[root] = body
+        if context.lost or context.filled or is_renamed:
             text = _encode(envelope, context.budget)
         return Converted((text,), tuple(context.lost), None, tuple(context.filled), left_out)
 

@@ -82,6 +82,8 @@ _CASE: Final = _fields(
 )
 _POINT: Final = _fields("lat lon height")
 STATE: Final = _fields("datetime status availability")
+STATUS: Final = _fields("caseId resourceId", state=STATE)
+"""The fields of a vehicle's status (RS-SR) that go into the fire service's list."""
 _VEHICLE: Final = _fields(
     "datetime resourceId requestId missionId operationId orgId centerName vehicleType name "
     "centerCity freetext",
@@ -120,6 +122,22 @@ CROSSING: Final[Mapping[str, Crossing]] = {
 }
 """The message types that health services may send to fire or police services, by name."""
 BY_ROOT: Final = {crossing.root: crossing for crossing in CROSSING.values()}
+
+_LEAVES_AS: Final = {
+    "createCaseHealth": "createCase",
+    "resourcesInfo": "resourcesInfoCisu",
+    "resourcesStatus": "resourcesInfoCisu",
+}
+"""The health models that are converted for the fire service, and what they become."""
+_LET_OUT_BY_RULES: Final[Mapping[str, tuple[FieldPath, ...]]] = {
+    "createCaseHealth": (
+        ("owner",),
+        ("qualification", "details", "priority"),
+        ("location", "detailedAddress", "highway"),
+        ("location", "geometry", "point", "isAml"),
+    ),
+}
+"""The fields that the rules of `15-15_15-18.toml` let out, although no whitelist has them."""
 
 HEALTH_ROOTS: Final = (
     "createCaseHealth",
@@ -201,6 +219,27 @@ def limit_fields(root: str) -> tuple[Rule, ...]:
     return () if fields is None else (keep(fields),)
 
 
+def is_private_name(name: str) -> bool:
+    """Return whether the health models use this name only for patient data or for themselves."""
+    return name.lower() in _PRIVATE
+
+
+def field_may_leave(root: str, way: FieldPath) -> bool:
+    """Return whether the field at this path of a use case may leave the health services."""
+    crossing = BY_ROOT.get(_LEAVES_AS.get(root, root))
+    if crossing is None:
+        return False
+    shape = STATUS if root == "resourcesStatus" else crossing.fields
+    is_let_out = any(way[: len(each)] == each for each in _LET_OUT_BY_RULES.get(root, ()))
+    return is_let_out or _may_leave(_nested(way, None), shape)
+
+
+def _nested(way: FieldPath, value: Any) -> Any:
+    for name in reversed(way):
+        value = {name: value}
+    return value
+
+
 def may_become_text(root: str, way: FieldPath, value: Any) -> bool:
     """Return whether the value at the path `way` may be copied into a free-text field.
 
@@ -210,9 +249,7 @@ def may_become_text(root: str, way: FieldPath, value: Any) -> bool:
     """
     if root not in BY_ROOT:
         return True
-    for name in reversed(way):
-        value = {name: value}
-    return _may_leave(value, BY_ROOT[root].fields)
+    return _may_leave(_nested(way, value), BY_ROOT[root].fields)
 
 
 def _may_leave(value: Any, shape: Shape | None) -> bool:

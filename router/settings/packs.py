@@ -4,13 +4,17 @@ from collections.abc import Iterable
 from hashlib import sha256
 from pathlib import Path
 
+from router.conversions.convert import GENERATIONS
+from router.conversions.rename_checks import find_rename_faults
 from router.core.directory.vhost_view import Directory
 from router.core.message.report import report_faults
 from router.settings.config import Config
-from router.settings.pack_folders import pack_folder
+from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.strict import SettingsError
 from validators import Pack, PackError, load_pack, sentence
 from validators.input_files import input_files
+from validators.manifest import MANIFEST
+from validators.renames import RULES
 
 
 class PacksError(SettingsError):
@@ -51,17 +55,41 @@ def pack_of(config: Config, directory: Directory) -> Pack:
     return _load(directory.pack, config.packs.folder)
 
 
+def load_checked_pack(folder: Path) -> Pack:
+    """Load a pack, and check its generation and its own rules too. Raises PackError.
+
+    Every pack that a conversion may use is loaded here, because an unchecked rule could let a
+    patient's data out of the health force.
+    """
+    pack = load_pack(folder)
+    generation = pack.manifest.generation
+    faults = []
+    if generation not in ("", *GENERATIONS):
+        faults = [
+            f"{MANIFEST}: the generation {generation!r} is none of {', '.join(GENERATIONS)}: "
+            "a new generation needs a release of hubex"
+        ]
+    elif pack.renames and not generation:
+        faults = [f"{RULES}: rules need a generation to start from: give one in {MANIFEST}"]
+    elif pack.renames:
+        shipped = load_pack(shipped_packs() / generation)
+        faults = [f"{RULES}: {fault}" for fault in find_rename_faults(pack, shipped)]
+    if faults:
+        raise PackError(folder, faults)
+    return pack
+
+
 def pack_digest(folder: Path) -> str:
-    """Return the SHA-256 of the names and contents of a pack's JSON files, in hexadecimal.
+    """Return the SHA-256 of the names and contents of a pack's JSON files and rules, in hex.
 
     Unreadable files are skipped; `load` reports them.
     """
     return _digest(folder, input_files(folder, "**/*.json"))
 
 
-def _digest(folder: Path, files: Iterable[Path]) -> str:
+def _digest(folder: Path, json_files: Iterable[Path]) -> str:
     digest = sha256()
-    for file in files:
+    for file in (*json_files, folder / RULES):
         try:
             content = file.read_bytes()
         except OSError:
@@ -74,7 +102,7 @@ def _digest(folder: Path, files: Iterable[Path]) -> str:
 def _load(name: str, imported: Path) -> Pack:
     folder = pack_folder(name, imported)
     try:
-        pack = load_pack(folder)
+        pack = load_checked_pack(folder)
     except PackError as error:
         raise PacksError(*(f"model pack {name!r}: {fault}" for fault in error.faults)) from None
     pack.compile()

@@ -119,6 +119,7 @@ def test_schemas_import_creates_a_usable_model_pack(
         "  base namespace urn:emergency:eda:1.9, from RC-DE.xsd",
         "  generation v3, from the namespace urn:emergency:eda:1.9",
         "  namespaces of 23 use cases, from the XSDs",
+        "  61 nomenclatures, from the shipped pack v3: the release has none",
     ]
     assert load_pack(target).check(content_bytes(own_message())) == ("RC-EDA",)
     assert sorted(path.name for path in target.parent.iterdir()) == ["models-26.1"]
@@ -297,3 +298,46 @@ def test_a_local_folder_cannot_shadow_a_shipped_model_pack(tmp_path: Path) -> No
     (tmp_path / "v3" / "manifest.json").touch()
     assert pack_folder("v3", tmp_path) == shipped_packs() / "v3"
     assert pack_folder("v4", tmp_path) == tmp_path / "v4"
+
+
+LISTS = "nomenclature_parser/out/latest/csv"
+RISKS = ",code,label_n1,label_n2,description\n0,R01,Feu,,x\n1,R98,,Fumée épaisse,\n"
+
+
+@pytest.mark.parametrize(
+    ("inside", "encoding"), [(".", "utf-8"), ("src/main/resources/json-schema", "cp1252")]
+)
+def test_schemas_import_takes_each_nomenclature_from_the_release_or_else_from_the_shipped_pack(
+    shell: Shell, tmp_path: Path, inside: str, encoding: str
+) -> None:
+    folder = release(tmp_path / "next", "v3")
+    written({"HubSante.risque.csv": RISKS.encode(encoding)}, folder / LISTS)
+    code, out, _ = shell("import", str(folder / inside))
+    assert code == 0 and out[-2] == "  1 nomenclatures, from the release"
+    assert "from the shipped pack v3: the release lacks" in out[-1] and "HubSante.fait" in out[-1]
+    made = load_pack(tmp_path / "packs" / "next")
+    risks = [(each.code, each.label) for each in made.nomenclatures["HubSante.risque"]]
+    assert risks == [("R01", "Feu"), ("R98", "Fumée épaisse")]
+    case = {"qualification": {"riskThreat": [{"code": "R98"}, {"code": "R02"}]}}
+    (warning,) = made.warnings_of_case("createCase", case, "$")
+    assert warning.path == "$.qualification.riskThreat[1].code"
+
+
+def test_schemas_import_names_a_nomenclature_that_it_cannot_read(
+    shell: Shell, tmp_path: Path
+) -> None:
+    folder = release(tmp_path / "next", "v3")
+    written({"HubSante.risque.csv": b"R01,Feu\n"}, folder / LISTS)
+    code, _, (line,) = shell("import", str(folder))
+    assert code == 1 and "risque.csv: has no line with the columns code and label_n1" in line
+
+
+def test_schemas_check_names_the_nomenclatures_that_a_pack_lacks(
+    shell: Shell, tmp_path: Path
+) -> None:
+    folder = Path(shutil.copytree(shipped_packs() / "v3", tmp_path / "packs" / "bare"))
+    shutil.rmtree(folder / "nomenclatures")
+    for path in folder.rglob("*.json"):
+        path.write_text(path.read_text().replace("x-nomenclature", "x-gone"))
+    code, (_, warning), _ = shell("check", "bare")
+    assert code == 0 and "warning: lacks" in warning and "HubSante.fait" in warning

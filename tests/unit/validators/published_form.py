@@ -4,7 +4,8 @@ import json
 from pathlib import Path
 from typing import Any
 
-from tests.unit.validators.support import PACK_FOLDER, dumped
+from tests.unit.validators.support import PACKS, dumped
+from tests.unit.validators.support import pack as shipped_pack
 from validators.importing import Imported, import_models
 from validators.loading import CODES_FOLDER
 from validators.manifest import Manifest, ModelEntry, UseCase, read_manifest
@@ -77,12 +78,9 @@ def add_model(files: dict[str, Any], model: str, root: str, schema: dict[str, An
 
 def run_import(files: dict[str, Any], declared: dict[str, bytes], **options: Any) -> Imported:
     """Import published JSON Schemas and the XSDs `declared` as the pack `next`."""
-    shipped = [
-        read_manifest(path.read_bytes())
-        for path in sorted(PACK_FOLDER.parent.glob("*/manifest.json"))
-    ]
+    shipped = [shipped_pack(name) for name in PACKS]
     texts = {name: dumped(content) for name, content in files.items()}
-    return import_models(texts | declared, "next", shipped, Options(**options))
+    return import_models(texts | declared, {}, "next", shipped, Options(**options))
 
 
 def written(files: dict[str, Any], folder: Path) -> Path:
@@ -103,7 +101,7 @@ def _with_lists(schema: Any, lists: dict[str, Any]) -> Any:
     made = {
         key: _with_lists(value, lists)
         for key, value in schema.items()
-        if key not in ("$id", "$schema")
+        if key not in ("$id", "$schema", "x-nomenclature")
     }
     if isinstance(made.get("type"), str):
         made |= {"x-health-only": False, "x-cols": 6, "example": "example.json#/somewhere"}

@@ -1,6 +1,7 @@
 """Tests that importing published models gives a pack equivalent to the shipped pack."""
 
 import json
+import re
 from collections.abc import Callable
 from operator import itemgetter
 from pathlib import Path
@@ -33,7 +34,7 @@ def imported(files: dict[str, Any], like: str = "v3") -> dict[str, Any]:
 
 
 def facts(node: Node, seen: tuple[int, ...] = ()) -> Any:
-    """Return a model as plain data, without nomenclatures, which published schemas lack."""
+    """Return a model as plain data."""
     if id(node) in seen:
         return "again"
     match node:
@@ -45,7 +46,7 @@ def facts(node: Node, seen: tuple[int, ...] = ()) -> Any:
         case Array():
             return ("array", facts(node.items, seen), node.min_items, node.max_items)
         case Text():
-            return ("text", node.codes, node.pattern, node.date_time)
+            return ("text", node.codes, node.pattern, node.date_time, node.nomenclature)
     return repr(node)
 
 
@@ -102,10 +103,8 @@ def test_schema_import_extracts_each_code_list_once_and_drops_vendor_annotations
     bodies = [json.dumps({**content, "$id": ""}) for content in listed.values()]
     assert listed and len(bodies) == len(set(bodies))
     for name, content in made.items():
-        text = json.dumps(content)
-        assert not any(
-            word in text.replace('"x-note"', "") for word in ('"x-', '"example"', "classpath")
-        ), name
+        text = re.sub('"x-(note|nomenclature)"', "", json.dumps(content))
+        assert not any(word in text for word in ('"x-', '"example"', "classpath")), name
         assert name.startswith("codes/") or '"enum"' not in text, name
 
 

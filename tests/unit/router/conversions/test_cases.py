@@ -97,7 +97,7 @@ def _conversion(source: Side, target: Side) -> Conversion:
     if source.perimeter != target.perimeter:
         theirs = {root: theirs[root] for root in ("resourcesInfo", "resourcesStatus")}
         theirs["resourcesInfoCisu"] = theirs["resourcesInfo"]
-    loose = Mock(code_maps={})
+    loose = Mock(code_maps={}, renames={})
     loose.classes.return_value = (
         envelope,
         header,
