@@ -6,10 +6,12 @@ alone decides to which messages that applies.
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import lru_cache
 from typing import Final
 
 from router.conversions.crossing import CROSSING, HEALTH_ROOTS, PATIENT_FIELDS
+from router.conversions.renaming import list_renamed_patient_fields
 from router.core.directory.clients import Client, force_of
 from router.core.message.envelope import Envelope, ValidMessage
 from router.core.protocol.error_codes import cause
@@ -33,14 +35,6 @@ The first that the vhost's schemas have is used.
 For use cases that are not listed, the suggestion is `CASE`.
 """
 
-_NAMES: Final = "|".join((*HEALTH_ROOTS, *PATIENT_FIELDS)).lower()
-_NAMED: Final = re.compile(
-    # A field, an attribute or an element; also within a text that quotes JSON or XML.
-    (
-        rf"""["'<\s](?=\w)(?:(?<=["'])(?:{_NAMES})\\*["']\s{{0,99}}:|(?<=\s)(?:{_NAMES})\s{{0,99}}=\s{{0,99}}\\*["']"""
-        rf"""|(?<=<)(?:[\w.-]{{1,99}}:)?(?:{_NAMES})(?:\s{{0,99}}/?>|\s{{1,99}}[\w:.-]{{1,99}}\s{{0,99}}=))"""
-    ).encode()
-).search
 _ERROR_REPORT: Final = "RS-ERROR"  # its cause is a text that may quote the message
 _FREE_CONTENT: Final = "customContent"
 _ESCAPE: Final = re.compile(rb"\\.")
@@ -118,8 +112,8 @@ def kept_inside(message: ValidMessage, body: bytes, pack: Pack) -> str | None:
                 return _why_not(use_case, pack.manifest)
     elif type(use_cases) is KnownWhole and message.text is body and use_cases[0] != _ERROR_REPORT:
         return None
-    if names_a_patient(_unescaped(message.text)) or (
-        message.text is not body and names_a_patient(body)
+    if names_a_patient(_unescaped(message.text), pack) or (
+        message.text is not body and names_a_patient(body, pack)
     ):
         return cause("patient_quoted", use_case=use_cases[0])
     return None
@@ -145,12 +139,26 @@ def _unescaped(text: bytes) -> bytes:
     return text.decode("raw_unicode_escape", "replace").encode("latin-1", "replace")
 
 
-def names_a_patient(text: bytes) -> bool:
+def names_a_patient(text: bytes, pack: Pack | None = None) -> bool:
     """Return whether the text contains the name of a patient field or of a health-only model.
 
-    Letter case is ignored (.NET writes `Patient`), and so is XML escaping.
+    Letter case is ignored (.NET writes `Patient`), and so is XML escaping. The names that the own
+    rules of `pack` give to such fields count too.
     """
     text = text.lower()
     if b"&" in text:
         text = text.replace(b"&quot;", b'"').replace(b"&lt;", b"<").replace(b"&gt;", b">")
-    return _NAMED(text) is not None
+    return _compile_search(pack if pack and pack.renames else None)(text) is not None
+
+
+@lru_cache(maxsize=64)
+def _compile_search(pack: Pack | None) -> Callable[[bytes], re.Match[bytes] | None]:
+    renamed = () if pack is None else list_renamed_patient_fields(pack)
+    names = "|".join(map(re.escape, (*HEALTH_ROOTS, *PATIENT_FIELDS, *renamed))).lower()
+    return re.compile(
+        # A field, an attribute or an element; also within a text that quotes JSON or XML.
+        (
+            rf"""["'<\s](?=\w)(?:(?<=["'])(?:{names})\\*["']\s{{0,99}}:|(?<=\s)(?:{names})\s{{0,99}}=\s{{0,99}}\\*["']"""
+            rf"""|(?<=<)(?:[\w.-]{{1,99}}:)?(?:{names})(?:\s{{0,99}}/?>|\s{{1,99}}[\w:.-]{{1,99}}\s{{0,99}}=))"""
+        ).encode()
+    ).search

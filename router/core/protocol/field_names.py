@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 from validators import Pack
-from validators.model import Array, Node, Object
+from validators.model import list_field_names
 
 
 def mask_unknown_names(paths: Sequence[str], *packs: Pack) -> tuple[str, ...]:
@@ -24,17 +24,9 @@ def mask_unknown_names(paths: Sequence[str], *packs: Pack) -> tuple[str, ...]:
 @lru_cache(maxsize=32)
 def _collect_names(packs: tuple[Pack, ...]) -> frozenset[str]:
     names: set[str] = set()
-    waiting: list[Node] = []
-    for envelope, header, use_cases in (pack.classes() for pack in packs):
-        names |= use_cases.keys()
-        waiting += (envelope, header, *use_cases.values())
-    seen: set[int] = set()
-    while waiting:
-        node = waiting.pop()
-        if isinstance(node, Array):
-            waiting.append(node.items)
-        elif isinstance(node, Object) and id(node) not in seen:
-            seen.add(id(node))
-            names |= node.fields.keys()
-            waiting += node.fields.values()
+    for pack in packs:
+        envelope, header, use_cases = pack.classes()
+        names |= use_cases.keys() | list_field_names((envelope, header, *use_cases.values()))
+        # A conversion names a renamed field as the shipped packs do.
+        names |= {way[-1] for renames in pack.renames.values() for way, _ in renames.walk()}
     return frozenset(names)
