@@ -27,6 +27,16 @@ def test_schemas_diff_counts_the_changes_and_fails_on_those_that_break_senders(
     assert "| RS-ER | `resource.vehicleType` | devient obligatoire |" in document
 
 
+@pytest.mark.parametrize("form", ["text", "markdown"])
+def test_schemas_diff_only_counts_the_changes_that_break_nobody_unless_asked(
+    shell: Shell, form: str
+) -> None:
+    command = ("schemas", "diff", "v1", "v2", "--lang", "en", "--format", form)
+    brief = "\n".join(shell(*command)[1])
+    assert "reaks nobody" in brief and "was called RPIS" not in brief
+    assert "was called RPIS" in "\n".join(shell(*command, "--all")[1])
+
+
 def _count(changes: list[dict[str, Any]], senders: bool, recipients: bool) -> int:
     return sum(
         (each["breaks_senders"], each["breaks_recipients"]) == (senders, recipients)
