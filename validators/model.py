@@ -3,6 +3,7 @@
 Fields keep the schema's order. A class that occurs in several places is one shared node.
 """
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from validators.limits import Limit
@@ -25,6 +26,11 @@ class Text:
     date: bool = False
     """Whether the string is a date without a time."""
     limits: tuple[Limit, ...] = ()
+
+    @property
+    def listed_codes(self) -> frozenset[str]:
+        """The codes of the field's enum, or else of its nomenclature; empty if it has neither."""
+        return frozenset(self.codes or self.nomenclature_codes or ())
 
     @property
     def is_restricted(self) -> bool:
@@ -63,13 +69,38 @@ class Object:
     required: frozenset[str] = frozenset()
     closed: bool = True
 
+    @property
+    def is_free(self) -> bool:
+        """Whether the class takes any content. In XML, no other class takes unlisted fields."""
+        return not self.fields and not self.closed
+
 
 Node = Text | Number | Boolean | Array | Object
+
+
+def item_of(node: Node | None) -> Node | None:
+    """Return the node of a list's items, or the node itself if it is no list."""
+    return node.items if isinstance(node, Array) else node
+
+
+def list_field_names(models: Iterable[Node]) -> set[str]:
+    """Return the names of the fields of these models, at any depth."""
+    names: set[str] = set()
+    seen: set[Object] = set()
+    waiting = list(models)
+    while waiting:
+        node = waiting.pop()
+        if isinstance(node, Array):
+            waiting.append(node.items)
+        elif isinstance(node, Object) and node not in seen:
+            seen.add(node)
+            names |= node.fields.keys()
+            waiting += node.fields.values()
+    return names
 
 
 def find_node(model: Node | None, path: str) -> Node | None:
     """Return the node at a dotted path (for a list, its items' node), or None if there is none."""
     for name in path.split("."):
-        model = model.fields.get(name) if isinstance(model, Object) else None
-        model = model.items if isinstance(model, Array) else model
+        model = item_of(model.fields.get(name)) if isinstance(model, Object) else None
     return model
