@@ -10,7 +10,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from admin.models.compare import FieldChange
+from admin.models.changes import FieldChange
+from admin.models.compare import ALL_XML
 from admin.topology.impact.results import (
     AffectedClient,
     BreakingChange,
@@ -25,8 +26,6 @@ from router.core.directory.version import Content
 from router.core.directory.vhosts import Vhost
 from watch.history.api import HistoryAnswer, TrialCount, TrialError, VhostUse
 
-XML: Final = "XML"
-"""The model of the changes that concern every XML message."""
 ERROR_REPORT: Final = "RS-ERROR"
 """The history does not count the reports that the hub itself writes, which any client can get."""
 
@@ -112,7 +111,7 @@ def pack_impact(
         if each.breaks_senders or each.breaks_recipients:
             breaking[each.model].append(each)
 
-    everywhere = {_ANYTHING.model, XML, *change.wrappers}
+    everywhere = {_ANYTHING.model, ALL_XML, *change.wrappers}
     refuses_any_model = any(each.breaks_senders for each in changes if each.model in everywhere)
     if not refuses_any_model:
         # What the trial has refused is broken, also if no change explains it.
@@ -148,7 +147,7 @@ def _breaks_recipient(rows: Iterable[FieldChange], client: Client, vhost: str) -
 
 
 def _is_xml_only(change: FieldChange) -> bool:
-    return change.model == XML or change.what in _XML_ONLY
+    return change.model == ALL_XML or change.what in _XML_ONLY
 
 
 def _traffic_on(

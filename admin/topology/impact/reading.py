@@ -7,7 +7,8 @@ import time
 from collections.abc import Iterator
 from functools import cache
 
-from admin.models.compare import FieldChange, compare
+from admin.models.changes import FieldChange
+from admin.models.compare import compare
 from admin.models.fields import Models
 from admin.topology.command import Planned
 from admin.topology.impact.gaps import DAY_SECONDS, history_gaps

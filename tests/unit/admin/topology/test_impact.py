@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import pytest
 from msgspec.structs import replace
 
-from admin.models.compare import FieldChange
+from admin.models.changes import FieldChange
 from admin.topology.impact.gaps import DAY_SECONDS, history_gaps
 from admin.topology.impact.matching import (
     PackChange,
