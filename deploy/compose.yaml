@@ -113,14 +113,7 @@ services:
     environment:
       <<: *environment
       HUBEX_OPERATOR: compose-setup
-    tmpfs: [/tmp]
-    # A hub that has a directory keeps it: clients.toml may hold an edit that nobody has confirmed, such as a change of pack.
-    entrypoint:
-      - sh
-      - -euc
-      - |
-        if hubex topology export >/tmp/in-force.toml 2>/dev/null; then export HUBEX_DIRECTORY__FILE=/tmp/in-force.toml; fi
-        exec hubex topology apply --take
+    command: [topology, apply, --take]
 
   router:
     <<: *hubex

@@ -65,7 +65,9 @@ class FieldComparison:
 
     def _removed(self, name: str, before: Object, after: Object) -> Iterator[FieldChange]:
         is_unchecked_now = name in before.required or self._takes_unlisted(after)
-        yield _change("removed", not after.is_free, is_unchecked_now)
+        yield _change(
+            "removed", not after.is_free, is_unchecked_now, old=_cardinality(name, before)
+        )
 
     def _added(self, name: str, before: Object, after: Object) -> Iterator[FieldChange]:
         is_checked_now = name in after.required or self._takes_unlisted(before)

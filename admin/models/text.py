@@ -92,5 +92,6 @@ def as_json(changes: Iterable[FieldChange]) -> list[dict[str, Any]]:
             "fr": each.sentence("fr"),
             "en": each.sentence("en"),
         }
+        | ({"was_required": not each.old.startswith("0")} if each.what == "removed" else {})
         for each in changes
     ]

@@ -196,22 +196,18 @@ def test_a_trial_pack_is_refused_while_an_older_router_reads_the_directory(site:
         router.close()
 
 
-def test_a_start_of_compose_or_of_the_pods_container_applies_no_pending_change_of_pack(
+def test_a_restart_of_the_pods_container_applies_no_pending_change_of_pack(
     site: Site,
 ) -> None:
-    compose = yaml.safe_load((DEPLOY / "compose.yaml").read_text())["services"]["setup"]
     pod = yaml.safe_load((DEPLOY / "kubernetes/base/administration.yaml").read_text())
-    starts = compose["entrypoint"], pod["spec"]["template"]["spec"]["containers"][0]["command"]
+    *shell, script = pod["spec"]["template"]["spec"]["containers"][0]["command"]
     environment = os.environ | {
         "HUBEX_CONFIG": str(site.file),
         "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
     }
     (site.folder / "applied").touch()  # as the pod's first container has left it
     edit_vhost(site.folder, pack="v2")
-    for *shell, script in starts:
-        here = script.replace("/tmp/", f"{site.folder}/").replace("sleep infinity", "true")
-        subprocess.run(
-            [*shell, here], cwd=site.folder, env=environment, check=True, timeout=PATIENCE_SECONDS
-        )
-        assert site.version().content.vhosts[0].pack == "v3"
+    command = [*shell, script.replace("sleep infinity", "true")]
+    subprocess.run(command, cwd=site.folder, env=environment, check=True, timeout=PATIENCE_SECONDS)
+    assert site.version().content.vhosts[0].pack == "v3"
     assert read_directory_file(site.directory).content.vhosts[0].pack == "v2"

@@ -227,7 +227,7 @@ function row(field) {
 /** Draws the fields that a group had in the earlier pack, as links into that pack. */
 function removedRows(group) {
   const { here, model, changes } = state.page;
-  const wasRequired = (change) => change.breaks_recipients;
+  const wasRequired = (change) => change.was_required;
   return changes
     .filter(({ what, field }) => what === "removed" && (above(field).at(-1) ?? "") === group)
     .filter((change) => !state.isRequiredOnly || wasRequired(change))
