@@ -16,6 +16,7 @@ from router.status.http import HttpServer
 from storage.database import transaction
 from tests.support.listening import free_port
 from watch.history import days
+from watch.history.api import HistoryAnswer, HistoryClient, HistoryQuery
 from watch.history.field_names import field_names
 from watch.history.periods import without
 from watch.history.vocabulary import Vocabulary
@@ -126,3 +127,12 @@ def served(file: Path, content: Content, token_file: Path) -> Iterator[WatchConf
         yield settings
     finally:
         server.stop()
+
+
+def answer_of(file: Path, content: Content, query: HistoryQuery) -> HistoryAnswer:
+    """Serve a watch's file for one question."""
+    token = file.with_name("token")
+    token.write_text("t" * 40)
+    token.chmod(0o600)
+    with served(file, content, token) as settings:
+        return HistoryClient(settings).history(query)

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 import msgspec
 import orjson
@@ -53,6 +53,8 @@ def pack() -> Pack:
 
 class EasyPack:
     """A fake pack that accepts any content as RS-ERROR or RC-REF, to test the later steps."""
+
+    renames: ClassVar[dict[str, Any]] = {}
 
     def judge(self, content: bytes | msgspec.Raw) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
         return ("RS-ERROR" if b'"error":' in bytes(content) else "RC-REF",), ()

@@ -13,13 +13,20 @@ from router.core.directory.clients import Client
 from router.core.directory.listing import Listing
 from router.core.directory.version import Change, ChangeKind, Content, Version
 from router.core.directory.vhosts import Vhost
-from tests.support.history import acknowledged, delivered, entry, expired, fill, refused, served
+from tests.support.history import (
+    acknowledged,
+    answer_of,
+    delivered,
+    entry,
+    expired,
+    fill,
+    refused,
+)
 from watch.asking import TooLarge
 from watch.history import days
 from watch.history.api import (
     Counts,
     HistoryAnswer,
-    HistoryClient,
     HistoryQuery,
     MoreOutages,
     Period,
@@ -45,12 +52,8 @@ def file(tmp_path: Path) -> Path:
 
 
 def ask(file: Path, *topics: str, content: Content = CONTENT, **query) -> HistoryAnswer:
-    token = file.with_name("token")
-    token.write_text("t" * 40)
-    token.chmod(0o600)
     query = {"since": DAY, "until": NEXT_DAY, "topics": topics or ("rows",)} | query
-    with served(file, content, token) as settings:
-        return HistoryClient(settings).history(HistoryQuery(**query))
+    return answer_of(file, content, HistoryQuery(**query))
 
 
 def test_messages_count_on_their_day_in_paris(file):

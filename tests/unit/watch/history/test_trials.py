@@ -2,6 +2,7 @@
 
 import time
 from contextlib import closing
+from datetime import date, timedelta
 
 import pytest
 
@@ -9,13 +10,15 @@ from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.core.directory.vhosts import Vhost
 from storage.database import transaction
-from tests.support.history import ORIGIN, acknowledged, delivered, expired, fill, refused
-from tests.unit.watch.history.test_answers import DAY, NOON, A, B, ask
+from tests.support.history import ORIGIN, acknowledged, answer_of, delivered, expired, fill, refused
 from watch.history import days
-from watch.history.api import OTHER, TrialCount, TrialError, VhostUse
-from watch.history.calendar import day_of
+from watch.history.api import OTHER, HistoryQuery, TrialCount, TrialError, VhostUse
+from watch.history.calendar import day_of, start_of
 from watch.process.store import Store
 
+A, B = "fr.health.a", "fr.health.b"
+DAY = date(2025, 10, 20)
+NOON = start_of(DAY) + 12 * 3600
 CONTENT = Content(
     (Client(A, "Acme", vhosts=("health", "fire")), Client(B, "Best", vhosts=("fire",))),
     vhosts=(Vhost("health", "v3"), Vhost("fire", "v3", trial_pack="next")),
@@ -28,9 +31,13 @@ def file(tmp_path):
     return tmp_path / "watch.sqlite"
 
 
-def tried(at, outcome, *faults, make=delivered):
+def ask(file, *topics, since=DAY, until=DAY, **more):
+    return answer_of(file, CONTENT, HistoryQuery(since, until, topics, **more))
+
+
+def tried(at, outcome, *faults):
     result = {"trial_pack": "next", "trial_outcome": outcome, "trial_faults": faults}
-    return make(at, A, B, "fire", use_case="RC-RI", **result)
+    return delivered(at, A, B, "fire", use_case="RC-RI", **result)
 
 
 def test_a_trial_counts_apart_from_errors_and_names_the_clients_that_sent_nothing(file):
@@ -42,7 +49,7 @@ def test_a_trial_counts_apart_from_errors_and_names_the_clients_that_sent_nothin
         delivered(NOON, A, B, "health"),
     ]
     fill(file, CONTENT, events)
-    found = ask(file, "trial", "errors", content=CONTENT)
+    found = ask(file, "trial", "errors")
     about = A, "Acme", "fire", "next", "RC-RI"
     silent = TrialCount(B, "Best", "fire", "next", "")
     assert found.trial == [TrialCount(*about, checked=3, refused=2, unchecked=1), silent]
@@ -51,15 +58,15 @@ def test_a_trial_counts_apart_from_errors_and_names_the_clients_that_sent_nothin
         TrialError(*about, "caseId", "pattern", 1, NOON + 1, NOON + 1),
     ]
     assert not found.errors
-    of_one = ask(file, "trial", content=CONTENT, vendor="Best")
+    of_one = ask(file, "trial", vendor="Best")
     assert (of_one.trial, of_one.trial_errors) == ([silent], [])
 
 
 def test_a_trial_without_any_message_is_listed_only_for_a_period_that_has_today(file):
     fill(file, CONTENT)
-    assert ask(file, "trial", content=CONTENT).trial == []
+    assert ask(file, "trial").trial == []
     today = day_of(time.time())
-    found = ask(file, "trial", content=CONTENT, since=today, until=today.replace(today.year + 4))
+    found = ask(file, "trial", since=today, until=today + timedelta(1))
     assert [(each.client, each.checked) for each in found.trial] == [(A, 0), (B, 0)]
 
 
@@ -68,7 +75,7 @@ def test_no_client_swells_a_day_with_faults_on_trial(file):
     fill(file, CONTENT, [tried(NOON, "refused", (f"f{n}", "enum")) for n in range(many)])
     with closing(Store(file)) as store, transaction(store.database):
         store.history.fold()
-    errors = ask(file, "trial", content=CONTENT).trial_errors
+    errors = ask(file, "trial").trial_errors
     assert len(errors) == days.ERROR_KEYS_MAX + 1
     assert (errors[0].field, errors[0].rule, errors[0].count) == (OTHER, OTHER, 50)
 
@@ -84,7 +91,7 @@ def test_two_vhosts_of_one_pack_are_told_apart_and_a_reader_has_the_converted_mo
         delivered(NOON, B, A, "fire", **split),
     ]
     fill(file, CONTENT, events)
-    assert ask(file, "vhosts", content=CONTENT).vhosts == [
+    assert ask(file, "vhosts").vhosts == [
         VhostUse(A, "fire", "v3", "RC-REF", received=1),
         VhostUse(A, "health", "v3", "RS-EDA", sent=2),
         VhostUse(A, "health", "v3", "RS-RI", received=1),
@@ -101,7 +108,7 @@ def test_an_older_day_knows_only_the_pack(file):
     older.put(DAY, days.MESSAGES, (A, A, B, B, "RS-EDA", "v2", "v3", "delivered"), 4)
     with closing(Store(file)) as store, transaction(store.database):
         store.history.append(older, ORIGIN)
-    assert ask(file, "vhosts", content=CONTENT).vhosts == [
+    assert ask(file, "vhosts").vhosts == [
         VhostUse(A, "", "v2", "RS-EDA", sent=4),
         VhostUse(B, "", "v3", "RS-EDA", received=4),
     ]
