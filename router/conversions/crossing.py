@@ -179,6 +179,8 @@ PATIENT_FIELDS: Final = (
 _PRIVATE: Final = frozenset(name.lower() for name in (*HEALTH_ROOTS, *PATIENT_FIELDS))
 _VEHICLE_ROOTS: Final = ("resourcesInfo", "resourcesStatus", "resourcesEngagement")
 _PATIENT_IDS: Final = ("patientId", "idPat")
+_IN_PATIENT_ID: Final = ".patient."
+"""What every patient id of the national form contains."""
 
 NO_CAUSE: Final = (
     "Le motif ne quitte pas la force santé : appelez l'émetteur de ce rapport. / "
@@ -266,20 +268,19 @@ def without_patient_id(root: str, field: str, value: Any) -> Any:
     """Return what may become text of a field's value, or None: never a vehicle's patient id.
 
     A SAMU may pass a vehicle's texts on to the fire service, joined or wrapped so that the hub
-    would not find the id again (docs/concepts/conversions.md#text).
+    would not find the id again (docs/concepts/conversions.md#text). The id is known by its form
+    too, because a pack may have renamed the field without a rule.
     """
     if root not in _VEHICLE_ROOTS:
         return value
-    if field in _PATIENT_IDS:
+    if field in _PATIENT_IDS or (type(value) is str and _IN_PATIENT_ID in value):
         return None
     if type(value) is list:
-        return [without_patient_id(root, field, item) for item in value]
+        items = (without_patient_id(root, field, item) for item in value)
+        return [item for item in items if item is not None]
     if type(value) is dict:
-        return {
-            name: without_patient_id(root, name, inner)
-            for name, inner in value.items()
-            if name not in _PATIENT_IDS
-        }
+        fields = ((name, without_patient_id(root, name, inner)) for name, inner in value.items())
+        return {name: inner for name, inner in fields if inner is not None}
     return value
 
 

@@ -251,6 +251,18 @@ def test_a_sites_pack_without_the_patient_id_gets_no_text_for_it() -> None:
     assert use_case_in(made) == vehicle_list()
 
 
+def test_a_patient_id_that_a_pack_has_renamed_without_a_rule_is_not_written_as_text() -> None:
+    def add_victim(root: str, schema: Schema) -> None:
+        if root == "resourcesInfo":
+            schema["definitions"]["resource"]["properties"]["victimId"] = {"type": "string"}
+
+    source = alter_pack("v3", "site", add_victim)
+    sent = whole(vehicle_list(victimId=PATIENT))
+    made = Conversion(rules(), V3, V3, pack("v3"), source).convert(sent)
+    assert [*map(use_case_in, made.messages)] == [vehicle_list()]
+    assert made.lost == ("resource.victimId",)
+
+
 def test_a_whole_vehicle_becomes_text_without_its_patient_id() -> None:
     def allow_one_vehicle(root: str, schema: Schema) -> None:
         if root == "resourcesInfo":
