@@ -22,6 +22,7 @@ from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import AsJson, print_json, say
 from clientlib.language import locale_language
 from router.conversions.convert import GENERATIONS
+from router.conversions.rename_checks import find_unruled_patient_fields
 from router.core.directory.vhosts import PACK_NAME
 from router.core.message.report import report_faults
 from router.observe.audit import Audit
@@ -192,7 +193,11 @@ def _remarks(pack: Pack, folder: Path) -> Iterator[str]:
         if path != folder / RULES:
             yield f"warning: {path.relative_to(folder)} is not read: a pack's rules go in {RULES}"
     generation = pack.manifest.generation
-    if generation and (lacking := find_lacking(pack, _shipped(generation))):
+    if not generation:
+        return
+    for warning in find_unruled_patient_fields(pack, _shipped(generation)):
+        yield f"warning: {warning}"
+    if lacking := find_lacking(pack, _shipped(generation)):
         yield (
             f"warning: lacks {len(lacking)} nomenclatures, so their codes get no labels and no "
             f"warnings; import the release again under another name: {', '.join(lacking)}"

@@ -11,6 +11,7 @@ from typing import Final
 
 from router.conversions.context import FieldPath
 from router.conversions.crossing import BY_ROOT, field_may_leave, is_private_name
+from router.conversions.renaming import Renaming
 from validators import Pack
 from validators.explain import expected_kind, is_valid_text
 from validators.model import Array, Node, Object, Text, item_of
@@ -35,6 +36,27 @@ def find_rename_faults(pack: Pack, shipped: Pack) -> Iterator[str]:
             yield from _Check(root, shipped.name).fields(renames, before, after, ())
 
 
+def find_unruled_patient_fields(pack: Pack, shipped: Pack) -> Iterator[str]:
+    """Yield a warning for each field of a patient that a pack may have renamed without a rule."""
+
+    def below(way: FieldPath, before: Node | None, after: Node | None) -> Iterator[str]:
+        was = _fields_of(item_of(before))
+        is_now = _fields_of(item_of(after))
+        for name, node in was.items():
+            if name in is_now:
+                yield from below((*way, name), node, is_now[name])
+            elif is_private_name(name):
+                added = (new for new in is_now if new not in was)
+                if alike := [new for new in added if _kind(is_now[new]) == _kind(node)]:
+                    yield (
+                        f"{'.'.join((*way, name))} is gone: if it is now {' or '.join(alike)}, "
+                        "give the pack a rule, or the hub will not know that field for a patient's"
+                    )
+
+    for root, model in Renaming(pack).models.items():
+        yield from below((root,), shipped.class_of(root), model)
+
+
 class _Check:
     """Checks the renames of one use case. `before` is always of the shipped pack."""
 
@@ -51,7 +73,11 @@ class _Check:
         for old, inner in renames.fields.items():
             path = (*way, old)
             where = ".".join((self._root, *path))
-            fault = self._leak(path, inner.name, was) or self._misfit(path, inner.name, was, is_now)
+            fault = (
+                self._leak(path, inner.name, was)
+                or self._misfit(path, inner.name, was, is_now)
+                or self._mix_up(path, renames, was, is_now)
+            )
             if fault:
                 yield f"{where}: {fault}"
                 continue
@@ -75,6 +101,22 @@ class _Check:
         # Within one vhost, such a field is removed by `reduce_message`, without a conversion.
         if self._root in BY_ROOT and not old_leaves:
             return f"may not leave the health force; {_READ_BY_NAME}"
+        return ""
+
+    def _mix_up(
+        self, path: FieldPath, renames: Renames, was: Mapping[str, Node], is_now: Mapping[str, Node]
+    ) -> str:
+        """Return why the new name of a field that may leave could be a patient's field, or ""."""
+        new = renames.fields[path[-1]].name
+        if new == path[-1] or not field_may_leave(self._root, path):
+            return ""
+        for name, node in was.items():
+            is_gone = name not in is_now and name not in renames.fields
+            if is_gone and is_private_name(name) and _kind(node) == _kind(is_now[new]):
+                return (
+                    f"may leave the health force, but {new} may be the new name of {name}, which "
+                    f"may not: give {name} a rule too, or remove this one"
+                )
         return ""
 
     def _misfit(

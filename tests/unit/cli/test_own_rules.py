@@ -267,6 +267,27 @@ def test_a_leaking_rule_or_an_unknown_generation_loads_nowhere(
         Packs(folder.parent).load("next")
 
 
+def test_a_rule_is_refused_if_its_new_name_may_be_that_of_a_patients_field(folder: Path) -> None:
+    rule = 'move = "resource.resourceId", to = "resource.victimId"'
+    (folder / "rules.toml").write_text(f"[resourcesInfo]\nrules = [{{ {rule} }}]")
+    with pytest.raises(PackError, match="victimId may be the new name of patientId"):
+        load_checked_pack(folder)
+
+
+def test_check_warns_of_a_patients_field_that_is_renamed_without_a_rule(
+    hubex: Callable[..., tuple[int, str]], folder: Path
+) -> None:
+    assert "warning" not in hubex("schemas", "check", "next")[1]
+    (folder / "rules.toml").write_text(
+        '[createCaseHealth]\nrules = [{ move = "patient", to = "victim" }]'
+    )
+    code, printed = hubex("schemas", "check", "next")
+    warnings = [line for line in printed.splitlines() if "warning" in line]
+    assert code == 0 and len(warnings) == 2
+    assert "createCaseHealth.patient.identity.strictFeatures.birthName" in warnings[0]
+    assert "resourcesInfo.resource.patientId" in warnings[1] and "victimId" in warnings[1]
+
+
 def test_hubex_convert_follows_rules_that_windows_has_saved(
     hubex: Callable[..., tuple[int, str]], folder: Path, tmp_path: Path
 ) -> None:
