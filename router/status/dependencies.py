@@ -180,7 +180,9 @@ def file_parts(
         yield _file(
             config.directory.file, Why.STOPS_APPLY, lambda path: _check_directory(path, config)
         )
-    for name in dict.fromkeys(vhost.pack for vhost in layout.vhosts):
+    in_use = (vhost.pack for vhost in layout.vhosts)
+    on_trial = (vhost.trial_pack for vhost in layout.vhosts if vhost.is_on_trial)
+    for name in dict.fromkeys((*in_use, *on_trial)):
         yield _pack(name, config.packs.folder)
     yield from secret_parts(config)
 

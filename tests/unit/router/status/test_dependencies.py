@@ -91,6 +91,13 @@ def test_health_lists_the_schema_version_of_each_vhost_and_flags_missing_schemas
     )
 
 
+def test_health_names_a_pack_on_trial_that_is_gone_from_the_disk(tmp_path: Path) -> None:
+    config = load_config(None, {"HUBEX_DIRECTORY__FILE": str(tmp_path / "none")})
+    layout = DirectorySummary(1, (Vhost("a", "v3", trial_pack="gone"),))
+    found = [(part.name, part.health) for part in file_parts(config, None, layout)]
+    assert found == [("v3", Health.UP), ("gone", Health.DEGRADED)]
+
+
 def test_backup_health_is_degraded_by_a_30_hour_old_backup_and_omitted_if_none_was_made(
     tmp_path: Path,
 ) -> None:
