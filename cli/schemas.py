@@ -218,8 +218,8 @@ def import_(
     It refuses an option that contradicts the files. The nomenclatures come from the release, or
     else from the shipped pack of its generation.
 
-    To use the pack, name it in a vhost, and reload the router with SIGHUP. If there are errors,
-    each is printed on one line, nothing is written, and the exit code is 1.
+    To use the pack, put it on every machine, and name it in a vhost. If there are errors, each is
+    printed on one line, nothing is written, and the exit code is 1.
     """
     options = _options(generation, namespace or [])
     schemas, xsds = find_files(directory)
