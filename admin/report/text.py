@@ -1,6 +1,6 @@
 """Writes the reports as text for a terminal."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from datetime import datetime
 from decimal import Decimal
 from typing import Final, Literal
@@ -64,21 +64,23 @@ def coverage(report: Report) -> list[str]:
     if isinstance(report, ErrorsReport | TrialReport) and report.left_out:
         lines.append(f"{report.left_out} rarer errors are left out: choose a --client or --vendor")
     if isinstance(report, TrialReport):
-        lines.append(_trial_summary(report))
+        lines += _trial_summaries(report)
     return lines
 
 
-def _trial_summary(report: TrialReport) -> str:
-    counts = report.checked
-    if not counts:
-        return "no pack was on trial, so nothing was checked: see docs/how-to/install-models.md"
-    silent = {each.client for each in counts if not each.model}
-    return (
-        f"on trial: {sum(each.checked for each in counts)} message(s) checked, "
-        f"{sum(each.refused for each in counts)} would be refused, "
-        f"{sum(each.unchecked for each in counts)} could not be checked; "
-        f"{len(silent)} client(s) sent nothing"
-    )
+def _trial_summaries(report: TrialReport) -> Iterator[str]:
+    """Yield a line for each trial of the period, which may have ended since."""
+    if not report.checked:
+        yield "no pack was on trial, so nothing was checked: see docs/how-to/install-models.md"
+    for trial in sorted({(each.vhost, each.version) for each in report.checked}):
+        counts = [each for each in report.checked if (each.vhost, each.version) == trial]
+        yield (
+            f"trial of {trial[1]} on {printable(trial[0])}: "
+            f"{sum(each.checked for each in counts)} message(s) checked, "
+            f"{sum(each.refused for each in counts)} would be refused, "
+            f"{sum(each.unchecked for each in counts)} could not be checked; "
+            f"{sum(not each.model for each in counts)} client(s) sent nothing"
+        )
 
 
 def trial_text(report: TrialReport, language: Literal["fr", "en"]) -> str:

@@ -120,7 +120,8 @@ def list_error_codes(language: str) -> str:
 def tabulate_instructions() -> str:
     heading, *rows = csv.reader(LAST_RELEASE.read_text("utf-8").splitlines())
     rule = ["---"] * len(heading)
-    return "\n".join(f"| {' | '.join(cells)} |" for cells in (heading, rule, *rows))
+    counted = (row for row in rows if row[-1])
+    return "\n".join(f"| {' | '.join(cells)} |" for cells in (heading, rule, *counted))
 
 
 TABLES = {
