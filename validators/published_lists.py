@@ -1,6 +1,6 @@
 """Gives an imported pack its nomenclatures, and tells which ones a pack lacks.
 
-A release publishes them as CSV files. Its schemas name them only since 3.5.1, so a field that names
+A release publishes them as CSV files. Not every release's schemas name them, so a field that names
 none gets that of the same field in the generation's shipped pack. A list that the release lacks is
 taken from that pack too (docs/reference/model-packs.md#importing-a-release).
 """

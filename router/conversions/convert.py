@@ -330,7 +330,8 @@ class Conversion:
         fitting.fit(self._target_models[root], known)
 
     def _make_fitting(self, root: str, context: Context, fills: bool) -> Fitting:
-        return Fitting(self._rules.meanings, self._rules.names, root, context, fills)
+        rules = self._rules
+        return Fitting(rules.meanings, rules.names, root, context, fills, self._is_from_fire)
 
     def _leave_out(
         self, root: str, body: Element, context: Context, gathered: Gathered | None

@@ -177,10 +177,15 @@ PATIENT_FIELDS: Final = (
 )
 """The health models' names for patient data, which no model in `CROSSING` uses."""
 _PRIVATE: Final = frozenset(name.lower() for name in (*HEALTH_ROOTS, *PATIENT_FIELDS))
-_VEHICLE_ROOTS: Final = ("resourcesInfo", "resourcesStatus", "resourcesEngagement")
-_PATIENT_IDS: Final = ("patientId", "idPat")
-_IN_PATIENT_ID: Final = ".patient."
-"""What every patient id of the national form contains."""
+VEHICLE_ROOTS: Final = ("resourcesInfo", "resourcesStatus", "resourcesEngagement")
+VEHICLE_FIELDS: Final = frozenset(
+    """
+    availability caseId centerCity centerName contact coord datetime details freetext heading height
+    lat lon medicalLevel missionId mobilizedResource name orgId plate precision requestId resource
+    resourceId resourceType speed state status team teamCare type vehicleType vehiculeType
+    """.split()
+)
+"""The fields that the shipped packs have under `VEHICLE_ROOTS`, without `patientId`."""
 
 NO_CAUSE: Final = (
     "Le motif ne quitte pas la force santé : appelez l'émetteur de ce rapport. / "
@@ -268,19 +273,21 @@ def without_patient_id(root: str, field: str, value: Any) -> Any:
     """Return what may become text of a field's value, or None: never a vehicle's patient id.
 
     A SAMU may pass a vehicle's texts on to the fire service, joined or wrapped so that the hub
-    would not find the id again (docs/concepts/conversions.md#text). The id is known by its form
-    too, because a pack may have renamed the field without a rule.
+    would not find the id again (docs/concepts/conversions.md#text). A field that only an imported
+    pack has could be that id under another name.
     """
-    if root not in _VEHICLE_ROOTS:
+    if root not in VEHICLE_ROOTS:
         return value
-    if field in _PATIENT_IDS or (type(value) is str and _IN_PATIENT_ID in value):
+    if field not in VEHICLE_FIELDS:
         return None
     if type(value) is list:
-        items = (without_patient_id(root, field, item) for item in value)
-        return [item for item in items if item is not None]
+        return [without_patient_id(root, field, item) for item in value]
     if type(value) is dict:
-        fields = ((name, without_patient_id(root, name, inner)) for name, inner in value.items())
-        return {name: inner for name, inner in fields if inner is not None}
+        return {
+            name: without_patient_id(root, name, inner)
+            for name, inner in value.items()
+            if name in VEHICLE_FIELDS
+        }
     return value
 
 

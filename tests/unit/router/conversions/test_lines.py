@@ -6,6 +6,7 @@ import pytest
 
 from docs.tables.conversions.packs import Schema, alter_pack
 from router.conversions.convert import Conversion, Side
+from router.conversions.crossing import VEHICLE_FIELDS, VEHICLE_ROOTS
 from tests.unit.router.conversions.altering import without_field
 from tests.unit.router.conversions.making import SAMU_A, pack, rules, use_case_in, whole
 from tests.unit.router.conversions.valid_cases import (
@@ -22,6 +23,7 @@ from tests.unit.router.conversions.valid_cases import (
     fire_case,
     health_case,
 )
+from validators.model import list_field_names
 
 PATIENT = f"{SAMU_A}.patient.1"
 ID_LINE = f"Identifiant du patient : {PATIENT}"
@@ -257,10 +259,15 @@ def test_a_patient_id_that_a_pack_has_renamed_without_a_rule_is_not_written_as_t
             schema["definitions"]["resource"]["properties"]["victimId"] = {"type": "string"}
 
     source = alter_pack("v3", "site", add_victim)
-    sent = whole(vehicle_list(victimId=PATIENT))
+    sent = whole(vehicle_list(victimId="12345"))
     made = Conversion(rules(), V3, V3, pack("v3"), source).convert(sent)
     assert [*map(use_case_in, made.messages)] == [vehicle_list()]
     assert made.lost == ("resource.victimId",)
+
+
+def test_every_other_field_of_a_shipped_vehicle_may_become_text() -> None:
+    models = [pack(name).class_of(root) for name in ("v1", "v2", "v3") for root in VEHICLE_ROOTS]
+    assert set(list_field_names(filter(None, models))) == VEHICLE_FIELDS | {"patientId"}
 
 
 def test_a_whole_vehicle_becomes_text_without_its_patient_id() -> None:
