@@ -117,7 +117,7 @@ function changedField({ here, old, now, fields }, { what, model, field }) {
   const way = pathsDownTo(field).map((path) => known.find((each) => (each.path ?? "") === path));
   const labels = way.filter(Boolean).map(label).join(" › ");
   const name = html`<b>${model}</b> ${labels} <code>${field}</code>`;
-  if (what === "namespace") {
+  if (!nameThere) {
     return name;
   }
   const parts = field ? [nameThere, field] : [nameThere];
