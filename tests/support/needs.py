@@ -183,6 +183,16 @@ def in_node(folder: Path, package: str) -> Path:
     return folder / "node_modules"
 
 
+def locked_in_node(folder: Path) -> Path:
+    """Install the packages of the project's package-lock.json in a folder; its `node_modules`."""
+    need(NODE)
+    for name in ("package.json", "package-lock.json", ".npmrc"):
+        shutil.copy(ROOT / name, folder)
+    options = ["--no-audit", "--no-fund", "--prefix", str(folder)]
+    installed(["npm", "ci", *options], "the packages of package-lock.json")
+    return folder / "node_modules"
+
+
 def in_java(folder: Path) -> Path:
     """Install RabbitMQ's Java client in a folder; return the folder of its jars."""
     shutil.copy(ROOT / "examples/pom.xml", folder)
