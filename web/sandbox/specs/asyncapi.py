@@ -4,7 +4,6 @@ It is made from the schemas of one version of the data models (a "pack"), the co
 list of the hub's vhosts, clients and routes (the "directory").
 """
 
-import re
 from collections.abc import Iterable, Iterator
 from importlib.metadata import version
 from typing import Any, Final
@@ -27,6 +26,7 @@ from validators.schema import DEFINITION
 from web.sandbox.specs.documents import read_protocol
 from web.sandbox.specs.error_codes import ERROR_CODES
 from web.sandbox.specs.schema import Bundle
+from web.sandbox.specs.type_names import ENVELOPE, named, named_definitions, pascal
 
 ACK_MODEL: Final = "RC-REF"
 ERROR_MODEL: Final = "RS-ERROR"
@@ -106,9 +106,7 @@ def document(
         "operations": dict(_operations(cases)),
         "components": {
             "messages": messages,
-            "schemas": {
-                name: _named(schema, _pascal(name)) for name, schema in bundle.definitions.items()
-            },
+            "schemas": named_definitions(bundle.definitions),
             "securitySchemes": {
                 "certificate": {"type": "X509", "description": "SASL EXTERNAL; the user is the CN."}
             },
@@ -229,7 +227,7 @@ def _message(models: Models, case: UseCase, bundle: Bundle, client: Client) -> d
         "title": model.french,
         "summary": model.english,
         "headers": _headers(),
-        "payload": _named(_payload(models, content, bundle), f"{_pascal(case.model)}Envelope"),
+        "payload": named(_payload(models, content, bundle), f"{pascal(case.model)}{ENVELOPE}"),
         "examples": [{"name": case.model, "payload": orjson.loads(example)}],
     }
 
@@ -248,8 +246,8 @@ def _any_message(models: Models, cases: list[UseCase], bundle: Bundle) -> dict[s
             "A message has exactly one use case. components.messages has the exact form of each."
         ),
         "headers": _headers(),
-        "payload": _named(
-            _payload(models, {"type": "object", "properties": fields}, bundle), "Envelope"
+        "payload": named(
+            _payload(models, {"type": "object", "properties": fields}, bundle), ENVELOPE
         ),
     }
 
@@ -287,33 +285,4 @@ def _payload(models: Models, content: dict[str, Any], bundle: Bundle) -> Any:
 
     return inlined(
         {key: value for key, value in shell.items() if key not in ("$schema", "$id", "definitions")}
-    )
-
-
-def _named(schema: Any, name: str) -> Any:
-    """Give each object and enumeration a unique `title`, and keep its label as `x-label`.
-
-    Code generators name their classes by `title`, and merge all schemas that share a title. The
-    original labels are not unique.
-    """
-    if not isinstance(schema, dict):
-        return schema
-    titled = dict(schema)
-    if "items" in schema:
-        titled["items"] = _named(schema["items"], f"{name}Item")
-    if "properties" in schema:
-        titled["properties"] = {
-            key: _named(each, name + _pascal(key)) for key, each in schema["properties"].items()
-        }
-    if schema.get("type") == "object" or "enum" in schema:
-        titled |= {"x-label": schema["title"]} if "title" in schema else {}
-        titled["title"] = name
-    return titled
-
-
-def _pascal(name: str) -> str:
-    """Turn `RC-EDA.wayName` into `RcEdaWayName`."""
-    words = re.findall("[A-Za-z0-9]+", name)
-    return "".join(
-        word.capitalize() if word.isupper() else word[0].upper() + word[1:] for word in words
     )

@@ -1,8 +1,8 @@
-"""Exports the data models for vendors' tools, as self-contained JSON Schemas and as tables."""
+"""Exports the data models for vendors' tools, as bundles of schemas and as tables."""
 
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import orjson
 
@@ -10,8 +10,6 @@ from admin.models import words
 from admin.models.fields import Models
 from validators.manifest import ModelEntry, UseCase
 from validators.schema import DEFINITION
-
-DRAFT: Final = "http://json-schema.org/draft-07/schema#"
 
 
 class Bundle:
@@ -68,18 +66,6 @@ class Bundle:
             # A list of v1 has codes twice, which tools refuse.
             moved["enum"] = list(dict.fromkeys(moved["enum"]))
         return moved
-
-
-def one_file(models: Models, root: str) -> dict[str, Any]:
-    """Return a self-contained JSON Schema for the message type with this root element.
-
-    For the envelope's root element, the schema describes whole messages.
-    """
-    bundle = Bundle(models.folder)
-    entry = models.entries[root]
-    is_message = root == models.manifest.envelope.root
-    own = bundle.definitions.pop(bundle.add(entry.file)) if is_message else bundle.case(entry)
-    return {"$schema": DRAFT, **own, "definitions": bundle.definitions}
 
 
 def table(models: Models, root: str) -> Iterator[tuple[str, ...]]:

@@ -30,7 +30,7 @@ from validators import Pack, load_pack
 from validators.manifest import ModelEntry, UseCase
 from validators.pattern_words import rule_of
 from validators.spreadsheets import write_csv
-from web.sandbox.specs import clients, schema, xsd
+from web.sandbox.specs import clients, json_schema, schema, xsd
 from web.sandbox.specs.asyncapi import document
 from web.sandbox.specs.documents import read_protocol
 
@@ -94,7 +94,6 @@ class Site:
                 )
 
     def _of_pack(self, place: str, name: str, models: Models) -> Iterator[tuple[str, File]]:
-        envelope = models.manifest.envelope.root
         yield f"{place}/models.json", partial(_json, partial(self._fields, models))
         yield f"{place}/codes.json", partial(_json, lambda: dict(_lists(models)))
         for list_name, code_list in _lists(models):
@@ -108,13 +107,16 @@ class Site:
         )
         yield (
             f"{place}/messages.schema.json",
-            partial(_readable, partial(schema.one_file, models, envelope)),
+            partial(_readable, partial(json_schema.of_messages, models)),
         )
         yield f"{place}/messages-xsd.zip", lambda: _zip(xsd.files(_pack(models.folder)))
         for case in models.manifest.use_cases:
             file = f"{place}/{case.model}"
             root = case.root
-            yield f"{file}.schema.json", partial(_readable, partial(schema.one_file, models, root))
+            yield (
+                f"{file}.schema.json",
+                partial(_readable, partial(json_schema.of_use_case, models, root)),
+            )
             yield f"{file}.xsd", partial(_text, partial(_case_xsd, models, root))
             yield f"{file}.csv", partial(_csv, partial(schema.table, models, root))
             yield f"{file}.example.json", partial(_readable, partial(_example, models, root))
