@@ -12,10 +12,12 @@ from clientlib.connect import ClientError
 from clientlib.messages import summary
 from router.observe.audit import Audit
 from web.sandbox import stories
+from web.sandbox.messages.contents import message_of
 from web.sandbox.robot.partner import Behaviour, Robots
+from web.sandbox.robot.replay import replayed
 from web.shared.hub import Hub
 from web.shared.parties import Party
-from web.shared.requests import ApiError, answer, body_of, guest_of, hub_of, playable_of
+from web.shared.requests import ApiError, answer, body_of, guest_of, hub_of, off_loop, playable_of
 
 
 class _BehaviourRequest(Struct, forbid_unknown_fields=True):
@@ -104,15 +106,43 @@ async def send_story(request: Request) -> Response:
         raise ApiError(
             400, "`case` n'est pas un identifiant de dossier.", "`case` is not the id of a case."
         )
-    identifier = summary(body).distribution_id
-    guest = guest_of(request)
-    audit = Audit.of(hub.parties.config, guest.person)
+    identifier = await _send(request, robot, party, body)
+    return answer({"id": identifier, "from": robot.client.id, "case": case_id})
+
+
+async def replay(request: Request) -> Response:
+    """Have a robot send the request's body to this client, and wait for the confirm."""
+    party = await playable_of(request)
+    wanted = request.query_params.get("from", "")
+    partners = await _robots(request).partners_of(party)
+    robots = [each.client for each in partners if wanted in ("", each.client.id)]
+    rules = await hub_of(request).parties.rules(party.vhost)
+    if not robots or rules is None:
+        known = ", ".join(each.client.id for each in partners) or "–"
+        raise ApiError(
+            404,
+            f"Ce robot n'écrit pas à ce client. Possibles : {known}.",
+            f"This robot does not write to this client. Possible: {known}.",
+        )
+    written = await request.body()
+    sender, body = await off_loop(request, lambda: replayed(written, rules, robots, party.client))
+    robot = next(each for each in partners if each.client == sender)
+    identifier = await _send(request, robot, party, body)
+    case_id = await off_loop(request, lambda: message_of(body, rules.pack, party.vhost, "").case_id)
+    return answer({"id": identifier, "from": sender.id, "case": case_id})
+
+
+async def _send(request: Request, robot: Party, party: Party, body: bytes) -> str:
+    """Audit and publish a robot's message to a client, and return its id. Raises ApiError."""
+    identifier = await off_loop(request, lambda: summary(body).distribution_id)
+    guest = guest_of(request, party)
+    audit = Audit.of(hub_of(request).parties.config, guest.person)
     try:
         with audit.begin("ihm robot", guest=guest.name, client=party.client.id, id=identifier):
             await _robots(request).send(robot, body, _robots(request).copies_for(party.client.id))
     except ClientError as error:
         raise ApiError(502, f"Pas envoyé : {error}", f"Not sent: {error}") from None
-    return answer({"id": identifier, "from": robot.client.id, "case": case_id})
+    return identifier
 
 
 def _case_for(robots: Robots, robot: Party, party: Party, order: _SendRequest) -> str:
@@ -152,4 +182,5 @@ ROUTES: Final = [
     Route("/api/c/{client}/robot", describe),
     Route("/api/c/{client}/robot", behave, methods=["POST"]),
     Route("/api/c/{client}/robot/send", send_story, methods=["POST"]),
+    Route("/api/c/{client}/robot/replay", replay, methods=["POST"]),
 ]

@@ -178,7 +178,7 @@ class Robots:
         )
 
     async def send(self, robot: Party, body: bytes, copies: int = 1) -> None:
-        """Publish a JSON message `copies` times as a robot, and wait for each confirm.
+        """Publish a message `copies` times as a robot, and wait for each confirm.
 
         Raises ClientError or MessageTooLarge.
         """

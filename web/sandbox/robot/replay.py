@@ -1,0 +1,69 @@
+"""Makes a robot's message of one that a guest has written. No I/O.
+
+Invariant: the result goes to the guest's client and to nobody else. A robot may write to every test
+client and to its `real_peers`, and the guest chooses every byte of the body. So the recipient is
+read back as the hub will read it, and a body of which that cannot be done is refused.
+"""
+
+from collections.abc import Sequence
+from datetime import datetime
+
+from clientlib.connect import ClientError
+from clientlib.message_file import MessageFile
+from clientlib.messages import summary
+from router.core.directory.clients import Client, force_of
+from router.core.routing.decisions import Rules
+from validators import sentence
+from validators.documents import judge
+from web.sandbox.api.preview import preview_of
+from web.shared.requests import ApiError
+
+
+def replayed(
+    written: bytes, rules: Rules, robots: Sequence[Client], client: Client
+) -> tuple[Client, bytes]:
+    """Return the robot that sends a message or a bare use case to `client`, and the body to send.
+
+    The body has a new id, new dates and new parties, as after `hubex send --fresh --to`. The robot
+    is one of the force of the message's sender, if there is one. Raises ApiError (413, 422).
+    """
+    faults = judge(rules.pack, written).faults
+    if faults:
+        raise ApiError(
+            422,
+            f"Pas envoyé, le hub le refuserait : {sentence(faults[0], 'fr')}",
+            f"Not sent, the hub would refuse it: {sentence(faults[0], 'en')}",
+        )
+    force = force_of(summary(written).sender or client.id)
+    robot = min(robots, key=lambda each: not each.is_of(force))
+    now = datetime.now().astimezone()
+    try:
+        body = MessageFile(written).addressed(rules.pack, robot.id, client.id, now)
+    except ClientError:
+        raise _not_addressable() from None
+    if len(body) > rules.max_message_bytes:
+        raise ApiError(
+            413,
+            f"Avec sa nouvelle enveloppe, le message dépasse {rules.max_message_bytes} octets.",
+            f"With its new envelope, the message is larger than {rules.max_message_bytes} bytes.",
+        )
+    as_hub_reads = summary(judge(rules.pack, body).json or b"")
+    if {as_hub_reads.recipient, summary(body).recipient} != {client.id}:
+        raise _not_addressable()
+    # The hub's error report would go to the robot, and the guest would wait in vain.
+    if refused := preview_of(rules, robot, body).refused:
+        french, _, english = refused.partition(" / ")
+        raise ApiError(
+            422,
+            f"Pas envoyé, le hub le refuserait de {robot.id} : {french}",
+            f"Not sent, the hub would refuse it from {robot.id}: {english}",
+        )
+    return robot, body
+
+
+def _not_addressable() -> ApiError:
+    return ApiError(
+        422,
+        "Pas envoyé : le robot ne peut pas mettre votre client, et lui seul, dans cette enveloppe.",
+        "Not sent: the robot cannot put your client, and no other, into this envelope.",
+    )
