@@ -45,7 +45,7 @@ GETS: Final = (
     f"{OWN}/draft?to={nation.ROBOT}&story=fire-call&case={{case}}",
     *(f"{OWN}/recette{name}" for name in ("", "/runs/{run}", "/report.html?run={run}")),
 )
-POSTS: Final = ("/check", "/convert", f"{OWN}/preview")
+POSTS: Final = ("/api/check", "/api/convert", f"{OWN}/preview")
 """The requests whose body is a message."""
 
 

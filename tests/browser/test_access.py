@@ -65,7 +65,9 @@ def test_the_web_ui_refuses_an_oversized_request_as_too_large_before_its_body_en
 ) -> None:
     largest = load_config(site.hub.config, {}).delivery.max_message_bytes
     small = dict.fromkeys(("/api/enter", "/api/leave", "/livez", "/nowhere"), 512)
-    large = dict.fromkeys(("/check", "/convert", "/api/names", f"/api/c/{S}/messages"), largest)
+    large = dict.fromkeys(
+        ("/api/check", "/api/convert", "/api/names", f"/api/c/{S}/messages"), largest
+    )
     for path, limit in (small | large).items():
         with site.connect() as connection:
             if framing == "announced":
@@ -84,7 +86,7 @@ def test_the_web_ui_accepts_a_request_body_exactly_at_the_size_limit(site: Site)
         load_config(site.hub.config, {}).delivery.max_message_bytes
     )
     with site.connect() as connection:
-        connection.request("POST", "/convert", iter((body[:-100], body[-100:])))
+        connection.request("POST", "/api/convert", iter((body[:-100], body[-100:])))
         converted = connection.getresponse()
         assert converted.status == 200 and S.encode() in converted.read()
 

@@ -37,11 +37,11 @@ def page(browser: Browser, url: str) -> Iterator[Page]:
 
 @pytest.fixture
 def xml(page: Page, url: str) -> str:
-    return page.request.post(f"{url}/convert", data=JSON.encode()).text().replace("><", ">\n<")
+    return page.request.post(f"{url}/api/convert", data=JSON.encode()).text().replace("><", ">\n<")
 
 
 def open_file(page: Page, body: bytes) -> None:
-    with page.expect_response("**/check?*"):
+    with page.expect_response("**/api/check?*"):
         page.locator("input[type=file]").set_input_files(
             {"name": "case", "mimeType": "text/plain", "buffer": body}
         )
@@ -73,7 +73,7 @@ def test_a_file_is_judged_by_its_bytes(page: Page, xml: str) -> None:
 def test_lost_accents_stay_an_error_until_they_are_typed_again(page: Page) -> None:
     open_file(page, JSON.encode("cp1252"))
     page.locator(".cm-content").focus()
-    with page.expect_response("**/check?*"):
+    with page.expect_response("**/api/check?*"):
         page.keyboard.type(" ")
     expect_verdict(page, "n'est pas en UTF-8")
     page.reload()
@@ -157,11 +157,11 @@ def test_the_text_and_the_pack_are_kept_during_a_visit_to_another_page(page: Pag
 def test_no_verdict_is_shown_for_a_text_that_the_server_has_not_seen(page: Page) -> None:
     open_file(page, JSON.encode())
     expect_verdict(page, "Valide")
-    page.route("**/check?*", lambda route: route.abort())
+    page.route("**/api/check?*", lambda route: route.abort())
     page.locator(".cm-content").press("x")
     again = page.get_by_role("button", name="Vérifier à nouveau")
     expect(again).to_be_visible()
     expect(page.locator(".form")).not_to_contain_text("Valide")
-    page.unroute("**/check?*")
+    page.unroute("**/api/check?*")
     again.click()
     expect_verdict(page, "1 erreur")

@@ -180,7 +180,7 @@ def test_the_button_says_that_it_sends_while_the_check_is_slow(page: Page) -> No
         const ask = fetch;
         window.letChecksPass = resolve;
         window.fetch = async (address, options) => {
-            await (address.startsWith("/check") && promise);
+            await (address.startsWith("/api/check") && promise);
             return ask(address, options);
         };
     }""")

@@ -124,7 +124,9 @@ def test_the_compose_page_shows_why_the_hub_would_refuse_a_message_instead_of_ca
         )
         expect(page.locator(".verdict")).to_contain_text(cause)
         expect(page.locator(".verdict")).not_to_contain_text("Valide")
-        warnings = page.request.post(f"{site.url}/check", data=encoded(message)).json()["warnings"]
+        warnings = page.request.post(f"{site.url}/api/check", data=encoded(message)).json()[
+            "warnings"
+        ]
         assert cause in warnings[-1]["message"]
     look(page, "would-be-refused", "light")
 

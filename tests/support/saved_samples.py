@@ -88,7 +88,7 @@ def errors_by_command(samples: list[Saved], folder: Path) -> list[list[str]]:
 def errors_by_page(sample: Saved, url: str) -> list[str]:
     """Return the errors that the server of "Vérifier" finds in a sample."""
     with closing(HTTPConnection(url.removeprefix("http://"), timeout=PATIENCE_SECONDS)) as server:
-        server.request("POST", "/check", sample.body)
+        server.request("POST", "/api/check", sample.body)
         return _errors(server.getresponse().read())
 
 

@@ -95,7 +95,7 @@ async function check(request) {
   const found = { isChecking: false };
   if (state.isChecking) {
     try {
-      found.verdict = await post(`/check?pack=${state.pack}&lang=${language()}`, editor.bytes);
+      found.verdict = await post(`/api/check?pack=${state.pack}&lang=${language()}`, editor.bytes);
     } catch (error) {
       found.problem = error.message;
     }
@@ -107,7 +107,7 @@ async function convert() {
   const request = state.lastRequest;
   const found = { problem: "" };
   try {
-    found.converted = await postText(`/convert?pack=${state.pack}&indent`, editor.bytes);
+    found.converted = await postText(`/api/convert?pack=${state.pack}&indent`, editor.bytes);
   } catch (error) {
     found.problem = error.message;
   }

@@ -12,7 +12,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from web.shared.requests import answer
 
 LARGE_PATHS: Final = re.compile(
-    r"/check|/convert|/api/names|/api/c/[^/]+/(messages|preview|robot/replay|recette/books)"
+    r"/api/(check|convert|names)|/api/c/[^/]+/(messages|preview|robot/replay|recette/books)"
 )
 """Paths whose body is a message, an acceptance book, or the ids of all parties on a page.
 

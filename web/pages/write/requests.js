@@ -106,7 +106,7 @@ export function resume({ stored, ...draft }) {
 }
 
 export const convert = () =>
-  replaceText(postText(`/convert?pack=${state.client.pack}`, editor.bytes));
+  replaceText(postText(`/api/convert?pack=${state.client.pack}`, editor.bytes));
 
 /**
  * Begins a story in the case that is answered. Otherwise a group's first story opens a case, and
@@ -261,7 +261,7 @@ async function check() {
   let found = { verdict: null, outcome: null }; // an earlier verdict is not about this text
   if (hasText()) {
     try {
-      const address = `/check?pack=${state.client.pack}&lang=${language()}&only=models`;
+      const address = `/api/check?pack=${state.client.pack}&lang=${language()}&only=models`;
       const verdict = await post(address, bytes);
       if (verdict.valid && isBareXml(written) && editor.value === written) {
         return convert();

@@ -33,6 +33,6 @@ ROUTES: Final = [
     Route("/api/c/{client}/facts", sheet),
     Route("/packs", packs),
     Route("/api/stories", all_stories),
-    Route("/check", check, methods=["POST"]),
-    Route("/convert", convert, methods=["POST"]),
+    Route("/api/check", check, methods=["POST"]),
+    Route("/api/convert", convert, methods=["POST"]),
 ]

@@ -43,7 +43,7 @@ def test_a_content_without_its_root_key_is_told_that_key_and_a_faulty_message_is
 
         def missing_root(body: object) -> str | None:
             text = json.dumps(body).encode()
-            answer = http_client.request("POST", f"{url}/check", body=text, timeout_seconds=60)
+            answer = http_client.request("POST", f"{url}/api/check", body=text, timeout_seconds=60)
             return json.loads(answer.body).get("missing_root")
 
         for name in sorted(stories.cards().keys() - {"free-content"}):
