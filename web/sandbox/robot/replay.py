@@ -1,21 +1,22 @@
 """Makes a robot's message of one that a guest has written. No I/O.
 
 Invariant: the result goes to the guest's client and to nobody else. A robot may write to every test
-client and to its `real_peers`, and the guest chooses every byte of the body. So the recipient is
-read back as the hub will read it, and a body of which that cannot be done is refused.
+client and to its `real_peers`, and the guest chooses every byte of the body. So the router's own
+code is asked for the inbox, and a body for which it names another, or none, is refused.
 """
 
 from collections.abc import Sequence
 from datetime import datetime
 
+from admin.route import decision_about
 from clientlib.connect import ClientError
 from clientlib.message_file import MessageFile
 from clientlib.messages import summary
 from router.core.directory.clients import Client, force_of
-from router.core.routing.decisions import Rules
+from router.core.routing.decisions import Forward, Refuse, Relay, Rules
+from router.names import reader_of
 from validators import sentence
 from validators.documents import judge
-from web.sandbox.api.preview import preview_of
 from web.shared.requests import ApiError
 
 
@@ -47,17 +48,17 @@ def replayed(
             f"Avec sa nouvelle enveloppe, le message dépasse {rules.max_message_bytes} octets.",
             f"With its new envelope, the message is larger than {rules.max_message_bytes} bytes.",
         )
-    as_hub_reads = summary(judge(rules.pack, body).json or b"")
-    if {as_hub_reads.recipient, summary(body).recipient} != {client.id}:
-        raise _not_addressable()
+    decision = decision_about(rules, robot, body, now)
     # The hub's error report would go to the robot, and the guest would wait in vain.
-    if refused := preview_of(rules, robot, body).refused:
-        french, _, english = refused.partition(" / ")
+    if isinstance(decision, Refuse):
+        french, _, english = str(decision.cause).partition(" / ")
         raise ApiError(
             422,
             f"Pas envoyé, le hub le refuserait de {robot.id} : {french}",
             f"Not sent, the hub would refuse it from {robot.id}: {english}",
         )
+    if not isinstance(decision, Forward | Relay) or reader_of(decision.queue) != client.id:
+        raise _not_addressable()
     return robot, body
 
 
