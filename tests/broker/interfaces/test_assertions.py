@@ -2,32 +2,41 @@
 
 import asyncio
 import json
+import os
+import re
+import shutil
+import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from subprocess import CompletedProcess
+from typing import Any
 from urllib.error import HTTPError
 
+import jsonschema
 import pytest
 
 from admin.trace import awaiting
 from clientlib.connect import directory_in_force
 from clientlib.messages import use_case_of
 from deploy.local import LocalCluster
+from examples import MESSAGES
 from router.core.directory.clients import Client, Format
 from router.core.protocol.overdue import Deadline
 from router.settings.config import load_config
-from tests.support.hub import FENCE, A, B
-from tests.support.ihm import HEALTH_ROBOT, Site, running_site
+from tests.support.hub import CHECKOUT, FENCE, A, B
+from tests.support.ihm import HEALTH_ROBOT, NEW, Site, running_site
 from tests.support.messages import Body, encoded, message
 from tests.support.pages import Guest
 from tests.support.shell import in_process
+from tests.support.waiting import wait_until
 from watch.api import EventsError
 from web.sandbox import stories
 
 HERE, THERE = "assertions", "assertions-15-18"
 MUTE, ABSENT, FIRE = "fr.health.mute", "fr.health.absent", "fr.fire.sdis"
 CLIENTS = (
-    *(Client(each, test=True, vhosts=(HERE,)) for each in (B, ABSENT, HEALTH_ROBOT, FENCE)),
+    *(Client(each, test=True, vhosts=(HERE,)) for each in (B, NEW, ABSENT, HEALTH_ROBOT, FENCE)),
     Client(A, format=Format.JSON, test=True, vhosts=(HERE,), notices=False),
     Client(MUTE, test=True, vhosts=(HERE,), acknowledges=False),
     Client(FIRE, format=Format.JSON, test=True, vhosts=(THERE,)),
@@ -136,3 +145,72 @@ def test_the_robot_replays_a_message_only_to_a_client_of_the_invitation(site: Si
     assert (arrived["distributionID"], arrived["senderID"]) == (told["id"], HEALTH_ROBOT)
     assert use_case_of(arrived) == use_case_of(case)
     assert told["case"] == use_case_of(case)["createCase"]["caseId"]
+
+
+def has_shown(answer: Any, shown: Any) -> bool:
+    """Return whether an answer has what the page shows of it. "…" stands for any end of a text."""
+    if isinstance(shown, dict):
+        return all(name in answer and has_shown(answer[name], shown[name]) for name in shown)
+    if isinstance(shown, list):
+        return all(any(has_shown(each, item) for each in answer) for item in shown)
+    if isinstance(shown, str) and shown.endswith("…"):
+        return bool(answer.startswith(shown[:-1]))
+    return bool(answer == shown)
+
+
+def test_each_example_of_the_test_apis_page_answers_as_shown_and_as_openapi_says(
+    site: Site, tmp_path: Path
+) -> None:
+    page = (CHECKOUT / "docs/reference/test-api.md").read_text("utf-8")
+    setup, *commands = re.findall(r"```sh\n(.*?)```", page, re.DOTALL)
+    shown = re.findall(r"```(?:json|xml)\n(.*?)\n```", page, re.DOTALL)
+    shutil.copy(MESSAGES / "stories/chest-case.json", tmp_path / "case.json")
+    link = site.invite(NEW)
+    variables = {"HUB": site.url, "TOKEN": link.partition("#")[2], "CLIENT": NEW, "no_proxy": "*"}
+    document = json.loads(Guest(link).ask("/api/openapi.json"))
+    unseen = {(method, path) for path, methods in document["paths"].items() for method in methods}
+
+    def run(command: str) -> str:
+        """Return what a command prints, and check it against its operation's schema."""
+        curl = "curl() { command curl -w '%{stderr}%{method} %{url_effective}' \"$@\"; }\n"
+        done = subprocess.run(
+            ["sh", "-c", curl + setup + command],
+            cwd=tmp_path,
+            env=os.environ | variables,
+            capture_output=True,
+            text=True,
+        )
+        if done.returncode:
+            return ""
+        method, url = done.stderr.split()
+        path = url.removeprefix(site.url).partition("?")[0]
+        key = (
+            method.lower(),
+            path.replace(variables.get("ID", "?"), "{id}").replace(NEW, "{client}"),
+        )
+        unseen.discard(key)
+        content = document["paths"][key[1]][key[0]]["responses"]["200"]["content"]
+        if "application/json" in content:
+            jsonschema.validate(
+                json.loads(done.stdout), document | content["application/json"]["schema"]
+            )
+        return done.stdout
+
+    for command, wanted in zip(commands, shown, strict=True):
+
+        def answers_as_shown(command: str = command, wanted: str = wanted) -> bool:
+            printed = run(command)
+            if not printed or wanted.startswith("<"):
+                return has_shown(printed, wanted)
+            if "replay" in command:
+                variables["ID"] = json.loads(printed)["id"]
+            return has_shown(json.loads(printed), json.loads(wanted))
+
+        if "/messages" in command:
+            wait_until(command, answers_as_shown)
+        else:
+            assert answers_as_shown(), command
+        if "replay" in command:  # as the vendor's software would
+            software = site.hub.party(NEW)
+            software.send(software.message(HEALTH_ROBOT, "Ack", about=variables["ID"]))
+    assert unseen == set()

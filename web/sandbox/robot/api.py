@@ -6,13 +6,14 @@ from uuid import uuid4
 from msgspec import Struct
 from starlette.requests import Request
 from starlette.responses import Response
-from starlette.routing import Route
 
 from clientlib.connect import ClientError
 from clientlib.messages import summary
 from router.observe.audit import Audit
 from web.sandbox import stories
 from web.sandbox.messages.contents import message_of
+from web.sandbox.openapi import PromisedRoute
+from web.sandbox.promised_answers import Robot, RobotMessage
 from web.sandbox.robot.partner import Behaviour, Robots
 from web.sandbox.robot.replay import replayed
 from web.shared.hub import Hub
@@ -20,13 +21,13 @@ from web.shared.parties import Party
 from web.shared.requests import ApiError, answer, body_of, guest_of, hub_of, off_loop, playable_of
 
 
-class _BehaviourRequest(Struct, forbid_unknown_fields=True):
+class BehaviourRequest(Struct, forbid_unknown_fields=True):
     """The body of a request that sets the robots' behaviour."""
 
     behaviour: Behaviour
 
 
-class _SendRequest(Struct, forbid_unknown_fields=True, rename={"robot": "from"}):
+class StoryRequest(Struct, forbid_unknown_fields=True, rename={"robot": "from"}):
     """The body of a request that makes a robot send a message from a template."""
 
     story: str
@@ -36,6 +37,13 @@ class _SendRequest(Struct, forbid_unknown_fields=True, rename={"robot": "from"})
     """The id of the case that the message continues; by default a new one."""
     continues: bool = False
     """Without `case`: continue the last case that this robot began for the template's group."""
+
+
+class RobotSettings(Struct):
+    """How the robots treat the client, and what each can send to it."""
+
+    behaviour: Behaviour
+    robots: list[Robot]
 
 
 def _robots(request: Request) -> Robots:
@@ -68,7 +76,7 @@ async def behave(request: Request) -> Response:
     """Set how the robots treat this client."""
     party = await playable_of(request)
     _robots(request).behaviours[party.client.id] = (
-        await body_of(request, _BehaviourRequest)
+        await body_of(request, BehaviourRequest)
     ).behaviour
     return await describe(request)
 
@@ -77,7 +85,7 @@ async def send_story(request: Request) -> Response:
     """Have a robot send a message template ("story") to this client, and wait for the confirm."""
     party = await playable_of(request)
     hub = hub_of(request)
-    order = await body_of(request, _SendRequest)
+    order = await body_of(request, StoryRequest)
     partners = [
         each
         for each in await _robots(request).partners_of(party)
@@ -145,7 +153,7 @@ async def _send(request: Request, robot: Party, party: Party, body: bytes) -> st
     return identifier
 
 
-def _case_for(robots: Robots, robot: Party, party: Party, order: _SendRequest) -> str:
+def _case_for(robots: Robots, robot: Party, party: Party, order: StoryRequest) -> str:
     """Return the id of the case for a template: the one that it continues, or else a new one.
 
     A new id names the template's group, by which the history finds the case again. A case that the
@@ -179,8 +187,36 @@ async def _stories(hub: Hub, robot: Party, party: Party) -> list[str]:
 
 
 ROUTES: Final = [
-    Route("/api/c/{client}/robot", describe),
-    Route("/api/c/{client}/robot", behave, methods=["POST"]),
-    Route("/api/c/{client}/robot/send", send_story, methods=["POST"]),
-    Route("/api/c/{client}/robot/replay", replay, methods=["POST"]),
+    PromisedRoute(
+        "/api/c/{client}/robot",
+        describe,
+        name="getRobots",
+        summary="List the robots and their stories.",
+        answers={200: RobotSettings},
+    ),
+    PromisedRoute(
+        "/api/c/{client}/robot",
+        behave,
+        name="setBehaviour",
+        summary="Set how the robots treat the client.",
+        takes=BehaviourRequest,
+        answers={200: RobotSettings},
+    ),
+    PromisedRoute(
+        "/api/c/{client}/robot/send",
+        send_story,
+        name="sendStory",
+        summary="Have a robot send a story to the client.",
+        takes=StoryRequest,
+        answers={200: RobotMessage},
+    ),
+    PromisedRoute(
+        "/api/c/{client}/robot/replay",
+        replay,
+        name="replayMessage",
+        summary="Have a robot send this message or bare use case to the client.",
+        takes=bytes,
+        query={"from": "The robot; by default one of the force of the message's sender."},
+        answers={200: RobotMessage},
+    ),
 ]

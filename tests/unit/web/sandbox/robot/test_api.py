@@ -15,7 +15,7 @@ from tests.unit.validators.support import pack
 from web.sandbox import stories
 from web.sandbox.messages.contents import message_of
 from web.sandbox.messages.history import History
-from web.sandbox.robot.api import _case_for, _SendRequest
+from web.sandbox.robot.api import StoryRequest, _case_for
 from web.sandbox.robot.partner import Robots
 from web.shared.failures import log_failure
 from web.shared.parties import Party
@@ -33,7 +33,7 @@ def case_for(history: History, story: str, guest: Party = GUEST, *, continues: b
     """Ask a server that has just started."""
     parties: Any = SimpleNamespace(packs={"v": pack()})
     robots = Robots(parties, history, RestartedParts(log_failure))
-    return _case_for(robots, ROBOT, guest, _SendRequest(story, continues=continues))
+    return _case_for(robots, ROBOT, guest, StoryRequest(story, continues=continues))
 
 
 def keep(history: History, story: str, case_id: str, kind: str = "Report") -> str:
