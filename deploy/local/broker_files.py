@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from deploy.local.entrance import Entrance
 from deploy.local.ports import Ports
 from router.names import LOCAL_CLUSTER_NAME
 from router.settings.files import write_atomically
@@ -54,13 +55,16 @@ class Tls(NamedTuple):
     cluster: str
 
 
-def local_conf(address: str, ports: Ports, nodes: int, tls: bool) -> str:
+def local_conf(address: str, ports: Ports, nodes: int, tls: bool, entrance: Entrance | None) -> str:
     """Return a node's own configuration, which is read after the common one.
 
     `nodes` is the number of nodes in the cluster.
     """
+    addresses = {ports.amqp: address}
+    if entrance:
+        addresses[entrance.port] = entrance.address
     lines = {
-        **_listener(f"{address}:{ports.amqp}", tls),
+        **_listeners(addresses, tls),
         "cluster_name": LOCAL_CLUSTER_NAME,
         f"management.{'ssl' if tls else 'tcp'}.ip": address,
         f"management.{'ssl' if tls else 'tcp'}.port": ports.management,
@@ -103,11 +107,16 @@ def _text(lines: Mapping[str, object]) -> str:
     return "".join(f"{key} = {value}\n" for key, value in lines.items())
 
 
-def _listener(place: str, tls: bool) -> dict[str, str]:
+def _listeners(addresses: Mapping[int, str], tls: bool) -> dict[str, str]:
+    """Return the settings of the AMQP listeners. `addresses` has the address of each port."""
+    listeners = {
+        f"listeners.{'ssl' if tls else 'tcp'}.{number}": f"{address}:{port}"
+        for number, (port, address) in enumerate(addresses.items(), 1)
+    }
     if tls:
-        return {"listeners.tcp": "none", "listeners.ssl.1": place}
+        return {"listeners.tcp": "none", **listeners}
     # Experiments without TLS: users have passwords.
-    return {"listeners.tcp.1": place, "auth_mechanisms.1": "PLAIN"}
+    return {**listeners, "auth_mechanisms.1": "PLAIN"}
 
 
 def common_files(tls: Tls | None) -> dict[str, str]:

@@ -1,6 +1,8 @@
 """The local cluster: a private RabbitMQ for trying, testing and measuring.
 
 It has its own node names, ports, cookie, epmd and data, and listens on loopback or on a bridge.
+Only an `Entrance` listens elsewhere.
+
 `up` reads from /proc which parts are running (see `processes`), and starts or restarts whatever
 does not match the cluster's files. So `up` may be called at any time: after a process was killed,
 or by two commands at once.
@@ -21,6 +23,7 @@ from deploy.local.balancer import Balancer
 from deploy.local.broker_command import VARIABLE, find_broker
 from deploy.local.broker_files import install
 from deploy.local.credentials import Certificates, Passwords
+from deploy.local.entrance import Entrance
 from deploy.local.epmd import Epmd
 from deploy.local.layout import Layout, Shape
 from deploy.local.network import Network
@@ -84,6 +87,7 @@ class Parts:
         tag: str,
         secrets: Passwords,
         certificates: Certificates | None,
+        entrance: Entrance | None,
     ) -> Self:
         """Create the objects for the parts, without touching the disk.
 
@@ -114,6 +118,7 @@ class Parts:
                         secrets=secrets,
                         certificates=certificates,
                         enter=enter,
+                        entrance=entrance,
                     )
                 )
         return cls(network, epmds, nodes, _balancer(layout, ports, folder, tag, network))
@@ -154,11 +159,18 @@ class LocalCluster(Access):
     """
 
     def __init__(
-        self, root: Path, *, base_port: int, layout: Layout | None = None, name: str = "default"
+        self,
+        root: Path,
+        *,
+        base_port: int,
+        layout: Layout | None = None,
+        name: str = "default",
+        entrance: Entrance | None = None,
     ) -> None:
         """Describe a cluster in `root/name` that uses 20 ports from `base_port`.
 
-        Raises ValueError if the name is not safe as the name of a folder.
+        `entrance` is for a single node. Raises ValueError if the name is not safe as the name of a
+        folder.
         """
         if not name.replace("-", "").replace("_", "").isalnum():
             raise ValueError("the name of a cluster has letters, digits, - and _ only")
@@ -168,8 +180,9 @@ class LocalCluster(Access):
         certificates = Certificates(self.folder / "pki") if layout.tls else None
         super().__init__(layout, Ports(base_port), Passwords(self.folder / "secrets"), certificates)
         self._tag = str(self.folder)
+        self._entrance = entrance
         self._parts = Parts.of(
-            self.layout, self.ports, self.folder, self._tag, self._secrets, certificates
+            self.layout, self.ports, self.folder, self._tag, self._secrets, certificates, entrance
         )
         self.nodes = self._parts.nodes
         self.epmds = self._parts.epmds
@@ -345,11 +358,9 @@ class LocalCluster(Access):
 
     def _hosts(self, node: Node) -> tuple[str, ...]:
         """Return all host names by which clients may reach a node, including the balancer's."""
-        return tuple(
-            host
-            for host in (node.address, self.layout.balancer, self.layout.admin, "localhost")
-            if host
-        )
+        public = self._entrance.host if self._entrance else ""
+        hosts = (node.address, self.layout.balancer, self.layout.admin, "localhost", public)
+        return tuple(dict.fromkeys(host for host in hosts if host))
 
     def _ensure_network(self) -> None:
         if not self.network:

@@ -3,6 +3,7 @@
 import errno
 import random
 import socket
+from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
 
@@ -100,8 +101,10 @@ def _answers(address: str, port: int) -> bool:
         return False
 
 
-def free_base_port(*addresses: str, preferred: int | None = None) -> int:
-    """Return the first port of a block that is free on every address.
+def free_base_port(
+    *addresses: str, preferred: int | None = None, avoided: Collection[int] = ()
+) -> int:
+    """Return the first port of a block that is free on every address, and has no `avoided`.
 
     This is `preferred` if that block is free, or else a random one. Raises OSError if none of 100
     random blocks is free.
@@ -109,7 +112,7 @@ def free_base_port(*addresses: str, preferred: int | None = None) -> int:
     candidates = random.sample(range(LOWEST, HIGHEST, BLOCK), 100)
     for base in [preferred, *candidates] if preferred else candidates:
         if not any(
-            is_port_taken(address, base + offset)
+            base + offset in avoided or is_port_taken(address, base + offset)
             for address in addresses
             for offset in range(BLOCK)
         ):
